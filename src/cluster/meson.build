@@ -2,7 +2,9 @@
 # Files of cluster/: what machines of one cluster share; the lists are explained in the root meson.build.
 
 sources += files('agreement_etcd.c', 'agreement_keys.c', 'agreement_reader.c', 'agreement_saver.c', 'agreement_writer.c', 'authority.c', 'child.c', 'client_hello.c',
-  'cookie.c', 'door.c', 'etcd.c', 'member.c', 'member_command.c', 'membership.c', 'neighbour.c', 'passage.c', 'proposal.c', 'roll.c', 'voters.c')
+  'cookie.c', 'door.c', 'etcd.c', 'member.c', 'member_command.c',
+  'membership.c', 'membership_caller.c', 'membership_join.c', 'membership_leave.c',
+  'neighbour.c', 'passage.c', 'proposal.c', 'roll.c', 'voters.c')
 
 unit_tests += {
   'cluster-agreement_etcd': files('agreement_etcd_test.c'),

@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A running node changes the list of nodes: it admits, dismisses and forgets others. */
+#include "main/cluster_tasks_internal.h"
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/administration.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+/* For a member of etcd that begins again without the others. */
+#define ALONE_MS 30000U
+#define RETRY_US (200 * 1000)
+
+/* Queues of a home that is gone must never be taken for those of another one. */
+static uint32_t new_home(void)
+{
+    uint32_t home = 0;
+
+    while (home == 0)
+        if (getrandom(&home, sizeof home, 0) != (ssize_t)sizeof home)
+            home = 0;
+    return home;
+}
+
+static bool find_peer(struct node *node, const char *name, struct roll_node *out, uint32_t *home)
+{
+    struct peer_facts facts;
+    struct reclaim_pin pin;
+    bool is_there;
+
+    reclaim_pin(node->reclaim, &pin);
+    is_there = peer_find_named(node, str_from_c(name), &facts);
+    if (is_there) {
+        *home = facts.home;
+        *out = (struct roll_node){.port = facts.port, .is_ram = facts.is_ram};
+        snprintf(out->name, sizeof out->name, "%s", name);
+        snprintf(out->host, sizeof out->host, "%.*s", STR_ARG(facts.host));
+    }
+    reclaim_unpin(node->reclaim, &pin);
+    return is_there;
+}
+
+static int delete_peer(struct node *node, const char *name)
+{
+    return setting_delete(node, NULL, STR(""), SETTING_CLUSTER_NODE, str_from_c(name), STR(""));
+}
+
+static int remove_peer(const struct errand *errand, const char *name)
+{
+    char error[MEMBER_ERROR_MAX];
+    char door[MEMBER_URL_MAX];
+    struct roll_node peer;
+    uint32_t home;
+    int rc;
+
+    if (!find_peer(errand->node, name, &peer, &home))
+        return ERR_NOT_FOUND;
+    member_url(peer.host, peer.port, door);
+    if (membership_forget(errand->life->membership, door, error) != 0)
+        return errand_decline(errand, ERR_AGAIN, "no majority of the cluster's nodes answers: %s",
+                              error);
+    rc = delete_peer(errand->node, name);
+    cluster_life_follow(errand->life, errand->node);
+    return rc;
+}
+
+int task_admit(const struct errand *errand)
+{
+    json_int_t port = json_integer_value(json_object_get(errand->order, "port"));
+    struct peer_facts facts = {.host = str_from_c(errand_text(errand, "host")),
+                               .port = (uint16_t)port,
+                               .is_ram = strcmp(errand_text(errand, "type"), "ram") == 0};
+    char error[MEMBER_ERROR_MAX] = "";
+    char name[NODE_NAME_MAX];
+    struct roll_node before;
+    int rc;
+
+    if (!errand_node_name(errand, "name", name) || facts.host.len == 0 || port <= 0 ||
+        port > UINT16_MAX)
+        return errand_decline(errand, ERR_USAGE, "It needs name, host and port");
+    rc = cluster_life_found(errand->life, errand->node, error);
+    if (rc != 0)
+        return errand_decline(errand, rc, "node %s cannot begin a cluster: %s",
+                              errand_own_name(errand), error);
+    facts.name = str_from_c(name);
+    /* One that has lost its disk comes as a new one: what it had is gone. */
+    if (!find_peer(errand->node, name, &before, &facts.home))
+        facts.home = new_home();
+    else if (json_is_true(json_object_get(errand->order, "is_new")) &&
+             (rc = remove_peer(errand, name)) == 0)
+        facts.home = new_home();
+    if (rc == 0)
+        rc = cluster_life_put(errand->node, &facts);
+    if (rc != 0)
+        return errand_decline(errand, rc, "node %s cannot be put on the list: %s", name,
+                              err_text(rc));
+    log_info("a node joins the cluster", "name=%s", name);
+    cluster_life_follow(errand->life, errand->node);
+    return task_show(errand);
+}
+
+int task_dismiss(const struct errand *errand)
+{
+    char name[NODE_NAME_MAX];
+    int rc;
+
+    if (!errand_node_name(errand, "node", name))
+        return errand_decline(errand, ERR_USAGE, "It needs a node");
+    rc = remove_peer(errand, name);
+    if (rc == 0)
+        log_info("a node leaves the cluster", "name=%s", name);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+/* ---- forget_cluster_node ---- */
+
+static bool does_run(const struct errand *errand, const struct roll_node *peer)
+{
+    const struct neighbour neighbour = {peer->name, peer->host, peer->port};
+    const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
+    struct neighbour_reply reply;
+    bool runs;
+
+    neighbour_ask(errand->life->neighbours, &neighbour, &request, &reply);
+    runs = json_is_true(json_object_get(reply.body, "running"));
+    json_decref(reply.body);
+    return runs;
+}
+
+static bool are_all_given_up(const struct errand *errand)
+{
+    uint32_t count;
+    uint32_t left = 0;
+    struct roll roll;
+    struct neighbour *others;
+
+    cluster_life_roll(errand->life, &roll);
+    others = cluster_life_others(errand->life, &roll, &count);
+    for (uint32_t i = 0; i < count; i++)
+        left += roll_find(&errand->life->given_up, others[i].name) == NULL;
+    mem_free(others);
+    roll_fini(&roll);
+    return left == 0;
+}
+
+/* Those that crashed had the majority. It ends when all others are forgotten: then nobody can have another opinion. */
+static int give_up(const struct errand *errand, const struct roll_node *peer)
+{
+    struct cluster_life *life = errand->life;
+    uint64_t end_ms = clock_mono_ms() + ALONE_MS;
+    char error[MEMBER_ERROR_MAX];
+    int rc = 0;
+
+    roll_add(&life->given_up, peer);
+    if (!are_all_given_up(errand))
+        return errand_decline(
+            errand, ERR_REFUSED,
+            "the nodes that are left are no majority. Start more of them; or forget all "
+            "others, too, when they are gone for good, and this one goes on alone");
+    membership_go_alone(life->membership);
+    if (!membership_wait(life->membership, ALONE_MS, error))
+        return errand_decline(errand, ERR_REFUSED, "%s", error);
+    for (uint32_t i = 0; i < life->given_up.count && rc == 0; i++)
+        while ((rc = delete_peer(errand->node, life->given_up.nodes[i].name)) != 0 &&
+               rc != ERR_NOT_FOUND && clock_mono_ms() < end_ms)
+            usleep(RETRY_US); /* until the catalog, too, has found the new majority */
+    roll_fini(&life->given_up);
+    cluster_life_follow(life, errand->node);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int task_forget(const struct errand *errand)
+{
+    char name[NODE_NAME_MAX];
+    struct roll_node peer;
+    uint32_t home;
+    int rc;
+
+    if (!errand_node_name(errand, "node", name))
+        return errand_decline(errand, ERR_USAGE, "It needs a node");
+    if (!errand->node)
+        return errand_decline(
+            errand, ERR_REFUSED,
+            "You are trying to remove a node from an offline node. That is dangerous, but "
+            "can be done with the --offline flag. Please consult the manual for "
+            "rabbitmqctl for more information.");
+    if (strcmp(name, errand_own_name(errand)) == 0 ||
+        (find_peer(errand->node, name, &peer, &home) && does_run(errand, &peer)))
+        return errand_decline(
+            errand, ERR_REFUSED,
+            "RabbitMQ on node %s must be stopped with 'rabbitmqctl -n %s stop_app' before "
+            "it can be removed",
+            name, name);
+    rc = remove_peer(errand, name);
+    if (rc == ERR_NOT_FOUND)
+        return errand_decline(errand, ERR_REFUSED, "The node selected is not in the cluster.");
+    if (rc == ERR_AGAIN)
+        rc = give_up(errand, &peer);
+    if (rc == 0)
+        log_info("a node was forgotten", "name=%s", name);
+    return rc;
+}

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How this node reaches etcd: its membership, and the agreement on top of that. */
+#include "main/cluster_life_internal.h"
+
+#include "base/err.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define KEYS "/tokki/cluster/"
+
+#define COOKIE_LEAST 16U
+
+struct agreement_etcd_settings life_agreement_settings(const struct cluster_life *life,
+                                                       uint64_t author)
+{
+    const struct membership_access *access = membership_access(life->membership);
+
+    return (struct agreement_etcd_settings){
+        .endpoints = access->endpoints,
+        .endpoint_count = access->endpoint_count,
+        .prefix = KEYS,
+        .author = author,
+        .ca_file = access->authority,
+        .cert_file = access->certificate,
+        .key_file = access->key,
+        .is_behind_door = true,
+    };
+}
+
+static int open_agreement(void *context, uint64_t author, const struct agreement_events *events,
+                          struct agreement **out, char error[AGREED_ERROR_MAX])
+{
+    const struct agreement_etcd_settings settings = life_agreement_settings(context, author);
+    char why[ETCD_ERROR_MAX] = "";
+    int rc = agreement_etcd_open(&settings, events, out, why);
+
+    if (rc != 0)
+        snprintf(error, AGREED_ERROR_MAX, "%s", why);
+    return rc;
+}
+
+static void on_lost(void *context)
+{
+    const struct cluster_life *life = context;
+    life->lost(life->context);
+}
+
+int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
+                     char error[MEMBER_ERROR_MAX])
+{
+    const struct agreed_setup setup = {.open = open_agreement, .lost = on_lost, .context = life};
+    char why[AGREED_ERROR_MAX] = "";
+    int rc = agreed_open(&setup, agreed, why);
+
+    if (rc != 0)
+        snprintf(error, MEMBER_ERROR_MAX, "%s", why);
+    return rc;
+}
+
+int life_open_membership(struct cluster_life *life, const struct roll *roll, bool is_last,
+                         char error[MEMBER_ERROR_MAX])
+{
+    struct arena texts = {0};
+    struct membership_setup setup = {
+        .directory = life_directory(life),
+        .cookie = life->cookie,
+        .name = life_name(life),
+        .host = life_host(life),
+        .port = life->door ? door_port(life->door) : 0,
+        .door = life->door,
+        .others = life_doors(life, roll, &texts),
+        .is_last = is_last,
+    };
+    int rc = ERR_REFUSED;
+
+    if (!life->door)
+        snprintf(error, MEMBER_ERROR_MAX,
+                 "no other node can reach this one: its log says what is wrong with the port");
+    else if (strlen(life->cookie->text) < COOKIE_LEAST)
+        snprintf(
+            error, MEMBER_ERROR_MAX,
+            "the cookie has fewer than %u letters, and it is all that keeps strangers out of a "
+            "cluster",
+            COOKIE_LEAST);
+    else
+        rc = membership_open(&setup, &life->membership, error);
+    arena_fini(&texts);
+    return rc;
+}
+
+void cluster_life_leave(struct cluster_life *life)
+{
+    membership_leave(life->membership);
+    life->membership = NULL;
+}

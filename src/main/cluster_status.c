@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What this node tells tools and other nodes about its cluster. */
+#include "main/cluster_tasks_internal.h"
+
+#include "base/mem.h"
+
+int task_show(const struct errand *errand)
+{
+    struct roll roll;
+
+    cluster_life_follow(errand->life, errand->node);
+    cluster_life_roll(errand->life, &roll);
+    errand->answer->json =
+        json_pack("{s:s, s:I, s:b, s:o, s:o}", "node", errand_own_name(errand), "cluster",
+                  (json_int_t)roll.cluster, "running", errand->node != NULL, "nodes",
+                  roll_describe(&roll), "links", cluster_life_links(errand->life, errand->node));
+    roll_fini(&roll);
+    return 0;
+}
+
+int task_status(const struct errand *errand)
+{
+    const struct neighbour_request request = {"GET", "/api/node/status", NULL, ASK_MS};
+    struct neighbour_reply *replies;
+    struct neighbour *others;
+    struct roll roll;
+    json_t *nodes;
+    uint32_t count;
+
+    cluster_life_follow(errand->life, errand->node);
+    cluster_life_roll(errand->life, &roll);
+    others = cluster_life_others(errand->life, &roll, &count);
+    replies = mem_alloc_zero((count + 1) * sizeof *replies);
+    nodes = roll_describe(&roll);
+    if (count > 0)
+        neighbours_ask(errand->life->neighbours, others, count, &request, replies);
+    for (uint32_t i = 0; i < count; i++) {
+        size_t at = (size_t)(roll_find(&roll, others[i].name) - roll.nodes);
+        if (neighbour_has_done(&replies[i]))
+            json_object_set(json_array_get(nodes, at), "status", replies[i].body);
+        json_decref(replies[i].body);
+    }
+    mem_free(replies);
+    mem_free(others);
+    roll_fini(&roll);
+    errand->answer->json = nodes;
+    return 0;
+}
