@@ -13,6 +13,8 @@ TOOLS_PATIENCE = 60 * float(os.environ.get("TOKKI_TEST_PATIENCE", "15")) / 15
 class Node(TokkiMQ):
     """`name` is a letter; the node is called by `.name`."""
 
+    on_host = ()  # the words that run a command on its host (hosts.py)
+
     def __init__(self, name, **options):
         self.name = f"{name}{os.getpid()}@localhost"
         self.far_port = free_port()
@@ -23,7 +25,7 @@ class Node(TokkiMQ):
     def tool(self, *words, tool="rabbitmqctl", **variables):
         """Returns code, stdout and stderr."""
         done = subprocess.run(
-            [os.path.join(os.path.dirname(self.binary), tool), "-n", self.name, *words],
+            [*self.on_host, os.path.join(os.path.dirname(self.binary), tool), "-n", self.name, *words],
             capture_output=True,
             text=True,
             timeout=TOOLS_PATIENCE,
