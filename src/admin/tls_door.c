@@ -25,6 +25,8 @@
 #define HANDSHAKE_MS 10000U
 /* A connection on which nothing moves ends: the HTTP library has given it up long before. */
 #define IDLE_MS 120000
+/* For answers that are on their way when the door closes. */
+#define FLUSH_S 2
 /* On its way in one direction. */
 #define BUFFER_BYTES 16384U
 
@@ -55,7 +57,7 @@ struct visitor {
     struct visitor *next;
     struct visitor **link; /* what points to it */
     int client;
-    int server;
+    int server; /* -1: none; set and closed under the door's mutex */
     SSL *ssl;
     struct sockaddr_storage peer;
     char host[INET6_ADDRSTRLEN];
@@ -218,11 +220,12 @@ static void serve(struct visitor *self)
 
     if (!settle(self) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return;
+    pthread_mutex_lock(&self->door->mutex);
     self->server = ends[0];
+    pthread_mutex_unlock(&self->door->mutex);
     self->door->take(self->door->context, ends[1], &self->peer);
     carry(self);
     (void)SSL_shutdown(self->ssl);
-    close(self->server);
 }
 
 static void end_visitor(struct visitor *self)
@@ -233,6 +236,8 @@ static void end_visitor(struct visitor *self)
     ERR_clear_error();
     pthread_mutex_lock(&door->mutex);
     close(self->client); /* under the mutex: tls_door_close may want to end it */
+    if (self->server >= 0)
+        close(self->server);
     *self->link = self->next;
     if (self->next)
         self->next->link = self->link;
@@ -263,7 +268,8 @@ static void let_in(struct tls_door *self, int fd, const struct sockaddr_storage 
         return;
     }
     visitor = mem_alloc_zero(sizeof *visitor);
-    *visitor = (struct visitor){.door = self, .client = fd, .peer = *peer, .ssl = ssl};
+    *visitor =
+        (struct visitor){.door = self, .client = fd, .server = -1, .peer = *peer, .ssl = ssl};
     (void)address_host(peer, visitor->host);
     set_waiting(fd, false);
     SSL_set_fd(visitor->ssl, fd);
@@ -399,6 +405,21 @@ void tls_door_refresh(const struct tls_door *self)
     tls_context_refresh(self->tls);
 }
 
+/* The answer to "rabbitmqctl stop" may still be in the socket pair. After SHUT_RD a visitor reads what is there, passes it on and
+ * ends. The mutex is held. */
+static void flush_answers(struct tls_door *self)
+{
+    struct timespec until;
+    int rc = 0;
+
+    for (const struct visitor *visitor = self->visitors; visitor; visitor = visitor->next)
+        shutdown(visitor->server >= 0 ? visitor->server : visitor->client, SHUT_RD);
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += FLUSH_S;
+    while (self->count > 0 && rc == 0)
+        rc = pthread_cond_clockwait(&self->ended, &self->mutex, CLOCK_MONOTONIC, &until);
+}
+
 void tls_door_close(struct tls_door *self)
 {
     if (!self)
@@ -409,6 +430,7 @@ void tls_door_close(struct tls_door *self)
         close(self->listener);
     }
     pthread_mutex_lock(&self->mutex);
+    flush_answers(self);
     for (const struct visitor *visitor = self->visitors; visitor; visitor = visitor->next)
         shutdown(visitor->client, SHUT_RDWR);
     while (self->count > 0)
