@@ -44,6 +44,9 @@ void agreed_attach(struct agreed *agreed, struct node *node);
  * agreed_wait has said ERR_NOT_FOUND. Thread: none of a shard. */
 MUST_CHECK int agreed_found(struct agreed *agreed, struct node *node);
 
+/* The node with this home is gone for good: propose to delete its queues. Thread: none of a shard. */
+MUST_CHECK int agreed_forget_home(struct node *node, uint32_t home);
+
 /* ---- on the catalog shard ---- */
 
 /* As catalog_propose. */

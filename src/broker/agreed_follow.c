@@ -209,7 +209,7 @@ void agreed_follow(struct broker_shard *here)
         return;
     if (UNLIKELY(!agreed->has_begun)) {
         agreed->has_begun = true;
-        queues_forget_lost(here);
+        queues_forget_lost(here, here->node->home);
     }
     if (!agreed->taken)
         agreed->taken = agreed_take_entries(agreed);

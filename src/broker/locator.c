@@ -26,15 +26,16 @@ static struct str find_word(struct broker_shard *here, const struct vhost_view *
     return here->node->settings.queue_locator;
 }
 
-/* This node and those that it reaches. Returns their number. */
+/* This node and those that it reaches, without witnesses. Returns their number. */
 static uint32_t find_homes(const struct node *node, uint32_t homes[PEERS_MAX + 1])
 {
     uint32_t peers = atomic_load(&node->peers.count);
-    uint32_t count = 1;
+    uint32_t count = 0;
 
-    homes[0] = node->home;
+    if (!node->settings.is_witness)
+        homes[count++] = node->home;
     for (uint32_t i = 0; i < peers; i++)
-        if (peer_is_up(node, i))
+        if (peer_is_up(node, i) && !peer_is_witness(node, node->peers.homes[i]))
             homes[count++] = node->peers.homes[i];
     return count;
 }
@@ -99,9 +100,12 @@ uint32_t locate_queue(struct broker_shard *here, const struct vhost_view *view, 
     if (!here->node->agreed)
         return here->node->home;
     word = find_word(here, view, name, arguments);
-    if (word.len == 0 || str_equals(word, STR("client-local")))
+    if (!here->node->settings.is_witness &&
+        (word.len == 0 || str_equals(word, STR("client-local"))))
         return here->node->home;
     count = find_homes(here->node, homes);
+    if (count == 0)
+        return here->node->home;
     if (str_equals(word, STR("random")) || count_queues(vhosts) >= COUNTED_QUEUES_MAX)
         return pick(homes, count);
     return find_emptiest(vhosts, homes, count);

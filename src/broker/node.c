@@ -308,6 +308,17 @@ struct str node_cluster_name(const struct node *node)
     return node->settings.cluster_name;
 }
 
+struct str node_cluster_tags(const struct node *node)
+{
+    const struct setting *setting = settings_find(
+        catalog_settings(node->catalog), SETTING_GLOBAL_PARAMETER, STR("cluster_tags"), STR(""));
+    struct table_value tags;
+
+    return setting && table_find(setting->value, STR("value"), &tags) && tags.tag == 'F'
+               ? tags.bytes
+               : STR("");
+}
+
 struct str node_cluster_id(const struct node *node)
 {
     struct str id;
@@ -495,6 +506,7 @@ int node_new(const struct node_settings *settings, struct node **out)
     node->token_secret = random[0];
     node->agreed = settings->agreed;
     node->home = settings->home;
+    atomic_store(&node->peers.history, settings->history);
     node->tells_homes = settings->agreed != NULL;
     atomic_store(&node->next_connection, (uint64_t)settings->home << 32); /* owners, cluster-wide */
     node->log = settings->log;

@@ -67,6 +67,9 @@ struct node_settings {
     struct str name;   /* rabbit@host */
     struct agreed *agreed; /* of its cluster, complete (agreed.h); NULL: it is in none */
     uint32_t home;         /* agreed_find_home */
+    uint64_t history;      /* struct peers */
+    bool is_witness;       /* struct peer_facts */
+    struct str tags;       /* a table: node_tags.* of the configuration */
     struct str cluster_name;
     struct str default_queue_type;   /* "": classic */
     struct str queue_locator;        /* locator.h; "": client-local */
@@ -85,6 +88,8 @@ struct node_settings {
 
 /* Homes of other nodes of the cluster, by their numbers here (peers.h). Thread: the catalog's writer adds, all shards read. */
 struct peers {
+    /* The cluster's number (cluster/roll.h); 0: none. Only nodes with the same number link. Set by the program. */
+    _Atomic uint64_t history;
     _Atomic uint32_t count;
     uint32_t homes[PEERS_MAX];
     _Atomic bool is_up[PEERS_MAX]; /* this node can use its queues: the link shard says so */
@@ -371,6 +376,8 @@ static inline uint64_t node_wall_ms(const struct node *node)
 
 /* As set_cluster_name or the configuration says. Valid within a shard's turn, or under a reclaim_pin. */
 struct str node_cluster_name(const struct node *node);
+/* A table; valid as long. */
+struct str node_cluster_tags(const struct node *node);
 /* Made with the data directory; likewise. "": an import has brought none. */
 struct str node_cluster_id(const struct node *node);
 #define CLUSTER_NAME_MAX 255U

@@ -142,6 +142,13 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
     if (!declare->exclusive && !declare->place_here)
         declare->home = locate_queue(here, catalog_working_view(declare->vhost), declare->name,
                                      declare->arguments);
+    if (declare->home == here->node->home && here->node->settings.is_witness) {
+        (void)refuse(&operation->refusal, REFUSAL_PRECONDITION_FAILED,
+                     "node '%.*s' is a witness and holds no queues",
+                     STR_ARG(here->node->settings.name));
+        operation_return(operation, here);
+        return;
+    }
     if (declare->home != here->node->home) {
         declare->placement = node_link_shard(here->node);
         declare->slot = peer_of(here->node, declare->home);

@@ -78,8 +78,9 @@ void queues_delete_of_vhost(struct broker_shard *here, struct vhost *vhost, uint
 void queue_declare_by_others(struct broker_shard *here, struct catalog_command *command);
 void queues_delete_by_others(struct broker_shard *here, const struct catalog_command *command);
 
-/* Delete what this node lost with its last start (LOST_SLOT). Likewise. */
-void queues_forget_lost(struct broker_shard *here);
+/* Delete what this node lost with its last start (LOST_SLOT), or with another `home` the queues of that node, which is gone
+ * for good. Likewise. */
+void queues_forget_lost(struct broker_shard *here, uint32_t home);
 
 /* Delete a queue because nobody uses it (auto-delete, x-expires). Thread: its shard. */
 void queue_delete_idle(struct queue *queue);

@@ -301,7 +301,13 @@ static void delete_lost(struct broker_shard *here, const struct lost_delete *los
     catalog_propose(&delete->operation, here, &command, lost_deleted);
 }
 
-static void forget_lost_of(struct broker_shard *here, struct vhost *vhost)
+/* Of this node: the queue did not survive the restart. Of another `home`: all are lost. */
+static bool is_lost(const struct node *node, const struct queue_record *queue, uint32_t home)
+{
+    return queue_home(queue) == home && (home != node->home || queue->ref.slot == LOST_SLOT);
+}
+
+static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint32_t home)
 {
     struct lost_delete lost = {.vhost = vhost};
     const struct queue_record *queue;
@@ -309,7 +315,7 @@ static void forget_lost_of(struct broker_shard *here, struct vhost *vhost)
 
     hamt_iter_init(&iter, &catalog_working_view(vhost)->queues);
     while ((queue = (const struct queue_record *)hamt_iter_next(&iter))) {
-        if (queue->ref.slot != LOST_SLOT || queue_home(queue) != here->node->home)
+        if (!is_lost(here->node, queue, home))
             continue;
         lost.ids[lost.count++] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
         if (lost.count < ARRAY_LEN(lost.ids))
@@ -322,14 +328,14 @@ static void forget_lost_of(struct broker_shard *here, struct vhost *vhost)
 }
 
 /* In a cluster a proposal changes nothing at once, so the walk goes on over the same view. */
-void queues_forget_lost(struct broker_shard *here)
+void queues_forget_lost(struct broker_shard *here, uint32_t home)
 {
     struct hamt_iter iter;
     struct vhost *vhost;
 
     hamt_iter_init(&iter, catalog_working_vhosts(here->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
-        forget_lost_of(here, vhost);
+        forget_lost_of(here, vhost, home);
 }
 
 /* ---- all exclusive queues of a connection ---- */

@@ -85,6 +85,8 @@ void peer_facts_read(const struct setting *setting, struct peer_facts *out)
     out->home = read_number(setting->value, STR("home"));
     out->is_ram =
         table_find(setting->value, STR("ram"), &value) && value.tag == 't' && value.boolean;
+    out->is_witness =
+        table_find(setting->value, STR("witness"), &value) && value.tag == 't' && value.boolean;
 }
 
 bool peer_next(struct hamt_iter *iter, struct peer_facts *out)
@@ -117,15 +119,23 @@ bool peer_find_named(const struct node *node, struct str name, struct peer_facts
     return setting != NULL;
 }
 
+bool peer_is_witness(const struct node *node, uint32_t home)
+{
+    struct peer_facts facts;
+
+    return peer_find(node, home, &facts) && facts.is_witness;
+}
+
 struct str peer_facts_write(const struct peer_facts *facts)
 {
-    size_t size = facts->host.len + 64;
+    size_t size = facts->host.len + 128;
     struct writer w = writer_of(mem_alloc(size), size);
 
     table_put_longstr(&w, STR("host"), facts->host);
     table_put_i64(&w, STR("port"), facts->port);
     table_put_i64(&w, STR("home"), facts->home);
     table_put_bool(&w, STR("ram"), facts->is_ram);
+    table_put_bool(&w, STR("witness"), facts->is_witness);
     BUG_ON(w.failed, "facts of a node do not fit in %zu bytes", size);
     return str_of(w.start, writer_len(&w));
 }

@@ -12,6 +12,7 @@ struct peer_facts {
     uint16_t port;   /* ... for links, members of etcd and tools */
     uint32_t home;   /* queue_home of its queues */
     bool is_ram;     /* as it was added: a word for listings */
+    bool is_witness; /* it only votes: no queue or replica is placed there */
 };
 
 /* The number of the peer with this home, for queue_ref.slot of its queues. A new one is added. Thread: the catalog's writer. */
@@ -34,6 +35,8 @@ uint32_t peer_home(const struct node *node, uint32_t peer);
 /* False: it has left the cluster, or is only just coming. Thread: any, see above. */
 bool peer_find(const struct node *node, uint32_t home, struct peer_facts *out);
 bool peer_find_named(const struct node *node, struct str name, struct peer_facts *out);
+
+bool peer_is_witness(const struct node *node, uint32_t home);
 
 /* All nodes of the cluster, this one included: peer_next until it says false. */
 static inline void peers_iter_init(struct hamt_iter *iter, const struct node *node)

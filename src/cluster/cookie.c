@@ -147,3 +147,10 @@ int cookie_of_node(const char *named, struct cookie *out, char error[COOKIE_ERRO
     return rc == 0 ? read_file(path, out, error)
                    : complain(error, path, "cannot be made: it needs a home directory", rc);
 }
+
+void cookie_derive(const struct cookie *cookie, uint64_t number, struct cookie *out)
+{
+    /* The authority hashes the whole text. The very longest cookies lose their last letters here and stay long enough. */
+    snprintf(out->text, sizeof out->text, "%016llx%.*s", (unsigned long long)number,
+             (int)COOKIE_MAX - 16, cookie->text);
+}

@@ -5,6 +5,8 @@
 
 #include "base/attr.h"
 
+#include <stdint.h>
+
 #define COOKIE_MAX 255U
 #define COOKIE_ERROR_MAX 5000U
 
@@ -21,5 +23,8 @@ struct cookie {
 MUST_CHECK int cookie_of_node(const char *named, struct cookie *out, char error[COOKIE_ERROR_MAX]);
 /* The cookie that his tools show. Root's tools show that of the installed node, if there is one. */
 MUST_CHECK int cookie_of_tool(const char *named, struct cookie *out, char error[COOKIE_ERROR_MAX]);
+
+/* Another secret for each `number`, which all who have `cookie` can compute. */
+void cookie_derive(const struct cookie *cookie, uint64_t number, struct cookie *out);
 
 #endif

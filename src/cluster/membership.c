@@ -18,6 +18,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -79,6 +80,7 @@ void membership_free(struct membership *self)
     pthread_mutex_destroy(&self->mutex);
     arena_fini(&self->others_texts);
     arena_fini(&self->texts);
+    explicit_bzero(self, sizeof *self); /* the cookies */
     mem_free(self);
 }
 
@@ -95,6 +97,8 @@ static struct membership *make_membership(const struct membership_setup *setup)
     self->held[0] = self->held[1] = self->stopping = -1;
     self->may_begin = !setup->others || !setup->others[0];
     self->setup = *setup;
+    self->cookie = *setup->cookie;
+    self->setup.cookie = &self->cookie;
     self->setup.directory = arena_copy(&self->texts, str_from_c(setup->directory)).data;
     self->setup.name = arena_copy(&self->texts, str_from_c(setup->name)).data;
     self->setup.host = arena_copy(&self->texts, str_from_c(setup->host)).data;
@@ -171,10 +175,11 @@ void membership_set_others(struct membership *self, const char *const *others)
     pthread_mutex_unlock(&self->mutex);
 }
 
-void membership_go_alone(struct membership *self)
+void membership_go_alone(struct membership *self, const struct cookie *cookie)
 {
     pthread_mutex_lock(&self->mutex);
     self->goes_alone = true;
+    self->next_cookie = *cookie;
     self->is_ready = false;
     pthread_mutex_unlock(&self->mutex);
 }

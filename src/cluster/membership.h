@@ -12,7 +12,7 @@
 
 struct door;
 
-/* Borrowed for membership_open, but for `door` and `cookie`, which stay as long as the membership. */
+/* Borrowed for membership_open, but for `door`, which stays as long as the membership. */
 struct membership_setup {
     const char *directory; /* of the node's data */
     const struct cookie *cookie;
@@ -52,8 +52,9 @@ void membership_set_others(struct membership *membership, const char *const *oth
 MUST_CHECK int membership_forget(struct membership *membership, const char *door,
                                  char error[MEMBER_ERROR_MAX]);
 
-/* All other nodes are gone for good, and with them the majority: go on without them. membership_wait tells when. */
-void membership_go_alone(struct membership *membership);
+/* All other nodes are gone for good, and with them the majority: go on without them. membership_wait tells when.
+ * Its certificates are made of `cookie` (copied) from then on, which keeps the others out. */
+void membership_go_alone(struct membership *membership, const struct cookie *cookie);
 
 /* The node stops in good order: its member gives its vote back first, so that the others have a majority without it. It keeps
  * its data if it is the last one, or if nobody answers within seconds. Frees the membership; NULL is fine. */

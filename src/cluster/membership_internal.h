@@ -33,12 +33,14 @@ struct membership {
     const char **others;       /* NULL behind the last */
     bool is_ready;
     bool goes_alone;               /* the next thing that the thread does */
+    struct cookie next_cookie;     /* for that */
     char reason[MEMBER_ERROR_MAX]; /* why it is not ready */
 
     /* The thread's; when that has ended, the caller's. */
     struct member *member; /* NULL: none runs */
     bool may_begin;        /* a cluster of its own */
     bool has_vote;
+    struct cookie cookie; /* setup.cookie points here */
 };
 
 /* Owner: the caller. */

@@ -21,7 +21,7 @@
 static void set_ready(struct membership *self, bool is_ready, const char *reason)
 {
     pthread_mutex_lock(&self->mutex);
-    self->is_ready = is_ready;
+    self->is_ready = is_ready && !self->goes_alone;
     snprintf(self->reason, sizeof self->reason, "%s", reason);
     pthread_cond_broadcast(&self->changed);
     pthread_mutex_unlock(&self->mutex);
@@ -195,13 +195,27 @@ static void join(struct membership *self)
 
 /* ---- its thread ---- */
 
+/* A node that was renamed, or has another port now, is still on the list with its old URL. */
+static bool update_url(const struct membership *self)
+{
+    struct caller caller;
+    bool is_right = caller_open_one(self, self->access.endpoints[0], &caller) &&
+                    voters_set_own_url(caller.etcd, self->url) == 0;
+
+    etcd_free(caller.etcd);
+    return is_right;
+}
+
 static void check_vote(struct membership *self)
 {
+    struct voters voters;
     struct caller caller;
 
     if (!caller_open_any(self, &self->stops, &caller))
         return;
-    self->has_vote = claim_vote(self, &caller, 0);
+    if (voters_list(caller.etcd, &voters) == 0 &&
+        (voters_find(&voters, self->url) || update_url(self)))
+        self->has_vote = claim_vote(self, &caller, 0);
     etcd_free(caller.etcd);
 }
 
@@ -212,6 +226,8 @@ static void go_alone_if_told(struct membership *self)
     pthread_mutex_lock(&self->mutex);
     is_told = self->goes_alone;
     self->goes_alone = false;
+    if (is_told)
+        self->cookie = self->next_cookie;
     pthread_mutex_unlock(&self->mutex);
     if (!is_told)
         return;

@@ -30,6 +30,23 @@ const struct roll_node *roll_find(const struct roll *roll, const char *name)
     return NULL;
 }
 
+const struct roll_node *roll_find_home(const struct roll *roll, uint32_t home)
+{
+    for (uint32_t i = 0; i < roll->count; i++)
+        if (roll->nodes[i].home == home)
+            return &roll->nodes[i];
+    return NULL;
+}
+
+void roll_copy(const struct roll *from, struct roll *to)
+{
+    *to = *from;
+    to->count = 0;
+    to->nodes = NULL;
+    for (uint32_t i = 0; i < from->count; i++)
+        roll_add(to, &from->nodes[i]);
+}
+
 /* By name, so that equal rolls are equal files. */
 void roll_add(struct roll *roll, const struct roll_node *node)
 {
@@ -59,9 +76,9 @@ void roll_remove(struct roll *roll, const char *name)
 
 bool roll_equals(const struct roll *a, const struct roll *b)
 {
-    json_t *one = roll_describe(a);
-    json_t *other = roll_describe(b);
-    bool are_equal = a->cluster == b->cluster && json_equal(one, other);
+    json_t *one = roll_write(a);
+    json_t *other = roll_write(b);
+    bool are_equal = json_equal(one, other);
 
     json_decref(one);
     json_decref(other);
@@ -69,6 +86,13 @@ bool roll_equals(const struct roll *a, const struct roll *b)
 }
 
 /* ---- JSON ---- */
+
+static const char *type_of(const struct roll_node *node)
+{
+    if (node->is_witness)
+        return "witness";
+    return node->is_ram ? "ram" : "disc";
+}
 
 json_t *roll_describe(const struct roll *roll)
 {
@@ -78,10 +102,16 @@ json_t *roll_describe(const struct roll *roll)
         const struct roll_node *node = &roll->nodes[i];
         json_array_append_new(nodes, json_pack("{s:s, s:s, s:i, s:I, s:s}", "name", node->name,
                                                "host", node->host, "port", node->port, "home",
-                                               (json_int_t)node->home, "type",
-                                               node->is_ram ? "ram" : "disc"));
+                                               (json_int_t)node->home, "type", type_of(node)));
     }
     return nodes;
+}
+
+json_t *roll_write(const struct roll *roll)
+{
+    return json_pack("{s:i, s:I, s:I, s:b, s:o}", "version", 1, "cluster",
+                     (json_int_t)roll->cluster, "generation", (json_int_t)roll->generation,
+                     "external_etcd", roll->has_external_etcd, "nodes", roll_describe(roll));
 }
 
 static bool read_text(const json_t *object, const char *name, char *out, size_t cap)
@@ -96,13 +126,17 @@ void roll_read(const json_t *object, struct roll *out)
     const json_t *json;
     size_t i;
 
-    *out =
-        (struct roll){.cluster = (uint64_t)json_integer_value(json_object_get(object, "cluster"))};
+    *out = (struct roll){
+        .cluster = (uint64_t)json_integer_value(json_object_get(object, "cluster")),
+        .generation = (uint32_t)json_integer_value(json_object_get(object, "generation")),
+        .has_external_etcd = json_is_true(json_object_get(object, "external_etcd")),
+    };
     json_array_foreach(json_object_get(object, "nodes"), i, json)
     {
         json_int_t port = json_integer_value(json_object_get(json, "port"));
         const char *type = json_string_value(json_object_get(json, "type"));
-        struct roll_node node = {.is_ram = type && strcmp(type, "ram") == 0};
+        struct roll_node node = {.is_ram = type && strcmp(type, "ram") == 0,
+                                 .is_witness = type && strcmp(type, "witness") == 0};
         if (!read_text(json, "name", node.name, sizeof node.name) ||
             !read_text(json, "host", node.host, sizeof node.host) || port <= 0 || port > UINT16_MAX)
             continue;
@@ -145,9 +179,10 @@ static int sync_directory(const char *directory)
     return rc;
 }
 
+/* It has no secrets, and the node must be able to read what root's tools have written. */
 static int write_file(const char *path, json_t *json)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
     int rc = 0;
 
     if (fd < 0)
@@ -174,8 +209,7 @@ int roll_save(const char *directory, const struct roll *roll)
         return rc == 0 ? sync_directory(directory) : rc;
     }
     snprintf(new_path, sizeof new_path, "%s.new", path);
-    json = json_pack("{s:i, s:I, s:o}", "version", 1, "cluster", (json_int_t)roll->cluster, "nodes",
-                     roll_describe(roll));
+    json = roll_write(roll);
     rc = write_file(new_path, json);
     json_decref(json);
     if (rc == 0 && rename(new_path, path) != 0)

@@ -75,6 +75,19 @@ int voters_remove(struct etcd *etcd, uint64_t id)
     return tell(etcd, "cluster/member/remove", json_pack("{s:o}", "ID", etcd_number(id)));
 }
 
+int voters_set_own_url(struct etcd *etcd, const char *url)
+{
+    json_t *status;
+    int rc = etcd_ask(etcd, "maintenance/status", json_object(), &status);
+    uint64_t id = etcd_read_number(json_object_get(status, "header"), "member_id");
+
+    json_decref(status);
+    if (rc != 0)
+        return rc;
+    return tell(etcd, "cluster/member/update",
+                json_pack("{s:o, s:[s]}", "ID", etcd_number(id), "peerURLs", url));
+}
+
 /* ---- the lock ---- */
 
 /* Put the key, unless it is there. */

@@ -32,6 +32,8 @@ MUST_CHECK int voters_add(struct etcd *etcd, const char *url);
 /* Refused until it has caught up. */
 MUST_CHECK int voters_promote(struct etcd *etcd, uint64_t id);
 MUST_CHECK int voters_remove(struct etcd *etcd, uint64_t id);
+/* Of the member that `etcd` talks to, which must be its only endpoint. */
+MUST_CHECK int voters_set_own_url(struct etcd *etcd, const char *url);
 
 /* ---- one who changes the list at a time ---- */
 

@@ -6,14 +6,12 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/administration.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 
-/* For a member of etcd that begins again without the others. */
+/* For the catalog to find etcd again, after this node has gone on alone. */
 #define ALONE_MS 30000U
 #define RETRY_US (200 * 1000)
 
@@ -28,27 +26,19 @@ static uint32_t new_home(void)
     return home;
 }
 
-static bool find_peer(struct node *node, const char *name, struct roll_node *out, uint32_t *home)
+static bool find_peer(struct node *node, const char *name, struct roll_node *out)
 {
-    struct peer_facts facts;
-    struct reclaim_pin pin;
+    const struct roll_node *found;
+    struct roll listed;
     bool is_there;
 
-    reclaim_pin(node->reclaim, &pin);
-    is_there = peer_find_named(node, str_from_c(name), &facts);
-    if (is_there) {
-        *home = facts.home;
-        *out = (struct roll_node){.port = facts.port, .is_ram = facts.is_ram};
-        snprintf(out->name, sizeof out->name, "%s", name);
-        snprintf(out->host, sizeof out->host, "%.*s", STR_ARG(facts.host));
-    }
-    reclaim_unpin(node->reclaim, &pin);
+    roll_from_node(node, &listed);
+    found = roll_find(&listed, name);
+    is_there = found != NULL;
+    if (is_there)
+        *out = *found;
+    roll_fini(&listed);
     return is_there;
-}
-
-static int delete_peer(struct node *node, const char *name)
-{
-    return setting_delete(node, NULL, STR(""), SETTING_CLUSTER_NODE, str_from_c(name), STR(""));
 }
 
 static int remove_peer(const struct errand *errand, const char *name)
@@ -56,18 +46,70 @@ static int remove_peer(const struct errand *errand, const char *name)
     char error[MEMBER_ERROR_MAX];
     char door[MEMBER_URL_MAX];
     struct roll_node peer;
-    uint32_t home;
     int rc;
 
-    if (!find_peer(errand->node, name, &peer, &home))
+    if (!find_peer(errand->node, name, &peer))
         return ERR_NOT_FOUND;
     member_url(peer.host, peer.port, door);
-    if (membership_forget(errand->life->membership, door, error) != 0)
+    if (errand->life->membership && membership_forget(errand->life->membership, door, error) != 0)
         return errand_decline(errand, ERR_AGAIN, "no majority of the cluster's nodes answers: %s",
                               error);
-    rc = delete_peer(errand->node, name);
+    roll_fini(&errand->life->given_up); /* there is a majority again */
+    rc = life_delete_node(errand->node, &peer);
     cluster_life_follow(errand->life, errand->node);
     return rc;
+}
+
+static bool are_all_given_up(const struct errand *errand)
+{
+    uint32_t count;
+    uint32_t left = 0;
+    struct roll roll;
+    struct neighbour *others;
+
+    cluster_life_roll(errand->life, &roll);
+    others = cluster_life_others(errand->life, &roll, &count);
+    for (uint32_t i = 0; i < count; i++)
+        left += roll_find(&errand->life->given_up, others[i].name) == NULL;
+    mem_free(others);
+    roll_fini(&roll);
+    return left == 0;
+}
+
+/* Those that crashed had the majority. It ends when all others are forgotten: then nobody can have another opinion. */
+static int give_up(const struct errand *errand, const struct roll_node *peer)
+{
+    struct cluster_life *life = errand->life;
+    uint64_t end_ms = clock_mono_ms() + ALONE_MS;
+    char error[MEMBER_ERROR_MAX];
+    int rc = 0;
+
+    roll_add(&life->given_up, peer);
+    if (!are_all_given_up(errand))
+        return errand_decline(
+            errand, ERR_REFUSED,
+            "the nodes that are left are no majority. Start more of them; or forget all "
+            "others, too, when they are gone for good, and this one goes on alone");
+    if (history_go_alone(life, errand->node, error) != 0)
+        return errand_decline(errand, ERR_REFUSED, "%s", error);
+    for (uint32_t i = 0; i < life->given_up.count && rc == 0; i++)
+        while ((rc = life_delete_node(errand->node, &life->given_up.nodes[i])) != 0 &&
+               rc != ERR_NOT_FOUND && clock_mono_ms() < end_ms)
+            usleep(RETRY_US); /* until the catalog, too, has found the new majority */
+    roll_fini(&life->given_up);
+    cluster_life_follow(life, errand->node);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+/* A node that has lost its disk comes as a new one. What it had is gone, and so is its vote, which the majority may have needed. */
+static int remove_former_self(const struct errand *errand, const struct roll_node *former)
+{
+    int rc;
+
+    log_warn("a node comes back without its data: the queues that only it had are deleted",
+             "name=%s", former->name);
+    rc = remove_peer(errand, former->name);
+    return rc == ERR_AGAIN ? give_up(errand, former) : rc;
 }
 
 int task_admit(const struct errand *errand)
@@ -75,7 +117,8 @@ int task_admit(const struct errand *errand)
     json_int_t port = json_integer_value(json_object_get(errand->order, "port"));
     struct peer_facts facts = {.host = str_from_c(errand_text(errand, "host")),
                                .port = (uint16_t)port,
-                               .is_ram = strcmp(errand_text(errand, "type"), "ram") == 0};
+                               .is_ram = strcmp(errand_text(errand, "type"), "ram") == 0,
+                               .is_witness = strcmp(errand_text(errand, "type"), "witness") == 0};
     char error[MEMBER_ERROR_MAX] = "";
     char name[NODE_NAME_MAX];
     struct roll_node before;
@@ -89,14 +132,14 @@ int task_admit(const struct errand *errand)
         return errand_decline(errand, rc, "node %s cannot begin a cluster: %s",
                               errand_own_name(errand), error);
     facts.name = str_from_c(name);
-    /* One that has lost its disk comes as a new one: what it had is gone. */
-    if (!find_peer(errand->node, name, &before, &facts.home))
-        facts.home = new_home();
-    else if (json_is_true(json_object_get(errand->order, "is_new")) &&
-             (rc = remove_peer(errand, name)) == 0)
-        facts.home = new_home();
-    if (rc == 0)
-        rc = cluster_life_put(errand->node, &facts);
+    facts.home = new_home();
+    if (find_peer(errand->node, name, &before)) {
+        if (!json_is_true(json_object_get(errand->order, "is_new")))
+            facts.home = before.home;
+        else if ((rc = remove_former_self(errand, &before)) != 0)
+            return rc;
+    }
+    rc = cluster_life_put(errand->node, &facts);
     if (rc != 0)
         return errand_decline(errand, rc, "node %s cannot be put on the list: %s", name,
                               err_text(rc));
@@ -133,53 +176,10 @@ static bool does_run(const struct errand *errand, const struct roll_node *peer)
     return runs;
 }
 
-static bool are_all_given_up(const struct errand *errand)
-{
-    uint32_t count;
-    uint32_t left = 0;
-    struct roll roll;
-    struct neighbour *others;
-
-    cluster_life_roll(errand->life, &roll);
-    others = cluster_life_others(errand->life, &roll, &count);
-    for (uint32_t i = 0; i < count; i++)
-        left += roll_find(&errand->life->given_up, others[i].name) == NULL;
-    mem_free(others);
-    roll_fini(&roll);
-    return left == 0;
-}
-
-/* Those that crashed had the majority. It ends when all others are forgotten: then nobody can have another opinion. */
-static int give_up(const struct errand *errand, const struct roll_node *peer)
-{
-    struct cluster_life *life = errand->life;
-    uint64_t end_ms = clock_mono_ms() + ALONE_MS;
-    char error[MEMBER_ERROR_MAX];
-    int rc = 0;
-
-    roll_add(&life->given_up, peer);
-    if (!are_all_given_up(errand))
-        return errand_decline(
-            errand, ERR_REFUSED,
-            "the nodes that are left are no majority. Start more of them; or forget all "
-            "others, too, when they are gone for good, and this one goes on alone");
-    membership_go_alone(life->membership);
-    if (!membership_wait(life->membership, ALONE_MS, error))
-        return errand_decline(errand, ERR_REFUSED, "%s", error);
-    for (uint32_t i = 0; i < life->given_up.count && rc == 0; i++)
-        while ((rc = delete_peer(errand->node, life->given_up.nodes[i].name)) != 0 &&
-               rc != ERR_NOT_FOUND && clock_mono_ms() < end_ms)
-            usleep(RETRY_US); /* until the catalog, too, has found the new majority */
-    roll_fini(&life->given_up);
-    cluster_life_follow(life, errand->node);
-    return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
 int task_forget(const struct errand *errand)
 {
     char name[NODE_NAME_MAX];
     struct roll_node peer;
-    uint32_t home;
     int rc;
 
     if (!errand_node_name(errand, "node", name))
@@ -191,7 +191,7 @@ int task_forget(const struct errand *errand)
             "can be done with the --offline flag. Please consult the manual for "
             "rabbitmqctl for more information.");
     if (strcmp(name, errand_own_name(errand)) == 0 ||
-        (find_peer(errand->node, name, &peer, &home) && does_run(errand, &peer)))
+        (find_peer(errand->node, name, &peer) && does_run(errand, &peer)))
         return errand_decline(
             errand, ERR_REFUSED,
             "RabbitMQ on node %s must be stopped with 'rabbitmqctl -n %s stop_app' before "

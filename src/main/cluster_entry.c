@@ -5,8 +5,6 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "base/mem.h"
-#include "broker/administration.h"
 #include "main/cluster_state.h"
 
 #include <errno.h>
@@ -16,6 +14,8 @@
 
 #define ROUNDS 10U
 #define LOOK_MS 250U
+/* A node that waits asks the others again so often. */
+#define ASK_AGAIN_MS 2000U
 
 static int disagree(const struct cluster_life *life, const char *other, struct lines *errors)
 {
@@ -24,70 +24,32 @@ static int disagree(const struct cluster_life *life, const char *other, struct l
     return ERR_NOT_FOUND;
 }
 
-/* What a node that runs says. True: it has not heard of this one. */
-static bool is_forgotten(const struct cluster_life *life, const json_t *answer, uint64_t *cluster)
-{
-    struct roll theirs;
-    bool is_there;
-
-    if (!json_is_true(json_object_get(answer, "running")))
-        return false;
-    roll_read(answer, &theirs);
-    is_there = roll_find(&theirs, life_name(life)) != NULL;
-    if (is_there)
-        *cluster = theirs.cluster;
-    roll_fini(&theirs);
-    return !is_there;
-}
-
-/* Who was forgotten while it was away has to hear of it: it may not become a member of etcd again. `cluster`: of the others that
- * run; 0: none does. */
-static int ask_others(struct cluster_life *life, const struct roll *roll, uint64_t *cluster,
-                      struct lines *errors)
-{
-    const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
-    struct neighbour_reply *replies = mem_alloc_zero((roll->count + 1) * sizeof *replies);
-    uint32_t count;
-    struct neighbour *others = cluster_life_others(life, roll, &count);
-    int rc = 0;
-
-    *cluster = 0;
-    if (life->neighbours)
-        neighbours_ask(life->neighbours, others, count, &request, replies);
-    for (uint32_t i = 0; i < count; i++) {
-        if (is_forgotten(life, replies[i].body, cluster) && rc == 0)
-            rc = disagree(life, others[i].name, errors);
-        json_decref(replies[i].body);
-    }
-    mem_free(others);
-    mem_free(replies);
-    return rc;
-}
-
-/* The others have begun anew without this node (force_boot): what its member of etcd has is history. */
-static int follow_cluster(struct cluster_life *life, struct roll *roll, uint64_t cluster)
-{
-    int rc;
-
-    if (cluster == 0 || cluster == roll->cluster)
-        return 0;
-    log_info("the other nodes have begun their cluster anew, and this one follows", "%s", "");
-    roll->cluster = cluster;
-    rc = member_erase(life_directory(life));
-    return rc == 0 ? cluster_life_set_roll(life, roll) : rc;
-}
-
 struct waiting {
+    struct cluster_life *life;
+    const struct roll *roll;
     bool (*goes_on)(void *context);
-    void *context;
     uint64_t round_ends_ms;
     uint32_t rounds_left;
+    uint64_t ask_ms;
+    bool has_news; /* what it waits for will never come: the start has to begin again */
 };
+
+static bool hears_news(struct waiting *waiting)
+{
+    struct hearing heard;
+
+    if (waiting->life->begins_again || clock_mono_ms() < waiting->ask_ms)
+        return false;
+    history_ask(waiting->life, waiting->roll, &heard);
+    waiting->ask_ms = clock_mono_ms() + ASK_AGAIN_MS;
+    waiting->has_news = heard.cluster != waiting->roll->cluster || heard.forgotten_by[0] != '\0';
+    return waiting->has_news;
+}
 
 /* False: that was long enough. */
 static bool waits_on(struct waiting *waiting, const char *reason)
 {
-    if (!waiting->goes_on(waiting->context))
+    if (!waiting->goes_on(waiting->life->context) || hears_news(waiting))
         return false;
     if (clock_mono_ms() < waiting->round_ends_ms)
         return true;
@@ -103,7 +65,7 @@ static bool waits_on(struct waiting *waiting, const char *reason)
 static int wait_for_others(const struct cluster_life *life, struct waiting *waiting,
                            char reason[MEMBER_ERROR_MAX])
 {
-    while (!membership_wait(life->membership, LOOK_MS, reason))
+    while (!life_await_etcd(life, LOOK_MS, reason))
         if (!waits_on(waiting, reason))
             return -ETIMEDOUT;
     return 0;
@@ -137,28 +99,42 @@ static int restore_state(const struct cluster_life *life, char reason[MEMBER_ERR
     return rc;
 }
 
+/* A node is known by its home, since it may have been renamed. */
+static int check_listed(const struct cluster_life *life, const struct cluster_seat *seat,
+                        struct lines *errors)
+{
+    const struct roll_node *namesake;
+    struct roll listed = {0};
+    bool is_listed;
+
+    roll_from_catalog(agreed_first(seat->agreed), &listed);
+    namesake = roll_find(&listed, life_name(life));
+    is_listed =
+        namesake ? namesake->home == seat->home : roll_find_home(&listed, seat->home) != NULL;
+    roll_fini(&listed);
+    return is_listed ? 0 : disagree(life, "any other", errors);
+}
+
 static int take_seat(struct cluster_life *life, const struct roll *roll, struct waiting *waiting,
                      struct cluster_seat *seat, struct lines *errors)
 {
-    const struct roll nobody = {0};
     char reason[MEMBER_ERROR_MAX] = "";
-    bool has_data = member_has_data(life_directory(life));
-    bool begins = life->begins_again;
-    int rc = life_open_membership(life, begins ? &nobody : roll, begins && has_data, reason);
+    bool needs_state = life->begins_again && !member_has_data(life_directory(life));
+    int rc = life_open_etcd(life, roll, life->begins_again, reason);
 
     if (rc == 0)
         rc = wait_for_others(life, waiting, reason);
-    if (rc == 0 && begins && !has_data)
+    if (rc == 0 && needs_state)
         rc = restore_state(life, reason);
     if (rc == 0)
         rc = life_open_agreed(life, &seat->agreed, reason);
     if (rc == 0)
         rc = wait_for_catalog(seat->agreed, waiting, reason);
-    if (rc != 0)
+    if (rc != 0 && !waiting->has_news)
         lines_add(errors, "this node cannot go on in its cluster: %s", reason);
-    else if (!agreed_find_home(seat->agreed, str_from_c(life_name(life)), &seat->home))
-        rc = disagree(life, "any other", errors);
-    return rc;
+    seat->home = roll_find(roll, life_name(life))->home;
+    seat->history = roll->cluster;
+    return rc == 0 ? check_listed(life, seat, errors) : rc;
 }
 
 static void force_path(const struct cluster_life *life, char path[PATH_MAX])
@@ -166,45 +142,108 @@ static void force_path(const struct cluster_life *life, char path[PATH_MAX])
     (void)snprintf(path, PATH_MAX, "%s/" CLUSTER_FORCE_FILE, life_directory(life));
 }
 
-/* `cluster`: of others that run; then nothing has to be forced. */
-static bool is_forced(const struct cluster_life *life, uint64_t cluster)
+/* Nothing has to be forced while another node runs. */
+static bool is_forced(const struct cluster_life *life, const struct hearing *heard)
 {
     char path[PATH_MAX];
 
     force_path(life, path);
-    return access(path, F_OK) == 0 && (cluster == 0 || unlink(path) != 0);
+    if (heard->does_any_run)
+        (void)unlink(path);
+    return !heard->does_any_run && access(path, F_OK) == 0;
 }
 
-static int enter(struct cluster_life *life, struct roll *roll, struct waiting *waiting,
+/* Others drop their data when they hear of the new history, so it is saved only when it works. */
+static int force_seat(struct cluster_life *life, struct roll *roll, struct waiting *waiting,
+                      struct cluster_seat *seat, struct lines *errors)
+{
+    int rc;
+
+    history_begin(roll);
+    log_warn("forced start: this node begins a new history. Other nodes that run without reaching "
+             "it are a separate cluster until they restart",
+             "generation=%u", roll->generation);
+    rc = take_seat(life, roll, waiting, seat, errors);
+    return rc == 0 ? cluster_life_set_roll(life, roll) : rc;
+}
+
+static int try_to_enter(struct cluster_life *life, struct roll *roll, struct waiting *waiting,
+                        struct cluster_seat *seat, struct lines *errors)
+{
+    struct hearing heard;
+    int rc;
+
+    history_ask(life, roll, &heard);
+    waiting->has_news = false;
+    waiting->ask_ms = clock_mono_ms() + ASK_AGAIN_MS;
+    if (heard.forgotten_by[0] != '\0') /* it may not become a member of etcd again */
+        return disagree(life, heard.forgotten_by, errors);
+    log_info("this node takes part in its cluster", "nodes=%u generation=%u", roll->count,
+             heard.generation);
+    life->begins_again = is_forced(life, &heard);
+    if (life->begins_again) {
+        roll->generation = heard.generation;
+        return force_seat(life, roll, waiting, seat, errors);
+    }
+    rc = history_follow(life, roll, &heard);
+    return rc == 0 ? take_seat(life, roll, waiting, seat, errors) : rc;
+}
+
+/* Is the node started as what it was when it joined? */
+static int check_role(const struct cluster_life *life, const struct roll *roll,
+                      struct lines *errors)
+{
+    const struct roll_node *own = roll_find(roll, life_name(life));
+
+    if (!own)
+        lines_add(errors,
+                  "the cluster of this data directory has no node %s: start it under its old name, "
+                  "or use 'rabbitmqctl rename_cluster_node'",
+                  life_name(life));
+    else if (own->is_witness != life->configuration->settings.is_witness)
+        lines_add(errors,
+                  "this node joined its cluster %s --witness and has to start that way; to change "
+                  "that, reset it and let it join again",
+                  own->is_witness ? "with" : "without");
+    else
+        return 0;
+    return ERR_USAGE;
+}
+
+static int enter(struct cluster_life *life, struct roll *roll, bool (*goes_on)(void *context),
                  struct cluster_seat *seat, struct lines *errors)
 {
-    uint64_t cluster;
-    int rc = ask_others(life, roll, &cluster, errors);
+    struct waiting waiting = {.life = life,
+                              .roll = roll,
+                              .goes_on = goes_on,
+                              .round_ends_ms = clock_mono_ms() + ROUND_MS,
+                              .rounds_left = ROUNDS - 1};
+    int rc = check_role(life, roll, errors);
 
     if (rc != 0)
         return rc;
-    life->begins_again = is_forced(life, cluster);
-    rc = follow_cluster(life, roll, cluster);
-    return rc == 0 ? take_seat(life, roll, waiting, seat, errors) : rc;
+    life_warn_of_pair(roll);
+    while ((rc = try_to_enter(life, roll, &waiting, seat, errors)) != 0) {
+        agreed_close(seat->agreed);
+        seat->agreed = NULL;
+        cluster_life_leave(life);
+        if (!waiting.has_news)
+            break;
+    }
+    return rc;
 }
 
 int cluster_life_enter(struct cluster_life *life, bool (*goes_on)(void *context),
                        struct cluster_seat *seat, struct lines *errors)
 {
-    struct waiting waiting = {goes_on, life->context, clock_mono_ms() + ROUND_MS, ROUNDS - 1};
     struct roll roll;
     int rc = 0;
 
     *seat = (struct cluster_seat){.cookie = life->door ? life->cookie : NULL};
     cluster_life_roll(life, &roll);
     if (roll.count > 0)
-        rc = enter(life, &roll, &waiting, seat, errors);
+        rc = enter(life, &roll, goes_on, seat, errors);
     roll_fini(&roll);
-    if (rc != 0) {
-        agreed_close(seat->agreed);
-        *seat = (struct cluster_seat){0};
-        cluster_life_leave(life);
-    }
     return rc;
 }
 
@@ -214,11 +253,10 @@ static int delete_forgotten(struct node *node, const struct roll *roll)
     struct roll found;
     int rc = 0;
 
-    roll_from_catalog(node, &found);
+    roll_from_node(node, &found);
     for (uint32_t i = 0; i < found.count && rc == 0; i++)
-        if (!roll_find(roll, found.nodes[i].name))
-            rc = setting_delete(node, NULL, STR(""), SETTING_CLUSTER_NODE,
-                                str_from_c(found.nodes[i].name), STR(""));
+        if (!roll_find_home(roll, found.nodes[i].home))
+            rc = life_delete_node(node, &found.nodes[i]);
     roll_fini(&found);
     return rc;
 }
@@ -233,14 +271,16 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
         cluster_life_roll(life, &roll);
         rc = delete_forgotten(node, &roll);
         roll_fini(&roll);
-        if (rc == 0)
-            rc = life_renumber(life);
         force_path(life, path);
         if (rc == 0 && unlink(path) != 0)
             rc = -errno;
         if (rc != 0)
             log_error("the next start will be forced, too", "error='%s'", err_text(rc));
     }
+    /* The log may have records of dropped queues, whose numbers the new history gives to others. */
+    if (life->has_followed)
+        atomic_store(&node->wants_checkpoint, true);
+    life->has_followed = false;
     cluster_life_set_starting(life, NULL);
     life->begins_again = false;
     cluster_state_forget(life_directory(life));

@@ -58,39 +58,65 @@ int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
     return rc;
 }
 
-int life_open_membership(struct cluster_life *life, const struct roll *roll, bool is_last,
-                         char error[MEMBER_ERROR_MAX])
+int life_check_door(const struct cluster_life *life, char error[MEMBER_ERROR_MAX])
 {
-    struct arena texts = {0};
-    struct membership_setup setup = {
-        .directory = life_directory(life),
-        .cookie = life->cookie,
-        .name = life_name(life),
-        .host = life_host(life),
-        .port = life->door ? door_port(life->door) : 0,
-        .door = life->door,
-        .others = life_doors(life, roll, &texts),
-        .is_last = is_last,
-    };
-    int rc = ERR_REFUSED;
-
     if (!life->door)
         snprintf(error, MEMBER_ERROR_MAX,
                  "no other node can reach this one: its log says what is wrong with the port");
     else if (strlen(life->cookie->text) < COOKIE_LEAST)
-        snprintf(
-            error, MEMBER_ERROR_MAX,
-            "the cookie has fewer than %u letters, and it is all that keeps strangers out of a "
-            "cluster",
-            COOKIE_LEAST);
+        snprintf(error, MEMBER_ERROR_MAX,
+                 "the cookie has fewer than %u letters, and it is all that keeps strangers out of "
+                 "a cluster",
+                 COOKIE_LEAST);
     else
-        rc = membership_open(&setup, &life->membership, error);
+        return 0;
+    return ERR_REFUSED;
+}
+
+static int open_membership(struct cluster_life *life, const struct roll *roll, bool is_alone,
+                           char error[MEMBER_ERROR_MAX])
+{
+    struct arena texts = {0};
+    struct cookie cookie;
+    const struct membership_setup setup = {
+        .directory = life_directory(life),
+        .cookie = &cookie,
+        .name = life_name(life),
+        .host = life_host(life),
+        .port = door_port(life->door),
+        .door = life->door,
+        .others = is_alone ? NULL : life_doors(life, roll, &texts),
+        .is_last = is_alone && member_has_data(life_directory(life)),
+    };
+    int rc;
+
+    history_cookie(life, roll, &cookie);
+    rc = membership_open(&setup, &life->membership, error);
+    explicit_bzero(&cookie, sizeof cookie);
     arena_fini(&texts);
     return rc;
 }
 
+int life_open_etcd(struct cluster_life *life, const struct roll *roll, bool is_alone,
+                   char error[MEMBER_ERROR_MAX])
+{
+    int rc = life_check_door(life, error);
+
+    if (rc == 0)
+        rc = open_membership(life, roll, is_alone, error);
+    life->takes_part = rc == 0;
+    return rc;
+}
+
+bool life_await_etcd(const struct cluster_life *life, uint32_t timeout_ms,
+                     char error[MEMBER_ERROR_MAX])
+{
+    return !life->membership || membership_wait(life->membership, timeout_ms, error);
+}
+
 void cluster_life_leave(struct cluster_life *life)
 {
+    life->takes_part = false;
     membership_leave(life->membership);
     life->membership = NULL;
 }

@@ -90,11 +90,11 @@ static int ask_roll(const struct errand *errand, const char *name, struct roll *
 
 static json_t *describe_self(const struct errand *errand, const char *type, bool is_new)
 {
-    const char *at = strchr(errand_own_name(errand), '@');
+    bool is_witness = errand->life->configuration->settings.is_witness;
 
     return json_pack("{s:s, s:s, s:i, s:s, s:b}", "name", errand_own_name(errand), "host",
-                     at ? at + 1 : "localhost", "port", door_port(errand->life->door), "type", type,
-                     "is_new", is_new);
+                     life_host(errand->life), "port", door_port(errand->life->door), "type",
+                     is_witness ? "witness" : type, "is_new", is_new);
 }
 
 /* The others know of it first: if this ends half-way, it can be done again. */
@@ -144,7 +144,8 @@ int task_join(const struct errand *errand)
     if (rc != 0)
         return rc;
     cluster_life_roll(errand->life, &ours);
-    is_member = roll_find(&theirs, errand_own_name(errand)) && roll_find(&ours, name);
+    is_member = theirs.cluster == ours.cluster && roll_find(&theirs, errand_own_name(errand)) &&
+                roll_find(&ours, name);
     if (is_member)
         errand->answer->json = json_pack("{s:b}", "already_member", 1);
     else if (ours.count > 1) /* another cluster */
@@ -154,6 +155,20 @@ int task_join(const struct errand *errand)
     roll_fini(&theirs);
     roll_fini(&ours);
     return rc;
+}
+
+/* Only a start changes the history of a member (cluster_history.c). */
+static int take_nodes(struct cluster_life *life, struct roll *theirs)
+{
+    struct roll ours;
+
+    cluster_life_roll(life, &ours);
+    if (ours.count > 0) {
+        theirs->cluster = ours.cluster;
+        theirs->generation = ours.generation;
+    }
+    roll_fini(&ours);
+    return cluster_life_set_roll(life, theirs);
 }
 
 int task_learn_from(const struct errand *errand)
@@ -176,7 +191,7 @@ int task_learn_from(const struct errand *errand)
                             "Node %s is not in the cluster of node %s: join it with 'join_cluster'",
                             errand_own_name(errand), name);
     if (rc == 0)
-        rc = cluster_life_set_roll(errand->life, &theirs);
+        rc = take_nodes(errand->life, &theirs);
     roll_fini(&theirs);
     return rc;
 }
@@ -202,7 +217,7 @@ int task_change_type(const struct errand *errand)
                        &reply)) {
         roll_fini(&roll);
         roll_read(reply.body, &roll);
-        rc = cluster_life_set_roll(errand->life, &roll);
+        rc = take_nodes(errand->life, &roll);
     } else {
         rc = errand_decline(errand, ERR_REFUSED,
                             "no other node of the cluster can take note of that: %s", reply.error);

@@ -25,8 +25,7 @@ const char *life_directory(const struct cluster_life *life)
 
 const char *life_host(const struct cluster_life *life)
 {
-    const char *at = strchr(life_name(life), '@');
-    return at ? at + 1 : "localhost";
+    return node_name_host(life_name(life));
 }
 
 int cluster_life_init(struct cluster_life *life, struct lines *errors)
@@ -34,6 +33,7 @@ int cluster_life_init(struct cluster_life *life, struct lines *errors)
     int rc = roll_load(life_directory(life), &life->roll);
 
     pthread_mutex_init(&life->mutex, NULL);
+    pthread_mutex_init(&life->saving, NULL);
     if (rc != 0)
         lines_add(errors, "%s/cluster.json cannot be read, so nobody knows this node's cluster: %s",
                   life_directory(life), err_text(rc));
@@ -56,19 +56,13 @@ void cluster_life_fini(struct cluster_life *life)
     roll_fini(&life->given_up);
     roll_fini(&life->roll);
     pthread_mutex_destroy(&life->mutex);
-}
-
-static void copy_roll(const struct roll *from, struct roll *to)
-{
-    *to = (struct roll){.cluster = from->cluster};
-    for (uint32_t i = 0; i < from->count; i++)
-        roll_add(to, &from->nodes[i]);
+    pthread_mutex_destroy(&life->saving);
 }
 
 void cluster_life_roll(struct cluster_life *life, struct roll *out)
 {
     pthread_mutex_lock(&life->mutex);
-    copy_roll(&life->roll, out);
+    roll_copy(&life->roll, out);
     pthread_mutex_unlock(&life->mutex);
 }
 
@@ -102,7 +96,8 @@ const char *const *life_doors(const struct cluster_life *life, const struct roll
     return doors;
 }
 
-int cluster_life_set_roll(struct cluster_life *life, const struct roll *roll)
+/* `saving` is held. */
+static int save_roll(struct cluster_life *life, const struct roll *roll)
 {
     struct arena texts = {0};
     int rc = roll_save(life_directory(life), roll);
@@ -113,7 +108,7 @@ int cluster_life_set_roll(struct cluster_life *life, const struct roll *roll)
     }
     pthread_mutex_lock(&life->mutex);
     roll_fini(&life->roll);
-    copy_roll(roll, &life->roll);
+    roll_copy(roll, &life->roll);
     pthread_mutex_unlock(&life->mutex);
     if (life->membership)
         membership_set_others(life->membership, life_doors(life, roll, &texts));
@@ -121,38 +116,61 @@ int cluster_life_set_roll(struct cluster_life *life, const struct roll *roll)
     return 0;
 }
 
-void roll_from_catalog(struct node *node, struct roll *out)
+int cluster_life_set_roll(struct cluster_life *life, const struct roll *roll)
+{
+    int rc;
+
+    pthread_mutex_lock(&life->saving);
+    rc = save_roll(life, roll);
+    pthread_mutex_unlock(&life->saving);
+    return rc;
+}
+
+void roll_from_catalog(const struct catalog *catalog, struct roll *out)
 {
     struct peer_facts facts;
-    struct reclaim_pin pin;
     struct hamt_iter iter;
 
-    *out = (struct roll){0};
-    reclaim_pin(node->reclaim, &pin);
-    peers_iter_init(&iter, node);
+    settings_iter_init(&iter, catalog_settings(catalog), SETTING_CLUSTER_NODE);
     while (peer_next(&iter, &facts)) {
-        struct roll_node each = {.port = facts.port, .home = facts.home, .is_ram = facts.is_ram};
+        struct roll_node each = {.port = facts.port,
+                                 .home = facts.home,
+                                 .is_ram = facts.is_ram,
+                                 .is_witness = facts.is_witness};
         snprintf(each.name, sizeof each.name, "%.*s", STR_ARG(facts.name));
         snprintf(each.host, sizeof each.host, "%.*s", STR_ARG(facts.host));
         roll_add(out, &each);
     }
+}
+
+void roll_from_node(struct node *node, struct roll *out)
+{
+    struct reclaim_pin pin;
+
+    *out = (struct roll){0};
+    reclaim_pin(node->reclaim, &pin);
+    roll_from_catalog(node->catalog, out);
     reclaim_unpin(node->reclaim, &pin);
 }
 
 void cluster_life_follow(struct cluster_life *life, struct node *node)
 {
     struct roll found;
-    struct roll known;
+    struct roll now;
 
-    if (!life->membership || !node)
+    /* During a forced start the roll says who was forgotten offline, and the catalog does not yet. */
+    if (!life->takes_part || life->begins_again || !node)
         return;
-    roll_from_catalog(node, &found);
-    cluster_life_roll(life, &known);
-    found.cluster = known.cluster;
-    if (found.count > 0 && !roll_equals(&found, &known))
-        (void)!cluster_life_set_roll(life, &found);
+    pthread_mutex_lock(&life->saving);
+    roll_from_node(node, &found);
+    now = life->roll;
+    now.nodes = found.nodes;
+    now.count = found.count;
+    if (roll_find(&now, life_name(life)) && !roll_equals(&now, &life->roll) &&
+        save_roll(life, &now) == 0)
+        life_warn_of_pair(&now);
+    pthread_mutex_unlock(&life->saving);
     roll_fini(&found);
-    roll_fini(&known);
 }
 
 uint64_t cluster_new_number(void)
@@ -164,16 +182,14 @@ uint64_t cluster_new_number(void)
     return number >> 1 | 1;
 }
 
-int life_renumber(struct cluster_life *life)
+int life_delete_node(struct node *node, const struct roll_node *gone)
 {
-    struct roll roll;
-    int rc;
+    int rc = agreed_forget_home(node, gone->home);
 
-    cluster_life_roll(life, &roll);
-    roll.cluster = cluster_new_number();
-    rc = cluster_life_set_roll(life, &roll);
-    roll_fini(&roll);
-    return rc;
+    if (rc != 0)
+        return rc;
+    return setting_delete(node, NULL, STR(""), SETTING_CLUSTER_NODE, str_from_c(gone->name),
+                          STR(""));
 }
 
 static bool shows(struct node *node, const struct peer_facts *facts)

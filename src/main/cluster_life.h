@@ -21,11 +21,14 @@ struct cluster_life {
     struct door *door;             /* NULL: closed, so it can be in no cluster */
     struct neighbours *neighbours; /* likewise */
     struct membership *membership; /* NULL: not started */
+    _Atomic bool takes_part;       /* from its start as a member, or the founding, to its stop */
+    bool has_followed;             /* at this start it has left its history for a newer one */
     struct roll given_up;          /* forgotten while no majority could take note of it */
-    bool begins_again;             /* a start was forced, and does not wait for others */
+    _Atomic bool begins_again;     /* a start was forced, and does not wait for others */
     void (*lost)(void *context);   /* the node has to start again (struct agreed_setup) */
     void *context;                 /* of that, and of goes_on */
 
+    pthread_mutex_t saving; /* held while the roll and its file change; taken before `mutex` */
     pthread_mutex_t mutex;
     struct roll roll; /* under the mutex: all nodes, this one included; none: it is in no cluster */
     struct node *starting; /* likewise: it has links already, and no clients; NULL: none */
@@ -52,14 +55,15 @@ void cluster_life_leave(struct cluster_life *life);
 /* A node that runs begins a cluster, if it is in none. `error` says what is wrong. */
 MUST_CHECK int cluster_life_found(struct cluster_life *life, struct node *node,
                                   char error[MEMBER_ERROR_MAX]);
+/* The node runs and has no clients yet: put its name and port, and the configured name and tags of the cluster, in the catalog. */
+void cluster_life_announce(struct cluster_life *life, struct node *node);
 /* Clients are to find the queues of all nodes that run: wait for the links to these, for seconds at most. */
 void cluster_life_await_links(struct cluster_life *life, struct node *node);
 /* NULL: it does not start after all. */
 void cluster_life_set_starting(struct cluster_life *life, struct node *node);
 /* Names of those nodes whose queues `node` can use, or with NULL the one that starts; the caller's. */
 json_t *cluster_life_links(struct cluster_life *life, struct node *node);
-/* The node runs. After a forced start (force_boot) its cluster is another one from now on, which the others find when they come
- * back. */
+/* The node serves clients. */
 void cluster_life_started(struct cluster_life *life, struct node *node);
 /* Put a node on the cluster's list, or change what that says of it. Errors: as setting_put. */
 MUST_CHECK int cluster_life_put(struct node *node, const struct peer_facts *facts);

@@ -19,10 +19,47 @@ const char *life_host(const struct cluster_life *life);
 /* URLs of the others' doors, in `texts`. */
 const char *const *life_doors(const struct cluster_life *life, const struct roll *roll,
                               struct arena *texts);
-void roll_from_catalog(struct node *node, struct roll *out);
+/* Adds the nodes of `catalog` to `out`. */
+void roll_from_catalog(const struct catalog *catalog, struct roll *out);
+/* Fills `out` with those of a running node. */
+void roll_from_node(struct node *node, struct roll *out);
 /* A random number that is not 0 and fits a signed JSON integer. */
 uint64_t cluster_new_number(void);
-int life_renumber(struct cluster_life *life);
+/* Take a node off the catalog's list, and delete its queues. */
+MUST_CHECK int life_delete_node(struct node *node, const struct roll_node *gone);
+
+/* ---- cluster_history.c ---- */
+
+/* Make `roll` that of a new history. */
+void history_begin(struct roll *roll);
+/* The secret of etcd's members in that history. */
+void history_cookie(const struct cluster_life *life, const struct roll *roll, struct cookie *out);
+
+/* What the other nodes say. */
+struct hearing {
+    bool does_any_run; /* in this node's history, or a newer one */
+    uint64_t cluster;  /* of the newest history */
+    uint32_t generation;
+    char forgotten_by[NODE_NAME_MAX]; /* a running node whose list lacks this one; "": none */
+};
+void history_ask(struct cluster_life *life, const struct roll *roll, struct hearing *out);
+/* Leave the history of `roll` for the newest one. Errors: -errno. */
+MUST_CHECK int history_follow(struct cluster_life *life, struct roll *roll,
+                              const struct hearing *heard);
+/* A running node begins a new history without the others. ERR_REFUSED: `error` says why not. */
+MUST_CHECK int history_go_alone(struct cluster_life *life, struct node *node,
+                                char error[MEMBER_ERROR_MAX]);
+
+/* ---- cluster_identity.c ---- */
+
+/* Put a new cluster's first node and name in the catalog. */
+MUST_CHECK int life_put_founder(struct cluster_life *life, struct node *node);
+
+/* ---- cluster_warnings.c ---- */
+
+void life_warn_of_pair(const struct roll *roll);
+/* Give a "warning" to those of `nodes` (task_status) that an operator has to look at. */
+void life_add_warnings(const struct cluster_life *life, const struct roll *roll, json_t *nodes);
 
 /* ---- cluster_etcd.c ---- */
 
@@ -30,7 +67,13 @@ struct agreement_etcd_settings life_agreement_settings(const struct cluster_life
                                                        uint64_t author);
 int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
                      char error[MEMBER_ERROR_MAX]);
-int life_open_membership(struct cluster_life *life, const struct roll *roll, bool is_last,
-                         char error[MEMBER_ERROR_MAX]);
+/* `is_alone`: without the other nodes of `roll`. */
+int life_open_etcd(struct cluster_life *life, const struct roll *roll, bool is_alone,
+                   char error[MEMBER_ERROR_MAX]);
+/* As membership_wait. */
+bool life_await_etcd(const struct cluster_life *life, uint32_t timeout_ms,
+                     char error[MEMBER_ERROR_MAX]);
+/* ERR_REFUSED: this node can be in no cluster, and `error` says why. */
+MUST_CHECK int life_check_door(const struct cluster_life *life, char error[MEMBER_ERROR_MAX]);
 
 #endif

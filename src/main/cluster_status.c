@@ -10,10 +10,11 @@ int task_show(const struct errand *errand)
 
     cluster_life_follow(errand->life, errand->node);
     cluster_life_roll(errand->life, &roll);
-    errand->answer->json =
-        json_pack("{s:s, s:I, s:b, s:o, s:o}", "node", errand_own_name(errand), "cluster",
-                  (json_int_t)roll.cluster, "running", errand->node != NULL, "nodes",
-                  roll_describe(&roll), "links", cluster_life_links(errand->life, errand->node));
+    errand->answer->json = roll_write(&roll);
+    json_object_update_new(errand->answer->json,
+                           json_pack("{s:s, s:b, s:o}", "node", errand_own_name(errand), "running",
+                                     errand->node != NULL, "links",
+                                     cluster_life_links(errand->life, errand->node)));
     roll_fini(&roll);
     return 0;
 }
@@ -40,6 +41,7 @@ int task_status(const struct errand *errand)
             json_object_set(json_array_get(nodes, at), "status", replies[i].body);
         json_decref(replies[i].body);
     }
+    life_add_warnings(errand->life, &roll, nodes);
     mem_free(replies);
     mem_free(others);
     roll_fini(&roll);

@@ -36,6 +36,7 @@ static const struct {
     {"log-level", "tokkimq.log_level", required_argument},
     {"node-name", "tokkimq.node_name", required_argument},
     {"recover", "tokkimq.recover", no_argument},
+    {"witness", "tokkimq.witness", no_argument},
 };
 
 static const struct option other_options[] = {
@@ -81,6 +82,7 @@ static const char usage[] =
     "  --log FILE          append the log to FILE (default: stderr)\n"
     "  --log-level LEVEL   debug, info, warning, error ... (default: info)\n"
     "  --node-name NAME    name of the node (default: rabbit@HOST, or $RABBITMQ_NODENAME)\n"
+    "  --witness           only vote in the cluster: no queues, no listeners for clients\n"
     "  --version           print the version and exit\n"
     "  --help              print this and exit\n";
 

@@ -70,6 +70,7 @@ static void prepare_node(void *context, struct node *node)
     door_set_peers(program->door, node ? take_link : NULL, node);
     if (node) {
         own_exchanges_start(program->configuration, program->plugins_file, node);
+        cluster_life_announce(&program->cluster, node);
         cluster_life_await_links(&program->cluster, node);
     } else {
         cluster_life_set_starting(&program->cluster, NULL);

@@ -100,6 +100,8 @@ static struct node_settings node_settings_of(const struct settings *settings, st
         .limits = settings->limits,
         .shard_queues = shard_queues(),
         .name = name,
+        .is_witness = settings->is_witness,
+        .tags = settings->node_tags,
         .cluster_name = settings->cluster_name ? str_from_c(settings->cluster_name) : name,
         .default_queue_type =
             settings->default_queue_type ? str_from_c(settings->default_queue_type) : STR(""),
@@ -214,7 +216,7 @@ static int serve(struct node *node, const struct settings *settings,
                  const struct node_preparation *preparation, struct served_node *out,
                  struct lines *errors)
 {
-    int rc = open_listeners(node, settings, &out->tls, errors);
+    int rc = settings->is_witness ? 0 : open_listeners(node, settings, &out->tls, errors);
 
     if (rc == 0)
         rc = load(node, settings, errors);
@@ -270,6 +272,7 @@ int served_node_start(const struct settings *settings, struct str name,
     node_settings.spill = spill;
     node_settings.agreed = seat->agreed;
     node_settings.home = seat->home;
+    node_settings.history = seat->history;
     rc = make_node(settings, &node_settings, &definitions, &node, errors);
     if (rc != 0) {
         log_free(log);

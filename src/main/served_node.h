@@ -19,6 +19,7 @@ struct cluster_seat {
     const struct cookie *cookie; /* of its links; NULL: it can never be in one */
     struct agreed *agreed;       /* complete (broker/agreed.h); NULL: it is in none */
     uint32_t home;
+    uint64_t history; /* roll.cluster */
 };
 
 /* How many threads serve clients. */

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/size.h"
+#include "main/cluster_settings.h"
 #include "main/server_properties.h"
 #include "main/settings_keys.h"
 #include "main/tls_options.h"
@@ -516,6 +517,8 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
     if (vhost_defaults_take(settings, errors) != 0)
         rc = ERR_USAGE;
     if (server_properties_take(settings, errors) != 0)
+        rc = ERR_USAGE;
+    if (cluster_settings_take(settings, errors) != 0)
         rc = ERR_USAGE;
     allow_named_user(settings);
     settings->segment_bytes = settings->segment_bytes / 4096 * 4096;

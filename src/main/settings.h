@@ -54,6 +54,11 @@ struct settings {
     bool recovers;          /* go on after damage */
     const char *pid_file;   /* NULL: none */
 
+    /* Its cluster. */
+    bool is_witness;
+    struct str cluster_tags; /* a table */
+    struct str node_tags;    /* likewise */
+
     /* AMQP. */
     const char *address; /* for listeners that name none; NULL: all */
     struct listener_list listeners;

@@ -86,6 +86,7 @@ const struct setting_key setting_keys[] = {
           SIZE_MAX_BYTES),
     WORKS("tokkimq.log_segment_size", SETTING_SIZE, segment_bytes, 1U << 20, 1U << 30),
     WORKS("tokkimq.recover", SETTING_BOOL, recovers, 0, 0),
+    WORKS("tokkimq.witness", SETTING_BOOL, is_witness, 0, 0),
     WORKS("tokkimq.pid_file", SETTING_TEXT, pid_file, 0, 0),
 
     /* Listeners and connections. */
@@ -268,8 +269,8 @@ const struct setting_key setting_keys[] = {
     WORKS("cluster_name", SETTING_TEXT, cluster_name, 0, 0),
     LATER("cluster_formation.*", CLUSTER),
     LATER("cluster_partition_handling*", CLUSTER),
-    LATER("cluster_tags.*", CLUSTER),
-    LATER("node_tags.*", CLUSTER),
+    ITEM("cluster_tags.$", rule_any),
+    ITEM("node_tags.$", rule_any),
     TUNING("net_ticktime"),
     TUNING("metadata_store.*"),
     TUNING("mnesia_table_loading_retry_*"),

@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several brokers on this machine, each with a name and ports of its own, and the tools for them."""
 import atexit
+import contextlib
 import json
 import os
+import shutil
 import subprocess
 
-from broker import TokkiMQ, free_port
+from broker import SLOW, TokkiMQ, free_port
+from harness import until
+from wire import connect
 
 TOOLS_PATIENCE = 60 * float(os.environ.get("TOKKI_TEST_PATIENCE", "15")) / 15
 
@@ -18,9 +22,63 @@ class Node(TokkiMQ):
     def __init__(self, name, **options):
         self.name = f"{name}{os.getpid()}@localhost"
         self.far_port = free_port()
-        wrapper = ["env", f"RABBITMQ_NODENAME={self.name}", f"RABBITMQ_DIST_PORT={self.far_port}"]
-        super().__init__(wrapper=wrapper, **options)
+        super().__init__(**options)
         atexit.register(self.remove)
+
+    def command(self):
+        variables = [f"RABBITMQ_NODENAME={self.name}", f"RABBITMQ_DIST_PORT={self.far_port}"]
+        if os.path.exists(path := f"{self.directory}/rabbitmq.conf"):
+            variables.append(f"RABBITMQ_CONFIG_FILE={path}")
+        return ["env", *variables, *super().command()]
+
+    def configure(self, settings):
+        """Lines of rabbitmq.conf, for the next start."""
+        with open(f"{self.directory}/rabbitmq.conf", "w") as file:
+            file.write(f"loopback_users = none\n{settings}\n")
+
+    def await_log(self, text):
+        """Waits for a line since its last start."""
+        try:
+            until(lambda: text.encode() in self.log()[self.log_begin :] or not self.alive(), text, 3 * SLOW)
+            assert self.alive()
+        except AssertionError:
+            raise AssertionError(f"{self.name} did not log {text!r}:\n{self.log()[-3000:].decode(errors='replace')}") from None
+
+    def wait_ready(self):
+        self.await_log("startup complete")
+
+    def wipe(self):
+        """kill -9, and its disk is lost."""
+        self.kill()
+        shutil.rmtree(self.data)
+
+    def connect(self, **options):
+        return connect(port=self.port, **options)
+
+    @contextlib.contextmanager
+    def visit(self):
+        """A channel on a connection of its own."""
+        connection = self.connect()
+        yield connection.channel()
+        connection.end()
+
+    def declare(self, queue, arguments=None):
+        with self.visit() as channel:
+            channel.queue(queue, durable=True, exclusive=False, arguments=arguments or {})
+
+    def publish(self, queue, body):
+        """Persistent and confirmed."""
+        with self.visit() as channel:
+            channel.rpc("confirm.select")
+            channel.publish("", queue, body, {"delivery_mode": 2})
+            channel.confirms(1)
+
+    def take(self, queue):
+        with self.visit() as channel:
+            return channel.get(queue).body
+
+    def queues(self):
+        return sorted(self.ctl("-s", "list_queues", "name").split())
 
     def tool(self, *words, tool="rabbitmqctl", **variables):
         """Returns code, stdout and stderr."""

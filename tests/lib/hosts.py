@@ -18,9 +18,9 @@ import subprocess
 import sys
 import tempfile
 
-from broker import SLOW, TokkiMQ, answers
+from broker import TokkiMQ, answers
 from cluster import Node
-from harness import TOKKI, skip, until
+from harness import TOKKI, skip
 from management import Api
 from wire import connect
 
@@ -109,7 +109,7 @@ class Host(Node):
         self.api = Api(15672, host=self.address)
         self.boot(letter)
         self.configure(settings)
-        self.wrapper = [*self.on_host, "env", f"RABBITMQ_CONFIG_FILE={self.directory}/rabbitmq.conf"]
+        self.wrapper = [*self.on_host, "env"]
         self.wrapper += ["TOKKI_MANAGEMENT_PORT=15672", "TOKKI_METRICS_PORT=15692"]
         self.wrapper += self.clock_variables() if has_clock else []
         if starts:
@@ -126,18 +126,9 @@ class Host(Node):
         run("ip", "-batch", "-", script=outside)
         run(*self.on_host, "ip", "-batch", "-", script=inside)
 
-    def configure(self, settings):
-        """For the next start."""
-        with open(f"{self.directory}/rabbitmq.conf", "w") as file:
-            file.write(f"loopback_users = none\n{settings}\n")
-
     def serves(self):
         """Does its AMQP listener accept connections?"""
         return answers(self.port, self.address)
-
-    def wait_ready(self):
-        until(lambda: b"startup complete" in self.log()[self.log_begin :] or not self.alive(), "the start", 3 * SLOW)
-        assert self.alive(), self.log()[-3000:].decode(errors="replace")
 
     def connect(self, **options):
         return connect(self.address, self.port, **options)

@@ -111,6 +111,16 @@ static json_t *describe_cluster_name(const struct node *node)
     return name;
 }
 
+static void add_tags(const struct node *node, json_t *status)
+{
+    struct reclaim_pin pin;
+
+    reclaim_pin(node->reclaim, &pin);
+    json_object_set_new(status, "cluster_tags", json_of_table(node_cluster_tags(node)));
+    reclaim_unpin(node->reclaim, &pin);
+    json_object_set_new(status, "tags", json_of_table(node->settings.tags));
+}
+
 static json_t *describe_advice(const struct node *node)
 {
     json_t *array = json_array();
@@ -148,6 +158,9 @@ void get_node_status(struct request *request)
                   (json_int_t)limits->disk_free_bytes, "file_descriptors",
                   describe_descriptors(request->node), "totals", describe_totals(request->node)));
     json_object_set_new(status, "advice", describe_advice(request->node));
+    json_object_set_new(status, "history",
+                        json_integer((json_int_t)atomic_load(&request->node->peers.history)));
+    add_tags(request->node, status);
     row_add_alarm_times(request, status);
     request_answer(request, status);
 }

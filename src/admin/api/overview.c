@@ -59,6 +59,8 @@ static void add_facts(const struct request *request, json_t *overview)
 
     reclaim_pin(request->node->reclaim, &pin);
     row_add_text(request, overview, "cluster_name", node_cluster_name(request->node));
+    row_add(request, overview, "cluster_tags", json_of_table(node_cluster_tags(request->node)));
+    row_add(request, overview, "node_tags", json_of_table(request->node->settings.tags));
     reclaim_unpin(request->node->reclaim, &pin);
     row_add_word(request, overview, "management_version", RABBITMQ_VERSION);
     row_add_word(request, overview, "erlang_version", NO_ERLANG);

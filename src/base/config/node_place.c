@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,19 +18,40 @@
 
 /* ---- names ---- */
 
+static void find_own_host(char *host, size_t cap)
+{
+    const struct addrinfo hints = {.ai_flags = AI_CANONNAME};
+    const char *is_long = getenv("RABBITMQ_USE_LONGNAME");
+    struct addrinfo *found;
+
+    if (gethostname(host, cap - 1) != 0)
+        snprintf(host, cap, "localhost");
+    if (!is_long || strcmp(is_long, "true") != 0) {
+        host[strcspn(host, ".")] = '\0';
+    } else if (!strchr(host, '.') && getaddrinfo(host, NULL, &hints, &found) == 0) {
+        snprintf(host, cap, "%s", found->ai_canonname);
+        freeaddrinfo(found);
+    }
+}
+
 void node_name_fill(const char *name, char out[NODE_NAME_MAX])
 {
-    char host[200] = "localhost";
+    char host[200] = "";
 
     if (!name || name[0] == '\0')
         name = "rabbit";
-    if (gethostname(host, sizeof host - 1) != 0)
-        snprintf(host, sizeof host, "localhost");
-    host[strcspn(host, ".")] = '\0'; /* short names, as RabbitMQ's default */
-    if (strchr(name, '@'))
+    if (strchr(name, '@')) {
         snprintf(out, NODE_NAME_MAX, "%s", name);
-    else
-        snprintf(out, NODE_NAME_MAX, "%s@%s", name, host);
+        return;
+    }
+    find_own_host(host, sizeof host);
+    snprintf(out, NODE_NAME_MAX, "%s@%s", name, host);
+}
+
+const char *node_name_host(const char *name)
+{
+    const char *at = strchr(name, '@');
+    return at ? at + 1 : "localhost";
 }
 
 bool node_host_is_here(const char *host)

@@ -10,8 +10,11 @@
 
 #define NODE_NAME_MAX 300U
 
-/* "rabbit@host" for "rabbit", NULL or ""; the host is this machine, by its short name. */
+/* "rabbit@host" for "rabbit", NULL or ""; the host is this machine, by its short name unless $RABBITMQ_USE_LONGNAME is "true". */
 void node_name_fill(const char *name, char out[NODE_NAME_MAX]);
+
+/* The part behind the @ of a filled name. */
+const char *node_name_host(const char *name);
 
 /* Is it this machine, by its short or long name? */
 bool node_host_is_here(const char *host);

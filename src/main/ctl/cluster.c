@@ -3,15 +3,10 @@
 #include "main/ctl/cluster.h"
 
 #include "base/clock.h"
-#include "base/err.h"
-#include "cluster/roll.h"
 #include "main/ctl/ask.h"
-#include "main/ctl/far_node.h"
 #include "main/ctl/help.h"
 #include "main/ctl/status.h"
 
-#include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,80 +52,6 @@ int run_cluster_change(struct invocation *invocation, const struct command *comm
     print_result(invocation, &quiet);
     json_decref(answer);
     return EXIT_SUCCESS;
-}
-
-/* ---- a node that does not run: its files ---- */
-
-static int complain_of_files(const char *what, const char *why)
-{
-    fprintf(stderr, "Error:\n%s: %s\n", what, why);
-    return EXIT_UNAVAILABLE;
-}
-
-/* The next start of the node in `directory` does not wait for others. */
-static int force_start(const char *directory)
-{
-    char path[PATH_MAX];
-    FILE *file;
-
-    (void)snprintf(path, sizeof path, "%s/" CLUSTER_FORCE_FILE, directory);
-    file = fopen(path, "we");
-    if (!file || fclose(file) != 0)
-        return complain_of_files(path, strerror(errno));
-    return EXIT_SUCCESS;
-}
-
-int force_boot(struct invocation *invocation, const struct command *command)
-{
-    struct client_place place;
-
-    (void)command;
-    if (far_node_refuses(invocation))
-        return EXIT_UNAVAILABLE;
-    if (node_runs(invocation)) {
-        fprintf(stderr, "Error: this command requires the 'rabbit' app to be stopped on the target "
-                        "node. Stop it with 'rabbitmqctl stop_app'.\n");
-        return EXIT_USAGE;
-    }
-    client_find_place(invocation, &place);
-    return force_start(place.data_dir);
-}
-
-static int forget_offline(struct invocation *invocation, const struct command *command)
-{
-    struct client_place place;
-    char name[NODE_NAME_MAX];
-    struct roll roll;
-    int code = EXIT_SUCCESS;
-    int rc;
-
-    if (far_node_refuses(invocation))
-        return EXIT_UNAVAILABLE;
-    if (node_answers(invocation)) {
-        fprintf(stderr, "Error: this command requires the target node to be stopped.\n");
-        return EXIT_USAGE;
-    }
-    print_remark(invocation, command->banner);
-    client_find_place(invocation, &place);
-    node_name_fill(invocation->arguments[0], name);
-    rc = roll_load(place.data_dir, &roll);
-    if (rc == 0 && !roll_find(&roll, name)) {
-        fprintf(stderr, "Error:\nThe node selected is not in the cluster.\n");
-        code = EXIT_UNAVAILABLE;
-    } else if (rc == 0) {
-        roll_remove(&roll, name);
-        rc = roll_save(place.data_dir, &roll);
-    }
-    roll_fini(&roll);
-    if (rc != 0)
-        return complain_of_files(place.data_dir, err_text(rc));
-    return code == EXIT_SUCCESS ? force_start(place.data_dir) : code;
-}
-
-int forget_node(struct invocation *invocation, const struct command *command)
-{
-    return invocation->is_offline ? forget_offline(invocation, command)
-                                  : run_cluster_change(invocation, command);
 }
 
 /* ---- all nodes ---- */
@@ -204,6 +125,28 @@ static json_t *alarms_of(const json_t *nodes)
     return alarms;
 }
 
+static json_t *warnings_of(const json_t *nodes)
+{
+    json_t *warnings = json_array();
+    const json_t *node;
+    size_t i;
+
+    json_array_foreach(nodes, i, node)
+    {
+        if (json_object_get(node, "warning"))
+            json_array_append(warnings, json_object_get(node, "warning"));
+    }
+    return warnings;
+}
+
+/* Members that RabbitMQ 3 does not have are left out while they are empty. Takes `value`. */
+static void add_if_any(json_t *cluster, const char *name, json_t *value)
+{
+    if (json_array_size(value) > 0 || json_object_size(value) > 0)
+        json_object_set(cluster, name, value);
+    json_decref(value);
+}
+
 static json_t *describe_cluster(const json_t *nodes, const char *cluster_name)
 {
     json_t *maintenance = json_object();
@@ -246,6 +189,27 @@ static void print_names(const char *heading, json_t *names)
     json_decref(names);
 }
 
+/* Likewise; no section without names. */
+static void print_if_any(const char *heading, json_t *names)
+{
+    if (json_array_size(names) > 0)
+        print_names(heading, json_incref(names));
+    json_decref(names);
+}
+
+static void print_tags(json_t *tags)
+{
+    const char *name;
+    const json_t *value;
+
+    if (json_object_size(tags) > 0)
+        print_heading("Cluster Tags");
+    json_object_foreach(tags, name, value)
+    {
+        printf("%s: %s\n", name, text_in(tags, name));
+    }
+}
+
 static void print_version(const json_t *node)
 {
     printf("%s: RabbitMQ %s, as TokkiMQ %s\n", text_in(node, "name"),
@@ -283,16 +247,17 @@ static void print_running(const char *heading, const json_t *nodes,
     }
 }
 
-static void print_cluster(const json_t *nodes, const char *cluster_name)
+static void print_cluster(const json_t *nodes, const char *cluster_name, json_t *tags)
 {
-    json_t *ram_nodes = names_of(nodes, "ram");
     json_t *alarms = alarms_of(nodes);
 
     print_heading("Basics");
     printf("Cluster name: %s\n", cluster_name);
+    print_tags(tags);
+    print_if_any("Warnings", warnings_of(nodes));
     print_names("Disk Nodes", names_of(nodes, "disc"));
-    if (json_array_size(ram_nodes) > 0)
-        print_names("RAM Nodes", json_incref(ram_nodes));
+    print_if_any("RAM Nodes", names_of(nodes, "ram"));
+    print_if_any("Witness Nodes", names_of(nodes, "witness"));
     print_names("Running Nodes", names_of(nodes, NULL));
     print_running("Versions", nodes, print_version);
     print_running("Maintenance status", nodes, print_maintenance);
@@ -301,7 +266,6 @@ static void print_cluster(const json_t *nodes, const char *cluster_name)
     print_heading("Network Partitions");
     puts("(none)");
     print_running("Listeners", nodes, print_listeners);
-    json_decref(ram_nodes);
     json_decref(alarms);
 }
 
@@ -310,16 +274,21 @@ int show_cluster_status(struct invocation *invocation, const struct command *com
     json_t *status;
     json_t *nodes;
     json_t *cluster;
+    json_t *tags;
     char name[1000];
     int code = ask_node(invocation, command, &status);
 
     if (code != EXIT_SUCCESS)
         return code;
     snprintf(name, sizeof name, "%s", text_in(status, "cluster_name"));
+    tags = json_incref(json_object_get(status, "cluster_tags"));
     nodes = gather_nodes(invocation, status);
     cluster = describe_cluster(nodes, name);
+    add_if_any(cluster, "cluster_tags", tags);
+    add_if_any(cluster, "witness_nodes", names_of(nodes, "witness"));
+    add_if_any(cluster, "warnings", warnings_of(nodes));
     if (!print_as_data(invocation, cluster))
-        print_cluster(nodes, name);
+        print_cluster(nodes, name, json_object_get(cluster, "cluster_tags"));
     json_decref(cluster);
     json_decref(nodes);
     return EXIT_SUCCESS;

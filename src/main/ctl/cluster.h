@@ -12,6 +12,7 @@ int await_online_nodes(struct invocation *invocation, const struct command *comm
 int run_cluster_change(struct invocation *invocation, const struct command *command);
 int force_boot(struct invocation *invocation, const struct command *command);
 int forget_node(struct invocation *invocation, const struct command *command);
+int rename_nodes(struct invocation *invocation, const struct command *command);
 
 json_t *join_body(const struct invocation *invocation);
 json_t *node_body(const struct invocation *invocation);

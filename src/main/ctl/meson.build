@@ -9,6 +9,7 @@ ctl_sources += files(
   'checks.c',
   'client.c',
   'cluster.c',
+  'cluster_offline.c',
   'commands.c',
   'commands_access.c',
   'commands_live.c',

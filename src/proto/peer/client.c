@@ -167,6 +167,8 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
                  STR_ARG(client->name), STR_ARG(hello->name));
         return LINK_BROKEN;
     }
+    mem_free((void *)(uintptr_t)client->name.data);
+    client->name = str_dup(hello->name); /* it may have been renamed */
     client->pause_ms = PAUSE_MS_MIN;
     client->place = 0;
     client->seen = 0;

@@ -35,13 +35,14 @@ int peer_note_read(struct cursor *in, struct peer_note *out)
 
 void peer_hello_write(struct writer *w, const struct peer_hello *hello)
 {
-    peer_frame_begin(w, PEER_HELLO, 5 + 4 + 12 + 1 + hello->name.len);
+    peer_frame_begin(w, PEER_HELLO, 5 + 4 + 12 + 1 + hello->name.len + 8);
     writer_bytes(w, "TOKKI", 5);
     writer_u16(w, hello->lowest);
     writer_u16(w, hello->highest);
     writer_u64(w, hello->start);
     writer_u32(w, hello->home);
     writer_shortstr(w, hello->name);
+    writer_u64(w, hello->history);
 }
 
 /* Later versions may add something. */
@@ -54,6 +55,8 @@ int peer_hello_read(struct cursor *in, struct peer_hello *out)
     out->start = cursor_u64(in);
     out->home = cursor_u32(in);
     out->name = cursor_shortstr(in);
+    out->has_history = cursor_left(in) >= 8;
+    out->history = out->has_history ? cursor_u64(in) : 0;
     return !in->failed && str_equals(magic, STR("TOKKI")) ? 0 : ERR_CORRUPT;
 }
 

@@ -13,7 +13,7 @@
  *
  * The node that has dialled uses queues of the other one, the home. "->": it says this to the home.
  *
- *     HELLO     <-> "TOKKI" lowest version:16 highest:16 start:64 node's number:32 name
+ *     HELLO     <-> "TOKKI" lowest version:16 highest:16 start:64 node's number:32 name history:64
  *     NOTE      how:8 consumer:32 count:32 number:64, for these types:
  *       BEAT      <-> nothing: I live
  *       PLACE     ->  number: what follows was decided when the catalog was there
@@ -85,6 +85,8 @@ struct peer_hello {
     uint64_t start; /* random: another one after each start of the node */
     uint32_t home;  /* queue_home of its queues */
     struct str name;
+    uint64_t history; /* struct peers */
+    bool has_history; /* when read: older versions send none */
 };
 
 struct peer_note {

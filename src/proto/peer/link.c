@@ -70,6 +70,11 @@ static enum link_progress greet(struct peer_link *link, enum peer_frame type, st
     if (type != PEER_HELLO || peer_hello_read(in, &hello) != 0 ||
         hello.highest < PEER_VERSION_LOWEST || hello.lowest > PEER_VERSION_HIGHEST)
         return LINK_BROKEN;
+    if (hello.has_history && hello.history != atomic_load(&link->links->node->peers.history)) {
+        log_warn_rarely("SPLIT CLUSTER: no link to a node that has another history",
+                        "node='%.*s' see='rabbitmqctl cluster_status'", STR_ARG(hello.name));
+        return LINK_BROKEN;
+    }
     link->is_greeted = true;
     link->start = hello.start;
     return link->end->greeted(link, &hello);
@@ -151,6 +156,7 @@ static void send_hello(struct peer_link *link)
         .start = link->links->start,
         .home = node->home,
         .name = node->settings.name,
+        .history = atomic_load(&node->peers.history),
     };
     struct writer w = writer_of(stream_reserve(&link->stream, 512), 512);
 

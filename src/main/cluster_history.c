@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps apart the histories that arise when an operator makes a node go on without a majority.
+ *
+ * Nobody can tell a dead node from one that is cut off, so the nodes that were left behind may still run. Three rules hold:
+ * 1. Each history has its own certificates for etcd, so no member or client of etcd reaches another history.
+ * 2. Links between nodes compare the history's number, so no message crosses.
+ * 3. A node changes its history only while it starts, and only for a higher generation. */
+#include "main/cluster_life_internal.h"
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <stdio.h>
+#include <string.h>
+
+void history_begin(struct roll *roll)
+{
+    roll->cluster = cluster_new_number();
+    roll->generation++;
+}
+
+void history_cookie(const struct cluster_life *life, const struct roll *roll, struct cookie *out)
+{
+    if (roll->generation == 0)
+        *out = *life->cookie;
+    else
+        cookie_derive(life->cookie, roll->cluster, out);
+}
+
+static void hear(const struct roll *ours, uint32_t home, const char *who, const json_t *answer,
+                 struct hearing *heard)
+{
+    bool runs = json_is_true(json_object_get(answer, "running"));
+    struct roll theirs;
+
+    roll_read(answer, &theirs);
+    if (theirs.cluster == ours->cluster || theirs.generation > ours->generation) {
+        bool knows_us = roll_find_home(&theirs, home) != NULL;
+        heard->does_any_run |= runs;
+        if (runs && !knows_us)
+            snprintf(heard->forgotten_by, sizeof heard->forgotten_by, "%s", who);
+        if (knows_us && theirs.generation > heard->generation) {
+            heard->cluster = theirs.cluster;
+            heard->generation = theirs.generation;
+        }
+    } else if (runs) {
+        log_warn_rarely(
+            "SPLIT CLUSTER: a node runs with another history, which this one does not follow",
+            "node=%s", who);
+    }
+    roll_fini(&theirs);
+}
+
+void history_ask(struct cluster_life *life, const struct roll *roll, struct hearing *out)
+{
+    const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
+    struct neighbour_reply *replies = mem_alloc_zero((roll->count + 1) * sizeof *replies);
+    uint32_t home = roll_find(roll, life_name(life))->home;
+    uint32_t count;
+    struct neighbour *others = cluster_life_others(life, roll, &count);
+
+    *out = (struct hearing){.cluster = roll->cluster, .generation = roll->generation};
+    if (life->neighbours)
+        neighbours_ask(life->neighbours, others, count, &request, replies);
+    for (uint32_t i = 0; i < count; i++) {
+        hear(roll, home, others[i].name, replies[i].body, out);
+        json_decref(replies[i].body);
+    }
+    mem_free(others);
+    mem_free(replies);
+}
+
+int history_follow(struct cluster_life *life, struct roll *roll, const struct hearing *heard)
+{
+    int rc;
+
+    if (heard->cluster == roll->cluster)
+        return 0;
+    log_warn("another node was forced to start, and this one follows it: what was declared without "
+             "that node is dropped",
+             "generation=%u", heard->generation);
+    roll->cluster = heard->cluster;
+    roll->generation = heard->generation;
+    life->has_followed = true;
+    rc = member_erase(life_directory(life));
+    return rc == 0 ? cluster_life_set_roll(life, roll) : rc;
+}
+
+int history_go_alone(struct cluster_life *life, struct node *node, char error[MEMBER_ERROR_MAX])
+{
+    struct cookie cookie;
+    struct roll roll;
+    int rc;
+
+    snprintf(error, MEMBER_ERROR_MAX, "the log says more");
+    cluster_life_roll(life, &roll);
+    history_begin(&roll);
+    rc = cluster_life_set_roll(life, &roll);
+    if (rc == 0) {
+        atomic_store(&node->peers.history, roll.cluster);
+        history_cookie(life, &roll, &cookie);
+        membership_go_alone(life->membership, &cookie);
+        explicit_bzero(&cookie, sizeof cookie);
+    }
+    roll_fini(&roll);
+    return rc == 0 && life_await_etcd(life, ROUND_MS, error) ? 0 : ERR_REFUSED;
+}
