@@ -479,8 +479,7 @@ void definitions_read(const json_t *const *documents, size_t count, const struct
         reader.section = &sections[i];
         for (size_t j = 0; j < count && !(vhost && reader.section->is_of_node); j++)
             read_section(&reader, documents[j]);
-        if (reader.section->read == read_new_vhost)
-            import_end_turn(&out->import);
+        import_end_turn(&out->import);
     }
     mem_free(reader.table.start);
 }

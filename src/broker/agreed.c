@@ -216,6 +216,7 @@ void agreed_close(struct agreed *agreed)
     free_entries(agreed->entries);
     free_entries(agreed->taken);
     mem_free(agreed->proposals.items);
+    mem_free(agreed->retries.items);
     mem_free(agreed->answers.items);
     pthread_cond_destroy(&agreed->changed);
     pthread_mutex_destroy(&agreed->mutex);

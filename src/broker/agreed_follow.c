@@ -34,6 +34,8 @@ static void propose(struct agreed *agreed, const struct catalog_command *command
     proposal_encode(command, &w);
     BUG_ON(w.failed, "a command of kind %u cannot be proposed", command->kind);
     proposal.number = agreement_add(agreed->agreement, str_of(w.start, size));
+    proposal.kind = command->kind;
+    proposal.vhost = command->vhost_incarnation;
     *RING_PUSH(&agreed->proposals, struct own_proposal) = proposal;
     mem_free(w.start);
 }
@@ -60,6 +62,7 @@ void agreed_propose(struct operation *operation, struct broker_shard *here,
     struct own_proposal proposal = {.operation = operation, .applied = applied};
 
     if (command->kind == CATALOG_QUEUE_DECLARE) {
+        proposal.home = command->queue_declare.home;
         proposal.shard = command->queue_declare.shard;
         proposal.slot = command->queue_declare.slot;
     }
@@ -222,13 +225,16 @@ void agreed_follow(struct broker_shard *here)
         mem_free(first);
     }
     agreed_answer_all(here);
+    agreed_retry_all(here);
     if (UNLIKELY(here->shard->stopping) && agreed->proposals.count > 0 && is_alone(agreed))
         decide_alone(here, agreed);
 }
 
 bool agreed_is_due(const struct broker_shard *here)
 {
-    return here->node->agreed && here->node->agreed->taken;
+    const struct agreed *agreed = here->node->agreed;
+
+    return agreed && (agreed->taken || (agreed->retries.count > 0 && agreed->proposals.count == 0));
 }
 
 void agreed_committing(struct broker_shard *here)

@@ -19,6 +19,9 @@ struct own_proposal {
     uint64_t number;
     struct operation *operation; /* NULL: others follow that belong to it */
     catalog_applied applied;
+    enum catalog_command_kind kind;
+    uint64_t vhost; /* its incarnation */
+    uint32_t home; /* of a new queue */
     uint32_t slot; /* of a queue that is to be here */
     uint16_t shard;
 };
@@ -49,9 +52,13 @@ struct agreed {
     struct waiting_entry *taken;
     bool has_begun;
     struct ring proposals; /* struct own_proposal */
+    struct ring retries; /* agreed_pending.c */
     struct ring answers;   /* agreed_answers.c */
     struct timer timer;    /* for the first of them */
 };
+
+/* Go on with operations that have waited for earlier proposals (agreed_retry). */
+void agreed_retry_all(struct broker_shard *here);
 
 /* Let go of answers that have waited long enough. */
 void agreed_answer_all(struct broker_shard *here);

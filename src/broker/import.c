@@ -28,6 +28,7 @@ struct import_call {
     struct import import;  /* what is to be written down */
     struct lines left_out; /* what could not be made */
     uint32_t next;         /* piece to be written down, then to be applied */
+    bool waits; /* the next piece is applied when all requests have ended */
     bool drops;            /* pieces are only deleted */
     uint32_t under_way;    /* requests that have not ended, and 1 while there are pieces */
     int status;            /* the first failure */
@@ -52,6 +53,16 @@ static void end_one(struct import_call *self)
         call_end(&self->call, self->status);
 }
 
+static void apply_step(struct call *call, struct shard *shard);
+
+/* A piece builds on what came before. In a cluster that is in the catalog only when its requests have ended. */
+static void apply_next(struct import_call *self, struct broker_shard *here)
+{
+    self->waits = here->node->agreed && self->under_way > 1;
+    if (!self->waits)
+        call_go_on(&self->call, here->shard, apply_step);
+}
+
 /* ---- requests ---- */
 
 static struct operation begin_one(struct import_call *self, operation_step done)
@@ -63,13 +74,15 @@ static struct operation begin_one(struct import_call *self, operation_step done)
 static void on_made(struct operation *operation, struct broker_shard *here)
 {
     struct import_call *self = operation->context;
+    bool waits = self->waits; /* else this may be the end of `self` */
 
-    (void)here;
     if (operation->refusal.code == REFUSAL_INTERNAL_ERROR)
-        self->status = ERR_STOPPED; /* the log has failed */
+        self->status = ERR_STOPPED; /* the log has failed, or the cluster has no majority */
     else if (operation->refusal.code != 0)
         lines_add(&self->left_out, "%s", operation->refusal.text);
     end_one(self);
+    if (waits)
+        apply_next(self, here);
 }
 
 static void on_setting_changed(struct operation *operation, struct broker_shard *here)
@@ -175,13 +188,41 @@ static void make(struct import_call *self, struct broker_shard *here,
 /* ---- pieces ---- */
 
 struct piece_name {
-    char text[16];
+    char text[24];
 };
 
-static struct str name_piece(struct piece_name *name, uint32_t number)
+/* Nodes of a cluster may import at the same time, so each has its own pieces. */
+static struct str name_piece(struct piece_name *name, const struct node *node, uint32_t number)
 {
-    (void)snprintf(name->text, sizeof name->text, "%u", number);
+    if (node->agreed && node->home != 0)
+        (void)snprintf(name->text, sizeof name->text, "%u@%u", number, node->home);
+    else
+        (void)snprintf(name->text, sizeof name->text, "%u", number);
     return str_from_c(name->text);
+}
+
+/* Those that this node has left have numbers without a gap. False: there are none. */
+static bool find_pieces(const struct node *node, const struct setting_set *settings, uint32_t *first, bool *has_last)
+{
+    const struct setting *piece;
+    struct hamt_iter iter;
+
+    *first = UINT32_MAX;
+    *has_last = false;
+    settings_iter_init(&iter, settings, SETTING_IMPORT);
+    while ((piece = setting_next(&iter))) {
+        struct piece_name name;
+        uint32_t number;
+        bool is_last;
+        (void)snprintf(name.text, sizeof name.text, "%.*s", STR_ARG(piece->name));
+        number = (uint32_t)strtoul(name.text, NULL, 10);
+        if (!str_equals(piece->name, name_piece(&name, node, number)))
+            continue;
+        *first = MIN(*first, number);
+        (void)import_piece_read(piece->value, &is_last);
+        *has_last |= is_last;
+    }
+    return *first != UINT32_MAX;
 }
 
 /* Apply a piece and delete it, in this turn. */
@@ -208,7 +249,7 @@ static void apply_step(struct call *call, struct shard *shard)
     struct piece_name name;
     const struct setting *piece =
         settings_find(catalog_working_settings(here->node->catalog), SETTING_IMPORT,
-                      name_piece(&name, self->next++), STR(""));
+                      name_piece(&name, here->node, self->next++), STR(""));
 
     if (shard->stopping)
         self->status = ERR_STOPPED;
@@ -217,7 +258,7 @@ static void apply_step(struct call *call, struct shard *shard)
         return;
     }
     apply_piece(self, here, piece);
-    call_go_on(call, shard, apply_step);
+    apply_next(self, here);
 }
 
 static void write_piece(struct import_call *self, struct broker_shard *here, uint32_t number)
@@ -228,7 +269,7 @@ static void write_piece(struct import_call *self, struct broker_shard *here, uin
     struct piece_name name;
     struct catalog_command put = {
         .kind = CATALOG_SETTING_PUT,
-        .setting = {.kind = SETTING_IMPORT, .name = name_piece(&name, number)}};
+        .setting = {.kind = SETTING_IMPORT, .name = name_piece(&name, here->node, number)}};
 
     import_piece_write(piece, number + 1 == self->import.count, &w);
     put.setting.value = str_of(w.start, writer_len(&w));
@@ -254,19 +295,17 @@ static void write_step(struct call *call, struct shard *shard)
         return;
     }
     self->next = 0;
-    call_go_on(call, shard, apply_step);
-}
-
-static size_t count_pieces(const struct setting_set *settings)
-{
-    return settings->kinds[SETTING_IMPORT].entries.count;
+    apply_next(self, broker_of(shard));
 }
 
 static void begin_step(struct call *call, struct shard *shard)
 {
     struct import_call *self = CONTAINER_OF(call, struct import_call, call);
+    const struct node *node = broker_of(shard)->node;
+    uint32_t first;
+    bool has_last;
 
-    if (count_pieces(catalog_working_settings(broker_of(shard)->node->catalog)) > 0) {
+    if (find_pieces(node, catalog_working_settings(node->catalog), &first, &has_last)) {
         self->status = ERR_IN_USE;
         end_one(self);
         return;
@@ -311,27 +350,6 @@ int import_run(struct node *node, const struct identity *by, struct import *impo
     return run(node, self, begin_step, left_out);
 }
 
-/* Those that are left have numbers without a gap. False: there are none. */
-static bool find_pieces(const struct node *node, uint32_t *first, bool *has_last)
-{
-    const struct setting_set *settings = catalog_settings(node->catalog);
-    const struct setting *piece;
-    struct hamt_iter iter;
-    bool is_last;
-
-    *first = UINT32_MAX;
-    *has_last = false;
-    settings_iter_init(&iter, settings, SETTING_IMPORT);
-    while ((piece = setting_next(&iter))) {
-        char number[16];
-        (void)snprintf(number, sizeof number, "%.*s", STR_ARG(piece->name));
-        *first = MIN(*first, (uint32_t)strtoul(number, NULL, 10));
-        (void)import_piece_read(piece->value, &is_last);
-        *has_last |= is_last;
-    }
-    return *first != UINT32_MAX;
-}
-
 int import_resume(struct node *node)
 {
     struct import_call *self;
@@ -343,7 +361,7 @@ int import_resume(struct node *node)
     int rc;
 
     reclaim_pin(node->reclaim, &pin);
-    is_there = find_pieces(node, &first, &has_last);
+    is_there = find_pieces(node, catalog_settings(node->catalog), &first, &has_last);
     reclaim_unpin(node->reclaim, &pin);
     if (!is_there)
         return 0;

@@ -29,8 +29,7 @@ struct import {
 /* Add the making of something (borrowed); version and incarnation need not be set. They are applied
  * in this order. ERR_TOO_BIG: a name above 255 bytes, or more than about 128 KiB in all. */
 MUST_CHECK int import_add(struct import *import, struct catalog_command *command);
-/* What follows is applied in a later turn: what is made in a vhost needs one that everybody can
- * see. */
+/* What follows is applied in a later turn, when all before it is in the catalog: a queue needs its vhost and policies. */
 void import_end_turn(struct import *import);
 void import_free(struct import *import);
 

@@ -2,7 +2,9 @@
 /* As RabbitMQ, it counts queues only while there are few: with many, chance spreads them as well. */
 #include "broker/locator.h"
 
+#include "broker/agreed.h"
 #include "broker/peers.h"
+#include "broker/room.h"
 #include "core/table.h"
 
 #include <sys/random.h>
@@ -48,18 +50,6 @@ static uint32_t pick(const uint32_t *homes, uint32_t count)
     return homes[chance % count];
 }
 
-static size_t count_queues(const struct hamt *vhosts)
-{
-    const struct vhost *vhost;
-    struct hamt_iter iter;
-    size_t count = 0;
-
-    hamt_iter_init(&iter, vhosts);
-    while ((vhost = catalog_next_vhost(&iter)))
-        count += catalog_working_view(vhost)->queues.count;
-    return count;
-}
-
 static void count_by_home(const struct vhost *vhost, const uint32_t *homes, uint32_t count,
                           uint32_t *queues)
 {
@@ -73,14 +63,16 @@ static void count_by_home(const struct vhost *vhost, const uint32_t *homes, uint
 }
 
 /* Of several with as few, this node comes first. */
-static uint32_t find_emptiest(const struct hamt *vhosts, const uint32_t *homes, uint32_t count)
+static uint32_t find_emptiest(const struct node *node, const uint32_t *homes, uint32_t count)
 {
     uint32_t queues[PEERS_MAX + 1] = {0};
     const struct vhost *vhost;
     struct hamt_iter iter;
     uint32_t best = 0;
 
-    hamt_iter_init(&iter, vhosts);
+    for (uint32_t i = 0; i < count; i++)
+        queues[i] = agreed_count_pending_queues(node->agreed, homes[i]);
+    hamt_iter_init(&iter, catalog_working_vhosts(node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
         count_by_home(vhost, homes, count, queues);
     for (uint32_t i = 1; i < count; i++)
@@ -92,7 +84,6 @@ static uint32_t find_emptiest(const struct hamt *vhosts, const uint32_t *homes, 
 uint32_t locate_queue(struct broker_shard *here, const struct vhost_view *view, struct str name,
                       struct str arguments)
 {
-    const struct hamt *vhosts = catalog_working_vhosts(here->node->catalog);
     uint32_t homes[PEERS_MAX + 1];
     uint32_t count;
     struct str word;
@@ -106,7 +97,7 @@ uint32_t locate_queue(struct broker_shard *here, const struct vhost_view *view, 
     count = find_homes(here->node, homes);
     if (count == 0)
         return here->node->home;
-    if (str_equals(word, STR("random")) || count_queues(vhosts) >= COUNTED_QUEUES_MAX)
+    if (str_equals(word, STR("random")) || cluster_count_queues(here->node) >= COUNTED_QUEUES_MAX)
         return pick(homes, count);
-    return find_emptiest(vhosts, homes, count);
+    return find_emptiest(here->node, homes, count);
 }

@@ -7,6 +7,7 @@
 #include "broker/agreed.h"
 #include "broker/durable.h"
 #include "broker/mail.h"
+#include "broker/pipeline.h"
 
 void *operation_new(struct broker_shard *here, const void *request, size_t size, size_t text_bytes)
 {
@@ -38,6 +39,10 @@ void operation_send(struct operation *operation, struct broker_shard *here, uint
 
 static void finish(struct operation *operation, struct broker_shard *here)
 {
+    if (operation->pipeline) {
+        pipeline_ended(operation, here);
+        return;
+    }
     operation->done(operation, here);
     mem_free(operation);
 }
@@ -54,40 +59,22 @@ static bool is_durable(const struct operation *operation, const struct broker_sh
     return operation->lsn == 0 || log_durable(there->stage.stream) >= operation->lsn;
 }
 
-static void tell_promised(struct broker_shard *here, void *moving)
+static void tell_promised(struct broker_shard *here, void *pipeline)
 {
-    struct operation *operation = moving;
-
-    operation->promised(operation, here);
+    (void)here;
+    pipeline_promised(pipeline);
 }
 
-/* The client may go on meanwhile. Its shard hears of this before it hears of the end: mail keeps its order. */
-static void promise(struct operation *operation, struct broker_shard *here)
+/* The client's shard hears of this before it hears of the end: mail keeps its order. */
+void operation_promise(struct operation *operation, struct broker_shard *here)
 {
-    if (!operation->promised || operation->was_promised || operation->refusal.code != 0)
+    if (!operation->pipeline || operation->was_promised || operation->refusal.code != 0)
         return;
     operation->was_promised = true;
     if (operation->origin == here->shard->id)
-        tell_promised(here, operation);
+        pipeline_promised(operation->pipeline);
     else
-        broker_move(here, operation->origin, operation, tell_promised);
-}
-
-/* One that must not overtake goes where all that is promised waits, and waits behind it. */
-static bool goes_behind(struct operation *operation, struct broker_shard *here)
-{
-    if (!operation->is_behind)
-        return false;
-    if (here->shard->id != CATALOG_SHARD) {
-        operation_send(operation, here, CATALOG_SHARD, operation_return);
-        return true;
-    }
-    operation->is_behind = false;
-    if (here->commits.waits.count == 0)
-        return false;
-    durable_operation(here, operation);
-    promise(operation, here);
-    return true;
+        broker_move(here, operation->origin, operation->pipeline, tell_promised);
 }
 
 /* ---- another backend is to be asked ---- */
@@ -144,12 +131,10 @@ void operation_return(struct operation *operation, struct broker_shard *here)
         finish(operation, here);
         return;
     }
-    if (goes_behind(operation, here))
-        return;
     if (!is_durable(operation, here)) {
         if (here->shard->id == operation->lsn_shard) {
             durable_operation(here, operation);
-            promise(operation, here);
+            operation_promise(operation, here);
         } else {
             operation_send(operation, here, operation->lsn_shard, operation_return);
         }

@@ -19,6 +19,7 @@
  * with `refusal`, and the results when its code is 0. */
 
 struct operation;
+struct pipeline;
 
 /* A part of an operation that runs on one shard, `here`. */
 typedef void (*operation_step)(struct operation *operation, struct broker_shard *here);
@@ -28,13 +29,13 @@ typedef void (*operation_step)(struct operation *operation, struct broker_shard 
  *
  * Owner: whoever runs its step. Thread: that shard's. Freed by: its end, after `done` (operation.c). */
 struct operation {
-    /* The caller's. Both functions run on the shard that asked, perhaps before the start function returns. */
+    /* The caller's. `done` runs on the shard that asked, perhaps before the start function returns. */
     struct requester by;
     operation_step done;     /* it has ended, and is freed after this; NULL: nobody wants to know */
-    operation_step promised; /* before `done`: it has worked and only waits for the log; or NULL */
-    void *context;           /* for these two */
-    bool nowait;             /* for these two: the client wants no answer, unless it is refused */
-    bool is_behind; /* the asker's earlier operations, which may be promised, end before this one */
+    void *context; /* for `done` */
+    bool nowait; /* for `done`: the client wants no answer, unless it is refused */
+    uint32_t number; /* in its pipeline */
+    struct pipeline *pipeline; /* NULL: it is in none */
 
     /* What came of it. */
     bool was_promised;
@@ -80,6 +81,8 @@ static inline void operation_wait_for(struct operation *operation, struct broker
 }
 /* It waits for all catalog records so far: what the operation found there may not be durable yet. */
 void operation_wait_for_catalog(struct operation *operation, struct broker_shard *here);
+/* It has passed its checks and waits on this shard, from where it will also return: the next one of its pipeline may start. */
+void operation_promise(struct operation *operation, struct broker_shard *here);
 /* The end: back to the shard that asked when what the reply waits for is durable, then `done`. */
 void operation_return(struct operation *operation, struct broker_shard *here);
 

@@ -4,9 +4,11 @@
 
 #include "base/bug.h"
 #include "base/err.h"
+#include "broker/agreed.h"
 #include "broker/arguments.h"
 #include "broker/divided.h"
 #include "broker/exchange_memory.h"
+#include "broker/pipeline.h"
 #include "broker/policy.h"
 #include "broker/propose.h"
 #include "broker/room.h"
@@ -39,11 +41,17 @@ static void declare_divide(struct operation *operation, struct broker_shard *her
                                        .exchange = declare->name});
 }
 
+static bool declare_needs_queues(const struct exchange_declare *declare, struct broker_shard *here)
+{
+    struct division division;
+
+    return !declare->is_of_import && policy_divides(&here->policies, broker_view(here, declare->vhost), declare->name, &division);
+}
+
 static void declare_applied(struct operation *operation, struct broker_shard *here,
                             const struct catalog_result *result)
 {
     struct exchange_declare *declare = CONTAINER_OF(operation, struct exchange_declare, operation);
-    struct division division;
 
     if (result->status == CATALOG_EXISTED) {
         operation_after_commit(operation, here, declare_again);
@@ -51,9 +59,7 @@ static void declare_applied(struct operation *operation, struct broker_shard *he
     }
     if (result->status == CATALOG_NO_VHOST)
         refuse_deleted_vhost(&operation->refusal, declare->vhost);
-    else if (!declare->is_of_import &&
-             policy_divides(&here->policies, broker_view(here, declare->vhost), declare->name,
-                            &division)) {
+    else if (declare_needs_queues(declare, here)) {
         operation_after_commit(operation, here, declare_divide);
         return;
     }
@@ -73,6 +79,10 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         operation_return(operation, here);
         return;
     }
+    if (room_for_exchange_is_unsure(here->node)) {
+        agreed_retry(here->node->agreed, operation, declare_propose);
+        return;
+    }
     command.exchange_declare = (struct catalog_exchange_declare){
         .name = declare->name,
         .durable = declare->durable,
@@ -81,7 +91,10 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         .arguments = declare->arguments,
     };
     BUG_ON(!exchange_type_find(declare->type, &command.exchange_declare.type), "type was checked");
-    catalog_propose(operation, here, &command, declare_applied);
+    if (declare_needs_queues(declare, here)) /* the client's next request may name them */
+        catalog_propose(operation, here, &command, declare_applied);
+    else
+        catalog_propose_checked(operation, here, &command, declare_applied);
 }
 
 /* An alternate exchange reads from the new one and writes to the other (reference, section 7). */
@@ -285,6 +298,17 @@ static void bind_applied(struct operation *operation, struct broker_shard *here,
         operation_return(operation, here);
 }
 
+static bool bind_has_both_ends(const struct bind *bind)
+{
+    const struct vhost_view *view = catalog_working_view(bind->vhost);
+
+    if (!view_find_exchange(view, bind->source))
+        return false;
+    if (bind->is_to_exchange)
+        return view_find_exchange(view, bind->destination) != NULL;
+    return bind->follows_queue || view_find_queue(view, bind->destination);
+}
+
 static void bind_propose(struct operation *operation, struct broker_shard *here)
 {
     struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
@@ -299,7 +323,10 @@ static void bind_propose(struct operation *operation, struct broker_shard *here)
         .routing_key = bind->routing_key,
         .arguments = bind->arguments,
     };
-    catalog_propose(operation, here, &command, bind_applied);
+    if (bind_has_both_ends(bind) && !has_history(bind))
+        catalog_propose_checked(operation, here, &command, bind_applied);
+    else
+        catalog_propose(operation, here, &command, bind_applied);
 }
 
 static bool has_binding(const struct queue_record *queue, const struct bind *bind)
@@ -374,6 +401,13 @@ static int bind_check(struct bind *bind, struct broker_shard *here)
     return source && !bind->is_unbind ? bind_check_type(bind, view, source) : 0;
 }
 
+bool bind_may_follow(const struct vhost_view *view, struct str source)
+{
+    const struct exchange *exchange = view_find_exchange(view, source);
+
+    return exchange && !exchange->ops->takes_classic_queues_only;
+}
+
 void bind_start(struct broker_shard *here, const struct bind *request)
 {
     size_t text_bytes = request->source.len + request->destination.len + request->routing_key.len +
@@ -385,6 +419,7 @@ void bind_start(struct broker_shard *here, const struct bind *request)
     operation_keep(operation, &bind->destination);
     operation_keep(operation, &bind->routing_key);
     operation_keep(operation, &bind->arguments);
+    bind->follows_queue = operation->pipeline && pipeline_declares(operation->pipeline, PIPELINE_QUEUE, bind->destination);
     if (bind_check(bind, here) != 0)
         operation_return(operation, here);
     else

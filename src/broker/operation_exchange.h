@@ -36,11 +36,14 @@ struct bind {
     struct str arguments; /* table */
     bool is_to_exchange;
     bool is_unbind;
+    bool follows_queue; /* on the way: its pipeline declares the destination */
     struct history_replay replay; /* of a source that gives its history to who is bound */
 };
 
 void exchange_declare_start(struct broker_shard *here, const struct exchange_declare *request);
 void exchange_delete_start(struct broker_shard *here, const struct exchange_delete *request);
 void bind_start(struct broker_shard *here, const struct bind *request);
+/* Can a binding from `source` be checked before the declarations in its pipeline are in the catalog? */
+bool bind_may_follow(const struct vhost_view *view, struct str source);
 
 #endif

@@ -139,6 +139,10 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         operation_return(operation, here);
         return;
     }
+    if (room_for_queue_is_unsure(here->node, declare->vhost)) {
+        agreed_retry(here->node->agreed, operation, declare_propose);
+        return;
+    }
     if (!declare->exclusive && !declare->place_here)
         declare->home = locate_queue(here, catalog_working_view(declare->vhost), declare->name,
                                      declare->arguments);
@@ -167,7 +171,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         .shard = declare->placement,
         .slot = declare->slot,
     };
-    catalog_propose(operation, here, &command, declare_applied);
+    catalog_propose_checked(operation, here, &command, declare_applied);
 }
 
 /* ---- declared by another node of the cluster ---- */

@@ -28,16 +28,34 @@ void catalog_decide(struct operation *operation, struct broker_shard *here,
     applied(operation, here, &result);
 }
 
-void catalog_propose(struct operation *operation, struct broker_shard *here,
+/* True: the operation waits for the cluster. Else it has gone on, and may have ended. */
+static bool propose(struct operation *operation, struct broker_shard *here,
                      struct catalog_command *command, catalog_applied applied)
 {
     BUG_ON(here->shard->id != CATALOG_SHARD, "catalog command on shard %u", here->shard->id);
     command->version = CATALOG_COMMAND_VERSION;
-    if (LIKELY(!here->node->agreed))
+    if (LIKELY(!here->node->agreed)) {
         catalog_decide(operation, here, command, applied);
-    else if (command->kind != CATALOG_QUEUES_DELETE && /* it was decided before */
-             agreed_check(here->node, &operation->refusal) != 0)
+        return false;
+    }
+    if (command->kind != CATALOG_QUEUES_DELETE && /* it was decided before */
+             agreed_check(here->node, &operation->refusal) != 0) {
         operation_return(operation, here);
-    else
-        agreed_propose(operation, here, command, applied);
+        return false;
+    }
+    agreed_propose(operation, here, command, applied);
+    return true;
+}
+
+void catalog_propose(struct operation *operation, struct broker_shard *here,
+                     struct catalog_command *command, catalog_applied applied)
+{
+    (void)propose(operation, here, command, applied);
+}
+
+void catalog_propose_checked(struct operation *operation, struct broker_shard *here,
+                     struct catalog_command *command, catalog_applied applied)
+{
+    if (propose(operation, here, command, applied))
+        operation_promise(operation, here);
 }

@@ -18,6 +18,11 @@ typedef void (*catalog_applied)(struct operation *operation, struct broker_shard
 void catalog_propose(struct operation *operation, struct broker_shard *here,
                      struct catalog_command *command, catalog_applied applied);
 
+/* The same for a command that only another client's change can make fail: in a cluster the operation is promised
+ * (pipeline.h) while the nodes agree. */
+void catalog_propose_checked(struct operation *operation, struct broker_shard *here,
+                     struct catalog_command *command, catalog_applied applied);
+
 /* Apply it now: its turn has come. Only for agreed.h. */
 void catalog_decide(struct operation *operation, struct broker_shard *here,
                     const struct catalog_command *command, catalog_applied applied);

@@ -17,4 +17,12 @@ MUST_CHECK int check_room_for_exchange(const struct node *node, struct str vhost
 /* Queues in all vhosts. Any thread. */
 uint64_t node_count_queues(const struct node *node);
 
+/* Those of all nodes. Thread: the catalog's writer. */
+uint64_t cluster_count_queues(const struct node *node);
+
+/* Might pending proposals take the room that is left? Then check again when they are decided (agreed_retry). Thread: the
+ * catalog's writer. */
+bool room_for_queue_is_unsure(const struct node *node, const struct vhost *vhost);
+bool room_for_exchange_is_unsure(const struct node *node);
+
 #endif

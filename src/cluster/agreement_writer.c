@@ -15,7 +15,7 @@
 #include <inttypes.h>
 
 /* Below 128 operations and 1.5 MiB with keys, as etcd wants it. The largest entry has place for small ones beside it. */
-#define BATCH_MAX 64U
+#define BATCH_MAX 120U
 #define BATCH_BYTES (1200U << 10)
 #define ENTRY_COST 300U /* at most, of a key and what is around it */
 #define LOOK_MS 1000U

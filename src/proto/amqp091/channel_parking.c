@@ -3,6 +3,7 @@
  * read what it asked for, they are parked as bytes and handled in order afterwards. */
 #include "base/bug.h"
 #include "base/mem.h"
+#include "broker/operation_exchange.h"
 #include "proto/amqp091/publish.h"
 
 void channel_park(struct amqp_channel *channel, const struct amqp_frame *frame)
@@ -43,47 +44,42 @@ void channel_drop_parked(struct amqp_channel *channel)
     channel->parked_capacity = 0;
 }
 
-/* How many declarations may wait for the log together. */
-#define PROMISED_MAX 1024U
-
-#define DECLARE_PASSIVE 1U
-#define DECLARE_DURABLE 2U
-#define DECLARE_EXCLUSIVE 4U
-
-/* Does this frame declare a durable queue with a name? Such declarations do not depend on each
- * other: they may wait for the log together. */
-static bool is_plain_declare(const struct amqp_frame *frame)
+/* Reserved names are answered without an operation, which would overtake the pipeline. So might a move of the connection. */
+static bool queue_may_follow(const struct amqp_channel *channel, struct str name)
 {
-    struct cursor in = cursor_of(frame->payload.data, frame->payload.len);
-    uint8_t bits;
-
-    if (frame->type != AMQP_FRAME_METHOD || cursor_u32(&in) != AMQP_QUEUE_DECLARE)
-        return false;
-    (void)cursor_u16(&in);
-    if (cursor_shortstr(&in).len == 0)
-        return false;
-    bits = cursor_u8(&in);
-    return !in.failed &&
-           (bits & (DECLARE_PASSIVE | DECLARE_DURABLE | DECLARE_EXCLUSIVE)) == DECLARE_DURABLE;
+    return channel->conn->is_settled && !str_starts_with(name, STR("amq.")) &&
+           !pipeline_declares(&channel->pipeline, PIPELINE_QUEUE, name);
 }
 
-/* Only while all operations under way wait for the log, and nothing is parked that goes first. */
+/* Is this a declaration whose checks do not depend on those under way? All four methods begin with a ticket and a name. */
+static bool method_may_follow(const struct amqp_channel *channel, struct cursor in)
+{
+    const struct session *session = &channel->session;
+    uint32_t id = cursor_u32(&in);
+    char clean[256];
+    struct str name;
+
+    (void)cursor_u16(&in);
+    name = channel_clean_name(cursor_shortstr(&in), clean);
+    switch (id) {
+    case AMQP_QUEUE_DECLARE:
+        return queue_may_follow(channel, name);
+    case AMQP_EXCHANGE_DECLARE:
+        return !pipeline_declares(&channel->pipeline, PIPELINE_EXCHANGE, name);
+    case AMQP_QUEUE_BIND:
+    case AMQP_EXCHANGE_BIND: /* an empty name means the queue of the last answer */
+        return name.len > 0 && bind_may_follow(broker_view(session->broker, session->vhost),
+                                               channel_clean_name(cursor_shortstr(&in), clean));
+    default:
+        return false;
+    }
+}
+
 bool channel_may_join(const struct amqp_channel *channel, const struct amqp_frame *frame)
 {
-    return channel->busy == channel->promised && channel->promised < PROMISED_MAX &&
-           channel->state == CHANNEL_OPEN &&
+    return pipeline_takes_more(&channel->pipeline) && channel->state == CHANNEL_OPEN &&
            (channel->is_unparking || channel->parked_start == channel->parked_len) &&
-           is_plain_declare(frame);
-}
-
-static void on_promised(struct operation *operation, struct broker_shard *here);
-
-void channel_look_ahead(struct amqp_channel *channel, struct operation *operation)
-{
-    if (channel->session.identity->rights)
-        return; /* it may have to be repeated, in its order */
-    operation->promised = on_promised;
-    operation->is_behind = channel->promised > 0;
+           frame->type == AMQP_FRAME_METHOD && method_may_follow(channel, cursor_of_str(frame->payload));
 }
 
 /* The parked frames wait until the client has taken its output. Counting that as an operation keeps
@@ -185,13 +181,25 @@ static void go_on(struct amqp_channel *channel)
         unpark(channel);
 }
 
-static void on_promised(struct operation *operation, struct broker_shard *here)
+static void on_pipeline_moved(struct pipeline *pipeline)
 {
-    struct amqp_channel *channel = operation->context;
+    struct amqp_channel *channel = CONTAINER_OF(pipeline, struct amqp_channel, pipeline);
 
-    (void)here;
-    channel->promised++;
-    go_on(channel);
+    if (pipeline_is_empty(pipeline))
+        channel_operation_done(channel);
+    else
+        go_on(channel);
+}
+
+void channel_add_to_pipeline(struct amqp_channel *channel, struct operation *operation, enum pipeline_subject subject, struct str name)
+{
+    if (channel->session.identity->rights)
+        return; /* it may have to be repeated, in its order */
+    if (pipeline_is_empty(&channel->pipeline)) {
+        channel->pipeline.moved = on_pipeline_moved;
+        channel->busy++;
+    }
+    pipeline_add(&channel->pipeline, operation, subject, name);
 }
 
 void channel_operation_done(struct amqp_channel *channel)
@@ -199,7 +207,7 @@ void channel_operation_done(struct amqp_channel *channel)
     BUG_ON(channel->busy == 0, "operation ended that never began");
     if (--channel->busy == 0 && channel->state != CHANNEL_OPEN)
         channel_end_session(channel);
-    else if (channel->busy == channel->promised)
+    else if (channel->busy == 0)
         go_on(channel);
 }
 

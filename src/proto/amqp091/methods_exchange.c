@@ -38,6 +38,7 @@ void channel_exchange_declare(struct amqp_channel *channel, union amqp_args *arg
     };
 
     (void)id;
+    channel_add_to_pipeline(channel, &request.operation, PIPELINE_EXCHANGE, request.name);
     channel_begin_operation(channel, &request.operation, on_declared);
     exchange_declare_start(channel->session.broker, &request);
 }
@@ -92,6 +93,8 @@ static void start_bind(struct amqp_channel *channel, const struct amqp_exchange_
         .is_unbind = is_unbind,
     };
 
+    if (!is_unbind)
+        channel_add_to_pipeline(channel, &request.operation, PIPELINE_BINDING, request.source);
     channel_begin_operation(channel, &request.operation, on_bound);
     bind_start(channel->session.broker, &request);
 }

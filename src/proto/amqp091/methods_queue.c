@@ -24,7 +24,6 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
                                        declare->consumer_count};
 
     (void)here;
-    channel->promised -= operation->was_promised;
     if (operation->refusal.code == REFUSAL_LATER && declare->place_here)
         channel->server_name = str_dup(declare->name);
     if (operation->refusal.code != 0) {
@@ -90,8 +89,7 @@ static void start_declare(struct amqp_channel *channel, const struct amqp_queue_
         .place_here = is_server_named,
     };
 
-    if (declare->durable && !declare->passive && !declare->exclusive && !is_server_named)
-        channel_look_ahead(channel, &request.operation);
+    channel_add_to_pipeline(channel, &request.operation, PIPELINE_QUEUE, name);
     channel_begin_queue_operation(channel, &request.operation, on_declared);
     queue_declare_start(channel->session.broker, &request);
 }
@@ -182,6 +180,8 @@ static void start_bind(struct amqp_channel *channel, const struct amqp_queue_bin
         return;
     request.source = channel_clean_name(args->exchange, exchange);
     request.routing_key = is_both_empty ? request.destination : args->routing_key;
+    if (!is_unbind)
+        channel_add_to_pipeline(channel, &request.operation, PIPELINE_BINDING, request.source);
     channel_begin_operation(channel, &request.operation, on_bound);
     bind_start(channel->session.broker, &request);
 }
