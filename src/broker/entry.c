@@ -136,7 +136,7 @@ int connection_check_channels(const struct broker_shard *broker,
                               identity_name(identity), STR("max-channels"));
     uint64_t of_node = node_limits(broker->node)->channels_max;
 
-    if (atomic_load_explicit(&connection->user_usage->channels, memory_order_relaxed) >= limit)
+    if (atomic_load_explicit(&connection->user_usage->all_channels, memory_order_relaxed) >= limit)
         return refuse(refusal, REFUSAL_NOT_ALLOWED,
                       "number of channels opened for user '%s' has reached the maximum allowed "
                       "user limit of (%llu)",

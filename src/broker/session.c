@@ -84,8 +84,7 @@ static void count_channel(const struct session *session, uint32_t more)
 {
     if (!session->connection || !session->connection->user_usage)
         return;
-    atomic_fetch_add_explicit(&session->connection->user_usage->channels, more,
-                              memory_order_relaxed);
+    usage_count_channel(&session->broker->node->usage, session->connection->user_usage, more);
     atomic_fetch_add_explicit(&session->broker->node->open_channels, more, memory_order_relaxed);
 }
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Usage: connections and channels of each user, connections in each vhost, over all shards. */
+/* Usage: connections and channels of each user, connections in each vhost, over all shards and nodes. */
 #ifndef TOKKI_BROKER_USAGE_H
 #define TOKKI_BROKER_USAGE_H
 
+#include "base/list.h"
 #include "base/str.h"
 
 #include <pthread.h>
@@ -10,14 +11,27 @@
 
 enum usage_kind { USAGE_OF_USER, USAGE_OF_VHOST };
 
-/* Owner: its table. Thread: the mutex, but for `channels`. Freed by: the last usage_give. */
+struct shard;
+
+/* Each node of a cluster counts its own clients and reports every change to the others, who add it to theirs. Nobody
+ * waits for that: clients that come to several nodes within the time of one report can exceed a limit, as with RabbitMQ. */
+struct usage_report {
+    enum usage_kind kind;
+    struct str name;
+    uint32_t connections;
+    uint32_t channels;
+};
+
+/* Owner: its table. Thread: the mutex; `all_channels` may be read without. Freed by: the table, when no node counts
+ * anything and that was reported. */
 struct usage {
     struct usage *next; /* in its bucket */
+    struct list changed;
     uint64_t hash;
-    struct str name; /* heap */
-    enum usage_kind kind;
-    uint32_t connections;
-    _Atomic uint32_t channels;
+    struct usage_report own;    /* its name: heap */
+    struct usage_share *shares; /* of other nodes */
+    uint32_t all_connections;
+    _Atomic uint32_t all_channels;
 };
 
 /* Owner: the node. Thread: any. Freed by: usage_table_fini. */
@@ -26,6 +40,9 @@ struct usage_table {
     struct usage **buckets;
     uint32_t capacity; /* power of two, or 0 */
     uint32_t count;
+    struct shard *reporter; /* is woken for changes; NULL: no other node was linked yet */
+    struct list changed;
+    _Atomic bool has_changes;
 };
 
 void usage_table_init(struct usage_table *table);
@@ -35,5 +52,20 @@ void usage_table_fini(struct usage_table *table);
 MUST_CHECK struct usage *usage_take(struct usage_table *table, enum usage_kind kind,
                                     struct str name, uint64_t limit);
 void usage_give(struct usage_table *table, struct usage *usage);
+/* `more` UINT32_MAX: one less. */
+void usage_count_channel(struct usage_table *table, struct usage *usage, uint32_t more);
+
+/* ---- between nodes ---- */
+
+/* A node was linked: all counts are reported again. */
+void usage_report_all(struct usage_table *table, struct shard *reporter);
+/* Call `send`, which must not use the table, for each count that has changed. */
+void usage_report_changes(struct usage_table *table,
+                          void (*send)(void *context, const struct usage_report *report),
+                          void *context);
+/* What another node counts now. `source` stands for its link. */
+void usage_learn(struct usage_table *table, const void *source, const struct usage_report *report);
+/* The link is gone: the clients of that node do not count any more. */
+void usage_forget(struct usage_table *table, const void *source);
 
 #endif

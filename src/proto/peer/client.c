@@ -174,6 +174,7 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     client->seen = 0;
     client->base = client->last;
     set_up(client, true);
+    usage_report_all(&client->links->node->usage, client->links->here->shard);
     return LINK_TAKEN;
 }
 

@@ -33,6 +33,7 @@
  *     REPLY     ->  shard:16 slot:32 generation:32 token:64 message      a direct reply
  *     QUESTION  ->  struct peer_question
  *     ANSWER    <-  struct peer_answer
+ *     USAGE     ->  kind:8 connections:32 channels:32 name      struct usage_report; since version 2
  *
  *     message   flags:8 names-length:16 body-size:32 [time left:64, ms] image    (core/message.h)
  *
@@ -57,10 +58,11 @@ enum peer_frame {
     PEER_REPLY,
     PEER_QUESTION,
     PEER_ANSWER,
+    PEER_USAGE = 32,
 };
 
 #define PEER_VERSION_LOWEST 1U
-#define PEER_VERSION_HIGHEST 1U
+#define PEER_VERSION_HIGHEST 2U
 
 #define PEER_FRAME_HEADER 5U
 /* Of a frame, without its length. The receiver must have room for it (io/input.h). */

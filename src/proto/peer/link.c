@@ -76,6 +76,7 @@ static enum link_progress greet(struct peer_link *link, enum peer_frame type, st
         return LINK_BROKEN;
     }
     link->is_greeted = true;
+    link->version = (uint16_t)MIN((unsigned)hello.highest, PEER_VERSION_HIGHEST);
     link->start = hello.start;
     return link->end->greeted(link, &hello);
 }

@@ -47,7 +47,8 @@ struct peer_link {
     bool is_waiting; /* for link_go_on */
     bool is_parsing;
     bool is_broken;
-    uint64_t start; /* of the other node (peer_hello) */
+    uint16_t version; /* the highest that both nodes speak */
+    uint64_t start;   /* of the other node (peer_hello) */
 };
 
 /* Take the connected socket and greet. Errors: -errno; the socket is closed, and `lost` is not called. */

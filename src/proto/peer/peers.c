@@ -12,6 +12,7 @@
 #include "proto/peer/client.h"
 #include "proto/peer/client_queues.h"
 #include "proto/peer/server.h"
+#include "proto/peer/usage_reports.h"
 
 #include <errno.h>
 #include <openssl/ssl.h>
@@ -122,6 +123,7 @@ static void take_turn(struct broker_shard *here)
         servers_look(links);
     if (!list_is_empty(&links->waiting))
         questions_go_on(links);
+    usage_reports_send(links);
     clients_tell_seen(links);
     links_look_at_output(links);
 }

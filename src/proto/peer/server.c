@@ -10,6 +10,7 @@
 #include "broker/places.h"
 #include "io/tls.h"
 #include "proto/peer/client.h"
+#include "proto/peer/usage_reports.h"
 
 #include <unistd.h>
 
@@ -174,6 +175,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
         return server_on_question(server, in);
     if (type == PEER_REPLY)
         return on_reply(server, in);
+    if (type == PEER_USAGE)
+        return usage_report_take(link, in);
     return on_note(server, type, in);
 }
 
@@ -211,6 +214,7 @@ static void on_lost(struct peer_link *link)
     struct peer_server *server = CONTAINER_OF(link, struct peer_server, wire);
 
     server->is_ending = true;
+    usage_forget(&server->node->usage, link);
     peer_has_seen(server->node, server->home, UINT64_MAX);
     end_when_answered(server);
 }
