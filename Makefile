@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install deb package-test test torture asan tsan test-clients differ bench bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install deb package-test test torture asan tsan test-clients differ bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -83,6 +83,11 @@ differ: build ## random programs on RabbitMQ and TokkiMQ, compared step by step;
 bench: build ## rates and CPU per message, next to RabbitMQ in the same run
 	@tools/install-deps bench
 	bench/run $(ARGS)
+	$(if $(ARGS),,bench/cluster)
+
+bench-cluster: build ## only the rows with three nodes; ARGS='--list'
+	@tools/install-deps bench
+	bench/cluster $(ARGS)
 
 bench-kill: build ## kill -9 under load, 50 rounds, every confirmed message accounted for
 	@tools/install-deps bench

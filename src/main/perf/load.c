@@ -46,7 +46,10 @@ static int open_connection(struct load *l, struct client *c, const char *role, u
     const unsigned source = 1 + (unsigned)(l->connection_count++ / CONNECTIONS_PER_SOURCE % 250);
     snprintf(name, sizeof name, "%s-%s-%llu", l->options->id ? l->options->id : "perf", role,
              (unsigned long long)number);
-    int rc = client_open(c, l->options, name, source > 1 ? source : 0, why);
+    struct options options = *l->options;
+    if (options.consumer_uri.port != 0 && strcmp(role, "consumer") == 0)
+        options.uri = options.consumer_uri;
+    int rc = client_open(c, &options, name, source > 1 ? source : 0, why);
     if (rc == 0 && channels > c->channel_max) {
         rc = failure_set(why, ERR_USAGE, "the broker allows %u channels on a connection",
                          c->channel_max);

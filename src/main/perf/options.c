@@ -41,6 +41,11 @@ static int parse_number(const char *text, uint64_t *out)
     return errno || *end ? ERR_USAGE : 0;
 }
 
+static int parse_consumer_uri(struct options *o, const char *value, struct failure *why)
+{
+    return uri_parse(value, &o->consumer_uri, why);
+}
+
 static int parse_uri(struct options *o, const char *value, struct failure *why)
 {
     return uri_parse(value, &o->uri, why);
@@ -189,6 +194,8 @@ static const struct option_spec specs[] = {
     SECTION("Broker"),
     CUSTOM("h", "uri", "URI", parse_uri,
            "amqp://user:password@host:port/vhost (default amqp://guest:guest@localhost:5672/%2f)"),
+    CUSTOM(NULL, "consumer-uri", "URI", parse_consumer_uri,
+           "consumers connect here, to another node of a cluster (default: as --uri)"),
     TEXT("d", "id", id, "TEXT", "name of this run; starts each connection's connection_name"),
     COUNT("M", "framemax", frame_max, 0, 1U << 30, "frame_max to ask for (default: the broker's)"),
     COUNT(NULL, "server-pid", server_pid, 0, 1U << 30,

@@ -27,6 +27,7 @@ enum perf_output { PERF_OUTPUT_TEXT, PERF_OUTPUT_JSON, PERF_OUTPUT_CSV };
  * borrow from argv. Counts are 64 bit so that one parser fits all. 0 means off or no limit. */
 struct options {
     struct uri uri;
+    struct uri consumer_uri; /* port 0: as `uri` */
     enum perf_mode mode;
     enum perf_output output;
     bool wants_help, wants_version, is_quiet;

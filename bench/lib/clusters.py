@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Three nodes of TokkiMQ or of RabbitMQ on this machine. `stack` is an ExitStack, which stops and removes them."""
+import os
+import secrets
+import subprocess
+import tempfile
+from pathlib import Path
+
+from broker import free_port
+from cluster import Node
+
+
+def cpu_ns(pid):
+    """Of a process and those that it has started, such as etcd."""
+    try:
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    except OSError:
+        return 0  # it has just ended
+    total = (int(fields[11]) + int(fields[12])) * 1e9 / os.sysconf("SC_CLK_TCK")
+    children = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, text=True).stdout
+    return total + sum(cpu_ns(child) for child in children.split())
+
+
+class TokkiCluster:
+    def __init__(self, stack, binary, options):
+        nodes = [stack.enter_context(Node(name, binary=binary, options=options)) for name in "abc"]
+        for node in nodes[1:]:
+            node.join(nodes[0])
+        self.ports, self.pids, self.ctl = [node.port for node in nodes], [node.pid for node in nodes], nodes[0].ctl
+
+
+class RabbitNode:
+    def __init__(self, stack, script, letter, cookie, epmd_port):
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="tokkimq-oracle-")))
+        (directory / ".erlang.cookie").touch(0o600)
+        (directory / ".erlang.cookie").write_text(cookie)
+        self.script, self.name, self.port = script, f"{letter}{os.getpid()}@localhost", free_port()
+        settings = {"DIR": directory, "NODE": self.name, "AMQP_PORT": self.port, "HTTP_PORT": free_port(),
+                    "DIST_PORT": free_port(), "EPMD_PORT": epmd_port}
+        self.environment = {**os.environ, **{f"ORACLE_{key}": str(value) for key, value in settings.items()}}
+        stack.callback(self.call, "stop")
+        self.call("start")
+        self.pid = int((directory / "node.pid").read_text())
+
+    def call(self, *words):
+        done = subprocess.run([self.script, *words], env=self.environment, capture_output=True, text=True)
+        if done.returncode != 0:
+            raise RuntimeError(f"{self.name} {' '.join(words)}: {done.stderr}")
+        return done.stdout
+
+    def ctl(self, *words):
+        return self.call("ctl", *words)
+
+
+class RabbitCluster:
+    def __init__(self, stack, script):
+        cookie, epmd_port = secrets.token_hex(16), free_port()  # the first node's epmd serves all
+        nodes = [RabbitNode(stack, script, letter, cookie, epmd_port) for letter in "abc"]
+        for node in nodes[1:]:
+            for words in ["stop_app"], ["join_cluster", nodes[0].name], ["start_app"]:
+                node.ctl(*words)
+        self.ports, self.pids, self.ctl = [node.port for node in nodes], [node.pid for node in nodes], nodes[0].ctl
