@@ -14,6 +14,7 @@ import { Bar, Facts, NameLink, Section } from "../parts/basics.jsx";
 import { Chart, SpanChoice } from "../parts/chart.jsx";
 import { FirstRun } from "./first_run.jsx";
 import { Mark } from "../parts/icons.jsx";
+import { Nodes } from "../parts/nodes.jsx";
 import { Spark } from "../parts/spark.jsx";
 
 const LONGEST = 6;
@@ -40,6 +41,14 @@ function alarms(overview, node) {
   if (node.mem_alarm) found.push({ kind: "need", title: t("Memory alarm: publishers are blocked"), why: t("{used} of {limit} are used. Publishers go on when there is room.", { used: bytes(node.mem_used), limit: bytes(node.mem_limit) }) });
   else soon(overview.seconds_to_memory_alarm, t("The memory fills up"));
   return found;
+}
+
+// The overview's forecasts are those of the node that answers.
+function nodeTroubles(overview, nodes) {
+  if (nodes.length === 1) return alarms(overview, nodes[0]);
+  return nodes.flatMap((node) => (node.running
+    ? alarms(node.name === overview.node ? overview : {}, node).map((alarm) => ({ ...alarm, title: `${alarm.title} (${node.name})` }))
+    : { kind: "need", title: t("Node {name} does not answer", node), why: t("Queues that only this node has cannot be used until it is back.") }));
 }
 
 const queueTrouble = (queue) => {
@@ -147,11 +156,11 @@ function Node({ node, overview }) {
   );
 }
 
-const Ports = ({ listeners }) => (
+const Ports = ({ listeners, isCluster }) => (
   <Section title={t("Ports")}>
     <table>
-      <thead><tr><th>{t("Protocol")}</th><th>{t("Bound to")}</th><th class="num">{t("Port")}</th></tr></thead>
-      <tbody>{listeners.map(({ protocol, ip_address: address, port }) => <tr><td>{protocol}</td><td>{address}</td><td class="num">{port}</td></tr>)}</tbody>
+      <thead><tr>{isCluster && <th>{t("Node")}</th>}<th>{t("Protocol")}</th><th>{t("Bound to")}</th><th class="num">{t("Port")}</th></tr></thead>
+      <tbody>{listeners.map(({ node, protocol, ip_address: address, port }) => <tr>{isCluster && <td>{node}</td>}<td>{protocol}</td><td>{address}</td><td class="num">{port}</td></tr>)}</tbody>
     </table>
   </Section>
 );
@@ -183,14 +192,15 @@ function sources({ query }) {
 export const Overview = live(sources, ({ query, overview, longest, troubled, nodes, vhosts }) => {
   const { object_totals: totals, message_stats: stats } = overview;
   if (vhosts && !vhosts.length) return <NoAccess overview={overview} />;
+  const isCluster = Boolean(nodes) && nodes.length > 1;
   // Others do not see all queues.
-  if (totals.queues === 0 && may.monitor() && mayDeclare()) return <FirstRun overview={overview} />;
+  if (totals.queues === 0 && !isCluster && may.monitor() && mayDeclare()) return <FirstRun overview={overview} />;
   const node = nodes && nodes.find(({ name }) => name === overview.node);
   const span = spans[query.span] ? query.span : usualSpan;
   return (
     <div>
       <h1 class="sr">{t("Overview")}</h1>
-      <Attention rows={[...(node ? alarms(overview, node) : alarmsOnly(overview)), ...troubled.items.map(queueTrouble)]} />
+      <Attention rows={[...(node ? nodeTroubles(overview, nodes) : alarmsOnly(overview)), ...troubled.items.map(queueTrouble)]} />
       <Charts overview={overview} span={span} />
       <section aria-label={t("Totals")}>
         <Facts rows={[
@@ -208,7 +218,8 @@ export const Overview = live(sources, ({ query, overview, longest, troubled, nod
         <Longest queues={longest.items.filter(({ messages }) => messages > 0)} count={totals.queues} />
         {node && <Node node={node} overview={overview} />}
       </div>
-      {overview.listeners && <Ports listeners={overview.listeners} />}
+      {isCluster && <Nodes nodes={nodes} />}
+      {overview.listeners && <Ports listeners={overview.listeners} isCluster={isCluster} />}
     </div>
   );
 });

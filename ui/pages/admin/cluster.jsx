@@ -7,6 +7,7 @@ import { live } from "../../lib/live.jsx";
 import { may } from "../../lib/store.js";
 import { t } from "../../lib/text.js";
 import { Bar, Facts, Section } from "../../parts/basics.jsx";
+import { Nodes } from "../../parts/nodes.jsx";
 import { Entry, RequestForm } from "../../parts/request_form.jsx";
 
 // RabbitMQ's names, as they are used here.
@@ -73,6 +74,7 @@ const Node = live(({ node }) => ({ memory: path`nodes/${node.name}/memory` }), (
 export const Cluster = live(() => ({ cluster: "cluster-name", nodes: may.monitor() ? "nodes" : null }), ({ cluster, nodes, refresh }) => (
   <div class="stack">
     <Name cluster={cluster} refresh={refresh} />
-    {nodes && nodes.map((node) => <div key={node.name}><Node node={node} /></div>)}
+    {nodes && nodes.length > 1 && <Nodes nodes={nodes} />}
+    {nodes && nodes.filter(({ running }) => running).map((node) => <div key={node.name}><Node node={node} /></div>)}
   </div>
 ));
