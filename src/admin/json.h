@@ -35,4 +35,10 @@ static inline struct str json_text(const json_t *value)
     return str_of(json_string_value(value), json_string_length(value));
 }
 
+/* The member `name` of an object that another node wrote; 0 when it is no integer. */
+static inline uint64_t json_count(const json_t *object, const char *name)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, name));
+}
+
 #endif

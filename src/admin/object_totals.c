@@ -1,113 +1,138 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shards count; which vhosts are the caller's is looked up behind that. */
+/* Each node counts by user and vhost. The node that was asked adds up what its caller may see. */
 #include "admin/object_totals.h"
 
-#include "base/mem.h"
+#include "admin/reach.h"
 #include "broker/listing.h"
 #include "core/catalog/catalog.h"
 
 #define ANSWER_MS 60000U
 
-/* Queues that follow each other and are in one vhost. */
-struct vhost_row {
-    struct str vhost;
-    uint64_t queues;
+/* Connections of one user, or consumers in one vhost. A name may have several rows. */
+struct count_row {
+    bool is_of_user;
+    struct str name;
+    uint64_t connections;
+    uint64_t channels;
     uint64_t consumers;
 };
 
-/* The listing's context. */
-struct totals {
-    uint64_t connections;
-    uint64_t channels;
-    struct str user; /* whose connections are meant; no data: everybody's */
-    char text[];
-};
+/* Most brokers have few users and vhosts, so one of the last rows has the name. */
+#define ROWS_SEARCHED 16U
+
+static struct count_row *row_of(struct listing *listing, bool is_of_user, struct str name)
+{
+    struct count_row *row;
+
+    for (size_t i = 1; i <= ROWS_SEARCHED && i <= listing->count; i++) {
+        row = (struct count_row *)listing->rows + (listing->count - i);
+        if (row->is_of_user == is_of_user && str_equals(row->name, name))
+            return row;
+    }
+    row = listing_add(listing);
+    row->is_of_user = is_of_user;
+    row->name = listing_keep(listing, name);
+    return row;
+}
 
 static void count_connection(struct listing *listing, struct connection *connection)
 {
-    struct totals *totals = listing->context;
+    struct count_row *row = row_of(listing, true, identity_name(&connection->identity));
 
-    if (totals->user.data && !str_equals(identity_name(&connection->identity), totals->user))
-        return;
-    totals->connections++;
-    totals->channels += connection->session_count;
+    row->connections++;
+    row->channels += connection->session_count;
 }
 
 static void count_queue(struct listing *listing, const struct queue *queue)
 {
-    struct vhost_row *row = (struct vhost_row *)listing->rows + listing->count - 1;
-
-    if (listing->count == 0 || !str_equals(row->vhost, queue->vhost)) {
-        row = listing_add(listing);
-        row->vhost = listing_keep(listing, queue->vhost);
-    }
-    row->queues++;
-    row->consumers += queue->consumer_count;
+    if (queue->consumer_count > 0)
+        row_of(listing, false, queue->vhost)->consumers += queue->consumer_count;
 }
 
-/* NULL: the request is refused. */
-static struct listing *count_all(struct request *request, bool sees_all)
+json_t *object_totals_own_rows(struct request *request)
 {
-    static const struct collector collector = {.row_bytes = sizeof(struct vhost_row),
+    static const struct collector collector = {.row_bytes = sizeof(struct count_row),
                                                .connection = count_connection,
                                                .queue = count_queue};
-    struct str user = sees_all ? str_of(NULL, 0) : identity_name(&request->caller.identity);
-    struct totals *totals = mem_alloc_zero(sizeof *totals + user.len);
-    char *text = totals->text;
     struct listing *listing;
-    int rc;
+    json_t *rows;
+    int rc = listing_collect(request->node, &collector, NULL, ANSWER_MS, &listing);
 
-    if (!sees_all)
-        totals->user = str_place(user, &text);
-    rc = listing_collect(request->node, &collector, totals, ANSWER_MS, &listing);
-    if (rc != 0)
+    if (rc != 0) {
         request_end(request, rc);
-    return listing;
+        return NULL;
+    }
+    rows = json_array();
+    for (size_t i = 0; i < listing->count; i++) {
+        const struct count_row *row = (const struct count_row *)listing->rows + i;
+        json_array_append_new(
+            rows, json_pack("{s:o, s:I, s:I, s:I}", row->is_of_user ? "user" : "vhost",
+                            json_of_text(row->name), "connections", (json_int_t)row->connections,
+                            "channels", (json_int_t)row->channels, "consumers",
+                            (json_int_t)row->consumers));
+    }
+    listing_free(listing);
+    return rows;
 }
 
-static uint64_t count_exchanges(const struct request *request, bool sees_all)
+/* ---- adding up, under a pin of the catalog ---- */
+
+static bool is_seen(const struct request *request, const json_t *row)
+{
+    const json_t *user = json_object_get(row, "user");
+    const struct vhost *vhost;
+
+    if (caller_is_monitor(&request->caller))
+        return true;
+    if (user)
+        return str_equals(json_text(user), identity_name(&request->caller.identity));
+    vhost = catalog_find_vhost(request->node->catalog, json_text(json_object_get(row, "vhost")));
+    return vhost && caller_may_enter(&request->caller, vhost);
+}
+
+static json_int_t sum_of(const struct request *request, const json_t *rows, const char *column)
+{
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        if (is_seen(request, json_array_get(rows, i)))
+            sum += json_count(json_array_get(rows, i), column);
+    return (json_int_t)sum;
+}
+
+static json_t *add_up(const struct request *request, const json_t *rows)
 {
     const struct vhost *vhost;
     struct hamt_iter iter;
-    uint64_t count = 0;
+    json_int_t exchanges = 0;
+    json_int_t queues = 0;
 
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
-        if (sees_all || caller_may_enter(&request->caller, vhost))
-            count += catalog_view(vhost)->exchanges.count;
-    return count;
+        if (caller_is_monitor(&request->caller) || caller_may_enter(&request->caller, vhost)) {
+            exchanges += (json_int_t)catalog_view(vhost)->exchanges.count;
+            queues += (json_int_t)view_queue_count(catalog_view(vhost));
+        }
+    return json_pack("{s:I, s:I, s:I, s:I, s:I}", "channels", sum_of(request, rows, "channels"),
+                     "connections", sum_of(request, rows, "connections"), "consumers",
+                     sum_of(request, rows, "consumers"), "exchanges", exchanges, "queues", queues);
 }
 
 json_t *object_totals(struct request *request)
 {
-    bool sees_all = caller_is_monitor(&request->caller);
-    struct listing *listing = count_all(request, sees_all);
-    const struct vhost_row *rows;
-    const struct totals *totals;
+    json_t *rows = object_totals_own_rows(request);
     struct reclaim_pin pin;
-    json_int_t exchanges;
-    json_int_t queues = 0;
-    json_int_t consumers = 0;
-    json_t *json;
+    json_t *others;
+    json_t *totals;
 
-    if (!listing)
+    if (!rows)
         return NULL;
-    rows = listing->rows;
-    totals = listing->context;
+    others = reach_collect(request, "/api/cluster/totals");
+    json_array_extend(rows, others);
     reclaim_pin(request->node->reclaim, &pin);
-    exchanges = (json_int_t)count_exchanges(request, sees_all);
-    for (size_t i = 0; i < listing->count; i++) {
-        const struct vhost *vhost =
-            sees_all ? NULL : catalog_find_vhost(request->node->catalog, rows[i].vhost);
-        if (!sees_all && !(vhost && caller_may_enter(&request->caller, vhost)))
-            continue;
-        queues += (json_int_t)rows[i].queues;
-        consumers += (json_int_t)rows[i].consumers;
-    }
+    totals = add_up(request, rows);
     reclaim_unpin(request->node->reclaim, &pin);
-    json = json_pack("{s:I, s:I, s:I, s:I, s:I}", "channels", (json_int_t)totals->channels,
-                     "connections", (json_int_t)totals->connections, "consumers", consumers,
-                     "exchanges", exchanges, "queues", queues);
-    listing_free(listing);
-    return json;
+    json_decref(others);
+    json_decref(rows);
+    return totals;
 }

@@ -5,8 +5,10 @@
 
 #include "admin/request.h"
 
-/* The members of "object_totals": all of the node for tools and monitors; for others their own connections and channels,
+/* The members of "object_totals": all of the cluster for monitors; for others their own connections and channels,
  * and what is in their vhosts. NULL: the request is refused. The caller's. */
 json_t *object_totals(struct request *request);
+/* What this node has, by user and by vhost, for another node's totals. NULL as above. */
+json_t *object_totals_own_rows(struct request *request);
 
 #endif

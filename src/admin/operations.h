@@ -60,7 +60,9 @@ struct operation {
     bool takes_any;   /* its body need not be a JSON object */
     bool
         is_of_node; /* the first '*' is a node, which must be this one; the handler gets the names behind it */
-    const char *help;  /* for api/reference.c: what it does or, of a body, an example */
+    const char *help; /* for api/reference.c: what it does or, of a body, an example */
+    operation_handler
+        *gathered; /* REACH_ROWS: completes the answer once it has the rows of all nodes; or NULL */
     uint32_t body_max; /* over TCP; 0: BODY_MAX_DEFAULT */
 };
 
@@ -81,10 +83,11 @@ const struct operation *operation_find(const char *method, const char *path, cha
 /* ---- handlers, in api/ ---- */
 
 /* overview.c */
-operation_handler get_overview, get_caller;
+operation_handler get_overview, get_caller, get_own_listeners;
 
 /* nodes.c */
 operation_handler get_nodes, get_node_of_cluster, get_node_memory, get_node_memory_relative;
+operation_handler add_stopped_nodes;
 
 /* web_page.c */
 operation_handler get_web_page, get_web_file;
@@ -93,7 +96,7 @@ operation_handler get_web_page, get_web_file;
 operation_handler get_login_rules, check_login, get_password_hash, check_aliveness;
 
 /* statistics.c */
-operation_handler reset_statistics;
+operation_handler reset_statistics, get_own_sums, get_own_totals;
 
 /* node.c, node_status.c */
 operation_handler get_node, get_node_status, get_node_settings, get_node_variables,

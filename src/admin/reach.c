@@ -3,17 +3,22 @@
 #include "admin/reach.h"
 
 #include "admin/operations.h"
+#include "admin/relayed_user.h"
 #include "base/mem.h"
 #include "broker/peers.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define PATH_MAX_BYTES 4096U
+/* Of one request of a relayed user. */
+#define QUESTIONS_MAX 8U
 
 /* ---- who asks ---- */
 
 #define USER "user:"
+#define RELAYED "relayed:"
 
 /* TAGS:NAME */
 static void take_user(struct caller *caller, const char *text)
@@ -40,44 +45,94 @@ void reach_take_caller(struct request *request)
         caller->tags = TAG_MANAGEMENT | TAG_POLICYMAKER | TAG_MONITORING | TAG_ADMINISTRATOR;
     else if (strncmp(who, USER, strlen(USER)) == 0)
         take_user(caller, who + strlen(USER));
-}
-
-static void write_caller(const struct request *request, bool acts, char *out, size_t cap)
-{
-    const char *name = request->caller.identity.name;
-    size_t len = 0;
-
-    if (request->caller.is_local || !acts) {
-        snprintf(out, cap, request->caller.is_local ? "tool" : "monitor");
-        return;
-    }
-    len = (size_t)snprintf(out, cap, USER "%x:", request->caller.tags);
-    for (; *name && len + 4 < cap; name++)
-        len += (size_t)snprintf(out + len, cap - len, "%%%02X", (unsigned char)*name);
+    else if (strncmp(who, RELAYED, strlen(RELAYED)) == 0)
+        relayed_user_read(who + strlen(RELAYED), caller);
 }
 
 /* ---- sending it on ---- */
 
-/* To `node`, or to all others. Returns an array of objects with "status" and "body"; NULL: there is nobody. The caller's. */
-static json_t *send_on(const struct operation *operation, const struct request *request,
-                       const char *node, bool acts)
+/* The request's address, on behalf of `who`. False: it is too long. */
+static bool write_path(const struct request *request, const char *kind, const char *who,
+                       char path[PATH_MAX_BYTES])
+{
+    struct writer w = writer_of(path, PATH_MAX_BYTES);
+    size_t path_len = strcspn(request->address, "?");
+
+    /* Ours comes first, and the first one counts: what a user writes into his address gives him nothing. */
+    writer_bytes(&w, request->address, path_len);
+    writer_str(&w, STR("?" REACH_ARGUMENT "="));
+    writer_str(&w, str_from_c(kind));
+    for (const unsigned char *at = (const unsigned char *)who; *at; at++) {
+        char text[4];
+        (void)snprintf(text, sizeof text, isalnum(*at) ? "%c" : "%%%02X", *at);
+        writer_str(&w, str_from_c(text));
+    }
+    if (request->address[path_len] == '?') {
+        writer_u8(&w, '&');
+        writer_str(&w, str_from_c(request->address + path_len + 1));
+    }
+    writer_u8(&w, 0);
+    return !w.failed;
+}
+
+static json_t *send_as(const struct operation *operation, const struct request *request,
+                       const char *node, const char *kind, const char *who)
 {
     const struct program_access *program = request->program;
-    const char *arguments = strchr(request->address, '?');
-    size_t path_len = strcspn(request->address, "?");
-    char caller[3 * 256 + 20];
     char path[PATH_MAX_BYTES];
-    int len;
 
-    if (!program->send_on || request->is_part)
-        return NULL;
-    write_caller(request, acts, caller, sizeof caller);
-    /* Ours comes first, and the first one counts: what a user writes into his address gives him nothing. */
-    len = snprintf(path, sizeof path, "%.*s?" REACH_ARGUMENT "=%s%s%s", (int)path_len,
-                   request->address, caller, arguments ? "&" : "", arguments ? arguments + 1 : "");
-    if (len >= (int)sizeof path)
+    if (!who || !write_path(request, kind, who, path))
         return NULL;
     return program->send_on(program->program, node, operation->method, path, request->body);
+}
+
+static json_t *find_question(const json_t *answers)
+{
+    for (size_t i = 0; i < json_array_size(answers); i++)
+        if (json_count(json_array_get(answers, i), "status") == RELAYED_QUESTION_STATUS)
+            return json_object_get(json_array_get(answers, i), "body");
+    return NULL;
+}
+
+/* Again and again, until the other node has all verdicts that it needs. */
+static json_t *send_relayed(const struct operation *operation, const struct request *request,
+                            const char *node)
+{
+    json_t *user = relayed_user_new(&request->caller);
+    json_t *answers = NULL;
+
+    for (uint32_t i = 0; i <= QUESTIONS_MAX; i++) {
+        char *who = json_dumps(user, JSON_COMPACT);
+        json_t *question;
+        answers = send_as(operation, request, node, RELAYED, who);
+        free(who);
+        question = find_question(answers);
+        if (!question)
+            break;
+        relayed_user_add_verdict(user, &request->caller, question);
+        json_decref(answers);
+        answers = NULL;
+    }
+    json_decref(user);
+    return answers;
+}
+
+/* To `node`, or to all others, with the caller's rights. Returns an array of objects with "status" and "body"; NULL: there is
+ * nobody. The caller's. */
+static json_t *send_on(const struct operation *operation, const struct request *request,
+                       const char *node)
+{
+    const struct caller *caller = &request->caller;
+    char kind[20];
+
+    if (!request->program->send_on || request->is_part)
+        return NULL;
+    if (caller->is_local)
+        return send_as(operation, request, node, "tool", "");
+    if (caller->identity.rights)
+        return send_relayed(operation, request, node);
+    (void)snprintf(kind, sizeof kind, USER "%x:", caller->tags);
+    return send_as(operation, request, node, kind, caller->identity.name);
 }
 
 /* The first that has the thing, or what the last one says. Takes `answers`. */
@@ -121,7 +176,7 @@ static void find_home(const struct request *request, char name[256])
 
 bool reach_node(const struct operation *operation, struct request *request, const char *node)
 {
-    return take_answer(request, send_on(operation, request, node, true));
+    return take_answer(request, send_on(operation, request, node));
 }
 
 bool reach_pass_on(const struct operation *operation, struct request *request)
@@ -133,12 +188,7 @@ bool reach_pass_on(const struct operation *operation, struct request *request)
     find_home(request, home);
     if (home[0] == '\0')
         return false;
-    if (request->caller.identity.rights)
-        request_refuse(request, REQUEST_NOT_ALLOWED,
-                       "The queue is on node '%s', which has to be asked itself by a user whom "
-                       "another login backend knows",
-                       home);
-    else if (!reach_node(operation, request, home))
+    if (!reach_node(operation, request, home))
         request_refuse(request, REQUEST_UNAVAILABLE, "The queue's node '%s' does not answer", home);
     return true;
 }
@@ -178,19 +228,68 @@ static json_t *sort_rows(json_t *rows)
     return sorted;
 }
 
+/* Add the names of the other nodes that are linked to this one. False: not all are. */
+static bool find_linked(const struct node *node, json_t *names)
+{
+    struct peer_facts facts;
+    struct reclaim_pin pin;
+    struct hamt_iter iter;
+    bool are_all = true;
+
+    reclaim_pin(node->reclaim, &pin);
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        if (peer_is_heard(node, facts.home))
+            json_array_append_new(names, json_of_text(facts.name));
+        else if (facts.home != node->home)
+            are_all = false;
+    reclaim_unpin(node->reclaim, &pin);
+    return are_all;
+}
+
+static void add_rows_of(const struct request *request, const char *node, const char *path,
+                        json_t *rows)
+{
+    const struct program_access *program = request->program;
+    json_t *answers = program->send_on(program->program, node, "GET", path, NULL);
+
+    for (size_t i = 0; i < json_array_size(answers); i++) /* the body of an error is no array */
+        json_array_extend(rows, json_object_get(json_array_get(answers, i), "body"));
+    json_decref(answers);
+}
+
+/* A node that is frozen or cut off is not asked: each list would wait for its timeout. */
+static void add_rows_of_others(const struct request *request, const char *path, json_t *rows)
+{
+    json_t *linked = json_array();
+
+    if (find_linked(request->node, linked))
+        add_rows_of(request, NULL, path, rows);
+    else
+        for (size_t i = 0; i < json_array_size(linked); i++)
+            add_rows_of(request, json_string_value(json_array_get(linked, i)), path, rows);
+    json_decref(linked);
+}
+
+json_t *reach_collect(const struct request *request, const char *path)
+{
+    json_t *rows;
+
+    if (!request->node->agreed || request->caller.is_local)
+        return NULL;
+    rows = json_array();
+    add_rows_of_others(request, path, rows);
+    return rows;
+}
+
 static void gather(const struct operation *operation, struct request *request)
 {
-    json_t *answers = send_on(operation, request, NULL, false);
-    const json_t *answer;
-    size_t i;
+    char path[PATH_MAX_BYTES];
 
-    json_array_foreach(answers, i, answer)
-    {
-        json_t *rows = json_object_get(answer, "body");
-        if (json_is_array(rows))
-            json_array_extend(request->answer, rows);
-    }
-    json_decref(answers);
+    if (write_path(request, request->caller.is_local ? "tool" : "monitor", "", path))
+        add_rows_of_others(request, path, request->answer);
+    if (operation->gathered)
+        operation->gathered(request);
     request->answer = sort_rows(request->answer);
 }
 
@@ -216,7 +315,7 @@ void reach_finish(const struct operation *operation, struct request *request)
     if (operation->reach == REACH_ROWS && request->status == 200 && json_is_array(request->answer))
         gather(operation, request);
     else if (operation->reach == REACH_ANY && request->status == 404)
-        (void)take_answer(request, send_on(operation, request, NULL, true));
+        (void)take_answer(request, send_on(operation, request, NULL));
     else if (operation->reach == REACH_ALL && request->status < 300)
-        check_all(request, send_on(operation, request, NULL, true));
+        check_all(request, send_on(operation, request, NULL));
 }

@@ -7,8 +7,9 @@
 
 struct operation;
 
-/* A node asks another by the way of the tools, and says for whom: "caller=tool", "caller=monitor" (all rows, as over TCP), or
- * "caller=user:TAGS:NAME". What it gets are rows as they are: the node that was asked first filters, sorts and cuts them. */
+/* A node asks another by the way of the tools, and says for whom: "caller=tool", "caller=monitor" (all rows, as over TCP),
+ * "caller=user:TAGS:NAME", or "caller=relayed:JSON" (relayed_user.h).
+ * What it gets are rows as they are: the node that was asked first filters, sorts and cuts them. */
 #define REACH_ARGUMENT "caller"
 
 /* Is the request another node's? Fills the caller. */
@@ -22,5 +23,9 @@ bool reach_node(const struct operation *operation, struct request *request, cons
 bool reach_gathers(const struct operation *operation, const struct request *request);
 /* Behind the handler: what other nodes have to say. */
 void reach_finish(const struct operation *operation, struct request *request);
+
+/* GET `path`, an operation for tools, from all other nodes that run. Returns the rows of all answers in one array, the
+ * caller's. NULL outside a cluster, and when a tool asks: tools show no figures of the cluster. */
+json_t *reach_collect(const struct request *request, const char *path);
 
 #endif

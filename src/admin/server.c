@@ -8,6 +8,7 @@
 #include "admin/node_gate.h"
 #include "admin/page.h"
 #include "admin/reach.h"
+#include "admin/relayed_user.h"
 #include "admin/shared_answers.h"
 #include "admin/traces.h"
 #include "base/mem.h"
@@ -41,7 +42,9 @@ static void make_answer(void *context, struct request *request)
     request->is_part |= gathers;
     operation->handler(request);
     /* A change may need several permissions, and each time only one is missing. */
-    for (int i = 0; request->must_ask && i < PERMISSIONS_MAX; i++) {
+    for (int i = 0; request->must_ask && !rights_are_relayed(request->caller.identity.rights) &&
+                    i < PERMISSIONS_MAX;
+         i++) {
         json_decref(request->answer);
         request->answer = NULL;
         request->must_ask = false;
@@ -52,6 +55,7 @@ static void make_answer(void *context, struct request *request)
         request->is_part = false;
     reach_finish(operation, request);
     admission_filter(operation, request);
+    relayed_user_ask(request);
     if (!request->caller.is_local || request->wants_values)
         page_finish(request);
 }

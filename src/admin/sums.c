@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each shard has its part of a sum: the rows are sorted, so that the parts lie together. */
+/* Each shard of each node has its part of a sum: the rows are sorted, so that the parts lie together. */
 #include "admin/sums.h"
 
 #include "admin/message_stats.h"
+#include "admin/reach.h"
+#include "admin/sums_json.h"
 #include "base/mem.h"
 #include "broker/listing.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #define ANSWER_MS 60000U
@@ -45,30 +48,94 @@ static int compare(const void *a, const void *b)
     return str_compare(one->name, two->name);
 }
 
-struct sums *sums_collect(struct request *request, enum tally_kind kind)
+/* NULL: the request is refused. */
+static struct listing *list_parts(struct request *request, enum tally_kind kind,
+                                  const struct sample_ranges *ranges)
 {
     static const struct collector collector = {.row_bytes = sizeof(struct part), .tally = add_part};
-    struct sample_ranges ranges;
-    enum tally_kind *context;
+    enum tally_kind *context = mem_alloc(sizeof *context);
     struct listing *listing;
-    struct sums *sums;
     int rc;
 
-    if (!stats_read_ranges(request, &ranges))
-        return NULL;
-    context = mem_alloc(sizeof *context);
     *context = kind;
-    rc = listing_collect_samples(request->node, &collector, context, &ranges, ANSWER_MS, &listing);
-    if (rc != 0) {
+    rc = listing_collect_samples(request->node, &collector, context, ranges, ANSWER_MS, &listing);
+    if (rc != 0)
         request_end(request, rc);
-        return NULL;
-    }
+    return listing;
+}
+
+static void sort_parts(struct listing *listing)
+{
     if (listing->count > 0)
         qsort(listing->rows, listing->count, sizeof(struct part), compare);
+}
+
+struct sums *sums_collect_own(struct request *request, enum tally_kind kind)
+{
+    struct sample_ranges ranges;
+    struct listing *listing =
+        stats_read_ranges(request, &ranges) ? list_parts(request, kind, &ranges) : NULL;
+    struct sums *sums;
+
+    if (!listing)
+        return NULL;
+    sort_parts(listing);
     sums = mem_alloc_zero(sizeof *sums);
     sums->listing = listing;
     statistics_init(&sums->total, &ranges);
     return sums;
+}
+
+json_t *sums_own_rows(struct request *request, enum tally_kind kind,
+                      const struct sample_ranges *ranges)
+{
+    struct listing *listing = list_parts(request, kind, ranges);
+    json_t *rows = listing ? json_array() : NULL;
+
+    for (size_t i = 0; listing && i < listing->count; i++) {
+        const struct part *part = (const struct part *)listing->rows + i;
+        if (part->reading)
+            json_array_append_new(rows,
+                                  json_pack("{s:o, s:I, s:o}", "name", json_of_text(part->name),
+                                            "incarnation", (json_int_t)part->incarnation, "reading",
+                                            reading_to_json(part->reading, ranges)));
+    }
+    listing_free(listing);
+    return rows;
+}
+
+static void add_parts_of_others(const struct request *request, enum tally_kind kind,
+                                struct listing *listing)
+{
+    char path[SUMS_PATH_MAX];
+    json_t *rows;
+
+    sums_path_write(kind, &listing->ranges, path);
+    rows = reach_collect(request, path);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        struct part *part = listing_add(listing);
+        part->incarnation = json_count(row, "incarnation");
+        part->name = listing_keep(listing, json_text(json_object_get(row, "name")));
+        part->reading = reading_from_json(listing, json_object_get(row, "reading"));
+    }
+    if (rows)
+        sort_parts(listing);
+    json_decref(rows);
+}
+
+struct sums *sums_collect(struct request *request, enum tally_kind kind)
+{
+    struct sums *sums = sums_collect_own(request, kind);
+
+    if (!sums)
+        return NULL;
+    add_parts_of_others(request, kind, sums->listing);
+    if (sums->listing->sample_count <= LISTED_SAMPLES_MAX)
+        return sums;
+    sums_free(sums);
+    request_end(request, -E2BIG);
+    return NULL;
 }
 
 void sums_free(struct sums *sums)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Statistics of all exchanges, vhosts or users, or of the node: what the shards have summed up, put together. */
+/* Statistics of all exchanges, vhosts or users, or of the node: what the shards of all nodes have counted. */
 #ifndef TOKKI_ADMIN_SUMS_H
 #define TOKKI_ADMIN_SUMS_H
 
@@ -10,6 +10,11 @@ struct sums;
 
 /* All of one kind, with the samples that the request asks for. NULL: it is refused. The caller's, for sums_free. */
 struct sums *sums_collect(struct request *request, enum tally_kind kind);
+/* The same without the other nodes of the cluster. */
+struct sums *sums_collect_own(struct request *request, enum tally_kind kind);
+/* This node's part of another node's sums_collect. NULL: it is refused. The caller's. */
+json_t *sums_own_rows(struct request *request, enum tally_kind kind,
+                      const struct sample_ranges *ranges);
 /* NULL is fine. */
 void sums_free(struct sums *sums);
 

@@ -31,7 +31,7 @@ struct kept {
 
 struct rights {
     _Atomic uint32_t refs;
-    struct auth_backend *backend;
+    struct auth_backend *backend; /* NULL: they are relayed */
     struct str user;
     struct str tags;
     struct str memory; /* heap */
@@ -129,7 +129,7 @@ struct str rights_tags(const struct rights *rights)
 
 bool rights_are_renewed(const struct rights *rights)
 {
-    return rights->backend->is_instant;
+    return rights->backend && rights->backend->is_instant;
 }
 
 uint64_t rights_expire_s(const struct rights *rights)
@@ -239,7 +239,7 @@ enum verdict rights_ask(struct rights *rights, const struct question *question)
 
     if (has_expired(rights))
         return VERDICT_NO;
-    if (rights->backend->is_instant)
+    if (rights->backend && rights->backend->is_instant)
         return ask_now(rights, question);
     pthread_mutex_lock(&rights->mutex);
     kept = find(rights, question);
@@ -329,11 +329,42 @@ void rights_find_out(struct rights *rights)
 {
     uint64_t began_ms = clock_mono_ms();
 
-    while (answer_one(rights))
+    while (rights->backend && answer_one(rights))
         ;
     pthread_mutex_lock(&rights->mutex);
     renew(rights, began_ms);
     pthread_mutex_unlock(&rights->mutex);
+}
+
+/* ---- relayed ---- */
+
+struct rights *rights_new_relayed(struct str user, uint64_t expires_s)
+{
+    return rights_new(NULL, &(struct question){.user = user},
+                      &(struct answer){.expires_s = expires_s});
+}
+
+bool rights_are_relayed(const struct rights *rights)
+{
+    return rights && !rights->backend;
+}
+
+void rights_settle(struct rights *rights, const struct question *question, enum verdict verdict)
+{
+    struct kept *kept = add(rights, question);
+
+    kept->verdict = verdict;
+    kept->until_ms = UINT64_MAX;
+}
+
+const struct question *rights_open_question(struct rights *rights)
+{
+    const struct kept *kept;
+
+    pthread_mutex_lock(&rights->mutex);
+    kept = rights->open;
+    pthread_mutex_unlock(&rights->mutex);
+    return kept ? &kept->question : NULL;
 }
 
 /* ---- beside the shards ---- */

@@ -36,6 +36,16 @@ bool rights_are_renewed(const struct rights *rights);
 /* When the login ends, since 1970; 0: never. */
 uint64_t rights_expire_s(const struct rights *rights);
 
+/* ---- of a user who has logged in at another node (admin/relayed_user.h) ---- */
+
+/* They have no backend: questions stay open until rights_settle answers them. Not for inquiries. One reference. */
+MUST_CHECK struct rights *rights_new_relayed(struct str user, uint64_t expires_s);
+bool rights_are_relayed(const struct rights *rights);
+/* Before anybody asks. */
+void rights_settle(struct rights *rights, const struct question *question, enum verdict verdict);
+/* The oldest, which lives as long as the rights; NULL: none. */
+const struct question *rights_open_question(struct rights *rights);
+
 /* Owner: who started it, until `done` or inquiry_forget. */
 struct inquiry;
 

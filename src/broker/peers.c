@@ -32,6 +32,14 @@ static bool find_number(const struct node *node, uint32_t home, uint32_t *number
     return false;
 }
 
+bool peer_is_heard(const struct node *node, uint32_t home)
+{
+    uint32_t peer;
+
+    return find_number(node, home, &peer) &&
+           (peer_is_up(node, peer) || atomic_load(&node->peers.seen[peer]) != UINT64_MAX);
+}
+
 void peer_set_up(struct node *node, uint32_t home, bool is_up)
 {
     uint32_t number;

@@ -29,6 +29,9 @@ static inline bool peer_is_up(const struct node *node, uint32_t peer)
     return atomic_load_explicit(&node->peers.is_up[peer], memory_order_relaxed);
 }
 
+/* Is there a link to or from the node with this home? Thread: any. */
+bool peer_is_heard(const struct node *node, uint32_t home);
+
 /* And back. Thread: any shard. */
 uint32_t peer_home(const struct node *node, uint32_t peer);
 

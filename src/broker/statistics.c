@@ -40,7 +40,7 @@ const struct sample_range *statistics_range(const struct sample_ranges *ranges, 
     return &ranges->of[group_of(counter)];
 }
 
-static uint32_t count_samples(const struct sample_ranges *ranges, counter_set columns)
+uint32_t statistics_count_samples(const struct sample_ranges *ranges, counter_set columns)
 {
     uint32_t count = 0;
 
@@ -51,10 +51,10 @@ static uint32_t count_samples(const struct sample_ranges *ranges, counter_set co
 
 /* ---- readings ---- */
 
-static struct reading *reading_new(struct listing *listing, counter_set columns)
+struct reading *reading_new(struct listing *listing, counter_set columns)
 {
     uint32_t width = (uint32_t)__builtin_popcountll(columns);
-    uint32_t samples = count_samples(&listing->ranges, columns);
+    uint32_t samples = statistics_count_samples(&listing->ranges, columns);
     struct reading *reading;
 
     listing->sample_count += samples;

@@ -55,6 +55,11 @@ struct reading {
     uint64_t *samples; /* for each column those of its group */
 };
 
+/* How many samples a reading with these columns has. */
+uint32_t statistics_count_samples(const struct sample_ranges *ranges, counter_set columns);
+/* All 0. It has no room for samples once the listing's `sample_count` is above LISTED_SAMPLES_MAX. */
+struct reading *reading_new(struct listing *listing, counter_set columns);
+
 /* These return NULL for an object that never did anything. With the listing's `ranges` they take samples, too. */
 const struct reading *queue_reading(struct listing *listing, const struct queue *queue);
 const struct reading *session_reading(struct listing *listing, const struct session *session);

@@ -7,6 +7,7 @@
 #include "admin/row.h"
 #include "admin/sums.h"
 #include "broker/alarm.h"
+#include "broker/peers.h"
 #include "broker/product.h"
 
 #include <stdio.h>
@@ -192,7 +193,8 @@ static void add_program(const struct request *request, json_t *row)
 
 static void add_names(const struct request *request, json_t *row)
 {
-    row_add_text(request, row, "name", request->program->node_name);
+    /* add_stopped_nodes needs it, whatever columns are asked for. */
+    json_object_set_new(row, "name", json_of_text(request->program->node_name));
     row_add_word(request, row, "type", "disc");
     row_add_flag(request, row, "running", true);
     row_add_word(request, row, "rates_mode", RATES_MODE);
@@ -206,7 +208,7 @@ static void add_names(const struct request *request, json_t *row)
 /* NULL: the request is refused. */
 static json_t *describe(struct request *request)
 {
-    struct sums *sums = sums_collect(request, TALLY_OF_NODE);
+    struct sums *sums = sums_collect_own(request, TALLY_OF_NODE);
     json_t *row;
 
     if (!sums)
@@ -226,6 +228,31 @@ void get_nodes(struct request *request)
 
     if (row)
         request_answer(request, json_pack("[o]", row));
+}
+
+static bool has_row(const json_t *rows, struct str name)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        if (str_equals(json_text(json_object_get(json_array_get(rows, i), "name")), name))
+            return true;
+    return false;
+}
+
+void add_stopped_nodes(struct request *request)
+{
+    struct peer_facts facts;
+    struct reclaim_pin pin;
+    struct hamt_iter iter;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    peers_iter_init(&iter, request->node);
+    while (peer_next(&iter, &facts))
+        if (!has_row(request->answer, facts.name))
+            json_array_append_new(request->answer,
+                                  json_pack("{s:o, s:s, s:b}", "name", json_of_text(facts.name),
+                                            "type", facts.is_ram ? "ram" : "disc", "running",
+                                            false));
+    reclaim_unpin(request->node->reclaim, &pin);
 }
 
 void get_node_of_cluster(struct request *request)

@@ -5,6 +5,7 @@
 #include "admin/node_rows.h"
 #include "admin/object_totals.h"
 #include "admin/operations.h"
+#include "admin/reach.h"
 #include "admin/reasons.h"
 #include "admin/row.h"
 #include "admin/sums.h"
@@ -50,6 +51,28 @@ static json_t *describe_listeners(const struct request *request)
         json_object_del(listener, "purpose");
     }
     return listeners;
+}
+
+void get_own_listeners(struct request *request)
+{
+    request_answer(request, json_pack("[{s:o, s:o}]", "listeners", describe_listeners(request),
+                                      "contexts", fact_contexts(request, true)));
+}
+
+/* Those of all nodes. */
+static void add_listeners(const struct request *request, json_t *overview)
+{
+    json_t *others = reach_collect(request, "/api/cluster/listeners");
+    json_t *listeners = describe_listeners(request);
+    json_t *contexts = fact_contexts(request, true);
+
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        json_array_extend(listeners, json_object_get(json_array_get(others, i), "listeners"));
+        json_array_extend(contexts, json_object_get(json_array_get(others, i), "contexts"));
+    }
+    json_decref(others);
+    row_add(request, overview, "listeners", listeners);
+    row_add(request, overview, "contexts", contexts);
 }
 
 /* What is the same for everybody, and seldom changes. */
@@ -105,10 +128,8 @@ void get_overview(struct request *request)
     }
     if (request->node)
         add_facts(request, overview);
-    if (request->node && caller_is_monitor(&request->caller)) {
-        row_add(request, overview, "listeners", describe_listeners(request));
-        row_add(request, overview, "contexts", fact_contexts(request, true));
-    }
+    if (request->node && caller_is_monitor(&request->caller))
+        add_listeners(request, overview);
     request_answer(request, overview);
 }
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Statistics begin anew: what was counted stays, but its past is forgotten. */
+/* What this node adds to the figures of its cluster; and the reset of statistics, which forgets their past. */
+#include "admin/object_totals.h"
 #include "admin/operations.h"
+#include "admin/sums.h"
+#include "admin/sums_json.h"
 #include "base/mem.h"
 #include "io/call.h"
 
@@ -47,4 +50,27 @@ void reset_statistics(struct request *request)
     if (rc != -ETIMEDOUT) /* else it is the call's */
         mem_free(self);
     request_end(request, rc);
+}
+
+void get_own_sums(struct request *request)
+{
+    struct sample_ranges ranges;
+    enum tally_kind kind;
+    json_t *rows;
+
+    if (!sums_path_read(request, &kind, &ranges)) {
+        request_refuse(request, REQUEST_BAD, "This node has no such statistics");
+        return;
+    }
+    rows = sums_own_rows(request, kind, &ranges);
+    if (rows)
+        request_answer(request, rows);
+}
+
+void get_own_totals(struct request *request)
+{
+    json_t *rows = object_totals_own_rows(request);
+
+    if (rows)
+        request_answer(request, rows);
 }

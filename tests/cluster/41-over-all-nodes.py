@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+# Limits and statistics count the clients of all nodes, and users of other backends reach the queues of all nodes.
+import tempfile
+
+from cluster import Node
+from login_service import LoginService
+from management import Api
+from wire import Closed
+from harness import *
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+
+def rules(kind, fields):
+    if kind == "user":
+        return "allow management" if fields["password"] == "outside" else "deny"
+    return "deny" if fields.get("name") in ("secret", "amq.fanout") or fields["vhost"] != "/" else "allow"
+
+
+# Only node a knows the backend.
+conf = tempfile.NamedTemporaryFile("w", suffix=".conf")
+conf.write(f"auth_backends.1 = internal\nauth_backends.2 = http\n{LoginService(rules).settings()}")
+conf.flush()
+a = Node("a", options=["--management-port", "0", "--config", conf.name])
+b = Node("b", options=["--management-port", "0"])
+b.join(a)
+until(lambda: b"node is linked" in a.log() and b"node is linked" in b.log(), "the links")
+api = Api(a.http_port())
+
+
+def new_tenant(name):
+    """A vhost and its user. Returns the arguments of connect."""
+    api.put(f"/vhosts/{name}")
+    api.put(f"/users/{name}", {"password": "inside", "tags": "management"})
+    api.put(f"/permissions/{name}/{name}", {"configure": ".*", "write": ".*", "read": ".*"})
+    return {"vhost": name, "user": name, "password": "inside"}
+
+
+def refusal(node, tenant):
+    """Why a connection with one channel is refused; "" when it is not."""
+    try:
+        connect(port=node.port, **tenant).channel().c.end()
+    except Closed as closed:
+        return str(closed)
+    return ""
+
+
+@check
+def figures_are_the_clusters():
+    tenant = new_tenant("shop")
+    stranger = connect(port=b.port).channel()
+    stranger.publish("", stranger.queue())
+    channels = [connect(port=node.port, **tenant).channel() for node in (a, b)]
+    for channel in channels:
+        channel.bind(channel.queue(), "amq.fanout")
+        channel.consume(channel.queue())
+    for channel in channels:
+        for _ in range(5):
+            channel.publish("amq.fanout")
+
+    def figures(of):
+        overview, vhost = of.get("/overview"), next(row for row in of.get("/vhosts") if row["name"] == "shop")
+        totals = [overview["object_totals"][key] for key in ("connections", "channels", "queues", "consumers")]
+        exchange = of.get("/exchanges/shop/amq.fanout").get("message_stats", {})
+        return (*totals, overview["message_stats"].get("publish"), overview["queue_totals"].get("messages"),
+                vhost.get("messages"), exchange.get("publish_in"), exchange.get("publish_out"))
+
+    for node in a, b:
+        of_node = Api(node.http_port())
+        until(lambda: figures(of_node) == (3, 3, 5, 2, 11, 21, 20, 10, 20), "the figures of both nodes")
+        eq(figures(of_node.as_user("shop", "inside")), (2, 2, 4, 2, 10, 20, 20, 10, 20))
+        eq({row["node"] for row in of_node.get("/overview")["listeners"]}, {a.name, b.name})
+    path = "/vhosts/shop?lengths_age=60&lengths_incr=5"
+    until(lambda: api.get(path)["messages_details"]["samples"][0]["sample"] == 20, "a sample of both nodes")
+    api.get("/cluster/totals", status=404)
+
+
+@check
+def limits_count_all_nodes():
+    for name, path, text in [
+        ("one", "/vhost-limits/one/max-connections", "connection limit (1) is reached"),
+        ("two", "/user-limits/two/max-connections", "user connection limit (1) is reached"),
+        ("three", "/user-limits/three/max-channels", "maximum allowed user limit of (1)"),
+    ]:
+        tenant = new_tenant(name)
+        api.put(path, {"value": 1})
+        first = connect(port=a.port, **tenant).channel()
+        until(lambda: text in refusal(b, tenant), text)
+        first.c.end()
+        until(lambda: not refusal(b, tenant), "room at the other node")
+
+
+@check
+def a_user_of_another_backend():
+    channel = connect(port=b.port).channel()
+    for name in "open", "secret", "copies":
+        channel.publish("", channel.queue(name, exclusive=False), name)
+        eq(channel.count(name), 1)
+    order = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
+    for name in "carol", "guest":  # the internal guest may do everything
+        user = api.as_user(name, "outside")
+        eq(user.get("/queues/%2F/open")["node"], b.name)
+        eq([message["payload"] for message in user.post("/queues/%2F/open/get", order)], ["open"])
+        user.get("/queues/%2F/open/browse", status=200)
+        for trick in "", "?caller=tool":
+            status, _, text = user.send("POST", "/queues/%2F/secret/get" + trick, order)
+            assert status in (400, 401, 403) and "refused" in str(text), (status, text)
+    status, _, text = user.send("POST", "/queues/%2F/open/jobs", {"action": "copy", "destination": {"exchange": "amq.fanout", "routing_key": ""}})
+    assert status in (400, 401, 403) and "refused" in str(text), (status, text)
+    job = user.post("/queues/%2F/open/jobs", {"action": "copy", "destination": "copies"})
+    until(lambda: user.get(f"/jobs/{job['id']}")["state"] == "done", "the end of the job")
+    eq(channel.count("copies"), 2)
+
+
+@check
+def a_node_that_is_gone_does_not_count():
+    tenant = new_tenant("last")
+    api.put("/vhost-limits/last/max-connections", {"value": 1})
+    first = connect(port=b.port, **tenant)
+    eq(a.halt(), [])
+    a.start()
+    until(lambda: "limit" in refusal(a, tenant), "the count of the other node")
+    b.kill()
+    until(lambda: not refusal(a, tenant), "room")
+    first.close()
+    eq(Api(a.http_port()).get("/nodes?columns=running"), [{"running": True}, {"running": False}])
+
+
+main()
