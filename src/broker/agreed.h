@@ -53,7 +53,8 @@ MUST_CHECK int agreed_forget_home(struct node *node, uint32_t home);
 void agreed_propose(struct operation *operation, struct broker_shard *here,
                     const struct catalog_command *command, catalog_applied applied);
 /* How many proposals of this node have not come back: of a kind in a vhost (NULL: in all), and of queues with this home. */
-uint32_t agreed_count_pending(const struct agreed *agreed, enum catalog_command_kind kind, const struct vhost *vhost);
+uint32_t agreed_count_pending(const struct agreed *agreed, enum catalog_command_kind kind,
+                              const struct vhost *vhost);
 uint32_t agreed_count_pending_queues(const struct agreed *agreed, uint32_t home);
 /* Go on with `step` when all that are pending now have come back. There has to be one. */
 void agreed_retry(struct agreed *agreed, struct operation *operation, operation_step step);

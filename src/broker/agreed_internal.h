@@ -21,8 +21,8 @@ struct own_proposal {
     catalog_applied applied;
     enum catalog_command_kind kind;
     uint64_t vhost; /* its incarnation */
-    uint32_t home; /* of a new queue */
-    uint32_t slot; /* of a queue that is to be here */
+    uint32_t home;  /* of a new queue */
+    uint32_t slot;  /* of a queue that is to be here */
     uint16_t shard;
 };
 
@@ -52,7 +52,7 @@ struct agreed {
     struct waiting_entry *taken;
     bool has_begun;
     struct ring proposals; /* struct own_proposal */
-    struct ring retries; /* agreed_pending.c */
+    struct ring retries;   /* agreed_pending.c */
     struct ring answers;   /* agreed_answers.c */
     struct timer timer;    /* for the first of them */
 };

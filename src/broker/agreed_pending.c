@@ -12,7 +12,8 @@ static const struct own_proposal *pending_at(const struct agreed *agreed, uint32
     return RING_AT(&agreed->proposals, struct own_proposal, i);
 }
 
-uint32_t agreed_count_pending(const struct agreed *agreed, enum catalog_command_kind kind, const struct vhost *vhost)
+uint32_t agreed_count_pending(const struct agreed *agreed, enum catalog_command_kind kind,
+                              const struct vhost *vhost)
 {
     uint32_t count = 0;
 

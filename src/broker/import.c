@@ -28,7 +28,7 @@ struct import_call {
     struct import import;  /* what is to be written down */
     struct lines left_out; /* what could not be made */
     uint32_t next;         /* piece to be written down, then to be applied */
-    bool waits; /* the next piece is applied when all requests have ended */
+    bool waits;            /* the next piece is applied when all requests have ended */
     bool drops;            /* pieces are only deleted */
     uint32_t under_way;    /* requests that have not ended, and 1 while there are pieces */
     int status;            /* the first failure */
@@ -202,7 +202,8 @@ static struct str name_piece(struct piece_name *name, const struct node *node, u
 }
 
 /* Those that this node has left have numbers without a gap. False: there are none. */
-static bool find_pieces(const struct node *node, const struct setting_set *settings, uint32_t *first, bool *has_last)
+static bool find_pieces(const struct node *node, const struct setting_set *settings,
+                        uint32_t *first, bool *has_last)
 {
     const struct setting *piece;
     struct hamt_iter iter;

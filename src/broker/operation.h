@@ -31,10 +31,10 @@ typedef void (*operation_step)(struct operation *operation, struct broker_shard 
 struct operation {
     /* The caller's. `done` runs on the shard that asked, perhaps before the start function returns. */
     struct requester by;
-    operation_step done;     /* it has ended, and is freed after this; NULL: nobody wants to know */
-    void *context; /* for `done` */
-    bool nowait; /* for `done`: the client wants no answer, unless it is refused */
-    uint32_t number; /* in its pipeline */
+    operation_step done; /* it has ended, and is freed after this; NULL: nobody wants to know */
+    void *context;       /* for `done` */
+    bool nowait;         /* for `done`: the client wants no answer, unless it is refused */
+    uint32_t number;     /* in its pipeline */
     struct pipeline *pipeline; /* NULL: it is in none */
 
     /* What came of it. */

@@ -45,7 +45,9 @@ static bool declare_needs_queues(const struct exchange_declare *declare, struct 
 {
     struct division division;
 
-    return !declare->is_of_import && policy_divides(&here->policies, broker_view(here, declare->vhost), declare->name, &division);
+    return !declare->is_of_import &&
+           policy_divides(&here->policies, broker_view(here, declare->vhost), declare->name,
+                          &division);
 }
 
 static void declare_applied(struct operation *operation, struct broker_shard *here,
@@ -419,7 +421,8 @@ void bind_start(struct broker_shard *here, const struct bind *request)
     operation_keep(operation, &bind->destination);
     operation_keep(operation, &bind->routing_key);
     operation_keep(operation, &bind->arguments);
-    bind->follows_queue = operation->pipeline && pipeline_declares(operation->pipeline, PIPELINE_QUEUE, bind->destination);
+    bind->follows_queue = operation->pipeline &&
+                          pipeline_declares(operation->pipeline, PIPELINE_QUEUE, bind->destination);
     if (bind_check(bind, here) != 0)
         operation_return(operation, here);
     else

@@ -36,7 +36,7 @@ struct bind {
     struct str arguments; /* table */
     bool is_to_exchange;
     bool is_unbind;
-    bool follows_queue; /* on the way: its pipeline declares the destination */
+    bool follows_queue;           /* on the way: its pipeline declares the destination */
     struct history_replay replay; /* of a source that gives its history to who is bound */
 };
 

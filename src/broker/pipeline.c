@@ -20,10 +20,12 @@ static struct pipeline_entry *entry_at(const struct pipeline *pipeline, uint32_t
 
 bool pipeline_takes_more(const struct pipeline *pipeline)
 {
-    return pipeline->is_promised && !pipeline->has_refusal && pipeline->entries.count < PIPELINE_MAX;
+    return pipeline->is_promised && !pipeline->has_refusal &&
+           pipeline->entries.count < PIPELINE_MAX;
 }
 
-bool pipeline_declares(const struct pipeline *pipeline, enum pipeline_subject subject, struct str name)
+bool pipeline_declares(const struct pipeline *pipeline, enum pipeline_subject subject,
+                       struct str name)
 {
     uint64_t hash = str_hash(name, subject);
 
@@ -33,7 +35,8 @@ bool pipeline_declares(const struct pipeline *pipeline, enum pipeline_subject su
     return false;
 }
 
-void pipeline_add(struct pipeline *pipeline, struct operation *request, enum pipeline_subject subject, struct str name)
+void pipeline_add(struct pipeline *pipeline, struct operation *request,
+                  enum pipeline_subject subject, struct str name)
 {
     uint32_t count = pipeline->entries.count;
 

@@ -36,9 +36,11 @@ static inline bool pipeline_is_empty(const struct pipeline *pipeline)
 /* Are operations under way that another may follow now? */
 bool pipeline_takes_more(const struct pipeline *pipeline);
 /* Does one of them declare this? Compares hashes: once in 2^64 times it says yes by mistake. */
-bool pipeline_declares(const struct pipeline *pipeline, enum pipeline_subject subject, struct str name);
+bool pipeline_declares(const struct pipeline *pipeline, enum pipeline_subject subject,
+                       struct str name);
 /* Add the request that starts next. It must never end with REFUSAL_LATER. */
-void pipeline_add(struct pipeline *pipeline, struct operation *request, enum pipeline_subject subject, struct str name);
+void pipeline_add(struct pipeline *pipeline, struct operation *request,
+                  enum pipeline_subject subject, struct str name);
 
 /* ---- for operation.c ---- */
 

@@ -30,7 +30,7 @@ void catalog_decide(struct operation *operation, struct broker_shard *here,
 
 /* True: the operation waits for the cluster. Else it has gone on, and may have ended. */
 static bool propose(struct operation *operation, struct broker_shard *here,
-                     struct catalog_command *command, catalog_applied applied)
+                    struct catalog_command *command, catalog_applied applied)
 {
     BUG_ON(here->shard->id != CATALOG_SHARD, "catalog command on shard %u", here->shard->id);
     command->version = CATALOG_COMMAND_VERSION;
@@ -39,7 +39,7 @@ static bool propose(struct operation *operation, struct broker_shard *here,
         return false;
     }
     if (command->kind != CATALOG_QUEUES_DELETE && /* it was decided before */
-             agreed_check(here->node, &operation->refusal) != 0) {
+        agreed_check(here->node, &operation->refusal) != 0) {
         operation_return(operation, here);
         return false;
     }
@@ -54,7 +54,7 @@ void catalog_propose(struct operation *operation, struct broker_shard *here,
 }
 
 void catalog_propose_checked(struct operation *operation, struct broker_shard *here,
-                     struct catalog_command *command, catalog_applied applied)
+                             struct catalog_command *command, catalog_applied applied)
 {
     if (propose(operation, here, command, applied))
         operation_promise(operation, here);

@@ -21,7 +21,7 @@ void catalog_propose(struct operation *operation, struct broker_shard *here,
 /* The same for a command that only another client's change can make fail: in a cluster the operation is promised
  * (pipeline.h) while the nodes agree. */
 void catalog_propose_checked(struct operation *operation, struct broker_shard *here,
-                     struct catalog_command *command, catalog_applied applied);
+                             struct catalog_command *command, catalog_applied applied);
 
 /* Apply it now: its turn has come. Only for agreed.h. */
 void catalog_decide(struct operation *operation, struct broker_shard *here,

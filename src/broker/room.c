@@ -78,7 +78,8 @@ int check_room_for_exchange(const struct node *node, struct str vhost, struct st
 /* ---- in a cluster ---- */
 
 /* Other nodes use up the same room unseen. So each takes half its share at a time, and the last places one by one. */
-static bool has_taken_share(const struct node *node, enum catalog_command_kind kind, const struct vhost *vhost, uint64_t limit)
+static bool has_taken_share(const struct node *node, enum catalog_command_kind kind,
+                            const struct vhost *vhost, uint64_t limit)
 {
     uint64_t nodes = atomic_load(&node->peers.count) + 1U;
     uint64_t count;
@@ -86,7 +87,8 @@ static bool has_taken_share(const struct node *node, enum catalog_command_kind k
     if (!node->agreed || limit == NO_LIMIT)
         return false;
     count = vhost ? view_queue_count(catalog_working_view(vhost)) : count_declared(node, kind);
-    return count < limit && agreed_count_pending(node->agreed, kind, vhost) > (limit - count) / (2 * nodes);
+    return count < limit &&
+           agreed_count_pending(node->agreed, kind, vhost) > (limit - count) / (2 * nodes);
 }
 
 bool room_for_queue_is_unsure(const struct node *node, const struct vhost *vhost)

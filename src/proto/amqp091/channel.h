@@ -38,7 +38,7 @@ struct amqp_channel {
     bool awaits_close_ok;      /* the client owes it */
     uint32_t owed_close_oks;   /* we owe them, once the session has ended */
     uint32_t busy;             /* operations under way: later frames are parked */
-    struct pipeline pipeline; /* counts as busy while it is not empty */
+    struct pipeline pipeline;  /* counts as busy while it is not empty */
     struct assembly *assembly; /* a content that is not complete */
     struct publish_template *template;
     struct transaction *transaction;
@@ -98,7 +98,8 @@ void channel_operation_done(struct amqp_channel *channel);
 /* The client has taken its output: go on with the frames that were held back for that. */
 void channels_release(struct amqp_conn *conn);
 /* `operation` is a declaration that will start now. The next ones need not wait for its end (broker/pipeline.h). */
-void channel_add_to_pipeline(struct amqp_channel *channel, struct operation *operation, enum pipeline_subject subject, struct str name);
+void channel_add_to_pipeline(struct amqp_channel *channel, struct operation *operation,
+                             enum pipeline_subject subject, struct str name);
 
 /* Another backend is asked what the user may do; that is an operation. Then the frame is handled again from its beginning,
  * or the message that waits is published. */

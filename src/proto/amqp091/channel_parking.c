@@ -79,7 +79,8 @@ bool channel_may_join(const struct amqp_channel *channel, const struct amqp_fram
 {
     return pipeline_takes_more(&channel->pipeline) && channel->state == CHANNEL_OPEN &&
            (channel->is_unparking || channel->parked_start == channel->parked_len) &&
-           frame->type == AMQP_FRAME_METHOD && method_may_follow(channel, cursor_of_str(frame->payload));
+           frame->type == AMQP_FRAME_METHOD &&
+           method_may_follow(channel, cursor_of_str(frame->payload));
 }
 
 /* The parked frames wait until the client has taken its output. Counting that as an operation keeps
@@ -191,7 +192,8 @@ static void on_pipeline_moved(struct pipeline *pipeline)
         go_on(channel);
 }
 
-void channel_add_to_pipeline(struct amqp_channel *channel, struct operation *operation, enum pipeline_subject subject, struct str name)
+void channel_add_to_pipeline(struct amqp_channel *channel, struct operation *operation,
+                             enum pipeline_subject subject, struct str name)
 {
     if (channel->session.identity->rights)
         return; /* it may have to be repeated, in its order */
