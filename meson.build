@@ -99,9 +99,11 @@ zlib = dependency('zlib')
 # The tools' requests: HTTP with JSON.
 microhttpd = dependency('libmicrohttpd')
 jansson = dependency('jansson')
+# Frames of WebSocket. Debian's package has no pkg-config file.
+wslay = cc.find_library('wslay', has_headers: ['wslay/wslay.h'])
 # The tool's side; the broker loads it when it needs it (io/http_client.c).
 curl = dependency('libcurl')
-deps = [threads, xxhash, curl.partial_dependency(compile_args: true, includes: true), isal, ssl, crypto, pcre2, zlib, microhttpd, jansson, cc.find_library('m', required: false)]
+deps = [threads, xxhash, curl.partial_dependency(compile_args: true, includes: true), isal, ssl, crypto, pcre2, zlib, microhttpd, jansson, wslay, cc.find_library('m', required: false)]
 
 # In layer order; tools/check-layers holds the rule that each includes only those before it.
 foreach folder : [
@@ -118,6 +120,7 @@ foreach folder : [
     'auth',
     'cluster',
     'broker',
+    'proto',
     'proto/amqp091',
     'proto/peer',
     'links',

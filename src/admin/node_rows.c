@@ -45,6 +45,8 @@ json_t *node_listener_rows(const struct request *request)
         const struct port *port = &request->node->ports[i];
         char text[ADDRESS_TEXT_MAX];
         char purpose[40];
+        if (port->is_disabled)
+            continue;
         address_format(listener_where(port->listener), text);
         *strrchr(text, ':') = '\0'; /* the port */
         (void)snprintf(purpose, sizeof purpose, "%s%s", port->protocol->title,

@@ -56,9 +56,9 @@ struct program_access {
      * for each answer: "status", and "body" if it was JSON. The caller's; NULL: there is nobody. */
     json_t *(*send_on)(void *program, const char *node, const char *method, const char *path,
                        const json_t *body);
-    /* Open and close what enabled plugins are for, after their file has changed. -errno, or ERR_USAGE; `reasons` as
+    /* Open and close what enabled plugins are for, after their file has changed. `node` may be NULL. -errno, or ERR_USAGE; `reasons` as
      * above. */
-    int (*follow_plugins)(void *program, struct lines *reasons);
+    int (*follow_plugins)(void *program, struct node *node, struct lines *reasons);
     /* Stop the node and end the program, soon. */
     void (*end)(void *program);
 };

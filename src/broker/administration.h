@@ -86,6 +86,8 @@ MUST_CHECK int connections_end(struct node *node, const struct connection_filter
 MUST_CHECK int listeners_suspend(struct node *node);
 /* -EADDRINUSE: another program has taken a port. */
 MUST_CHECK int listeners_resume(struct node *node);
+/* Open and close sockets after node_listen or a change of port.is_disabled. Errors likewise. */
+MUST_CHECK int listeners_update(struct node *node);
 
 /* ---- queues, exchanges, bindings ---- */
 

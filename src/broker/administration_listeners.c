@@ -10,7 +10,8 @@
 
 struct watch_call {
     struct call call;
-    bool watches;
+    struct listener *listener;
+    void (*change)(struct listener *listener, struct shard *shard);
 };
 
 static void on_given_up(struct call *call)
@@ -20,52 +21,76 @@ static void on_given_up(struct call *call)
 
 static void change_watch(struct call *call, struct shard *here)
 {
-    const struct node *node = broker_of(here)->node;
-    bool watches = CONTAINER_OF(call, struct watch_call, call)->watches;
+    struct watch_call *self = CONTAINER_OF(call, struct watch_call, call);
 
-    for (uint32_t i = 0; i < node->port_count; i++) {
-        if (watches)
-            listener_watch(node->ports[i].listener, here);
-        else
-            listener_stop(node->ports[i].listener, here);
-    }
+    self->change(self->listener, here);
     call_end(call, 0);
 }
 
-static int have_shards(struct node *node, bool watch)
+static int on_all_shards(struct node *node, struct listener *listener,
+                         void (*change)(struct listener *, struct shard *))
 {
     int rc = 0;
 
     for (uint16_t i = 0; i < node->settings.shards && rc == 0; i++) {
-        struct watch_call *change = mem_alloc_zero(sizeof *change);
-        change->call.ended = on_given_up;
-        change->watches = watch;
-        rc = call_wait(&change->call, node->shards->shards[i], change_watch, TIMEOUT_MS);
+        struct watch_call *self = mem_alloc_zero(sizeof *self);
+        self->call.ended = on_given_up;
+        self->listener = listener;
+        self->change = change;
+        rc = call_wait(&self->call, node->shards->shards[i], change_watch, TIMEOUT_MS);
         if (rc != -ETIMEDOUT)
-            mem_free(change);
+            mem_free(self);
+    }
+    return rc;
+}
+
+static int open_port(struct node *node, struct port *port)
+{
+    int rc = listener_resume(port->listener);
+
+    if (rc != 0)
+        return rc;
+    if (listener_is_attached(port->listener))
+        return on_all_shards(node, port->listener, listener_watch);
+    return listener_attach(port->listener, node->shards, node->settings.shards);
+}
+
+static int close_port(struct node *node, struct port *port)
+{
+    int rc = on_all_shards(node, port->listener, listener_stop);
+
+    if (rc == 0)
+        listener_suspend(port->listener);
+    return rc;
+}
+
+int listeners_update(struct node *node)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; i < node->port_count && rc == 0; i++) {
+        struct port *port = &node->ports[i];
+        rc = port->is_disabled || node->are_ports_suspended ? close_port(node, port)
+                                                            : open_port(node, port);
     }
     return rc;
 }
 
 int listeners_suspend(struct node *node)
 {
-    int rc = have_shards(node, false);
-
-    for (uint32_t i = 0; i < node->port_count && rc == 0; i++)
-        listener_suspend(node->ports[i].listener);
-    return rc;
+    node->are_ports_suspended = true;
+    return listeners_update(node);
 }
 
 int listeners_resume(struct node *node)
 {
-    int rc = 0;
+    int rc;
+    int undone;
 
-    for (uint32_t i = 0; i < node->port_count && rc == 0; i++)
-        rc = listener_resume(node->ports[i].listener);
+    node->are_ports_suspended = false;
+    rc = listeners_update(node);
     if (rc == 0)
-        return have_shards(node, true);
-    /* Nobody would accept on those that are open. */
-    for (uint32_t i = 0; i < node->port_count; i++)
-        listener_suspend(node->ports[i].listener);
-    return rc;
+        return 0;
+    undone = listeners_suspend(node); /* all or none */
+    return undone != 0 ? undone : rc;
 }

@@ -23,6 +23,7 @@ struct connection_filter {
     const struct vhost *vhost;
     struct str user;
     uint64_t id;
+    bool is_of_disabled_port;
 };
 bool connection_is_meant(const struct connection *connection,
                          const struct connection_filter *filter);

@@ -4,6 +4,7 @@
 #define TOKKI_BROKER_MESSAGES_H
 
 #include "broker/node.h"
+#include "core/image.h"
 #include "core/message_copy.h"
 #include "core/queue/pick.h"
 #include "core/refusal.h"
@@ -15,13 +16,6 @@
  * `by` NULL: the broker itself, which may do everything. Strings are borrowed. */
 
 /* ---- publish (messages_publish.c) ---- */
-
-struct message_draft {
-    struct str exchange;
-    struct str routing_key; /* at most 255 bytes, like the exchange */
-    struct str properties;  /* flags and values (core/content.h) */
-    struct str body;
-};
 
 enum publish_outcome {
     PUBLISH_UNROUTED, /* no queue wants it: it is gone */

@@ -532,16 +532,19 @@ int node_new(const struct node_settings *settings, struct node **out)
 }
 
 int node_listen(struct node *node, const char *address, uint16_t number,
-                const struct protocol *protocol, struct tls_context *tls)
+                const struct protocol *protocol, const struct port_rules *rules,
+                struct tls_context *tls)
 {
     struct port *port = &node->ports[node->port_count];
     int rc;
 
-    if (node->port_count == ARRAY_LEN(node->ports))
-        return ERR_TOO_BIG;
-    *port = (struct port){.protocol = protocol, .tls = tls};
+    BUG_ON(node->port_count == PORTS_MAX, "more listeners than the settings can name");
+    *port = (struct port){.protocol = protocol, .tls = tls, .rules = *rules};
     rc = listener_open(address, number, protocol->accept, port, &port->listener);
-    node->port_count += rc == 0;
+    if (rc == 0)
+        node->port_count++;
+    else
+        tls_context_free(tls);
     return rc;
 }
 
@@ -624,8 +627,10 @@ void node_free(struct node *node)
 {
     if (!node)
         return;
-    for (uint32_t i = 0; i < node->port_count; i++)
+    for (uint32_t i = 0; i < node->port_count; i++) {
         listener_close(node->ports[i].listener);
+        tls_context_free(node->ports[i].tls);
+    }
     login_service_free(node->logins);
     for (uint16_t i = 0; i < node->shards->count; i++)
         free_queues(node, i);

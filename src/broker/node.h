@@ -76,7 +76,6 @@ struct node_settings {
     struct node_defaults defaults;   /* all 0: NODE_DEFAULTS */
     struct password_rules passwords; /* of users who are added, or get a new one */
     struct sasl_settings sasl;
-    struct proxy_rules proxy;
     struct str server_properties;     /* a table: what clients are told of the server, too */
     struct str event_vhost;           /* where amq.rabbitmq.event is, if anywhere */
     const struct str *loopback_users; /* who may connect from this machine only */
@@ -125,8 +124,9 @@ struct node {
     struct usage_table usage;
     struct log *log;   /* NULL: nothing is kept */
     struct log *spill; /* core/queue/spill.h; or NULL */
-    struct port ports[16];
-    uint32_t port_count;
+    struct port ports[PORTS_MAX];
+    _Atomic uint32_t port_count; /* only rises, when the new port is complete */
+    _Atomic bool are_ports_suspended;
     uint64_t token_secret;                     /* makes direct reply-to addresses hard to guess */
     struct slot_allocator slots[SHARDS_MAX];   /* the writer's */
     _Atomic uint32_t queue_counts[SHARDS_MAX]; /* queues placed per shard */
@@ -191,6 +191,7 @@ struct connection {
     struct usage *vhost_usage;
     struct usage *user_usage;
     const struct stream *stream; /* its bytes are counted; the protocol's */
+    struct port *port;           /* where it came in; NULL: it is no client */
     struct list sessions;
     uint32_t session_count;
     struct list changed;     /* on the sampler's list */
@@ -299,10 +300,11 @@ static inline uint16_t node_link_shard(const struct node *node)
 
 /* A node; no thread runs yet. Without a log it has the defaults. Errors: -errno. */
 MUST_CHECK int node_new(const struct node_settings *settings, struct node **out);
-/* Listen for clients that speak `protocol`, over TLS if there is `tls` (which outlives the node). They are refused until
- * node_serve. Before node_start. */
+/* Listen for clients that speak `protocol`, over TLS if there is `tls` (taken). They are refused until
+ * node_serve or listeners_update. One thread at a time. */
 MUST_CHECK int node_listen(struct node *node, const char *address, uint16_t port,
-                           const struct protocol *protocol, struct tls_context *tls);
+                           const struct protocol *protocol, const struct port_rules *rules,
+                           struct tls_context *tls);
 /* After node_recover, when there is a log. */
 MUST_CHECK int node_start(struct node *node);
 /* Take connections from now on. Errors: -errno. Thread: main. */

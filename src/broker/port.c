@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a port puts in front of its clients: first the balancer's header, then TLS. */
+/* What a port puts in front of its clients: first the balancer's header, then TLS, then WebSocket. */
 #include "broker/port.h"
 
 #include "io/proxy.h"
 #include "io/tls.h"
+#include "io/websocket.h"
 
 static bool comes_from_balancer(const struct proxy_rules *rules,
                                 const struct sockaddr_storage *peer)
@@ -14,10 +15,15 @@ static bool comes_from_balancer(const struct proxy_rules *rules,
     return rules->balancer_count == 0;
 }
 
-struct transport *port_transport(const struct port *port, const struct proxy_rules *rules,
-                                 struct sockaddr_storage *peer)
+void port_set_transport(const struct port *port, struct stream *stream,
+                        struct sockaddr_storage *peer)
 {
-    struct transport *tls = port->tls ? tls_transport_new(port->tls) : NULL;
+    struct transport *transport = port->tls ? tls_transport_new(port->tls) : NULL;
 
-    return rules->is_on && comes_from_balancer(rules, peer) ? proxy_transport_new(tls, peer) : tls;
+    if (port->rules.websocket.path)
+        transport = websocket_transport_new(transport, &port->rules.websocket);
+    if (port->rules.proxy && comes_from_balancer(port->rules.proxy, peer))
+        transport = proxy_transport_new(transport, peer);
+    if (transport)
+        stream_set_transport(stream, transport);
 }

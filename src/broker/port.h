@@ -5,12 +5,12 @@
 
 #include "auth/address_range.h"
 #include "io/listener.h"
+#include "io/websocket_handshake.h"
 
 struct tls_context;
 
 /* Connections that begin with a PROXY header (io/proxy.h). Owner: the settings. */
 struct proxy_rules {
-    bool is_on;
     const struct address_range *balancers; /* only from these; none: from everywhere */
     uint32_t balancer_count;
 };
@@ -20,19 +20,35 @@ struct protocol {
     const char *tls_name; /* "amqp/ssl" */
     const char *title;    /* "AMQP 0-9-1" */
     accept_fn accept;     /* its context is the port */
+    const char
+        *subprotocols; /* NULL: not over WebSocket; else this and the next as in websocket_rules */
+    bool is_binary;
 };
 
-/* Owner: the node. Immutable once shards run. */
+/* What the configuration says about a port. What is pointed to outlives the node. */
+struct port_rules {
+    const void *settings;            /* the protocol's own */
+    const struct proxy_rules *proxy; /* NULL: no PROXY headers */
+    struct websocket_rules websocket;
+    uint64_t clients_max;
+};
+
+#define PORTS_MAX 80U
+
+/* Owner: the node. Thread: any; immutable but for the atomics. Freed by: node_free. */
 struct port {
     struct listener *listener;
     const struct protocol *protocol;
-    struct tls_context *tls; /* the program's; NULL: plain */
+    struct tls_context *tls; /* NULL: plain */
+    struct port_rules rules;
+    _Atomic uint64_t clients; /* counted by proto/client.c */
+    _Atomic bool is_disabled; /* with its plugin: closed, and not listed */
 };
 
-/* What stands between a client at `port` and its stream; NULL: nothing. `peer` is its address, which the header of a load
- * balancer changes. */
-struct transport *port_transport(const struct port *port, const struct proxy_rules *rules,
-                                 struct sockaddr_storage *peer);
+/* Give the new stream of a client the port's transports. `peer` is its address, which the header of a load balancer
+ * changes later. */
+void port_set_transport(const struct port *port, struct stream *stream,
+                        struct sockaddr_storage *peer);
 
 static inline const char *port_protocol(const struct port *port)
 {

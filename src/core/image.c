@@ -3,11 +3,15 @@
 #include "core/image.h"
 
 #include "base/bug.h"
+#include "base/mem.h"
 #include "io/shard.h"
 
 #define FRAME_HEADER 2
+#define FRAME_BODY 3
 #define FRAME_END 0xCE
 #define CLASS_BASIC 60
+/* A longer body is chained, in parts of this size. */
+#define BODY_PART_BYTES (256U * 1024U)
 
 /* The header frame of `old` with `props`. Its channel number means nothing: each delivery writes
  * its own. */
@@ -88,8 +92,9 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
             (uint32_t)(writer_len(&w) + props->headers.len) + 4);
 }
 
-struct message image_begin(struct shard *shard, struct str exchange, struct str routing_key,
-                           struct str properties, uint64_t body_bytes)
+/* The block has `room` more bytes. */
+static struct message begin(struct shard *shard, struct str exchange, struct str routing_key,
+                            struct str properties, uint64_t body_bytes, uint32_t room)
 {
     size_t names_len = 2 + exchange.len + routing_key.len;
     size_t payload_len = MESSAGE_HEADER_FIXED + properties.len;
@@ -99,7 +104,7 @@ struct message image_begin(struct shard *shard, struct str exchange, struct str 
 
     message.length =
         (uint32_t)(names_len + MESSAGE_NAMES_TAIL + payload_len + MESSAGE_FRAME_OVERHEAD);
-    message.block = block_new(shard, message.length);
+    message.block = block_new(shard, message.length + room);
     w = writer_of(message.block->data, message.length);
     writer_shortstr(&w, exchange);
     writer_shortstr(&w, routing_key);
@@ -116,4 +121,76 @@ struct message image_begin(struct shard *shard, struct str exchange, struct str 
     BUG_ON(w.failed, "an image of %u bytes has no room", message.length);
     message.block->used = message.length;
     return message;
+}
+
+struct message image_begin(struct shard *shard, struct str exchange, struct str routing_key,
+                           struct str properties, uint64_t body_bytes)
+{
+    return begin(shard, exchange, routing_key, properties, body_bytes, 0);
+}
+
+static void add_body_frame(struct message *message, struct str body)
+{
+    struct writer w =
+        writer_of(message->block->data + message->length, body.len + MESSAGE_FRAME_OVERHEAD);
+
+    writer_u8(&w, FRAME_BODY);
+    writer_u16(&w, 0);
+    writer_longstr(&w, body);
+    writer_u8(&w, FRAME_END);
+    message->length += (uint32_t)writer_len(&w);
+    message->block->used = message->length;
+}
+
+static void chain_body(struct shard *shard, struct message_shared *shared, struct str body)
+{
+    shared->chunk_count = (uint32_t)((body.len + BODY_PART_BYTES - 1) / BODY_PART_BYTES);
+    shared->chunks = mem_alloc(shared->chunk_count * sizeof *shared->chunks);
+    for (uint32_t i = 0; i < shared->chunk_count; i++) {
+        uint32_t len = (uint32_t)MIN(body.len, (size_t)BODY_PART_BYTES);
+        struct block *block = block_new(shard, len);
+        memcpy(block->data, body.data, len);
+        block->used = len;
+        shared->chunks[i] = (struct message_chunk){block, len};
+        body = str_of(body.data + len, body.len - len);
+    }
+}
+
+struct message image_new(struct shard *shard, struct pool *descriptors,
+                         const struct message_draft *draft)
+{
+    bool is_chained = draft->body.len > BODY_PART_BYTES;
+    uint32_t room = is_chained ? 0 : (uint32_t)draft->body.len + MESSAGE_FRAME_OVERHEAD;
+    struct message message =
+        begin(shard, draft->exchange, draft->routing_key, draft->properties, draft->body.len, room);
+
+    if (is_chained) {
+        message_share(&message, descriptors);
+        chain_body(shard, message.shared, draft->body);
+    } else if (draft->body.len > 0) {
+        add_body_frame(&message, draft->body);
+    }
+    message.flags |= is_chained ? MESSAGE_CHAINED : MESSAGE_ONE_FRAME;
+    return message;
+}
+
+bool body_next(struct body_reader *reader, struct str *part)
+{
+    const struct message *message = reader->message;
+    const struct message_chunk *chunk;
+
+    if (LIKELY(!(message->flags & MESSAGE_CHAINED))) {
+        size_t at = message_header_payload(message).len + MESSAGE_FRAME_OVERHEAD + reader->at;
+        const uint8_t *frame = message_content(message) + at;
+        if (at == message_content_len(message))
+            return false;
+        *part = str_of(frame + MESSAGE_FRAME_HEADER, load_u32(frame + 3));
+        reader->at += (uint32_t)part->len + MESSAGE_FRAME_OVERHEAD;
+        return true;
+    }
+    if (reader->at == message->shared->chunk_count)
+        return false;
+    chunk = &message->shared->chunks[reader->at++];
+    *part = str_of(chunk->block->data, chunk->length);
+    return true;
 }

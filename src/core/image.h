@@ -25,4 +25,24 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
 struct message image_begin(struct shard *shard, struct str exchange, struct str routing_key,
                            struct str properties, uint64_t body_bytes);
 
+/* What a message is made of that did not come as AMQP frames. All is borrowed. */
+struct message_draft {
+    struct str exchange;
+    struct str routing_key; /* at most 255 bytes, like the exchange */
+    struct str properties;  /* flags and values (core/content.h) */
+    struct str body;
+};
+
+/* A new message with a copy of all of `draft`, and one reference. Thread: the shard's. */
+struct message image_new(struct shard *shard, struct pool *descriptors,
+                         const struct message_draft *draft);
+
+/* Walks the body of a message in memory. Begin with {.message = message}. */
+struct body_reader {
+    const struct message *message;
+    uint32_t at; /* the next chunk of a chain, else bytes behind the header frame */
+};
+/* Fill `part` with the next bytes, borrowed. False: there are no more. */
+bool body_next(struct body_reader *reader, struct str *part);
+
 #endif

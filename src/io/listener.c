@@ -274,6 +274,11 @@ int listener_attach(struct listener *listener, struct shard_set *set, uint16_t c
     return 0;
 }
 
+bool listener_is_attached(const struct listener *listener)
+{
+    return listener->count > 0;
+}
+
 void listener_stop(struct listener *listener, struct shard *shard)
 {
     struct acceptor *acceptor = &listener->acceptors[shard->id];

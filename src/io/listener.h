@@ -29,6 +29,7 @@ uint16_t listener_port(const struct listener *listener);
 /* Listen, and watch it on the first `count` shards of `set`, which may run already. Errors: -errno (-EADDRINUSE:
  * another program that took the port at the same time was faster). */
 MUST_CHECK int listener_attach(struct listener *listener, struct shard_set *set, uint16_t count);
+bool listener_is_attached(const struct listener *listener);
 /* `shard` accepts no more. Thread: the shard's. */
 void listener_stop(struct listener *listener, struct shard *shard);
 /* Close the socket, so that clients are refused and not left waiting; every shard has stopped to accept. Then open it

@@ -47,7 +47,7 @@ static void update_watch(struct stream *stream, uint32_t wanted)
 /* ---- transports ---- */
 
 /* The socket tells of bytes that it has, not of those that the transport has decoded already. */
-static void note_held_input(struct stream *stream)
+void stream_read_later(struct stream *stream)
 {
     struct transport *transport = stream->transport;
 
@@ -59,10 +59,11 @@ static void note_held_input(struct stream *stream)
 
 void stream_set_transport(struct stream *stream, struct transport *transport)
 {
-    transport->stream = stream;
+    for (struct transport *layer = transport; layer; layer = layer->lower)
+        layer->stream = stream;
     list_init(&transport->unread);
     stream->transport = transport;
-    note_held_input(stream); /* of the shard that it comes from */
+    stream_read_later(stream); /* of the shard that it comes from */
 }
 
 void stream_read_held(struct shard *shard)
@@ -105,7 +106,7 @@ void stream_resume(struct stream *stream)
 {
     stream->is_paused = false;
     update_watch(stream, (stream->watched | EPOLLIN) & ~(uint32_t)EPOLLRDHUP);
-    note_held_input(stream);
+    stream_read_later(stream);
 }
 
 static void on_ready(struct io_handler *handler, struct shard *shard, uint32_t events)
@@ -303,26 +304,33 @@ static void consume(struct stream *stream, size_t sent)
     }
 }
 
-/* Returns the bytes sent, of `*asked`, 0 when the kernel takes no more, or -errno. */
-static ssize_t send_once(struct stream *stream, size_t *asked)
+/* Returns the bytes sent, 0 when the kernel takes no more, or -errno. */
+static inline ssize_t send_plain(int fd, struct iovec *iov, size_t count)
 {
-    struct iovec iov[IOV_PER_SEND];
-    struct msghdr message = {.msg_iov = iov};
+    struct msghdr message = {.msg_iov = iov, .msg_iovlen = count};
     ssize_t n;
 
-    message.msg_iovlen = gather(stream, iov, asked);
-    if (UNLIKELY(stream->transport != NULL))
-        return stream->transport->ops->send(stream->transport, stream->fd, iov, message.msg_iovlen);
     /* A reply of one piece is the most frequent: without the message header to copy and check, the closed loop of
      * the bench takes a tenth less of the broker's time. */
     do {
         n = message.msg_iovlen == 1
-                ? send(stream->fd, iov[0].iov_base, iov[0].iov_len, MSG_NOSIGNAL | MSG_DONTWAIT)
-                : sendmsg(stream->fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+                ? send(fd, iov[0].iov_base, iov[0].iov_len, MSG_NOSIGNAL | MSG_DONTWAIT)
+                : sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
     } while (n == -1 && errno == EINTR);
     if (n == -1)
         return errno == EAGAIN || errno == EWOULDBLOCK ? 0 : -errno;
     return n;
+}
+
+/* The same for the first runs of the output, which have `*asked` bytes. */
+static ssize_t send_once(struct stream *stream, size_t *asked)
+{
+    struct iovec iov[IOV_PER_SEND];
+    size_t count = gather(stream, iov, asked);
+
+    if (UNLIKELY(stream->transport != NULL))
+        return stream->transport->ops->send(stream->transport, stream->fd, iov, count);
+    return send_plain(stream->fd, iov, count);
 }
 
 static void drop_output(struct stream *stream)
@@ -385,14 +393,36 @@ static long receive_plain(int fd, void *buffer, size_t capacity)
     return errno == EAGAIN || errno == EWOULDBLOCK ? ERR_AGAIN : -errno;
 }
 
+long transport_receive_below(struct transport *transport, int fd, void *buffer, size_t capacity)
+{
+    struct transport *lower = transport->lower;
+
+    return lower ? lower->ops->receive(lower, fd, buffer, capacity)
+                 : receive_plain(fd, buffer, capacity);
+}
+
+ssize_t transport_send_below(struct transport *transport, int fd, void *data, size_t len)
+{
+    struct iovec run = {data, len};
+
+    if (transport->lower)
+        return transport->lower->ops->send(transport->lower, fd, &run, len > 0);
+    return len > 0 ? send_plain(fd, &run, 1) : 0;
+}
+
+void stream_send_later(struct stream *stream)
+{
+    if (stream_holds_output(stream) && !list_is_linked(&stream->dirty))
+        list_push_back(&stream->shard->dirty_streams, &stream->dirty);
+}
+
 static long receive_decoded(struct stream *stream, void *buffer, size_t capacity)
 {
     long n = stream->transport->ops->receive(stream->transport, stream->fd, buffer, capacity);
 
-    note_held_input(stream);
+    stream_read_later(stream);
     /* Reading may have made an answer, as a handshake does. */
-    if (stream_holds_output(stream) && !list_is_linked(&stream->dirty))
-        list_push_back(&stream->shard->dirty_streams, &stream->dirty);
+    stream_send_later(stream);
     return n;
 }
 

@@ -142,6 +142,9 @@ void stream_write_block(struct stream *stream, struct block *block, const uint8_
 
 /* Send what is queued; called by the shard once a turn for dirty streams. */
 void stream_send(struct stream *stream);
+/* For transports and their users: the transport has output of its own / `readable` has read nothing and must come again. */
+void stream_send_later(struct stream *stream);
+void stream_read_later(struct stream *stream);
 /* Read what transports hold although their sockets are silent; called by the shard once a turn. */
 void stream_read_held(struct shard *shard);
 

@@ -378,7 +378,7 @@ bool tls_is_ready(const struct stream *stream)
 
 const struct tls_transport *tls_transport_of(const struct stream *stream)
 {
-    return stream->transport && stream->transport->ops == &tls_ops
-               ? CONTAINER_OF(stream->transport, const struct tls_transport, transport)
-               : NULL;
+    const struct transport *transport = transport_find(stream->transport, &tls_ops);
+
+    return transport ? CONTAINER_OF(transport, const struct tls_transport, transport) : NULL;
 }

@@ -38,7 +38,21 @@ struct transport_ops {
 struct transport {
     const struct transport_ops *ops;
     struct stream *stream;
-    struct list unread; /* on shard->unread_transports while it holds input that may be read */
+    struct transport *lower; /* between this one and the socket, owned by this one; or NULL */
+    struct list unread;      /* on shard->unread_transports while it holds input that may be read */
 };
+
+/* The transport of this kind among `top` (may be NULL) and those below it; NULL: none. */
+static inline struct transport *transport_find(struct transport *top,
+                                               const struct transport_ops *ops)
+{
+    while (top && top->ops != ops)
+        top = top->lower;
+    return top;
+}
+
+/* `receive` and `send` of the lower transport, or of the socket when there is none. */
+long transport_receive_below(struct transport *transport, int fd, void *buffer, size_t capacity);
+ssize_t transport_send_below(struct transport *transport, int fd, void *data, size_t len);
 
 #endif

@@ -65,3 +65,15 @@ void enabled_plugins_report(const char *path)
                  STR_ARG(names));
     arena_fini(&arena);
 }
+
+int enabled_plugins_read(const char *path, plugin_set *out, struct lines *errors)
+{
+    struct config_error error;
+    int rc = plugins_read(path, out, &error);
+
+    if (rc == 0)
+        *out = plugins_with_needs(*out);
+    else
+        config_complain(errors, error.file, error.line, "%s", error.reason);
+    return rc;
+}

@@ -4,6 +4,7 @@
 #define TOKKI_MAIN_ENABLED_PLUGINS_H
 
 #include "base/arena.h"
+#include "base/config/plugins.h"
 
 /* Its whole path, as the tools run elsewhere. */
 struct str enabled_plugins_find(struct arena *arena, const char *data_dir);
@@ -11,5 +12,7 @@ struct str enabled_plugins_find(struct arena *arena, const char *data_dir);
 void enabled_plugins_take_variable(const char *path);
 /* Log those that do nothing yet: whoever enables a plugin expects something. */
 void enabled_plugins_report(const char *path);
+/* Fill `out` with the enabled plugins and all that they need. -errno or ERR_USAGE: `errors` says why. */
+MUST_CHECK int enabled_plugins_read(const char *path, plugin_set *out, struct lines *errors);
 
 #endif

@@ -24,7 +24,7 @@ static bool equip(void *context, struct ssl_ctx_st *ssl)
 
 uint16_t far_door_port(const struct settings *settings)
 {
-    uint32_t amqp = settings->listeners.count > 0 ? settings->listeners.all[0].port : 0;
+    uint32_t amqp = settings->amqp.plain.count > 0 ? settings->amqp.plain.all[0].port : 0;
 
     if (settings->far_tools.first != 0)
         return (uint16_t)settings->far_tools.first;

@@ -2,8 +2,8 @@
 /* One row for each port. */
 #include "main/http_ports.h"
 
-#include "base/config/plugins.h"
 #include "base/err.h"
+#include "main/enabled_plugins.h"
 
 #include <errno.h>
 
@@ -90,15 +90,9 @@ static int open_port(struct admin_server *server, const struct settings *setting
 int http_ports_follow(struct admin_server *server, const struct settings *settings,
                       const char *plugins_file, struct lines *errors)
 {
-    struct config_error error;
     plugin_set enabled;
-    int rc = plugins_read(plugins_file, &enabled, &error);
+    int rc = enabled_plugins_read(plugins_file, &enabled, errors);
 
-    if (rc != 0) {
-        config_complain(errors, error.file, error.line, "%s", error.reason);
-        return rc;
-    }
-    enabled = plugins_with_needs(enabled);
     for (size_t i = 0; i < ARRAY_LEN(ports) && rc == 0; i++) {
         bool is_open = admin_server_is_open(server, ports[i].role);
         bool is_wanted = (enabled & plugin_of(str_from_c(ports[i].plugin))) != 0;

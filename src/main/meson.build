@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Files of main/: the program tokkimq; the lists are explained in the root meson.build.
 
-main_sources += files('banner.c',
+main_sources += files('banner.c', 'client_ports.c',
   'cluster_admission.c', 'cluster_entry.c', 'cluster_etcd.c', 'cluster_founding.c', 'cluster_joining.c',
   'cluster_history.c', 'cluster_identity.c', 'cluster_settings.c', 'cluster_warnings.c',
   'cluster_life.c', 'cluster_links.c', 'cluster_send_on.c', 'cluster_state.c', 'cluster_status.c', 'cluster_tasks.c',

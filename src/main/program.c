@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "broker/status.h"
 #include "main/banner.h"
+#include "main/client_ports.h"
 #include "main/cluster_state.h"
 #include "main/cluster_tasks.h"
 #include "main/complaints.h"
@@ -88,7 +89,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
                       struct lines *reasons)
 {
     const struct settings *settings = &program->configuration->settings;
-    const struct node_preparation preparation = {prepare_node, program};
+    const struct node_preparation preparation = {prepare_node, program, program->plugins_file.data};
     const struct node *node;
     struct cluster_seat seat;
     int rc = cluster_life_enter(&program->cluster, goes_on, &seat, reasons);
@@ -133,8 +134,8 @@ static void look_around(void *context)
 
     cluster_life_follow(&program->cluster, program->served.node);
 
-    if (program->served.tls)
-        tls_context_refresh(program->served.tls);
+    if (program->served.node)
+        client_ports_refresh(program->served.node);
     if (program->admin)
         admin_server_refresh(program->admin);
 }
@@ -153,7 +154,7 @@ static int stop(struct program *program)
     return rc == 0 ? store_hold(&program->configuration->settings, &program->held) : rc;
 }
 
-static int follow_plugins(void *context, struct lines *reasons);
+static int follow_plugins(void *context, struct node *node, struct lines *reasons);
 
 /* The ports for HTTP read the configuration: they are closed while it changes, and open with what it says then. */
 static int renew_configuration(struct program *program, struct lines *reasons)
@@ -163,7 +164,7 @@ static int renew_configuration(struct program *program, struct lines *reasons)
 
     http_ports_close(program->admin);
     rc = configuration_renew(program->configuration, reasons);
-    opened = follow_plugins(program, reasons);
+    opened = follow_plugins(program, NULL, reasons);
     return rc != 0 ? rc : opened;
 }
 
@@ -380,13 +381,16 @@ static void end_program(void *context)
         log_error("cannot stop the program", "errno=%d", errno);
 }
 
-static int follow_plugins(void *context, struct lines *reasons)
+static int follow_plugins(void *context, struct node *node, struct lines *reasons)
 {
     const struct program *program = context;
     int rc = http_ports_follow(program->admin, &program->configuration->settings,
                                program->plugins_file.data, reasons);
 
-    complaints_log("a port for HTTP does not open", reasons);
+    if (rc == 0 && node)
+        rc = client_ports_follow(node, &program->configuration->settings,
+                                 program->plugins_file.data, reasons);
+    complaints_log("the port of a plugin does not open", reasons);
     return rc;
 }
 

@@ -7,11 +7,11 @@
 #include "broker/agreed.h"
 #include "broker/divided.h"
 #include "broker/recover.h"
+#include "main/client_ports.h"
 #include "main/cluster_state.h"
 #include "main/control.h"
 #include "main/definitions_file.h"
 #include "main/store.h"
-#include "proto/amqp091/conn.h"
 #include "proto/peer/peers.h"
 
 #include <errno.h>
@@ -109,7 +109,6 @@ static struct node_settings node_settings_of(const struct settings *settings, st
         .defaults = defaults_of(settings),
         .passwords = settings->passwords,
         .sasl = sasl_of(settings),
-        .proxy = settings->proxy,
         .server_properties = settings->server_properties,
         .event_vhost =
             str_from_c(settings->event_vhost ? settings->event_vhost : settings->default_vhost),
@@ -117,52 +116,6 @@ static struct node_settings node_settings_of(const struct settings *settings, st
         .loopback_user_count = settings->loopback_user_count,
         .backends = &settings->backends,
     };
-}
-
-static int open_listener(struct node *node, const char *address, uint16_t port,
-                         struct tls_context *tls, struct lines *errors)
-{
-    int rc = node_listen(node, address, port, &amqp_protocol, tls);
-
-    if (rc == -EADDRINUSE)
-        lines_add(errors,
-                  "port %u is taken: another broker or program listens on it (choose one with "
-                  "%s)",
-                  port, tls ? "listeners.ssl.default" : "--port");
-    else if (rc == -EINVAL)
-        lines_add(errors, "'%s' is no IP address", address);
-    else if (rc != 0)
-        lines_add(errors, "cannot listen on port %u: %s", port, err_text(rc));
-    return rc;
-}
-
-static int open_list(struct node *node, const struct settings *settings,
-                     const struct listener_list *list, struct tls_context *tls,
-                     struct lines *errors)
-{
-    int rc = 0;
-
-    for (uint32_t i = 0; i < list->count && rc == 0; i++) {
-        const char *own = list->all[i].address;
-        rc = open_listener(node, own ? own : settings->address, list->all[i].port, tls, errors);
-    }
-    return rc;
-}
-
-static int open_listeners(struct node *node, const struct settings *settings,
-                          struct tls_context **tls, struct lines *errors)
-{
-    char error[TLS_ERROR_MAX];
-    int rc = open_list(node, settings, &settings->listeners, NULL, errors);
-
-    if (rc != 0 || settings->tls_listeners.count == 0)
-        return rc;
-    rc = tls_context_new(&settings->tls, tls, error);
-    if (rc != 0) {
-        lines_add(errors, "listeners.ssl: %s", error);
-        return rc;
-    }
-    return open_list(node, settings, &settings->tls_listeners, *tls, errors);
 }
 
 /* What the data directory holds becomes the node's state, and the log goes on behind it. */
@@ -216,7 +169,7 @@ static int serve(struct node *node, const struct settings *settings,
                  const struct node_preparation *preparation, struct served_node *out,
                  struct lines *errors)
 {
-    int rc = settings->is_witness ? 0 : open_listeners(node, settings, &out->tls, errors);
+    int rc = client_ports_open(node, settings, preparation->plugins_file, errors);
 
     if (rc == 0)
         rc = load(node, settings, errors);
@@ -287,7 +240,6 @@ int served_node_start(const struct settings *settings, struct str name,
     }
     agreed_close(seat->agreed);
     node_free(node);
-    tls_context_free(out->tls);
     *out = (struct served_node){0};
     return rc;
 }
@@ -302,7 +254,6 @@ int served_node_stop(struct served_node *self, const char *directory)
         cluster_state_save(directory, self->node);
     agreed_close(self->node->agreed);
     node_free(self->node);
-    tls_context_free(self->tls);
     *self = (struct served_node){0};
     return rc;
 }

@@ -11,7 +11,6 @@
 struct served_node {
     struct node *node;
     struct disk_watch *watch;
-    struct tls_context *tls; /* of its ports; NULL: none has TLS */
 };
 
 /* A node's place in its cluster. */
@@ -30,6 +29,7 @@ uint16_t log_streams_of(const struct settings *settings);
 struct node_preparation {
     void (*run)(void *context, struct node *node);
     void *context;
+    const char *plugins_file; /* says which protocols it speaks */
 };
 
 /* Load what the logs hold, listen, start all threads. Takes the logs and the seat. What is wrong is in `errors`, and nothing is left.

@@ -230,6 +230,12 @@ static bool take_bool(const char *text, bool *value)
     return *value || strcmp(text, "false") == 0 || strcmp(text, "off") == 0;
 }
 
+static bool add_word(const char **words, const char *word, struct arena *arena)
+{
+    *words = *words ? arena_print(arena, "%s %s", *words, word).data : word;
+    return word[0] != '\0';
+}
+
 /* ---- listeners ---- */
 
 /* Where an item comes from: a file, the environment ("$NAME") or the command line ("--name"). */
@@ -388,6 +394,8 @@ static bool take_value(struct settings *settings, const struct setting_key *key,
     case SETTING_TEXT:
         *(const char **)field = text;
         return text[0] != '\0' && (key->most == 0 || item->value.len <= key->most);
+    case SETTING_WORDS:
+        return add_word(field, text, &settings->items.arena);
     case SETTING_BOOL:
         return take_bool(text, field);
     case SETTING_NUMBER:
@@ -466,7 +474,8 @@ static int take_item(struct settings *settings, const struct config_item *item,
     if (missing || key->effect != KEY_WORKS)
         return 0;
     if (key->type == SETTING_LISTENER && begins_source(&settings->items, item, key))
-        ((struct listener_list *)((char *)settings + key->field))->count = 0;
+        *(struct listener_list *)((char *)settings + key->field) =
+            (struct listener_list){.is_configured = true};
     return take_value(settings, key, item, total_bytes) ? 0 : refuse_value(item, key, errors);
 }
 
@@ -492,7 +501,7 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .management = {.port = 15672},
         .http_policy = {.cors_max_age_s = 1800},
         .metrics = {.port = 15692},
-        .listeners = {.all = {{.port = 5672}}, .count = 1},
+        .amqp = TCP_PORTS_DEFAULT(5672),
         .default_vhost = "/",
         .default_user = "guest",
         .default_password = "guest",

@@ -13,34 +13,12 @@
 #include "broker/port.h"
 #include "core/limits.h"
 #include "io/tls.h"
+#include "main/port_settings.h"
 
 #include <stdbool.h>
 
-#define LISTENERS_MAX 8
 #define LOOPBACK_USERS_MAX 16
 #define VHOST_DEFAULTS_MAX 128
-
-struct listener_setting {
-    struct str key;      /* that of the configuration: the same key again replaces it */
-    const char *address; /* NULL: all, unless `address` of the settings is set */
-    uint16_t port;
-};
-
-struct listener_list {
-    struct listener_setting all[LISTENERS_MAX];
-    uint32_t count;
-};
-
-/* Of a port for HTTP. */
-struct http_setting {
-    const char *address; /* NULL: `address` of the settings */
-    uint32_t port;       /* 0: any */
-    const char *tls_address;
-    uint32_t tls_port;
-    struct tls_settings tls;
-    bool has_tls;     /* a port for it is configured */
-    bool is_only_tls; /* and no plain one */
-};
 
 /* Owner: main. Freed by: settings_fini; all texts are in `items`. */
 struct settings {
@@ -61,9 +39,8 @@ struct settings {
 
     /* AMQP. */
     const char *address; /* for listeners that name none; NULL: all */
-    struct listener_list listeners;
-    struct listener_list tls_listeners;
-    struct tls_settings tls; /* of the latter */
+    struct tcp_ports amqp;
+    struct tls_settings tls; /* ssl_options */
     const char *name_from; /* where users' names stand in certificates, as texts; NULL: the usual */
     const char *name_type;
     enum tls_name_source name_source; /* the same as it is used */

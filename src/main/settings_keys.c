@@ -72,6 +72,39 @@
         TUNING(begin ".hostname_verification"),                                                    \
         LATER(begin ".*", "this option of TLS for clients")
 
+/* The listeners of a plugin: `field` is a struct tcp_ports. */
+#define PORT_RULES(begin, field)                                                                   \
+    WORKS(begin ".proxy_protocol", SETTING_BOOL, field.expects_proxy, 0, 0),                       \
+        WORKS(begin ".max_connections", SETTING_LIMIT, field.clients_max, 0, SIZE_MAX_BYTES),      \
+        TUNING(begin ".num_*")
+#define TCP_PORTS(begin, field)                                                                    \
+    WORKS(begin ".listeners.tcp", SETTING_LISTENER, field.plain, 0, 0),                            \
+        WORKS(begin ".listeners.tcp.$", SETTING_LISTENER, field.plain, 0, 0),                      \
+        WORKS(begin ".tcp_listeners*", SETTING_LISTENER, field.plain, 0, 0),                       \
+        WORKS(begin ".listeners.ssl", SETTING_LISTENER, field.tls, 0, 0),                          \
+        WORKS(begin ".listeners.ssl.$", SETTING_LISTENER, field.tls, 0, 0),                        \
+        WORKS(begin ".ssl_listeners*", SETTING_LISTENER, field.tls, 0, 0),                         \
+        TUNING(begin ".tcp_listen_options*"), PORT_RULES(begin, field)
+
+/* The same for a struct web_ports, which also needs a row in tls_options_take. */
+#define WEB_PORTS(begin, field)                                                                    \
+    WORKS(begin ".tcp.port", SETTING_NUMBER32, field.http.port, 0, 65535),                         \
+        WORKS(begin ".port", SETTING_NUMBER32, field.http.port, 0, 65535),                         \
+        WORKS(begin ".tcp.ip", SETTING_TEXT, field.http.address, 0, 0),                            \
+        WORKS(begin ".tcp.listener", SETTING_LISTENER, field.tcp.plain, 0, 0),                     \
+        WORKS(begin ".ssl.port", SETTING_NUMBER32, field.http.tls_port, 1, 65535),                 \
+        WORKS(begin ".ssl.ip", SETTING_TEXT, field.http.tls_address, 0, 0),                        \
+        WORKS(begin ".ssl.listener", SETTING_LISTENER, field.tcp.tls, 0, 0),                       \
+        WORKS(begin ".ws_path", SETTING_TEXT, field.websocket.path, 0, 0),                         \
+        WORKS(begin ".allow_origins*", SETTING_WORDS, field.websocket.origins, 0, 0),              \
+        WORKS(begin ".ws_opts.max_frame_size", SETTING_LIMIT, field.websocket.message_max_bytes,   \
+              1, SIZE_MAX_BYTES),                                                                  \
+        WORKS(begin ".ws_opts.idle_timeout", SETTING_LIMIT, field.websocket.idle_ms, 100,          \
+              UINT32_MAX),                                                                         \
+        TUNING(begin ".ws_opts.compress"), TUNING(begin ".cowboy_opts.*"),                         \
+        TUNING(begin ".tcp.backlog"), TUNING(begin ".ssl.backlog"), TLS_OPTIONS(begin ".ssl"),     \
+        PORT_RULES(begin, field.tcp)
+
 #define SIZE_MAX_BYTES (1ULL << 62)
 
 /* The first row that matches counts. */
@@ -90,8 +123,8 @@ const struct setting_key setting_keys[] = {
     WORKS("tokkimq.pid_file", SETTING_TEXT, pid_file, 0, 0),
 
     /* Listeners and connections. */
-    WORKS("listeners.tcp", SETTING_LISTENER, listeners, 0, 0),
-    WORKS("listeners.tcp.$", SETTING_LISTENER, listeners, 0, 0),
+    WORKS("listeners.tcp", SETTING_LISTENER, amqp.plain, 0, 0),
+    WORKS("listeners.tcp.$", SETTING_LISTENER, amqp.plain, 0, 0),
     WORKS("heartbeat", SETTING_NUMBER32, limits.heartbeat_s, 0, 65535),
     WORKS("frame_max", SETTING_BYTES32, limits.frame_max, 4096, 524288),
     WORKS("channel_max", SETTING_NUMBER32, limits.channel_max, 1, 65535),
@@ -106,7 +139,7 @@ const struct setting_key setting_keys[] = {
     WORKS("initial_frame_max", SETTING_BYTES32, limits.initial_frame_max, 4096, 131072),
     TUNING("socket_writer.*"),
     TUNING("ranch_connection_max"),
-    WORKS("proxy_protocol", SETTING_BOOL, proxy.is_on, 0, 0),
+    WORKS("proxy_protocol", SETTING_BOOL, amqp.expects_proxy, 0, 0),
     ITEM("tokkimq.proxy_protocol_from.$", rule_address_range), /* only from these balancers */
     LIMIT("connection_max", connections_max, 0),
     LIMIT("max_connections", connections_max, 0),
@@ -119,8 +152,8 @@ const struct setting_key setting_keys[] = {
     LATER("link_max_per_session", "AMQP 1.0"),
 
     /* TLS. */
-    WORKS("listeners.ssl", SETTING_LISTENER, tls_listeners, 0, 0),
-    WORKS("listeners.ssl.$", SETTING_LISTENER, tls_listeners, 0, 0),
+    WORKS("listeners.ssl", SETTING_LISTENER, amqp.tls, 0, 0),
+    WORKS("listeners.ssl.$", SETTING_LISTENER, amqp.tls, 0, 0),
     TLS_OPTIONS("ssl_options"),
     WORKS("ssl_cert_login_from", SETTING_TEXT, name_from, 0, 0),
     WORKS("ssl_cert_login_san_type", SETTING_TEXT, name_type, 0, 0),

@@ -7,8 +7,9 @@
 #include "main/value_rules.h"
 
 enum setting_type {
-    SETTING_NONE, /* not KEY_WORKS */
-    SETTING_TEXT, /* of at most `most` bytes, if that is not 0 */
+    SETTING_NONE,  /* not KEY_WORKS */
+    SETTING_TEXT,  /* of at most `most` bytes, if that is not 0 */
+    SETTING_WORDS, /* a text to which each item adds a word, with a space between */
     SETTING_BOOL,
     SETTING_NUMBER, /* uint64_t, from `least` to `most` */
     SETTING_NUMBER32,

@@ -50,6 +50,7 @@ static void add_value(struct text *text, const struct setting_key *key,
 
     switch (key->type) {
     case SETTING_TEXT:
+    case SETTING_WORDS:
         string = *(const char *const *)field;
         if (key->field == offsetof(struct settings, default_password) ||
             key->field == offsetof(struct settings, anonymous_password))

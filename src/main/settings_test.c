@@ -83,9 +83,9 @@ static void defaults_hold(void **state)
 
     assert_int_equal(settings_take_items(&settings, 10 * GIB, false, &errors), 0);
     assert_string_equal(settings.data_dir, "data");
-    assert_int_equal(settings.listeners.count, 1);
-    assert_int_equal(settings.listeners.all[0].port, 5672);
-    assert_null(settings.listeners.all[0].address);
+    assert_int_equal(settings.amqp.plain.count, 1);
+    assert_int_equal(settings.amqp.plain.all[0].port, 5672);
+    assert_null(settings.amqp.plain.all[0].address);
     assert_int_equal(settings.limits.heartbeat_s, 60);
     assert_int_equal(settings.limits.memory_bytes, 4 * GIB);
     settings_fini(&settings);
@@ -121,17 +121,17 @@ static void listeners_by_source(void **state)
     add(&settings, "/b.conf", "listeners.tcp.default=5675");
     add(&settings, "/b.conf", "listeners.tcp.six=[::1]:5676");
     assert_int_equal(settings_take_items(&settings, GIB, false, &errors), 0);
-    assert_int_equal(settings.listeners.count, 3);
-    assert_int_equal(settings.listeners.all[0].port, 5675);
-    assert_string_equal(settings.listeners.all[1].address, "127.0.0.1");
-    assert_string_equal(settings.listeners.all[2].address, "::1");
+    assert_int_equal(settings.amqp.plain.count, 3);
+    assert_int_equal(settings.amqp.plain.all[0].port, 5675);
+    assert_string_equal(settings.amqp.plain.all[1].address, "127.0.0.1");
+    assert_string_equal(settings.amqp.plain.all[2].address, "::1");
     add(&settings, "--port", "listeners.tcp.default=0");
     assert_int_equal(settings_take_items(&settings, GIB, false, &errors), 0);
-    assert_int_equal(settings.listeners.count, 1);
-    assert_int_equal(settings.listeners.all[0].port, 0);
+    assert_int_equal(settings.amqp.plain.count, 1);
+    assert_int_equal(settings.amqp.plain.all[0].port, 0);
     add(&settings, "--port", "listeners.tcp=none");
     assert_int_equal(settings_take_items(&settings, GIB, false, &errors), 0);
-    assert_int_equal(settings.listeners.count, 0);
+    assert_int_equal(settings.amqp.plain.count, 0);
     settings_fini(&settings);
 }
 
@@ -308,8 +308,8 @@ static void options_of_tls(void **state)
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         add(&settings, "/a.conf", texts[i]);
     assert_int_equal(settings_take_items(&settings, GIB, false, &errors), 0);
-    assert_int_equal(settings.listeners.count, 1);
-    assert_int_equal(settings.tls_listeners.all[0].port, 5671);
+    assert_int_equal(settings.amqp.plain.count, 1);
+    assert_int_equal(settings.amqp.tls.all[0].port, 5671);
     assert_string_equal(settings.tls.certificate_file, "/a.pem");
     assert_string_equal(settings.tls.password, "secret");
     assert_string_equal(settings.tls.suites, "TLS_AES_128_GCM_SHA256");

@@ -29,7 +29,6 @@ struct connection_row {
 
 static void add_traffic(struct connection_row *row, const struct stream *stream)
 {
-    row->has_tls = stream->transport != NULL;
     row->received_bytes = stream->received_total;
     row->receives = stream->receives;
     row->sent_bytes = stream->sent_total;
@@ -60,6 +59,7 @@ static void add_connection(struct listing *listing, struct connection *connectio
         row->vhost = connection->vhost->name; /* a handle stays valid */
     connection->events->describe(connection, &row->about);
     row->ends = connection_ends_of(&row->about);
+    row->has_tls = connection->port && connection->port->tls;
     add_traffic(row, row->about.stream);
     add_tls(listing, row, row->about.stream);
     row->about.client_properties = listing_keep(listing, row->about.client_properties);

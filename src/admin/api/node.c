@@ -141,7 +141,7 @@ void end_program(struct request *request)
 void follow_plugins(struct request *request)
 {
     struct lines reasons = {0};
-    int rc = request->program->follow_plugins(request->program->program, &reasons);
+    int rc = request->program->follow_plugins(request->program->program, request->node, &reasons);
 
     if (rc == 0 && request->node)
         rc = events_follow_plugins(request->node, request->program->plugins_file);

@@ -241,7 +241,7 @@ void channel_first_frame(struct amqp_conn *conn, const struct amqp_frame *frame)
     list_init(&channel->held);
     session_open(&channel->session, conn->broker, &conn->base, conn->base.vhost,
                  &conn->base.identity, &amqp_session_events);
-    if (conn->is_output_full)
+    if (conn->flow.is_output_full)
         channel->session.gate |= GATE_OUTPUT_FULL;
     conn_set_channel(conn, frame->channel, channel);
     list_push_back(&conn->channels, &channel->link);

@@ -27,7 +27,7 @@ void channel_park(struct amqp_channel *channel, const struct amqp_frame *frame)
     writer_str(&w, frame->payload);
     writer_u8(&w, AMQP_FRAME_END);
     channel->parked_len += size;
-    channel->conn->has_parked = true;
+    channel->conn->flow.may_be_congested = true;
 }
 
 void channel_drop_parked(struct amqp_channel *channel)

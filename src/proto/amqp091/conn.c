@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "broker/event.h"
 #include "broker/operation_queue.h"
-#include "io/transport.h"
 #include "proto/amqp091/channel.h"
 #include "proto/amqp091/conn_internal.h"
 #include "proto/amqp091/conn_log.h"
@@ -79,7 +78,7 @@ void conn_tell_refusal(struct amqp_conn *conn, const struct refusal *refusal, ui
 
     conn_send(conn, 0, AMQP_CONNECTION_CLOSE, &args);
     conn_set_state(conn, CONN_CLOSING);
-    conn_flow_forget(conn);
+    flow_forget(&conn->flow);
     start_close_timer(conn, conn->discards_input ? BROKEN_LINGER_MS : CLOSE_OK_MS);
     conn_end_channels(conn);
 }
@@ -124,7 +123,7 @@ void conn_cut(struct amqp_conn *conn)
 {
     conn->discards_input = true;
     conn_set_state(conn, CONN_CLOSING);
-    conn_flow_forget(conn);
+    flow_forget(&conn->flow);
     start_close_timer(conn, BROKEN_LINGER_MS);
     conn_end_channels(conn);
 }
@@ -271,7 +270,7 @@ static void check_heartbeat(struct amqp_conn *conn)
     uint64_t period = conn->heartbeat_s * 1000ULL;
 
     /* While we do not read the connection, silence says nothing about the client. */
-    if (conn->stops != 0 || stream->received_total != conn->received_seen) {
+    if (conn->flow.stops != 0 || stream->received_total != conn->received_seen) {
         conn->received_seen = stream->received_total;
         conn->quiet_since_ms = now;
     } else if (now - conn->quiet_since_ms >= 2 * period) {
@@ -341,7 +340,6 @@ static void accept_client(struct shard *shard, int fd, const struct sockaddr_sto
     struct amqp_conn *conn = mem_alloc_zero(sizeof *conn);
     const struct node *node = broker_of(shard)->node;
     const struct limits *limits = node_limits(node);
-    struct transport *transport;
     int rc;
 
     conn->broker = broker_of(shard);
@@ -354,6 +352,9 @@ static void accept_client(struct shard *shard, int fd, const struct sockaddr_sto
     list_init(&conn->held);
     connection_init(&conn->base);
     conn->base.stream = &conn->stream;
+    conn->base.port = context;
+    conn->flow =
+        (struct flow){.ops = &amqp_flow_ops, .connection = &conn->base, .stream = &conn->stream};
     timer_init(&conn->timer, on_timer);
     rc = stream_open(&conn->stream, shard, fd, &amqp_stream_events);
     if (rc != 0) {
@@ -361,9 +362,7 @@ static void accept_client(struct shard *shard, int fd, const struct sockaddr_sto
         mem_free(conn);
         return;
     }
-    transport = port_transport(context, &node->settings.proxy, &conn->peer);
-    if (transport)
-        stream_set_transport(&conn->stream, transport);
+    port_set_transport(context, &conn->stream, &conn->peer);
     timer_start(&shard->timers, &conn->timer, shard->now_ms + limits->handshake_ms);
     broker_add_connection(conn->broker, &conn->base);
 }

@@ -9,6 +9,7 @@
 #include "io/input.h"
 #include "io/listener.h"
 #include "proto/amqp091/codec.h"
+#include "proto/flow.h"
 
 struct amqp_channel;
 
@@ -38,25 +39,9 @@ enum conn_state {
 /* A larger body size in a content header is taken for a broken frame, as in RabbitMQ. */
 #define AMQP_CONTENT_MAX 536870912ULL
 
-/* Above HIGH bytes of unsent output the consumers of a connection wait, below LOW they go on. The
- * kernel's buffer comes on top. */
-#define CONN_OUTPUT_HIGH (1024U * 1024U)
-#define CONN_OUTPUT_LOW (256U * 1024U)
-/* Above this the connection is not read: its client asks for answers (basic.get, returns) and does
- * not read them. Deliveries alone stay below. */
-#define CONN_OUTPUT_STOP (4U * 1024U * 1024U)
 /* Channels that may wait for the answer of a basic.get at a time: each may add a message to the
  * output. */
 #define CONN_GETS_MAX 32U
-
-enum conn_stop {
-    STOP_ALARM = 1 << 0, /* it published while a resource alarm is on */
-    STOP_CONGESTION =
-        1 << 1,           /* a way to another shard or a channel's parking is full, too many gets */
-    STOP_OUTPUT = 1 << 2, /* it does not take what it asked for */
-    STOP_WORK = 1 << 3,   /* others get a turn */
-    STOP_LOGIN = 1 << 4,  /* its password or its way into the vhost is being looked at */
-};
 
 /* Any channel number up to 65535 may be used, but most connections use few: the table has pages,
  * which are made when needed. */
@@ -73,6 +58,7 @@ struct amqp_conn {
     struct connection base;
     struct stream stream;
     struct input input;
+    struct flow flow;
     struct broker_shard *broker;
     struct deferred deferred;
     enum conn_state state;
@@ -90,7 +76,6 @@ struct amqp_conn {
     uint32_t page_count;
     uint32_t channel_count;
     uint64_t closed_ms;         /* when its last channel ended */
-    uint64_t blocked_ms;        /* when STOP_ALARM was set */
     uint64_t close_ok_received; /* stream.received_total at the last channel.close-ok */
     struct login *login;        /* under way, or NULL */
     struct str next_secret;     /* heap: to be tried when that has ended; data NULL: none */
@@ -106,19 +91,10 @@ struct amqp_conn {
     bool wants_auth_close;
     bool is_settled;      /* a queue operation was done: it stays on this shard */
     bool is_moving;       /* leaves for another shard when this parse returns */
-    bool told_blocked;    /* connection.blocked was sent */
-    bool was_congested;   /* its last read filled the way to another shard: read less at a time */
-    bool is_output_full;  /* consumers wait */
     bool has_queue_end;   /* deletion of the exclusive queues has begun */
     bool queues_are_gone; /* ... and ended */
     bool is_freeing;
     bool discards_input; /* frames are broken: nothing that follows can be read */
-    bool has_published;  /* since the last conn_flow_check */
-    bool has_parked;     /* frames, since then */
-    bool is_overworked;  /* the last parse ended for its work */
-    bool is_resting;     /* `rest` is under way */
-    uint8_t stops;       /* enum conn_stop: why it is not read */
-    struct deferred rest;
     bool is_parsing;
     bool has_log_end; /* the log needs no (other) line about its end */
     uint16_t move_to;
@@ -169,8 +145,6 @@ void conn_drop(struct amqp_conn *conn);
 /* End all channels, then delete the exclusive queues; conn_ended is called at the end. */
 void conn_end_channels(struct amqp_conn *conn);
 
-/* The output is above CONN_OUTPUT_HIGH: consumers wait. */
-void conn_note_output(struct amqp_conn *conn);
 /* Move to `shard` when the current frame is given up, which is parsed again there. Only before the
  * first queue operation. False: the connection must stay. */
 bool conn_move(struct amqp_conn *conn, uint16_t shard);

@@ -14,12 +14,6 @@
 
 /* RabbitMQ accepts frames that are up to this many bytes too large. */
 #define FRAME_TOLERANCE 8U
-/* While consumers are behind, a read takes about this many messages, and at least READ_MIN bytes.
- * Measured: with 128, 95 % of the messages arrived within 2 ms; with 256 it took 30 to 60 ms, with
- * 384 a backlog came and stayed. The cost of a message was the same from 96 to 256
- * (docs/performance.md). */
-#define READ_WHEN_BEHIND 128U
-#define READ_MIN (4U * 1024U)
 
 static bool is_printable(struct str s)
 {
@@ -211,7 +205,7 @@ static inline bool may_go_on(const struct amqp_conn *conn, uint64_t work_limit)
     if (conn->stream.fd == -1 || conn->is_moving)
         return false;
     if (conn->state != CONN_OPEN)
-        return !(conn->stops & STOP_LOGIN);
+        return !(conn->flow.stops & STOP_WAIT);
     return conn->stream.out_bytes <= CONN_OUTPUT_STOP && conn->gets < CONN_GETS_MAX &&
            conn->broker->work < work_limit;
 }
@@ -230,7 +224,7 @@ static HOT void parse(struct amqp_conn *conn)
         input->start += (uint32_t)used;
     }
     conn->is_parsing = false;
-    conn->is_overworked = conn->broker->work >= work_limit;
+    conn->flow.is_overworked = conn->broker->work >= work_limit;
 }
 
 void conn_take_input(struct amqp_conn *conn)
@@ -248,8 +242,9 @@ void conn_take_input(struct amqp_conn *conn)
     }
     input_settle(&conn->input, shard);
     broker_dispatch(conn->broker);
+    conn->flow.may_be_congested |= conn->gets >= CONN_GETS_MAX;
     if (conn->state == CONN_OPEN)
-        conn_flow_check(conn);
+        flow_check(&conn->flow);
 }
 
 void conn_take_leftover(struct amqp_conn *conn)
@@ -258,19 +253,6 @@ void conn_take_leftover(struct amqp_conn *conn)
         return;
     input_resume(&conn->input, conn->stream.shard);
     conn_take_input(conn);
-}
-
-/* How many bytes to read. While consumers wait for their own acks (their prefetch is used up),
- * publishers are read in parts, so that the acks are read in between. Otherwise a client that
- * publishes 4,096 messages at a time fills the queue faster than consumers with a prefetch of 1,000
- * empty it, and the backlog costs more than the smaller reads (docs/performance.md). */
-static uint32_t read_limit(const struct amqp_conn *conn)
-{
-    bool is_behind =
-        conn->stream.shard->turns - conn->broker->queues.behind_turn <= 1 || conn->was_congested;
-    uint64_t part = (uint64_t)conn->broker->queues.behind_length * READ_WHEN_BEHIND;
-    return is_behind ? (uint32_t)MIN(MAX(part, (uint64_t)READ_MIN), (uint64_t)INPUT_READ_MAX)
-                     : INPUT_READ_MAX;
 }
 
 /* A TLS handshake that failed has a reason, of which the client may have learned less. */
@@ -288,7 +270,7 @@ static void log_lost(struct amqp_conn *conn)
 static void on_readable(struct stream *stream)
 {
     struct amqp_conn *conn = CONTAINER_OF(stream, struct amqp_conn, stream);
-    long n = input_fill(&conn->input, stream, read_limit(conn));
+    long n = input_fill(&conn->input, stream, flow_read_limit(&conn->flow));
 
     if (n == ERR_AGAIN) {
         input_settle(&conn->input, stream->shard);

@@ -5,9 +5,6 @@
 
 #include "proto/amqp091/channel.h"
 
-/* Messages, counted once per queue, that one parse may enqueue before others get a turn. */
-#define CONN_WORK_MAX 65536U
-
 static inline struct amqp_channel *conn_channel_at(struct list *link)
 {
     return CONTAINER_OF(link, struct amqp_channel, link);
@@ -26,13 +23,8 @@ void conn_take_input(struct amqp_conn *conn);
 /* The same for bytes that an earlier parse left. */
 void conn_take_leftover(struct amqp_conn *conn);
 
-/* conn_flow.c: after a parse, find out what must stop. */
-void conn_flow_check(struct amqp_conn *conn);
-/* From conn_flow_stop to conn_flow_go_on it is not read, and what was read already waits. */
-void conn_flow_stop(struct amqp_conn *conn, enum conn_stop reason);
-void conn_flow_go_on(struct amqp_conn *conn, enum conn_stop reason);
-/* Nothing holds the connection any more: it ends, and its close-ok must be read. */
-void conn_flow_forget(struct amqp_conn *conn);
+/* conn_flow.c */
+extern const struct flow_ops amqp_flow_ops;
 /* connection.unblock: an alarm may be over, a mailbox may have room. */
 void conn_flow_unblock(struct connection *base);
 /* stream_events.sent */

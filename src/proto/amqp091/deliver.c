@@ -267,6 +267,5 @@ HOT void amqp_deliver(struct subscription *subscription, struct message *message
         stream_commit(stream, method_len);
         write_pieces(conn, channel->number, message);
     }
-    if (UNLIKELY(stream->out_bytes > CONN_OUTPUT_HIGH))
-        conn_note_output(conn);
+    flow_note_output(&conn->flow, stream);
 }

@@ -12,13 +12,7 @@ static const char *state_name(const struct amqp_conn *conn)
         [CONN_ENDING] = "closing",  [CONN_DONE] = "closed",
     };
 
-    if (conn->state != CONN_OPEN)
-        return names[conn->state];
-    if (conn->stops & STOP_ALARM)
-        return "blocked";
-    if (node_alarms(conn->broker->node) != 0)
-        return "blocking"; /* its next publish blocks it */
-    return conn->stops & STOP_CONGESTION ? "flow" : "running";
+    return names[conn->state];
 }
 
 void conn_describe(const struct connection *base, struct connection_description *out)
@@ -37,11 +31,12 @@ void conn_describe(const struct connection *base, struct connection_description 
         .frame_max = conn->frame_max,
         .channel_max = conn->channel_max,
         .channels = conn->channel_count,
-        .blocked_ms = conn->stops & STOP_ALARM ? conn->blocked_ms : 0,
         .memory_bytes = sizeof *conn + conn->client_properties.len +
                         conn->page_count * sizeof *conn->pages +
                         conn->channel_count * sizeof(struct amqp_channel),
     };
+    if (conn->state == CONN_OPEN)
+        flow_describe(&conn->flow, out);
 }
 
 void channel_describe(const struct session *session, struct session_description *out)

@@ -171,7 +171,7 @@ static void on_login(void *context, struct str name, const struct identity *iden
     conn->channel_max = tune.channel_max;
     conn_send(conn, 0, AMQP_CONNECTION_TUNE, &tune);
     conn->state = CONN_TUNING;
-    conn_flow_go_on(conn, STOP_LOGIN);
+    flow_go_on(&conn->flow, STOP_WAIT);
 }
 
 static void refuse_response(struct amqp_conn *conn, struct str mechanism)
@@ -196,7 +196,7 @@ static void log_in_external(struct amqp_conn *conn)
     }
     conn->login = login_start_certified(broker->node->logins, broker->shard, str_from_c(name),
                                         &conn->peer, on_login, conn);
-    conn_flow_stop(conn, STOP_LOGIN);
+    flow_stop(&conn->flow, STOP_WAIT);
 }
 
 static void on_start_ok(struct amqp_conn *conn, const struct amqp_connection_start_ok *args)
@@ -222,7 +222,7 @@ static void on_start_ok(struct amqp_conn *conn, const struct amqp_connection_sta
     }
     conn->login = login_start(broker->node->logins, broker->shard, name, password, &conn->peer,
                               on_login, conn);
-    conn_flow_stop(conn, STOP_LOGIN);
+    flow_stop(&conn->flow, STOP_WAIT);
 }
 
 /* ---- tune, open ---- */
@@ -270,7 +270,7 @@ static void on_way_known(void *context)
     struct amqp_conn *conn = context;
 
     conn->inquiry = NULL;
-    conn_flow_go_on(conn, STOP_LOGIN);
+    flow_go_on(&conn->flow, STOP_WAIT);
 }
 
 static void on_open(struct amqp_conn *conn, const struct amqp_connection_open *args)
@@ -280,7 +280,7 @@ static void on_open(struct amqp_conn *conn, const struct amqp_connection_open *a
     if (rc != 0 && conn->refusal.code == REFUSAL_LATER) {
         conn->inquiry =
             inquiry_start(conn->base.identity.rights, conn->broker->shard, on_way_known, conn);
-        conn_flow_stop(conn, STOP_LOGIN);
+        flow_stop(&conn->flow, STOP_WAIT);
         return;
     }
     if (rc != 0) {

@@ -169,7 +169,7 @@ bool publish_checked(struct amqp_channel *channel, struct message *message, bool
     struct refusal refusal = {0};
     int rc;
 
-    channel->conn->has_published = true;
+    channel->conn->flow.has_published = true;
     rc = publication_read(&channel->session, message, mandatory, publication, &refusal);
     if (rc != 0) {
         drop_message(channel, message);

@@ -242,6 +242,6 @@ HOT enum publish_progress publish_in_place(struct amqp_conn *conn, const uint8_t
     if (UNLIKELY(t->ttl_ms != UINT64_MAX))
         message.expires_ms = conn->stream.shard->now_ms + t->ttl_ms;
     session_publish(&channel->session, &message);
-    conn->has_published = true;
+    conn->flow.has_published = true;
     return PUBLISH_DONE;
 }

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Taking apart the text of a protocol. */
+#ifndef TOKKI_BASE_TEXT_H
+#define TOKKI_BASE_TEXT_H
+
+#include "base/str.h"
+
+/* Take what stands before the first `separator` off `*rest`, and the separator; without one, all of it. */
+static inline struct str text_cut(struct str *rest, char separator)
+{
+    const char *at = rest->len > 0 ? memchr(rest->data, separator, rest->len) : NULL;
+    struct str first = str_of(rest->data, at ? (size_t)(at - rest->data) : rest->len);
+    size_t taken = first.len + (at != NULL);
+
+    *rest = str_of(rest->data + taken, rest->len - taken);
+    return first;
+}
+
+/* Take `prefix` off `*rest`. False: it does not begin so. */
+static inline bool text_skip(struct str *rest, struct str prefix)
+{
+    if (!str_starts_with(*rest, prefix))
+        return false;
+    *rest = str_of(rest->data + prefix.len, rest->len - prefix.len);
+    return true;
+}
+
+/* Read decimal digits, and nothing else. False also when the number is above `max`. */
+static inline bool text_to_number(struct str text, uint64_t max, uint64_t *out)
+{
+    *out = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        unsigned digit = (unsigned)(text.data[i] - '0');
+        if (digit > 9 || __builtin_mul_overflow(*out, 10, out) ||
+            __builtin_add_overflow(*out, digit, out))
+            return false;
+    }
+    return text.len > 0 && *out <= max;
+}
+
+#endif

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Only the few headers that decide about the upgrade are read. */
+#include "io/websocket_handshake.h"
+
+#include "base/bug.h"
+#include "base/text.h"
+
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <strings.h>
+
+#define KEY_BYTES 24U /* 16 in base64 */
+#define KEY_SUFFIX "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+
+static struct str trim(struct str s)
+{
+    while (s.len > 0 && memchr(" \t", s.data[0], 2))
+        s = str_of(s.data + 1, s.len - 1);
+    while (s.len > 0 && memchr(" \t\r", s.data[s.len - 1], 3))
+        s.len--;
+    return s;
+}
+
+static bool equals_any_case(struct str a, struct str b)
+{
+    return a.len == b.len && strncasecmp(a.data, b.data, a.len) == 0;
+}
+
+static bool list_has(struct str list, char separator, struct str word)
+{
+    while (list.len > 0)
+        if (equals_any_case(trim(text_cut(&list, separator)), word))
+            return true;
+    return false;
+}
+
+/* The value of the next line with this name; its data is NULL when there is none. */
+static struct str next_header(struct str *headers, const char *name)
+{
+    while (headers->len > 0) {
+        struct str line = text_cut(headers, '\n');
+        if (equals_any_case(text_cut(&line, ':'), str_from_c(name)))
+            return trim(line);
+    }
+    return str_of(NULL, 0);
+}
+
+static struct str header(struct str headers, const char *name)
+{
+    return next_header(&headers, name);
+}
+
+/* A list may be spread over several lines. */
+static bool header_has(struct str headers, const char *name, struct str word)
+{
+    while (headers.len > 0)
+        if (list_has(next_header(&headers, name), ',', word))
+            return true;
+    return false;
+}
+
+/* Only browsers send an origin, and only their users need the protection. */
+static bool is_origin_allowed(struct str origin, const struct websocket_rules *rules)
+{
+    struct str allowed = str_from_c(rules->origins);
+
+    return !origin.data || allowed.len == 0 || list_has(allowed, ' ', STR("*")) ||
+           list_has(allowed, ' ', origin);
+}
+
+static struct str choose_subprotocol(struct str headers, const struct websocket_rules *rules)
+{
+    for (struct str ours = str_from_c(rules->subprotocols); ours.len > 0;) {
+        struct str name = text_cut(&ours, ' ');
+        if (header_has(headers, "Sec-WebSocket-Protocol", name))
+            return name;
+    }
+    return STR("");
+}
+
+static void set_length(struct websocket_answer *out, int len)
+{
+    BUG_ON(len < 0 || (size_t)len >= sizeof out->text, "an answer of %d bytes", len);
+    out->len = (size_t)len;
+}
+
+/* `status` may end with further header lines. */
+static void reject(struct websocket_answer *out, const char *status, const char *why)
+{
+    out->failure = why;
+    set_length(out, snprintf(out->text, sizeof out->text,
+                             "HTTP/1.1 %s\r\nConnection: close\r\nContent-Type: text/plain\r\n"
+                             "Content-Length: %zu\r\n\r\n%s\n",
+                             status, strlen(why) + 1, why));
+}
+
+static void upgrade(struct websocket_answer *out, struct str headers, struct str subprotocol)
+{
+    struct str authorization = header(headers, "Authorization");
+    uint8_t key[KEY_BYTES + sizeof KEY_SUFFIX];
+    uint8_t digest[SHA_DIGEST_LENGTH];
+    uint8_t proof[2 * SHA_DIGEST_LENGTH];
+
+    memcpy(key, header(headers, "Sec-WebSocket-Key").data, KEY_BYTES);
+    memcpy(key + KEY_BYTES, KEY_SUFFIX, sizeof KEY_SUFFIX);
+    SHA1(key, sizeof key - 1, digest);
+    EVP_EncodeBlock(proof, digest, sizeof digest);
+    set_length(out,
+               snprintf(out->text, sizeof out->text,
+                        "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
+                        "Upgrade: websocket\r\nSec-WebSocket-Accept: %s%s%.*s\r\n\r\n",
+                        (const char *)proof, subprotocol.len ? "\r\nSec-WebSocket-Protocol: " : "",
+                        STR_ARG(subprotocol)));
+    if (equals_any_case(text_cut(&authorization, ' '), STR("Basic")))
+        out->credentials = trim(authorization);
+}
+
+/* `request` begins behind "GET ". */
+static void answer(struct str request, const struct websocket_rules *rules,
+                   struct websocket_answer *out)
+{
+    struct str line = text_cut(&request, '\n');
+    struct str target = text_cut(&line, ' ');
+    struct str subprotocol = choose_subprotocol(request, rules);
+
+    if (!str_equals(text_cut(&target, '?'), str_from_c(rules->path)))
+        reject(out, "404 Not Found", "there is no WebSocket at this path");
+    else if (!str_equals(trim(line), STR("HTTP/1.1")) ||
+             !header_has(request, "Connection", STR("upgrade")) ||
+             !header_has(request, "Upgrade", STR("websocket")) ||
+             !header_has(request, "Sec-WebSocket-Version", STR("13")))
+        reject(out, "426 Upgrade Required\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13",
+               "the request is no upgrade to WebSocket version 13");
+    else if (header(request, "Sec-WebSocket-Key").len != KEY_BYTES)
+        reject(out, "400 Bad Request", "Sec-WebSocket-Key is missing or malformed");
+    else if (!is_origin_allowed(header(request, "Origin"), rules))
+        reject(out, "403 Forbidden", "the origin of the page is not in allow_origins");
+    else if (subprotocol.len == 0 && rules->is_binary)
+        reject(out, "400 Bad Request", "Sec-WebSocket-Protocol names no subprotocol of this port");
+    else
+        upgrade(out, request, subprotocol);
+}
+
+size_t websocket_handshake(struct str input, const struct websocket_rules *rules,
+                           struct websocket_answer *out)
+{
+    const struct str method = STR("GET ");
+    const char *end =
+        memmem(input.data, MIN(input.len, (size_t)WEBSOCKET_REQUEST_MAX), "\r\n\r\n", 4);
+
+    *out = (struct websocket_answer){0};
+    if (input.len >= method.len && !str_starts_with(input, method))
+        reject(out, "400 Bad Request", "this port expects an HTTP GET that opens a WebSocket");
+    else if (end)
+        answer(str_of(input.data + method.len, (size_t)(end - input.data) - method.len), rules,
+               out);
+    else if (input.len >= WEBSOCKET_REQUEST_MAX)
+        reject(out, "431 Request Header Fields Too Large", "the HTTP request is too long");
+    else
+        return 0;
+    return end ? (size_t)(end - input.data) + 4 : input.len;
+}

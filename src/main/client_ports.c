@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One row for each protocol says where its listeners and settings are. */
+#include "main/client_ports.h"
+
+#include "base/err.h"
+#include "broker/administration.h"
+#include "broker/entry.h"
+#include "main/enabled_plugins.h"
+#include "proto/amqp091/conn.h"
+
+#include <errno.h>
+
+#define FIELD(name) offsetof(struct settings, name)
+
+static const struct protocol_row {
+    const struct protocol *protocol;
+    const char *plugin; /* NULL: always on */
+    size_t
+        ports; /* a struct web_ports when the protocol has subprotocols, else a struct tcp_ports */
+    size_t settings;       /* what the protocol gets as port_rules.settings */
+    const char *plain_key; /* these two for error messages */
+    const char *tls_key;
+} rows[] = {
+    {&amqp_protocol, NULL, FIELD(amqp), FIELD(limits), "--port", "listeners.ssl.default"},
+};
+
+/* The listeners of one row, in the same form for TCP and WebSocket. */
+struct plan {
+    const struct protocol_row *row;
+    struct tcp_ports ports;
+    struct port_rules rules;
+    const struct tls_settings *tls;
+};
+
+/* "tcp.listener" of the configuration wins over "tcp.ip" and "tcp.port". */
+static void default_listener(struct listener_list *list, const char *address, uint32_t port)
+{
+    if (!list->is_configured)
+        *list = (struct listener_list){.all = {{.address = address, .port = (uint16_t)port}},
+                                       .count = 1};
+}
+
+static void plan_web(struct plan *plan, const struct web_ports *web)
+{
+    plan->ports = web->tcp;
+    default_listener(&plan->ports.plain, web->http.address, web->http.port);
+    if (web->http.tls_port != 0)
+        default_listener(&plan->ports.tls, web->http.tls_address, web->http.tls_port);
+    plan->tls = &web->http.tls;
+    plan->rules.websocket = web->websocket;
+    plan->rules.websocket.subprotocols = plan->row->protocol->subprotocols;
+    plan->rules.websocket.is_binary = plan->row->protocol->is_binary;
+}
+
+static struct plan plan_of(const struct protocol_row *row, const struct settings *settings)
+{
+    const void *ports = (const char *)settings + row->ports;
+    struct plan plan = {.row = row, .tls = &settings->tls};
+
+    if (row->protocol->subprotocols)
+        plan_web(&plan, ports);
+    else
+        plan.ports = *(const struct tcp_ports *)ports;
+    plan.rules.settings = (const char *)settings + row->settings;
+    plan.rules.clients_max = plan.ports.clients_max;
+    plan.rules.proxy = plan.ports.expects_proxy ? &settings->proxy : NULL;
+    return plan;
+}
+
+static int open_listener(struct node *node, const struct plan *plan, const char *address,
+                         uint16_t port, bool has_tls, struct lines *errors)
+{
+    const char *key = has_tls ? plan->row->tls_key : plan->row->plain_key;
+    struct tls_context *tls = NULL;
+    char error[TLS_ERROR_MAX];
+    int rc = has_tls ? tls_context_new(plan->tls, &tls, error) : 0;
+
+    if (rc != 0) {
+        lines_add(errors, "%.*s: %s", (int)(strrchr(key, '.') - key), key, error);
+        return rc;
+    }
+    rc = node_listen(node, address, port, plan->row->protocol, &plan->rules, tls);
+    if (rc == -EADDRINUSE)
+        lines_add(errors,
+                  "port %u is taken: another broker or program listens on it (choose one with %s)",
+                  port, key);
+    else if (rc == -EINVAL)
+        lines_add(errors, "'%s' is no IP address", address);
+    else if (rc != 0)
+        lines_add(errors, "cannot listen on port %u: %s", port, err_text(rc));
+    return rc;
+}
+
+/* Returns how many ports the protocol has. */
+static uint32_t set_disabled(struct node *node, const struct protocol *protocol, bool is_disabled)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < node->port_count; i++)
+        if (node->ports[i].protocol == protocol) {
+            node->ports[i].is_disabled = is_disabled;
+            count++;
+        }
+    return count;
+}
+
+/* A port is never removed, so the ones that a protocol has already are the first of its plan. */
+static int enable(struct node *node, const struct settings *settings,
+                  const struct protocol_row *row, struct lines *errors)
+{
+    struct plan plan = plan_of(row, settings);
+    uint32_t plain = plan.ports.plain.count;
+    int rc = 0;
+
+    for (uint32_t i = set_disabled(node, row->protocol, false);
+         i < plain + plan.ports.tls.count && rc == 0; i++) {
+        const struct listener_setting *one =
+            i < plain ? &plan.ports.plain.all[i] : &plan.ports.tls.all[i - plain];
+        rc = open_listener(node, &plan, one->address ? one->address : settings->address, one->port,
+                           i >= plain, errors);
+    }
+    return rc;
+}
+
+int client_ports_open(struct node *node, const struct settings *settings, const char *plugins_file,
+                      struct lines *errors)
+{
+    plugin_set enabled;
+    int rc = enabled_plugins_read(plugins_file, &enabled, errors);
+
+    if (settings->is_witness)
+        return rc;
+    for (const struct protocol_row *row = rows; row < rows + ARRAY_LEN(rows) && rc == 0; row++) {
+        if (!row->plugin || (enabled & plugin_of(str_from_c(row->plugin))))
+            rc = enable(node, settings, row, errors);
+        else
+            (void)set_disabled(node, row->protocol, true);
+    }
+    return rc;
+}
+
+int client_ports_follow(struct node *node, const struct settings *settings,
+                        const char *plugins_file, struct lines *errors)
+{
+    const struct connection_filter orphans = {.is_of_disabled_port = true};
+    int opened = client_ports_open(node, settings, plugins_file, errors);
+    int rc = listeners_update(node);
+    uint64_t closed;
+
+    if (rc == 0)
+        rc = connections_end(node, &orphans, STR("its plugin was disabled"), 0, &closed);
+    else
+        lines_add(errors, "cannot listen: %s", err_text(rc));
+    return opened != 0 ? opened : rc;
+}
+
+void client_ports_refresh(struct node *node)
+{
+    for (uint32_t i = 0; i < node->port_count; i++)
+        if (node->ports[i].tls)
+            tls_context_refresh(node->ports[i].tls);
+}

@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A client from accept to free: timeouts, heartbeats and the steps of its end. */
+#include "proto/client_internal.h"
+
+#include "base/err.h"
+#include "broker/event.h"
+#include "broker/operation_queue.h"
+#include "io/websocket.h"
+
+/* How long a client may take to read our last frames. */
+#define CLOSE_MS 10000U
+/* How long it may then take to close its side; also all that it gets when the node stops. Closing a socket with unread
+ * input resets it, and the client could lose our last frames. */
+#define LINGER_MS 2000U
+/* No event tells that a transport has sent its last bytes, so a closing client is polled. */
+#define CLOSE_POLL_MS 100U
+
+static uint64_t now_ms(const struct client *client)
+{
+    return client->broker->shard->now_ms;
+}
+
+static void wake_at(struct client *client, uint64_t due_ms)
+{
+    timer_stop(&client->broker->shard->timers, &client->timer);
+    if (due_ms != UINT64_MAX)
+        timer_start(&client->broker->shard->timers, &client->timer, due_ms);
+}
+
+/* ---- the end ---- */
+
+static void free_client(struct deferred *work, struct shard *shard)
+{
+    struct client *client = CONTAINER_OF(work, struct client, step);
+
+    (void)shard;
+    identity_fini(&client->base.identity);
+    client->ops->free(client);
+}
+
+static void on_queues_deleted(struct operation *operation, struct broker_shard *here)
+{
+    (void)here;
+    client_go_on(operation->context);
+}
+
+static void delete_exclusive_queues(struct client *client)
+{
+    struct exclusive_queues_delete request = {.vhost = client->base.vhost,
+                                              .connection = &client->base};
+
+    if (!request.vhost)
+        return;
+    request.operation = client_operation(client, on_queues_deleted);
+    exclusive_queues_delete_start(client->broker, &request);
+}
+
+/* False: output is left. */
+static bool end_output(struct client *client)
+{
+    if (stream_holds_output(&client->stream))
+        return false;
+    stream_shutdown(&client->stream);
+    client->deadline_ms = MIN(client->deadline_ms, now_ms(client) + LINGER_MS);
+    return true;
+}
+
+static void leave(struct client *client)
+{
+    wake_at(client, UINT64_MAX);
+    atomic_fetch_sub(&client->base.port->clients, 1);
+    broker_remove_connection(client->broker, &client->base);
+    shard_defer(client->broker->shard, &client->step, free_client);
+}
+
+/* False: the step must be tried again later. */
+static bool take_end_step(struct client *client)
+{
+    switch (client->end_step) {
+    case END_SESSIONS:
+        client_free_input(client);
+        client->ops->end(client);
+        return true;
+    case END_QUEUES:
+        delete_exclusive_queues(client);
+        return true;
+    case END_GOODBYE:
+        if (client->ops->ended)
+            client->ops->ended(client);
+        return true;
+    case END_OUTPUT:
+        return end_output(client);
+    case END_SOCKET:
+        if (client->has_input_end)
+            client_drop(client);
+        return client->state == CLIENT_CLOSED;
+    case END_FREE:
+        break;
+    }
+    return false;
+}
+
+static void on_step(struct deferred *work, struct shard *shard)
+{
+    struct client *client = CONTAINER_OF(work, struct client, step);
+
+    (void)shard;
+    if (client->state <= CLIENT_OPEN) {
+        client->is_step_due = false;
+        client_parse_leftover(client);
+        return;
+    }
+    while (client->waits == 0 && take_end_step(client))
+        client->end_step++;
+    if (client->end_step == END_FREE)
+        leave(client);
+    else
+        client->is_step_due = false;
+}
+
+void client_schedule(struct client *client)
+{
+    if (client->is_step_due)
+        return;
+    client->is_step_due = true;
+    shard_defer(client->broker->shard, &client->step, on_step);
+}
+
+void client_close(struct client *client)
+{
+    if (client->state >= CLIENT_CLOSING)
+        return;
+    client_log_end(client, LOG_INFO, "");
+    client->state = CLIENT_CLOSING;
+    client->deadline_ms = now_ms(client) + CLOSE_MS;
+    LIST_FOR_EACH (link, &client->base.sessions)
+        session_set_gate(CONTAINER_OF(link, struct session, link), GATE_CLOSING, true);
+    client_forget_login(client);
+    flow_forget(&client->flow);
+    wake_at(client, now_ms(client) + CLOSE_POLL_MS);
+    client_schedule(client);
+}
+
+void client_drop(struct client *client)
+{
+    if (client->state == CLIENT_CLOSED)
+        return;
+    client_close(client);
+    event_connection_closed(client->broker, &client->base);
+    stream_close(&client->stream);
+    client->state = CLIENT_CLOSED;
+    client_schedule(client);
+}
+
+void client_dismiss(struct client *client, enum client_dismissal why, const char *reason)
+{
+    client_log_end(client, why == DISMISS_SILENT ? LOG_ERROR : LOG_INFO, reason);
+    if (client->state == CLIENT_OPEN)
+        client->ops->dismissed(client, why, reason);
+    client_close(client);
+}
+
+/* ---- the timer ---- */
+
+/* This and the next return when to look again. */
+static uint64_t send_heartbeat(struct client *client)
+{
+    uint64_t due_ms = client->stream.last_sent_ms + client->heartbeat_ms;
+
+    if (client->heartbeat_ms == 0)
+        return UINT64_MAX;
+    if (due_ms > now_ms(client))
+        return due_ms;
+    if (client->stream.out_bytes == 0)
+        client->ops->heartbeat(client);
+    return now_ms(client) + client->heartbeat_ms;
+}
+
+static uint64_t silence_deadline(struct client *client)
+{
+    uint64_t due_ms;
+
+    /* While we do not read the connection, silence says nothing about the client. */
+    if (client->flow.stops != 0)
+        client->unread_ms = now_ms(client);
+    due_ms = websocket_keep_alive(&client->stream, client->unread_ms);
+    if (client->silence_ms == 0)
+        return due_ms;
+    return MIN(due_ms,
+               MAX(client->stream.last_received_ms, client->unread_ms) + client->silence_ms);
+}
+
+static void keep_alive(struct client *client)
+{
+    uint64_t silence_ms = silence_deadline(client);
+    uint64_t heartbeat_ms = send_heartbeat(client);
+
+    if (silence_ms <= now_ms(client))
+        client_dismiss(client, DISMISS_SILENT, "missed heartbeats from client");
+    else
+        wake_at(client, MIN(silence_ms, heartbeat_ms));
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct client *client = CONTAINER_OF(timer, struct client, timer);
+
+    if (client->state == CLIENT_OPEN) {
+        keep_alive(client);
+    } else if (client->state == CLIENT_CLOSING && now_ms(client) < client->deadline_ms) {
+        wake_at(client, now_ms(client) + CLOSE_POLL_MS);
+        client_schedule(client);
+    } else {
+        client_log_end(client, LOG_ERROR, "login timeout");
+        client_drop(client);
+    }
+}
+
+void client_set_heartbeat(struct client *client, uint32_t silence_ms, uint32_t heartbeat_ms)
+{
+    client->silence_ms = silence_ms;
+    client->heartbeat_ms = heartbeat_ms;
+    client->unread_ms = now_ms(client);
+    if (client->state == CLIENT_OPEN)
+        wake_at(client, now_ms(client) + 1);
+}
+
+/* ---- what the broker asks for ---- */
+
+static void on_stop(struct connection *base)
+{
+    struct client *client = CONTAINER_OF(base, struct client, base);
+
+    client_dismiss(client, DISMISS_SHUTDOWN,
+                   "broker forced connection closure with reason 'shutdown'");
+    client->deadline_ms = MIN(client->deadline_ms, now_ms(client) + LINGER_MS);
+}
+
+static bool on_close(struct connection *base, const char *reason)
+{
+    struct client *client = CONTAINER_OF(base, struct client, base);
+
+    if (client->state > CLIENT_OPEN)
+        return false;
+    client_dismiss(client, DISMISS_FORCED, reason);
+    return true;
+}
+
+static void on_unblock(struct connection *base)
+{
+    flow_unblock(&CONTAINER_OF(base, struct client, base)->flow);
+}
+
+static const struct connection_events connection_events = {
+    .stop = on_stop,
+    .close = on_close,
+    .unblock = on_unblock,
+    .describe = client_describe,
+};
+
+void client_accept(struct client *client, struct shard *shard, int fd,
+                   const struct sockaddr_storage *peer, struct port *port,
+                   uint32_t login_timeout_ms)
+{
+    int rc = stream_open(&client->stream, shard, fd, &client_stream_events);
+
+    client->broker = broker_of(shard);
+    if (rc != 0) {
+        log_warn("cannot watch a new connection", "error='%s'", err_text(rc));
+        client->ops->free(client);
+        return;
+    }
+    client->peer = *peer;
+    client->flow = (struct flow){
+        .ops = &client_flow_ops, .connection = &client->base, .stream = &client->stream};
+    connection_init(&client->base);
+    client->base.events = &connection_events;
+    client->base.stream = &client->stream;
+    client->base.port = port;
+    port_set_transport(port, &client->stream, &client->peer);
+    timer_init(&client->timer, on_timer);
+    wake_at(client, shard->now_ms + login_timeout_ms);
+    broker_add_connection(client->broker, &client->base);
+    if (atomic_fetch_add(&port->clients, 1) >= port->rules.clients_max) {
+        client_log_end(client, LOG_ERROR, "the listener has reached max_connections");
+        client_drop(client);
+    }
+}

@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The life of a client connection whose frames are handled one after the other (STOMP, MQTT). */
+#ifndef TOKKI_PROTO_CLIENT_H
+#define TOKKI_PROTO_CLIENT_H
+
+#include "base/log.h"
+#include "broker/operation.h"
+#include "io/input.h"
+#include "proto/flow.h"
+
+/*  client_accept        client_login            client_close          socket closed
+ *  ------------> STARTING ----------> OPEN --------------> CLOSING --------------> CLOSED
+ *
+ * A lost socket or a timeout leads from any state to CLOSED. From CLOSING on nothing is parsed, and the
+ * connection ends in these steps, each outside of any other callback:
+ *
+ *   1. every client_wait has had its client_go_on
+ *   2. ops->end: the protocol closes its sessions; it may wait again
+ *   3. the exclusive queues are deleted
+ *   4. ops->ended; the output is sent, then the socket is closed
+ *   5. ops->free */
+enum client_state { CLIENT_STARTING, CLIENT_OPEN, CLIENT_CLOSING, CLIENT_CLOSED };
+enum client_end_step { END_SESSIONS, END_QUEUES, END_GOODBYE, END_OUTPUT, END_SOCKET, END_FREE };
+
+enum client_admission {
+    CLIENT_ADMITTED,
+    CLIENT_BAD_LOGIN, /* the client must not learn more */
+    CLIENT_BAD_VHOST, /* no such vhost, no permission, or a limit of connections */
+};
+
+/* Why the broker ends a connection. */
+enum client_dismissal { DISMISS_SHUTDOWN, DISMISS_FORCED, DISMISS_SILENT };
+
+struct client;
+
+/* What the protocol does. All are called on the client's shard. */
+struct client_ops {
+    /* Handle the first frame of `input` (borrowed) and return its size. 0: the same bytes come again, when more have
+     * arrived or after a wait. A frame of any size is gathered in one piece, so the protocol must limit it. */
+    size_t (*parse)(struct client *client, struct str input);
+    /* The result of client_login, already logged. A client that is not admitted is closed after this. `reason` is that
+     * of CLIENT_BAD_VHOST. */
+    void (*logged_in)(struct client *client, enum client_admission admission, const char *reason);
+    /* Tell an open client why it is closed after this. */
+    void (*dismissed)(struct client *client, enum client_dismissal why, const char *reason);
+    /* Write a heartbeat. May be NULL when client_set_heartbeat never asks for one. */
+    void (*heartbeat)(struct client *client);
+    /* Add the protocol's version, client properties, limits and memory to `out`. */
+    void (*describe)(const struct client *client, struct connection_description *out);
+    void (*end)(struct client *client);
+    void (*ended)(struct client *client); /* may be NULL */
+    void (*free)(struct client *client);
+};
+
+/* Input that is too long to be copied to the shard's receive block for every parse. */
+struct client_backlog {
+    char *data; /* heap; NULL: the unparsed bytes are in `input` */
+    size_t start;
+    size_t end;
+    size_t capacity;
+};
+
+/* Owner: itself; the protocol's connection embeds it. Thread: its shard's. Freed by: ops->free. */
+struct client {
+    struct connection base;
+    struct stream stream;
+    struct flow flow;
+    struct broker_shard *broker;
+    const struct client_ops *ops;
+    struct sockaddr_storage peer;
+    enum client_state state;
+
+    /* Private to client*.c. */
+    struct input input;
+    struct client_backlog backlog;
+    struct deferred step;
+    struct timer timer;
+    uint64_t deadline_ms; /* CLOSING: the socket is closed then */
+    uint64_t unread_ms;   /* when flow control last kept us from reading */
+    uint32_t silence_ms;
+    uint32_t heartbeat_ms;
+    uint32_t waits;
+    enum client_end_step end_step;
+    struct login *login;
+    struct inquiry *inquiry;
+    struct str wanted_vhost; /* heap, during the login */
+    const char *mechanism;
+    bool is_step_due;
+    bool has_input_end;
+    bool has_log_end;
+};
+
+/* ---- begin and end (client.c, client_login.c) ---- */
+
+/* Serve the socket `fd` (taken) of `port`. `client` is zeroed but for `ops`, and may be freed before this returns. */
+void client_accept(struct client *client, struct shard *shard, int fd,
+                   const struct sockaddr_storage *peer, struct port *port,
+                   uint32_t login_timeout_ms);
+/* Log in and enter `vhost`; the strings are copied. `password` NULL: `user` is the name in a verified certificate.
+ * Input waits until ops->logged_in. identity.client_id, if it was set before, stays. */
+void client_login(struct client *client, struct str user, const struct str *password,
+                  struct str vhost);
+/* Dismiss an open client after `silence_ms` without input; call ops->heartbeat after `heartbeat_ms` without output.
+ * 0: never. */
+void client_set_heartbeat(struct client *client, uint32_t silence_ms, uint32_t heartbeat_ms);
+/* Begin the end. Safe in any callback, and more than once. */
+void client_close(struct client *client);
+/* The same, with the reason for the log. */
+PRINTF_LIKE(3, 4)
+void client_close_for(struct client *client, enum log_level level, const char *format, ...);
+/* A line about this connection in the log. */
+PRINTF_LIKE(3, 4)
+void client_log(const struct client *client, enum log_level level, const char *format, ...);
+
+/* ---- waiting ---- */
+
+/* Between these two no frame is parsed and the end does not advance. They nest. */
+void client_wait(struct client *client);
+void client_go_on(struct client *client);
+/* The head of a request of this client, with the client as context. Includes client_wait: `done` must call
+ * client_go_on. */
+struct operation client_operation(struct client *client, operation_step done);
+/* After REFUSAL_LATER: wait until the authorization backend has answered. The caller then tries again. */
+void client_ask(struct client *client);
+
+static inline bool client_is_waiting(const struct client *client)
+{
+    return client->waits > 0 || client->login || client->inquiry;
+}
+
+/* ---- sessions and messages (client_session.c) ---- */
+
+void client_open_session(struct client *client, struct session *session,
+                         const struct session_events *events);
+/* For ops->end: session_close, and wait for it. */
+void client_close_session(struct client *client, struct session *session);
+
+/* Check and route `message` (borrowed; image_new makes one). ERR_REFUSED: see `refusal`. ERR_AGAIN: try again when the
+ * client no longer waits, which may be at once. */
+MUST_CHECK int client_route(struct client *client, struct session *session,
+                            const struct message *message, struct publication *publication,
+                            struct refusal *refusal);
+/* client_route, then publish. Takes `message`, also on failure. Returns the number of queues, or an error as above. */
+MUST_CHECK int client_publish(struct client *client, struct session *session,
+                              struct message *message, struct refusal *refusal);
+/* Write the body of a delivery to the output. Call flow_note_output when the frame is complete. */
+void client_write_body(struct client *client, struct message *message);
+
+#endif

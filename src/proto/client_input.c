@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reading a client: small frames are parsed in the shard's receive block, long ones in a backlog. */
+#include "proto/client_internal.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "io/transport.h"
+
+/* More unparsed bytes than this go to the backlog. */
+#define BACKLOG_FROM (32U * 1024U)
+/* What a frame counts towards CONN_WORK_MAX even if it enqueues nothing. */
+#define FRAME_WORK 8U
+
+/* ---- the backlog ---- */
+
+/* Replace the backlog by a copy of `bytes`, which may lie in it, with as much room again. */
+static void set_backlog(struct client *client, struct str bytes)
+{
+    struct client_backlog fresh = {.end = bytes.len, .capacity = 2 * bytes.len};
+
+    if (bytes.len > 0)
+        fresh.data = memcpy(mem_alloc(fresh.capacity), bytes.data, bytes.len);
+    client->broker->other_bytes += fresh.capacity;
+    client->broker->other_bytes -= client->backlog.capacity;
+    mem_free(client->backlog.data);
+    client->backlog = fresh;
+}
+
+static struct str unparsed(const struct client *client)
+{
+    const struct client_backlog *backlog = &client->backlog;
+    const struct input *input = &client->input;
+
+    if (backlog->data)
+        return str_of(backlog->data + backlog->start, backlog->end - backlog->start);
+    return str_of(input->block->data + input->start, input->end - input->start);
+}
+
+/* Keep `left`, the end of what was unparsed, for the next parse. */
+static void keep(struct client *client, struct str left)
+{
+    struct shard *shard = client->broker->shard;
+    struct input *input = &client->input;
+
+    if (!client->backlog.data) {
+        if (left.len > BACKLOG_FROM)
+            set_backlog(client, left);
+        input->start = input->end - (client->backlog.data ? 0 : (uint32_t)left.len);
+        input_settle(input, shard);
+    } else if (left.len > BACKLOG_FROM) {
+        client->backlog.start = client->backlog.end - left.len;
+    } else {
+        input_fini(input, shard);
+        if (left.len > 0)
+            input_attach(input, shard, memcpy(mem_alloc(left.len), left.data, left.len),
+                         (uint32_t)left.len);
+        set_backlog(client, STR(""));
+    }
+}
+
+static long receive(struct client *client)
+{
+    struct client_backlog *backlog = &client->backlog;
+    uint32_t limit = flow_read_limit(&client->flow);
+    long n;
+
+    if (!backlog->data)
+        return input_fill(&client->input, &client->stream, limit);
+    if (backlog->end == backlog->capacity)
+        set_backlog(client, unparsed(client));
+    n = stream_receive(&client->stream, backlog->data + backlog->end,
+                       MIN(backlog->capacity - backlog->end, (size_t)limit));
+    if (n > 0)
+        backlog->end += (size_t)n;
+    return n;
+}
+
+void client_free_input(struct client *client)
+{
+    input_fini(&client->input, client->broker->shard);
+    set_backlog(client, STR(""));
+}
+
+/* ---- parsing ---- */
+
+static bool may_parse(const struct client *client)
+{
+    return client->state <= CLIENT_OPEN && !client_is_waiting(client) &&
+           client->stream.out_bytes <= CONN_OUTPUT_STOP;
+}
+
+/* Returns what is left of `input`. */
+static struct str parse_frames(struct client *client, struct str input)
+{
+    struct broker_shard *broker = client->broker;
+    uint64_t work_limit = broker->work + CONN_WORK_MAX;
+
+    while (input.len > 0 && may_parse(client) && broker->work < work_limit) {
+        size_t used = client->ops->parse(client, input);
+        if (used == 0)
+            break;
+        input = str_of(input.data + used, input.len - used);
+        broker->work += FRAME_WORK;
+    }
+    client->flow.is_overworked = broker->work >= work_limit;
+    return input;
+}
+
+/* The peer sends no more, and all that it sent is handled. */
+static void close_at_input_end(struct client *client)
+{
+    const struct transport *transport = client->stream.transport;
+    const char *why = transport ? transport->ops->why(transport) : NULL;
+
+    if (why)
+        client_log_end(client, LOG_ERROR, why);
+    else if (client->stream.received_total > 0)
+        client_log_end(client, LOG_WARN, "client unexpectedly closed TCP connection");
+    else
+        client_log_end(client, LOG_DEBUG, "it sent nothing"); /* a load balancer's check */
+    client_close(client);
+}
+
+static void parse(struct client *client)
+{
+    keep(client, parse_frames(client, unparsed(client)));
+    broker_dispatch(client->broker);
+    if (client->state > CLIENT_OPEN)
+        return;
+    flow_check(&client->flow);
+    if (client_is_waiting(client))
+        flow_stop(&client->flow, STOP_WAIT);
+    if (client->has_input_end && !client->is_step_due && (client->flow.stops & ~STOP_ALARM) == 0)
+        close_at_input_end(client);
+}
+
+void client_parse_leftover(struct client *client)
+{
+    if (!client->backlog.data)
+        input_resume(&client->input, client->broker->shard);
+    parse(client);
+}
+
+/* ---- events of the socket ---- */
+
+static void discard_input(struct client *client)
+{
+    char bytes[16 * 1024];
+    long n = stream_receive(&client->stream, bytes, sizeof bytes);
+
+    if (n >= 0 || n == ERR_AGAIN)
+        return;
+    client->has_input_end = true;
+    stream_pause(&client->stream);
+    client_schedule(client);
+}
+
+static void on_readable(struct stream *stream)
+{
+    struct client *client = CONTAINER_OF(stream, struct client, stream);
+    long n;
+
+    if (client->state > CLIENT_OPEN) {
+        discard_input(client);
+        return;
+    }
+    /* Old input comes first: else a client that is faster than its frames are handled could fill the backlog. */
+    if (client->is_step_due) {
+        stream_read_later(stream);
+        return;
+    }
+    n = receive(client);
+    client->has_input_end |= n < 0 && n != ERR_AGAIN;
+    connection_note_traffic(client->broker, &client->base);
+    /* What another client was told before these bytes were sent must be true here. */
+    shard_read_mail(stream->shard);
+    parse(client);
+}
+
+static void on_sent(struct stream *stream)
+{
+    struct client *client = CONTAINER_OF(stream, struct client, stream);
+
+    connection_note_traffic(client->broker, &client->base);
+    if (client->state > CLIENT_OPEN) {
+        client_schedule(client);
+    } else if (stream->out_bytes < CONN_OUTPUT_LOW) {
+        flow_set_output_full(&client->flow, false);
+        flow_go_on(&client->flow, STOP_OUTPUT);
+    }
+}
+
+static void on_failed(struct stream *stream, int error)
+{
+    struct client *client = CONTAINER_OF(stream, struct client, stream);
+
+    client_close_for(client, LOG_WARN, "client unexpectedly closed TCP connection (%s)",
+                     err_text(error));
+    client_drop(client);
+}
+
+const struct stream_events client_stream_events = {
+    .readable = on_readable,
+    .sent = on_sent,
+    .failed = on_failed,
+};
+
+static void on_resume(struct flow *flow)
+{
+    struct client *client = CONTAINER_OF(flow, struct client, flow);
+
+    client->unread_ms = client->broker->shard->now_ms;
+    client_schedule(client);
+}
+
+const struct flow_ops client_flow_ops = {.resume = on_resume};

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of a client share. */
+#ifndef TOKKI_PROTO_CLIENT_INTERNAL_H
+#define TOKKI_PROTO_CLIENT_INTERNAL_H
+
+#include "proto/client.h"
+
+/* client.c: close the socket now, without sending what is left. */
+void client_drop(struct client *client);
+/* Parse what was read before, or advance the end, at the end of this turn: now another connection may be parsed in
+ * the shard's receive block. */
+void client_schedule(struct client *client);
+void client_dismiss(struct client *client, enum client_dismissal why, const char *reason);
+
+/* client_input.c */
+extern const struct stream_events client_stream_events;
+extern const struct flow_ops client_flow_ops;
+void client_parse_leftover(struct client *client);
+void client_free_input(struct client *client);
+
+/* client_login.c: give up a login or an inquiry that is under way. */
+void client_forget_login(struct client *client);
+/* A wait has ended; go on if it was the last. */
+void client_wake(struct client *client);
+
+/* client_describe.c: connection_events.describe */
+void client_describe(const struct connection *base, struct connection_description *out);
+/* The one line about its end. `reason` may be "". */
+void client_log_end(struct client *client, enum log_level level, const char *reason);
+
+#endif

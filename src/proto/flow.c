@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The reasons not to read a connection, and the gate of its consumers. */
+#include "proto/flow.h"
+
+#include "io/input.h"
+
+/* While consumers are behind, a read takes about this many messages, and at least READ_MIN bytes.
+ * Measured: with 128, 95 % of the messages arrived within 2 ms; with 256 it took 30 to 60 ms, with
+ * 384 a backlog came and stayed. The cost of a message was the same from 96 to 256
+ * (docs/performance.md). */
+#define READ_WHEN_BEHIND 128U
+#define READ_MIN (4U * 1024U)
+
+static struct broker_shard *flow_broker(const struct flow *flow)
+{
+    return broker_of(flow->stream->shard);
+}
+
+void flow_set_output_full(struct flow *flow, bool is_full)
+{
+    if (flow->is_output_full == is_full)
+        return;
+    flow->is_output_full = is_full;
+    LIST_FOR_EACH (link, &flow->connection->sessions)
+        session_set_gate(CONTAINER_OF(link, struct session, link), GATE_OUTPUT_FULL, is_full);
+}
+
+/* An alarm can last for hours. A publisher that leaves meanwhile must be noticed: its unfinished
+ * contents take memory. */
+static void watch_end(struct flow *flow)
+{
+    if (flow->stops == STOP_ALARM)
+        stream_watch_end(flow->stream);
+}
+
+void flow_stop(struct flow *flow, enum flow_stop reason)
+{
+    flow->stops |= (uint8_t)reason;
+    stream_pause(flow->stream);
+    watch_end(flow);
+    if (flow->stops & (STOP_ALARM | STOP_CONGESTION))
+        broker_block(flow_broker(flow), flow->connection);
+}
+
+void flow_go_on(struct flow *flow, enum flow_stop reason)
+{
+    if (!(flow->stops & reason))
+        return;
+    flow->stops &= (uint8_t) ~(unsigned)reason;
+    watch_end(flow);
+    if (flow->stops != 0 || flow->stream->fd == -1)
+        return;
+    stream_resume(flow->stream);
+    flow->ops->resume(flow);
+}
+
+void flow_forget(struct flow *flow)
+{
+    if (flow->stops != 0 && flow->stream->fd != -1)
+        stream_resume(flow->stream);
+    flow->stops = 0;
+    list_remove(&flow->connection->blocked);
+}
+
+static bool is_congested(const struct flow *flow)
+{
+    LIST_FOR_EACH (link, &flow->connection->sessions)
+        if (session_is_congested(CONTAINER_OF(link, struct session, link)))
+            return true;
+    return flow->ops->is_congested && flow->ops->is_congested(flow);
+}
+
+/* Other connections have had their turn: go on with the input. */
+static void rest_over(struct deferred *work, struct shard *shard)
+{
+    struct flow *flow = CONTAINER_OF(work, struct flow, rest);
+
+    (void)shard;
+    flow->is_resting = false;
+    flow_go_on(flow, STOP_WORK);
+}
+
+static void rest(struct flow *flow)
+{
+    flow_stop(flow, STOP_WORK);
+    if (flow->is_resting)
+        return;
+    flow->is_resting = true;
+    shard_defer(flow->stream->shard, &flow->rest, rest_over);
+}
+
+static void tell_alarms(struct flow *flow, uint32_t alarms)
+{
+    if (flow->ops->tell_alarms)
+        flow->ops->tell_alarms(flow, alarms);
+}
+
+void flow_check(struct flow *flow)
+{
+    uint32_t alarms = node_alarms(flow_broker(flow)->node);
+
+    if (UNLIKELY(alarms != 0 && flow->has_published && !(flow->stops & STOP_ALARM))) {
+        flow->blocked_ms = clock_wall_ms();
+        flow_stop(flow, STOP_ALARM);
+        tell_alarms(flow, alarms);
+    }
+    if (flow->has_published || flow->may_be_congested) {
+        flow->was_congested = is_congested(flow);
+        if (UNLIKELY(flow->was_congested))
+            flow_stop(flow, STOP_CONGESTION);
+    }
+    flow->has_published = false;
+    flow->may_be_congested = false;
+    if (UNLIKELY(flow->stream->out_bytes > CONN_OUTPUT_STOP)) {
+        flow_set_output_full(flow, true);
+        flow_stop(flow, STOP_OUTPUT);
+    }
+    if (UNLIKELY(flow->is_overworked))
+        rest(flow);
+}
+
+void flow_unblock(struct flow *flow)
+{
+    struct broker_shard *broker = flow_broker(flow);
+
+    if ((flow->stops & STOP_ALARM) && node_alarms(broker->node) == 0) {
+        tell_alarms(flow, 0);
+        flow_go_on(flow, STOP_ALARM);
+    }
+    if ((flow->stops & STOP_CONGESTION) && !is_congested(flow))
+        flow_go_on(flow, STOP_CONGESTION);
+    if (flow->stops & (STOP_ALARM | STOP_CONGESTION))
+        broker_block(broker, flow->connection);
+}
+
+/* While consumers wait for their own acks (their prefetch is used up),
+ * publishers are read in parts, so that the acks are read in between. Otherwise a client that
+ * publishes 4,096 messages at a time fills the queue faster than consumers with a prefetch of 1,000
+ * empty it, and the backlog costs more than the smaller reads (docs/performance.md). */
+uint32_t flow_read_limit(const struct flow *flow)
+{
+    const struct queue_host *queues = &flow_broker(flow)->queues;
+    bool is_behind = flow->stream->shard->turns - queues->behind_turn <= 1 || flow->was_congested;
+    uint64_t part = (uint64_t)queues->behind_length * READ_WHEN_BEHIND;
+
+    return is_behind ? (uint32_t)MIN(MAX(part, (uint64_t)READ_MIN), (uint64_t)INPUT_READ_MAX)
+                     : INPUT_READ_MAX;
+}
+
+void flow_describe(const struct flow *flow, struct connection_description *out)
+{
+    if (flow->stops & STOP_ALARM) {
+        out->state = "blocked";
+        out->blocked_ms = flow->blocked_ms;
+    } else if (node_alarms(flow_broker(flow)->node) != 0) {
+        out->state = "blocking"; /* its next publish blocks it */
+    } else {
+        out->state = flow->stops & STOP_CONGESTION ? "flow" : "running";
+    }
+}

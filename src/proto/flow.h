@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Flow control of a connection of any protocol: when its consumers wait, and when it is not read. */
+#ifndef TOKKI_PROTO_FLOW_H
+#define TOKKI_PROTO_FLOW_H
+
+#include "broker/description.h"
+#include "broker/session.h"
+
+/* Above HIGH bytes of unsent output the consumers of a connection wait, below LOW they go on. The
+ * kernel's buffer comes on top. */
+#define CONN_OUTPUT_HIGH (1024U * 1024U)
+#define CONN_OUTPUT_LOW (256U * 1024U)
+/* Above this the connection is not read: its client asks for answers and does not read them. */
+#define CONN_OUTPUT_STOP (4U * 1024U * 1024U)
+/* Messages, counted once per queue, that one parse may enqueue before others get a turn. */
+#define CONN_WORK_MAX 65536U
+
+/* Why a connection is not read. Several reasons may hold at once. */
+enum flow_stop {
+    STOP_ALARM = 1 << 0,      /* it published while a resource alarm is on */
+    STOP_CONGESTION = 1 << 1, /* a mailbox is full, or flow_ops.is_congested says so */
+    STOP_OUTPUT = 1 << 2,     /* it does not take what it asked for */
+    STOP_WORK = 1 << 3,       /* others get a turn */
+    STOP_WAIT = 1 << 4,       /* its next frame waits for a login or an operation */
+};
+
+struct flow;
+
+struct flow_ops {
+    /* The last reason is over: parse what was read before. */
+    void (*resume)(struct flow *flow);
+    /* Has the protocol too much of its own under way? May be NULL. */
+    bool (*is_congested)(const struct flow *flow);
+    /* These alarms now stop the connection; 0: they are over. May be NULL. */
+    void (*tell_alarms)(struct flow *flow, uint32_t alarms);
+};
+
+/* Owner: the connection that embeds it and sets the first three fields. Thread: the stream's shard.
+ * Freed by: its owner, through shard_defer, which runs after a pending `rest`. */
+struct flow {
+    const struct flow_ops *ops;
+    struct connection *connection;
+    struct stream *stream;
+    struct deferred rest;
+    uint64_t blocked_ms; /* when STOP_ALARM was set */
+    uint8_t stops;       /* enum flow_stop */
+    bool is_output_full; /* consumers wait */
+    bool was_congested;  /* after its last read: read less at a time */
+    bool is_resting;     /* `rest` is pending */
+
+    /* The parser sets these for flow_check. */
+    bool has_published;
+    bool may_be_congested; /* for another reason than a publish */
+    bool is_overworked;    /* the parse ended at CONN_WORK_MAX */
+};
+
+/* After a parse: find out what must stop. */
+void flow_check(struct flow *flow);
+/* From flow_stop to flow_go_on the socket is not read. */
+void flow_stop(struct flow *flow, enum flow_stop reason);
+void flow_go_on(struct flow *flow, enum flow_stop reason);
+/* The connection ends: read it again, whatever stopped it. */
+void flow_forget(struct flow *flow);
+/* For connection_events.unblock: an alarm may be over, a mailbox may have room. */
+void flow_unblock(struct flow *flow);
+/* Make the consumers of all its sessions wait, or go on. */
+void flow_set_output_full(struct flow *flow, bool is_full);
+/* How many bytes the next read may take. */
+uint32_t flow_read_limit(const struct flow *flow);
+/* Fill `state` and `blocked_ms` of an open connection. */
+void flow_describe(const struct flow *flow, struct connection_description *out);
+
+/* After each delivery. */
+static inline void flow_note_output(struct flow *flow, const struct stream *stream)
+{
+    if (UNLIKELY(stream->out_bytes > CONN_OUTPUT_HIGH))
+        flow_set_output_full(flow, true);
+}
+
+#endif
