@@ -123,6 +123,7 @@ foreach folder : [
     'proto',
     'proto/amqp091',
     'proto/peer',
+    'proto/stomp',
     'links',
     'admin',
     'main',

@@ -290,6 +290,8 @@ static const struct operation operations[] = {
     ROW("GET", "/api/vhosts/*/connections", get_connections_of_vhost, FOR_MANAGEMENT,
         .help = "those in one virtual host", .vhost = 1, .rows = ROWS_OF_USERS,
         .reach = REACH_ROWS),
+    ROW("GET", "/api/protocols/*/connections", get_connections_of_protocol, FOR_MANAGEMENT,
+        .help = "those of amqp, mqtt or stomp", .rows = ROWS_OF_USERS, .reach = REACH_ROWS),
     ROW("DELETE", "/api/connections", delete_connections, FOR_ADMINISTRATORS,
         .help = "close all; the header X-Reason is told to the clients", .reach = REACH_ALL),
     ROW("DELETE", "/api/connections/*", delete_connection, FOR_ADMINISTRATORS, .help = "close one",

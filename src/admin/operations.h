@@ -141,7 +141,7 @@ operation_handler get_consumers, get_consumers_of_vhost;
 
 /* connections.c */
 operation_handler get_connections, get_connection, get_connections_of_user,
-    get_connections_of_vhost;
+    get_connections_of_protocol, get_connections_of_vhost;
 operation_handler delete_connections, delete_connection, delete_connections_of_user,
     delete_connections_of_vhost;
 

@@ -25,6 +25,16 @@ static inline bool text_skip(struct str *rest, struct str prefix)
     return true;
 }
 
+/* Without blanks at both ends, and without the \r of a line. */
+static inline struct str text_trim(struct str s)
+{
+    while (s.len > 0 && memchr(" \t", s.data[0], 2))
+        s = str_of(s.data + 1, s.len - 1);
+    while (s.len > 0 && memchr(" \t\r", s.data[s.len - 1], 3))
+        s.len--;
+    return s;
+}
+
 /* Read decimal digits, and nothing else. False also when the number is above `max`. */
 static inline bool text_to_number(struct str text, uint64_t max, uint64_t *out)
 {

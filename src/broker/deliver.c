@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/far.h"
 #include "broker/mail.h"
+#include "broker/names.h"
 #include "broker/peers.h"
 #include "broker/places.h"
 #include "core/queue/consumer.h"
@@ -234,4 +235,12 @@ void settle_here(struct broker_shard *here, const struct ledger_run *run, enum q
         consumer_settled(&here->queues, consumer, run->count);
     else if (far_is_here(here))
         here->far->ops->settle(here, run, how);
+}
+
+struct subscription *session_subscribe_to_replies(struct session *session, struct str tag)
+{
+    session->reply = session_add_subscription(session, tag, STR(REPLY_TO_NAME), true);
+    session->reply->is_reply = true;
+    session->reply_token = token_generate();
+    return session->reply;
 }

@@ -19,6 +19,7 @@ struct connection_description {
     const struct sockaddr_storage *peer;
     const struct stream *stream;
     struct str client_properties; /* a table */
+    struct str details;           /* a table of columns that only this protocol has */
     uint32_t heartbeat_s;
     uint32_t frame_max;
     uint32_t channel_max;

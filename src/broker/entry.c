@@ -101,6 +101,8 @@ bool connection_is_meant(const struct connection *connection,
                          const struct connection_filter *filter)
 {
     return (filter->id == 0 || connection->id == filter->id) &&
+           (!filter->protocol ||
+            (connection->port && strstr(connection->port->protocol->name, filter->protocol))) &&
            (!filter->is_of_disabled_port || (connection->port && connection->port->is_disabled)) &&
            (!filter->vhost || connection->vhost == filter->vhost) &&
            (!filter->user.data || str_equals(filter->user, identity_name(&connection->identity)));

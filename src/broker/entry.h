@@ -23,6 +23,7 @@ struct connection_filter {
     const struct vhost *vhost;
     struct str user;
     uint64_t id;
+    const char *protocol; /* a static part of the name of the port's protocol: "stomp"; NULL: any */
     bool is_of_disabled_port;
 };
 bool connection_is_meant(const struct connection *connection,

@@ -13,24 +13,31 @@ static void fill_random(void *buffer, size_t n)
     BUG_ON(got != (ssize_t)n, "getrandom gave %zd of %zu bytes", got, n);
 }
 
-struct str name_generate(struct str prefix, char text[GENERATED_NAME_MAX])
+struct str name_of_bits(struct str prefix, const uint8_t bytes[NAME_BYTES],
+                        char text[GENERATED_NAME_MAX])
 {
     static const char alphabet[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    uint8_t random[16];
     size_t at = prefix.len;
     uint32_t bits = 0;
     int have = 0;
 
-    fill_random(random, sizeof random);
     memcpy(text, prefix.data, prefix.len);
-    for (size_t i = 0; i < sizeof random; i++) {
-        bits = bits << 8 | random[i];
+    for (size_t i = 0; i < NAME_BYTES; i++) {
+        bits = bits << 8 | bytes[i];
         for (have += 8; have >= 6; have -= 6)
             text[at++] = alphabet[bits >> (have - 6) & 63];
     }
     text[at++] = alphabet[bits << (6 - have) & 63];
     return str_of(text, at);
+}
+
+struct str name_generate(struct str prefix, char text[GENERATED_NAME_MAX])
+{
+    uint8_t random[NAME_BYTES];
+
+    fill_random(random, sizeof random);
+    return name_of_bits(prefix, random, text);
 }
 
 uint64_t token_generate(void)

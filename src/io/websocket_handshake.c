@@ -13,15 +13,6 @@
 #define KEY_BYTES 24U /* 16 in base64 */
 #define KEY_SUFFIX "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
-static struct str trim(struct str s)
-{
-    while (s.len > 0 && memchr(" \t", s.data[0], 2))
-        s = str_of(s.data + 1, s.len - 1);
-    while (s.len > 0 && memchr(" \t\r", s.data[s.len - 1], 3))
-        s.len--;
-    return s;
-}
-
 static bool equals_any_case(struct str a, struct str b)
 {
     return a.len == b.len && strncasecmp(a.data, b.data, a.len) == 0;
@@ -30,7 +21,7 @@ static bool equals_any_case(struct str a, struct str b)
 static bool list_has(struct str list, char separator, struct str word)
 {
     while (list.len > 0)
-        if (equals_any_case(trim(text_cut(&list, separator)), word))
+        if (equals_any_case(text_trim(text_cut(&list, separator)), word))
             return true;
     return false;
 }
@@ -41,7 +32,7 @@ static struct str next_header(struct str *headers, const char *name)
     while (headers->len > 0) {
         struct str line = text_cut(headers, '\n');
         if (equals_any_case(text_cut(&line, ':'), str_from_c(name)))
-            return trim(line);
+            return text_trim(line);
     }
     return str_of(NULL, 0);
 }
@@ -113,7 +104,7 @@ static void upgrade(struct websocket_answer *out, struct str headers, struct str
                         (const char *)proof, subprotocol.len ? "\r\nSec-WebSocket-Protocol: " : "",
                         STR_ARG(subprotocol)));
     if (equals_any_case(text_cut(&authorization, ' '), STR("Basic")))
-        out->credentials = trim(authorization);
+        out->credentials = text_trim(authorization);
 }
 
 /* `request` begins behind "GET ". */
@@ -126,7 +117,7 @@ static void answer(struct str request, const struct websocket_rules *rules,
 
     if (!str_equals(text_cut(&target, '?'), str_from_c(rules->path)))
         reject(out, "404 Not Found", "there is no WebSocket at this path");
-    else if (!str_equals(trim(line), STR("HTTP/1.1")) ||
+    else if (!str_equals(text_trim(line), STR("HTTP/1.1")) ||
              !header_has(request, "Connection", STR("upgrade")) ||
              !header_has(request, "Upgrade", STR("websocket")) ||
              !header_has(request, "Sec-WebSocket-Version", STR("13")))

@@ -22,6 +22,10 @@ static const struct protocol_row {
     const char *tls_key;
 } rows[] = {
     {&amqp_protocol, NULL, FIELD(amqp), FIELD(limits), "--port", "listeners.ssl.default"},
+    {&stomp_protocol, "rabbitmq_stomp", FIELD(stomp_ports), FIELD(stomp),
+     "stomp.listeners.tcp.default", "stomp.listeners.ssl.default"},
+    {&web_stomp_protocol, "rabbitmq_web_stomp", FIELD(web_stomp), FIELD(stomp),
+     "web_stomp.tcp.port", "web_stomp.ssl.port"},
 };
 
 /* The listeners of one row, in the same form for TCP and WebSocket. */

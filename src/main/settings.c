@@ -69,6 +69,10 @@ static const struct {
     {"rabbitmq_auth_backend_ldap.topic_access_query", "auth_ldap.queries.topic_access"},
     {"rabbitmq_auth_backend_ldap.tag_queries", "auth_ldap.queries.tags"},
     {"rabbitmq_auth_backend_*", "auth_*"},
+    {"rabbitmq_stomp.default_user.login", "stomp.default_user"},
+    {"rabbitmq_stomp.default_user.passcode", "stomp.default_pass"},
+    {"rabbitmq_web_stomp.tcp_config.*", "web_stomp.tcp.*"},
+    {"rabbitmq_web_stomp.ssl_config.*", "web_stomp.ssl.*"},
     {"kernel.*", "erlang.$"},
     {"mnesia.*", "erlang.$"},
     {"ra.*", "raft.$"},
@@ -367,7 +371,7 @@ static const char *expected(const struct setting_key *key, char *text, size_t ca
     case SETTING_FILES:
         return "local_filesystem, as this version has no other source";
     default:
-        return "a text";
+        return key->rule ? key->rule->expected : "a text";
     }
 }
 
@@ -393,6 +397,8 @@ static bool take_value(struct settings *settings, const struct setting_key *key,
     switch (key->type) {
     case SETTING_TEXT:
         *(const char **)field = text;
+        if (key->rule)
+            return key->rule->is_good(text);
         return text[0] != '\0' && (key->most == 0 || item->value.len <= key->most);
     case SETTING_WORDS:
         return add_word(field, text, &settings->items.arena);
@@ -502,6 +508,9 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .http_policy = {.cors_max_age_s = 1800},
         .metrics = {.port = 15692},
         .amqp = TCP_PORTS_DEFAULT(5672),
+        .stomp_ports = TCP_PORTS_DEFAULT(61613),
+        .web_stomp = WEB_PORTS_DEFAULT(15674),
+        .stomp = STOMP_SETTINGS_DEFAULT,
         .default_vhost = "/",
         .default_user = "guest",
         .default_password = "guest",

@@ -14,6 +14,7 @@
 #include "core/limits.h"
 #include "io/tls.h"
 #include "main/port_settings.h"
+#include "proto/stomp/stomp.h"
 
 #include <stdbool.h>
 
@@ -46,6 +47,10 @@ struct settings {
     enum tls_name_source name_source; /* the same as it is used */
     uint32_t name_index;
     struct proxy_rules proxy;
+
+    struct tcp_ports stomp_ports;
+    struct web_ports web_stomp;
+    struct stomp_settings stomp;
 
     struct http_setting management;
     struct http_setting metrics; /* for Prometheus */

@@ -16,6 +16,10 @@
     {                                                                                              \
         name, KEY_WORKS, NULL, SETTING_ITEM, 0, 0, 0, &rule                                        \
     }
+#define CHOICE(name, field, rule)                                                                  \
+    {                                                                                              \
+        name, KEY_WORKS, NULL, SETTING_TEXT, offsetof(struct settings, field), 0, 0, &rule         \
+    }
 #define LIMIT(name, field, least) WORKS(name, SETTING_LIMIT, limits.field, least, SIZE_MAX_BYTES)
 #define LATER(name, feature)                                                                       \
     {                                                                                              \
@@ -365,6 +369,25 @@ const struct setting_key setting_keys[] = {
     TUNING("log.error_logger_format_depth"),
     TUNING("log.summarize_process_state"),
 
+    /* STOMP. */
+    TCP_PORTS("stomp", stomp_ports),
+    WORKS("stomp.default_user", SETTING_TEXT, stomp.default_user, 0, 255),
+    WORKS("stomp.default_pass", SETTING_TEXT, stomp.default_password, 0, 255),
+    WORKS("stomp.default_vhost", SETTING_TEXT, stomp.default_vhost, 0, 255),
+    WORKS("stomp.default_topic_exchange", SETTING_TEXT, stomp.topic_exchange, 0, 255),
+    WORKS("stomp.default_nack_requeue", SETTING_BOOL, stomp.nack_requeues, 0, 0),
+    WORKS("stomp.implicit_connect", SETTING_BOOL, stomp.connects_implicitly, 0, 0),
+    WORKS("stomp.ssl_cert_login", SETTING_BOOL, stomp.logs_in_by_certificate, 0, 0),
+    WORKS("stomp.hide_server_info", SETTING_BOOL, stomp.hides_server, 0, 0),
+    WORKS("stomp.trailing_lf", SETTING_BOOL, stomp.has_trailing_newline, 0, 0),
+    WORKS("stomp.login_timeout", SETTING_NUMBER32, stomp.login_timeout_ms, 1, 3600000),
+    WORKS("stomp.max_frame_size", SETTING_BYTES32, stomp.frame_max, 64, 536870912),
+    WORKS("stomp.max_frame_size_unauthenticated", SETTING_BYTES32, stomp.frame_max_before_login, 64,
+          536870912),
+    WEB_PORTS("web_stomp", web_stomp),
+    CHOICE("web_stomp.ws_frame", stomp.websocket_frames, rule_websocket_frames),
+    WORKS("web_stomp.use_http_auth", SETTING_BOOL, web_stomp.websocket.uses_http_auth, 0, 0),
+
     /* The rest. */
     LATER("stream.*", "streams"),
     WORKS("management.tcp.port", SETTING_NUMBER32, management.port, 0, 65535),
@@ -414,8 +437,6 @@ const struct setting_key setting_keys[] = {
     TUNING("tracing.password"),
     LATER("mqtt.*", "MQTT"),
     LATER("web_mqtt.*", "MQTT"),
-    LATER("stomp.*", "STOMP"),
-    LATER("web_stomp.*", "STOMP"),
     LATER("amqp1_0.*", "AMQP 1.0"),
     LATER("shovel.*", "shovels"),
     LATER("federation.*", "federation"),

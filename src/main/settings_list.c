@@ -53,6 +53,7 @@ static void add_value(struct text *text, const struct setting_key *key,
     case SETTING_WORDS:
         string = *(const char *const *)field;
         if (key->field == offsetof(struct settings, default_password) ||
+            key->field == offsetof(struct settings, stomp.default_password) ||
             key->field == offsetof(struct settings, anonymous_password))
             string = "(hidden)";
         add(text, "%s", string ? string : "");

@@ -179,6 +179,7 @@ int tls_options_take(struct settings *settings, struct lines *errors)
         {settings, STR("ssl_options"), &settings->tls},
         {settings, STR("management.ssl"), &settings->management.tls},
         {settings, STR("prometheus.ssl"), &settings->metrics.tls},
+        {settings, STR("web_stomp.ssl"), &settings->web_stomp.http.tls},
     };
     int rc = take_name_source(settings, errors);
 

@@ -28,6 +28,7 @@ WORDS_RULE(format, "plaintext or json", "plaintext", "json");
 WORDS_RULE(time_format, "rfc3339_space, rfc3339_T, epoch_usecs, epoch_secs or lager_default",
            "rfc3339_space", "rfc3339_T", "epoch_usecs", "epoch_secs", "lager_default");
 WORDS_RULE(level_format, "lc, uc, lc3, uc3, lc4 or uc4", "lc", "uc", "lc3", "uc3", "lc4", "uc4");
+WORDS_RULE(websocket_frames, "text or binary", "text", "binary");
 WORDS_RULE(stdio, "stdout or stderr", "stdout", "stderr");
 WORDS_RULE(transport, "udp or tcp (this version has no TLS)", "udp", "tcp");
 WORDS_RULE(event_protocol, "amqp_0_9_1 (this version has no AMQP 1.0)", "amqp_0_9_1");

@@ -8,6 +8,8 @@
 
 /* More unparsed bytes than this go to the backlog. */
 #define BACKLOG_FROM (32U * 1024U)
+/* Of a socket that has failed; more than the kernel usually holds. */
+#define REST_MAX (8U << 20)
 /* What a frame counts towards CONN_WORK_MAX even if it enqueues nothing. */
 #define FRAME_WORK 8U
 
@@ -190,13 +192,36 @@ static void on_sent(struct stream *stream)
     }
 }
 
+/* Read what the socket still holds. Returns whether any input is unparsed. */
+static bool receive_rest(struct client *client)
+{
+    struct str left;
+    long n;
+
+    do {
+        n = receive(client);
+        left = unparsed(client);
+        keep(client, left);
+    } while (n > 0 && left.len < REST_MAX);
+    return left.len > 0;
+}
+
+/* Scripts and devices write all their frames and close the socket, so our first answer fails. Their frames still count. */
 static void on_failed(struct stream *stream, int error)
 {
     struct client *client = CONTAINER_OF(stream, struct client, stream);
 
-    client_close_for(client, LOG_WARN, "client unexpectedly closed TCP connection (%s)",
-                     err_text(error));
-    client_drop(client);
+    if (client->state > CLIENT_OPEN || !receive_rest(client)) {
+        client_close_for(client, LOG_WARN, "client unexpectedly closed TCP connection (%s)",
+                         err_text(error));
+        client_drop(client);
+        return;
+    }
+    stream_close(stream);
+    client->has_input_end = true;
+    flow_set_output_full(&client->flow, true);
+    flow_go_on(&client->flow, STOP_OUTPUT);
+    client_schedule(client);
 }
 
 const struct stream_events client_stream_events = {

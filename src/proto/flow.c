@@ -48,7 +48,7 @@ void flow_go_on(struct flow *flow, enum flow_stop reason)
         return;
     flow->stops &= (uint8_t) ~(unsigned)reason;
     watch_end(flow);
-    if (flow->stops != 0 || flow->stream->fd == -1)
+    if (flow->stops != 0)
         return;
     stream_resume(flow->stream);
     flow->ops->resume(flow);

@@ -27,7 +27,7 @@ enum flow_stop {
 struct flow;
 
 struct flow_ops {
-    /* The last reason is over: parse what was read before. */
+    /* The last reason is over: parse what was read before. The socket may be closed. */
     void (*resume)(struct flow *flow);
     /* Has the protocol too much of its own under way? May be NULL. */
     bool (*is_congested)(const struct flow *flow);

@@ -23,7 +23,9 @@ fuzzers += {
   'methods': files('methods/fuzz_methods.c'),
   'properties': files('properties/fuzz_properties.c'),
   'requests': files('requests/fuzz_requests.c'),
+  'stomp': files('stomp/fuzz_stomp.c'),
   'tables': files('tables/fuzz_tables.c'),
   'terms': files('terms/fuzz_terms.c') + settings_sources,
   'tokens': files('tokens/fuzz_tokens.c'),
+  'websocket': files('websocket/fuzz_websocket.c'),
 }

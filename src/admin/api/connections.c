@@ -63,6 +63,7 @@ static void add_connection(struct listing *listing, struct connection *connectio
     add_traffic(row, row->about.stream);
     add_tls(listing, row, row->about.stream);
     row->about.client_properties = listing_keep(listing, row->about.client_properties);
+    row->about.details = listing_keep(listing, row->about.details);
     row->counted = connection_reading(listing, connection);
     row->about.peer = NULL;
     row->about.stream = NULL;
@@ -125,6 +126,8 @@ static void describe_client(const struct request *request, json_t *json,
     row_add_word(request, json, "auth_mechanism", row->about.auth_mechanism);
     if (request_wants(request, "client_properties"))
         json_object_set_new(json, "client_properties", json_of_table(row->about.client_properties));
+    if (row->about.details.len > 0)
+        json_object_update_new(json, json_of_table(row->about.details));
     if (name.len > 0)
         row_add_text(request, json, "user_provided_name", name);
 }
@@ -213,6 +216,18 @@ void get_connections_of_vhost(struct request *request)
 void get_connections_of_user(struct request *request)
 {
     answer_connections(request, &(struct connection_filter){.user = request->names[0]});
+}
+
+void get_connections_of_protocol(struct request *request)
+{
+    static const char *const protocols[] = {"amqp", "mqtt", "stomp"};
+
+    for (size_t i = 0; i < ARRAY_LEN(protocols); i++)
+        if (str_equals(request->names[0], str_from_c(protocols[i]))) {
+            answer_connections(request, &(struct connection_filter){.protocol = protocols[i]});
+            return;
+        }
+    request_refuse(request, REQUEST_NOT_FOUND, "There is no such protocol");
 }
 
 /* ---- one ---- */

@@ -52,7 +52,7 @@ const struct plugin plugins[] = {
     {"rabbitmq_shovel", "", "shovels", "Messages moved from broker to broker"},
     {"rabbitmq_shovel_management", "rabbitmq_management rabbitmq_shovel", "shovels",
      "Shovels in the management page"},
-    {"rabbitmq_stomp", "", "STOMP", "STOMP support"},
+    {"rabbitmq_stomp", "", NULL, "STOMP support"},
     {"rabbitmq_stream", "", "streams", "The stream protocol"},
     {"rabbitmq_stream_management", "rabbitmq_management rabbitmq_stream", "streams",
      "Streams in the management page"},
@@ -63,9 +63,8 @@ const struct plugin plugins[] = {
     {"rabbitmq_web_mqtt", "rabbitmq_mqtt rabbitmq_web_dispatch", "MQTT", "MQTT over WebSockets"},
     {"rabbitmq_web_mqtt_examples", "rabbitmq_web_mqtt rabbitmq_web_dispatch", "MQTT",
      "Examples of MQTT over WebSockets"},
-    {"rabbitmq_web_stomp", "rabbitmq_stomp rabbitmq_web_dispatch", "STOMP",
-     "STOMP over WebSockets"},
-    {"rabbitmq_web_stomp_examples", "rabbitmq_web_stomp rabbitmq_web_dispatch", "STOMP",
+    {"rabbitmq_web_stomp", "rabbitmq_stomp rabbitmq_web_dispatch", NULL, "STOMP over WebSockets"},
+    {"rabbitmq_web_stomp_examples", "rabbitmq_web_stomp rabbitmq_web_dispatch", "example pages",
      "Examples of STOMP over WebSockets"},
 };
 

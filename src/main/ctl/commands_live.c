@@ -16,6 +16,19 @@ static const struct command commands[] = {
          "auth_mechanism user vhost timeout frame_max channel_max client_properties connected_at "
          "recv_oct recv_cnt send_oct send_cnt send_pend",
      .help = "who is connected"},
+    {.name = "list_stomp_connections",
+     .usage = "[<column> ...]",
+     .most = ARGUMENTS_MAX,
+     .banner = "Listing STOMP connections ...",
+     .method = "GET",
+     .path = "/api/protocols/stomp/connections",
+     .columns = "session_id conn_name=name",
+     .more_columns =
+         "session_id conn_name=name name connection=pid connection_state=state version "
+         "implicit_connect auth_login=user user vhost auth_mechanism peer_addr=peer_host host port "
+         "peer_host peer_port protocol channels channel_max frame_max client_properties ssl "
+         "ssl_protocol ssl_key_exchange ssl_cipher ssl_hash",
+     .help = "who is connected over STOMP"},
     {.name = "list_channels",
      .usage = "[<column> ...]",
      .most = ARGUMENTS_MAX,

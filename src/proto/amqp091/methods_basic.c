@@ -65,10 +65,7 @@ static void consume_replies(struct amqp_channel *channel, const struct amqp_basi
         channel_fail(channel, REFUSAL_PRECONDITION_FAILED, id, "reply consumer already set");
         return;
     }
-    session->reply = session_add_subscription(session, tag, STR(REPLY_TO_NAME), true);
-    session->reply->is_reply = true;
-    session->reply->context = deliver_prefix_new(channel->number, tag);
-    session->reply_token = token_generate();
+    session_subscribe_to_replies(session, tag)->context = deliver_prefix_new(channel->number, tag);
     channel->conn->is_settled = true;
     if (!consume->nowait)
         send_consume_ok(channel, tag);

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The queues and bindings that destinations stand for. */
+#include "proto/stomp/conn.h"
+
+#include "base/mem.h"
+#include "broker/operation_exchange.h"
+#include "broker/operation_queue.h"
+#include "proto/stomp/mapping.h"
+
+enum stomp_result stomp_read_destination(struct stomp_conn *conn, const struct stomp_frame *frame,
+                                         struct stomp_destination *out)
+{
+    struct str text = stomp_header(frame, STR("destination"));
+    bool is_valid = stomp_destination_parse(text, str_from_c(conn->settings->topic_exchange), out);
+
+    if (is_valid && out->kind != STOMP_TO_TEMP_QUEUE)
+        return FRAME_DONE;
+    if (is_valid)
+        return stomp_reject(conn, "Invalid destination",
+                            "'%.*s' is not a valid destination for '%.*s'\n", STR_ARG(text),
+                            STR_ARG(frame->command));
+    if (!text.data)
+        return stomp_reject(conn, "Missing destination",
+                            "\"%.*s\" must include a 'destination' header\n",
+                            STR_ARG(frame->command));
+    if (out->type)
+        return stomp_reject(conn, "Invalid destination", "'%.*s' is not a valid %s destination\n",
+                            STR_ARG(out->path), out->type);
+    return stomp_reject(conn, "Unknown destination",
+                        "'%.*s' is not a valid destination.\nValid destination types are: "
+                        "/temp-queue, /exchange, /topic, /queue, /amq/queue, /reply-queue/.\n",
+                        STR_ARG(text));
+}
+
+bool stomp_is_durable(const struct stomp_frame *frame)
+{
+    return stomp_flag(frame, STR("durable"), false) || stomp_flag(frame, STR("persistent"), false);
+}
+
+/* AMQP drops line breaks from the names of queues, so its clients could not use one that has them. */
+static int check_name(struct str name, struct refusal *refusal)
+{
+    if (memchr(name.data, '\n', name.len) || memchr(name.data, '\r', name.len))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "a queue name must not contain a line break");
+    if (str_starts_with(name, STR("amq.")))
+        return refuse(refusal, REFUSAL_ACCESS_REFUSED,
+                      "queue name '%.*s' contains reserved prefix 'amq.*'", STR_ARG(name));
+    return 0;
+}
+
+/* `request` has the defaults, which the frame's headers change. */
+static enum stomp_result declare(struct stomp_conn *conn, const struct stomp_frame *frame,
+                                 struct queue_declare request)
+{
+    uint8_t table[STOMP_TABLE_MAX];
+    struct writer w = writer_of(table, sizeof table);
+    const struct stomp_header *wrong = stomp_read_queue_arguments(frame, &w);
+    struct refusal refusal;
+
+    if (check_name(request.name, &refusal) != 0)
+        return stomp_refuse(conn, &refusal);
+    if (wrong)
+        return stomp_reject_header(conn, wrong->name);
+    request.vhost = conn->session.vhost;
+    request.arguments = str_of(table, writer_len(&w));
+    request.exclusive = stomp_flag(frame, STR("exclusive"), request.exclusive);
+    request.auto_delete = stomp_flag(frame, STR("auto-delete"), request.auto_delete);
+    request.operation = stomp_operation(conn, STAGE_DECLARED);
+    queue_declare_start(conn->client.broker, &request);
+    return FRAME_AGAIN;
+}
+
+/* ---- /queue/ ---- */
+
+/* Fills `*at` with where the hash is, or belongs. */
+static bool find_declared(const struct stomp_declared *declared, uint64_t hash, size_t *at)
+{
+    *at = 0;
+    for (size_t above = declared->count; *at < above;) {
+        size_t middle = *at + (above - *at) / 2;
+        if (declared->hashes[middle] < hash)
+            *at = middle + 1;
+        else
+            above = middle;
+    }
+    return *at < declared->count && declared->hashes[*at] == hash;
+}
+
+static void insert_declared(struct stomp_declared *declared, uint64_t hash, size_t at)
+{
+    declared->hashes = mem_resize(declared->hashes, (declared->count + 1) * sizeof hash);
+    memmove(&declared->hashes[at + 1], &declared->hashes[at], (declared->count - at) * sizeof hash);
+    declared->hashes[at] = hash;
+    declared->count++;
+}
+
+enum stomp_result stomp_declare_shared(struct stomp_conn *conn, const struct stomp_frame *frame,
+                                       struct str name, bool must_exist)
+{
+    uint64_t hash = str_hash(name, conn->client.base.id);
+    size_t at;
+    bool is_known = find_declared(&conn->declared, hash, &at);
+
+    if (conn->progress.stage < STAGE_DECLARED &&
+        (!is_known ||
+         (must_exist &&
+          !view_find_queue(broker_view(conn->client.broker, conn->session.vhost), name))))
+        return declare(conn, frame,
+                       (struct queue_declare){.name = name,
+                                              .durable = stomp_flag(frame, STR("durable"), true)});
+    if (!is_known) {
+        insert_declared(&conn->declared, hash, at);
+        stomp_keep(conn, sizeof hash);
+    }
+    return FRAME_DONE;
+}
+
+/* ---- /topic/ and /exchange/ ---- */
+
+/* The first name stays when the declare is repeated: the authorization backend was asked about that one. */
+static struct str keep_name(struct stomp_conn *conn, struct str name)
+{
+    if (!conn->progress.queue.data)
+        conn->progress.queue = str_dup(name);
+    return conn->progress.queue;
+}
+
+static enum stomp_result declare_for_subscription(struct stomp_conn *conn,
+                                                  const struct stomp_frame *frame, struct str key)
+{
+    struct queue_declare request = {.durable = stomp_is_durable(frame), .auto_delete = true};
+    struct str name = stomp_header(frame, STR("x-queue-name"));
+    char text[GENERATED_NAME_MAX];
+
+    if (name.len > STOMP_NAME_MAX || !str_is_utf8(name))
+        return stomp_reject_header(conn, STR("x-queue-name"));
+    if (name.len == 0 && request.durable) {
+        name = stomp_durable_queue_name(key, stomp_header(frame, STR("id")), text);
+    } else if (name.len == 0) {
+        name = name_generate(STR(STOMP_QUEUE_PREFIX), text);
+        /* Exclusive, so that it also goes when the binding fails and it never gets its consumer. */
+        request.exclusive = stomp_flag(frame, STR("auto-delete"), true);
+        request.place_here = true;
+    }
+    request.name = keep_name(conn, name);
+    return declare(conn, frame, request);
+}
+
+enum stomp_result stomp_declare_bound(struct stomp_conn *conn, const struct stomp_frame *frame,
+                                      const struct stomp_destination *destination)
+{
+    struct bind request = {
+        .vhost = conn->session.vhost,
+        .source = destination->exchange,
+        .destination = conn->progress.queue,
+        .routing_key = destination->key,
+    };
+
+    if (conn->progress.stage >= STAGE_BOUND)
+        return FRAME_DONE;
+    if (conn->progress.stage < STAGE_DECLARED)
+        return declare_for_subscription(conn, frame, destination->key);
+    request.operation = stomp_operation(conn, STAGE_BOUND);
+    bind_start(conn->client.broker, &request);
+    return FRAME_AGAIN;
+}
+
+/* ---- /temp-queue/ ---- */
+
+enum stomp_result stomp_declare_temporary(struct stomp_conn *conn)
+{
+    struct queue_declare request = {
+        .vhost = conn->session.vhost, .exclusive = true, .auto_delete = true, .place_here = true};
+    char text[GENERATED_NAME_MAX];
+
+    if (conn->progress.stage >= STAGE_REPLY_QUEUE_DECLARED)
+        return FRAME_DONE;
+    request.name = keep_name(conn, name_generate(STR("amq.gen-"), text));
+    request.operation = stomp_operation(conn, STAGE_REPLY_QUEUE_DECLARED);
+    queue_declare_start(conn->client.broker, &request);
+    return FRAME_AGAIN;
+}

@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* BEGIN, COMMIT and ABORT: frames are kept, checked at the commit, and applied as one transaction of the log. */
+#include "proto/stomp/conn.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "broker/transaction.h"
+
+/* They are searched one by one. */
+#define TRANSACTIONS_MAX 1024U
+
+/* A SEND, ACK or NACK. */
+struct action {
+    enum { ACTION_SEND, ACTION_SETTLE, ACTION_APPLIED } kind;
+    union {
+        struct message message; /* holds a reference */
+        struct stomp_settlement settlement;
+    };
+    struct str receipt; /* heap, or without data; sent after the commit, as by RabbitMQ */
+};
+
+/* Owner: stomp_conn.transactions. Thread: its shard's. Freed by: COMMIT, ABORT, the connection's end. */
+struct stomp_transaction {
+    struct list link;
+    struct str id; /* heap */
+    struct ring actions;
+    uint32_t checked; /* so many actions were found possible by COMMIT */
+};
+
+static struct action *action_at(const struct stomp_transaction *transaction, uint32_t i)
+{
+    return RING_AT(&transaction->actions, struct action, i);
+}
+
+static void free_transaction(struct stomp_conn *conn, struct stomp_transaction *transaction)
+{
+    struct broker_shard *broker = conn->client.broker;
+
+    for (uint32_t i = 0; i < transaction->actions.count; i++) {
+        struct action *action = action_at(transaction, i);
+        if (action->kind == ACTION_SEND)
+            message_unref(broker->shard, &broker->queues.descriptors, &action->message);
+        stomp_release(conn, sizeof *action + action->receipt.len);
+        stomp_free_text(&action->receipt);
+    }
+    list_remove(&transaction->link);
+    conn->transaction_count--;
+    stomp_free_text(&transaction->id);
+    mem_free(transaction->actions.items);
+    mem_free(transaction);
+}
+
+void stomp_abort_all(struct stomp_conn *conn)
+{
+    LIST_FOR_EACH_SAFE (link, &conn->transactions)
+        free_transaction(conn, CONTAINER_OF(link, struct stomp_transaction, link));
+}
+
+/* ---- finding one ---- */
+
+static struct stomp_transaction *find(const struct stomp_conn *conn, struct str id)
+{
+    LIST_FOR_EACH (link, &conn->transactions) {
+        struct stomp_transaction *transaction = CONTAINER_OF(link, struct stomp_transaction, link);
+        if (str_equals(transaction->id, id))
+            return transaction;
+    }
+    return NULL;
+}
+
+enum stomp_result stomp_find_transaction(struct stomp_conn *conn, const struct stomp_frame *frame,
+                                         struct stomp_transaction **out)
+{
+    struct str id = stomp_header(frame, STR("transaction"));
+
+    *out = id.data ? find(conn, id) : NULL;
+    if (id.data && !*out)
+        return stomp_reject(conn, "Bad transaction", "Invalid transaction identifier: \"%.*s\"\n",
+                            STR_ARG(id));
+    return FRAME_DONE;
+}
+
+static enum stomp_result reject_unnamed(struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    return stomp_reject(conn, "Missing transaction",
+                        "\"%.*s\" must include a 'transaction' header\n", STR_ARG(frame->command));
+}
+
+/* NULL: the frame was rejected. */
+static struct stomp_transaction *require(struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    struct stomp_transaction *transaction;
+
+    if (stomp_find_transaction(conn, frame, &transaction) == FRAME_DONE && !transaction)
+        reject_unnamed(conn, frame);
+    return transaction;
+}
+
+/* ---- filling it ---- */
+
+enum stomp_result stomp_on_begin(struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    struct str id = stomp_header(frame, STR("transaction"));
+    struct stomp_transaction *transaction;
+
+    if (!id.data)
+        return reject_unnamed(conn, frame);
+    if (id.len > STOMP_NAME_MAX)
+        return stomp_reject_header(conn, STR("transaction"));
+    transaction = find(conn, id);
+    if (transaction) /* RabbitMQ begins anew, too */
+        free_transaction(conn, transaction);
+    if (conn->transaction_count == TRANSACTIONS_MAX)
+        return stomp_fail(conn, "Bad transaction", "Too many transactions are open");
+    transaction = mem_alloc_zero(sizeof *transaction);
+    transaction->id = str_dup(id);
+    list_push_back(&conn->transactions, &transaction->link);
+    conn->transaction_count++;
+    return FRAME_DONE;
+}
+
+static enum stomp_result add_action(struct stomp_conn *conn, struct stomp_transaction *transaction,
+                                    struct action action)
+{
+    if (conn->progress.receipt.data)
+        action.receipt = str_dup(conn->progress.receipt);
+    *RING_PUSH(&transaction->actions, struct action) = action;
+    stomp_keep(conn, sizeof action + action.receipt.len);
+    return FRAME_ANSWERED;
+}
+
+enum stomp_result stomp_defer_send(struct stomp_conn *conn, struct stomp_transaction *transaction,
+                                   const struct message *message)
+{
+    conn->client.flow.has_published = true;
+    return add_action(conn, transaction, (struct action){.kind = ACTION_SEND, .message = *message});
+}
+
+enum stomp_result stomp_defer_settlement(struct stomp_conn *conn,
+                                         struct stomp_transaction *transaction,
+                                         const struct stomp_settlement *settlement)
+{
+    return add_action(conn, transaction,
+                      (struct action){.kind = ACTION_SETTLE, .settlement = *settlement});
+}
+
+/* ---- its end ---- */
+
+/* Before anything is applied: may every message be published? Errors as of client_route. */
+static int check(struct stomp_conn *conn, struct stomp_transaction *transaction,
+                 struct refusal *refusal)
+{
+    struct publication publication;
+
+    for (; transaction->checked < transaction->actions.count; transaction->checked++) {
+        const struct action *action = action_at(transaction, transaction->checked);
+        int rc = action->kind == ACTION_SEND ? client_route(&conn->client, &conn->session,
+                                                            &action->message, &publication, refusal)
+                                             : 0;
+        if (rc != 0)
+            return rc;
+    }
+    return 0;
+}
+
+/* It fails only when an exchange or a permission has gone since the check. */
+static void apply(struct stomp_conn *conn, struct action *action)
+{
+    struct refusal refusal;
+
+    if (action->kind == ACTION_SETTLE)
+        stomp_settle(conn, &action->settlement);
+    else if (client_publish(&conn->client, &conn->session, &action->message, &refusal) < 0)
+        stomp_fail(conn, "Processing error",
+                   "An exchange or a permission changed during the commit, which is incomplete");
+    action->kind = ACTION_APPLIED;
+}
+
+static enum stomp_result commit(struct stomp_conn *conn, struct stomp_transaction *transaction)
+{
+    struct barrier barrier = {.session = &conn->session};
+    struct refusal refusal;
+    int rc = check(conn, transaction, &refusal);
+
+    if (rc != 0)
+        return rc == ERR_AGAIN ? FRAME_AGAIN : stomp_refuse(conn, &refusal);
+    conn->progress.first_publish = conn->session.confirms.next;
+    barrier.operation = stomp_operation(conn, STAGE_COMPLETE);
+    transaction_begin(&conn->session);
+    for (uint32_t i = 0; i < transaction->actions.count && conn->client.state == CLIENT_OPEN; i++)
+        apply(conn, action_at(transaction, i));
+    transaction_end(&conn->session, &barrier);
+    barrier_start(conn->client.broker, &barrier);
+    return FRAME_AGAIN;
+}
+
+enum stomp_result stomp_on_commit(struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    struct stomp_transaction *transaction = require(conn, frame);
+
+    if (!transaction)
+        return FRAME_ANSWERED;
+    if (conn->progress.stage != STAGE_COMPLETE)
+        return commit(conn, transaction);
+    for (uint32_t i = 0; i < transaction->actions.count; i++)
+        if (action_at(transaction, i)->receipt.data)
+            stomp_add_receipt(conn, action_at(transaction, i)->receipt);
+    free_transaction(conn, transaction);
+    return FRAME_DONE;
+}
+
+enum stomp_result stomp_on_abort(struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    struct stomp_transaction *transaction = require(conn, frame);
+
+    if (!transaction)
+        return FRAME_ANSWERED;
+    free_transaction(conn, transaction);
+    return FRAME_DONE;
+}
