@@ -20,6 +20,8 @@
 #define SLICE_NS 500000U
 /* Each node saves the state after so many entries of its own. */
 #define SAVE_EVERY 4096U
+/* Nodes whose links speak this version read packed entries. */
+#define PACKING_VERSION 2U
 /* So long changes wait for a majority, and only then are refused. */
 #define PATIENCE_MS 5000U
 
@@ -33,6 +35,7 @@ static void propose(struct agreed *agreed, const struct catalog_command *command
 
     proposal_encode(command, &w);
     BUG_ON(w.failed, "a command of kind %u cannot be proposed", command->kind);
+    agreed->agreement->may_pack = agreed->node->peers.lowest_version >= PACKING_VERSION;
     proposal.number = agreement_add(agreed->agreement, str_of(w.start, size));
     proposal.kind = command->kind;
     proposal.vhost = command->vhost_incarnation;

@@ -89,6 +89,8 @@ struct node_settings {
 struct peers {
     /* The cluster's number (cluster/roll.h); 0: none. Only nodes with the same number link. Set by the program. */
     _Atomic uint64_t history;
+    /* Of the protocol between nodes, over all of them; 0: one has not said its own yet. The link shard sets it. */
+    _Atomic uint32_t lowest_version;
     _Atomic uint32_t count;
     uint32_t homes[PEERS_MAX];
     _Atomic bool is_up[PEERS_MAX]; /* this node can use its queues: the link shard says so */

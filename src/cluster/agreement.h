@@ -43,6 +43,8 @@ struct agreement_ops {
 /* Each implementation's struct begins with it. Owner: the node. Freed by: agreement_close. */
 struct agreement {
     const struct agreement_ops *ops;
+    /* All nodes run a version that reads packed entries (agreement_keys.h). The owner sets it, from any thread. */
+    _Atomic bool may_pack;
 };
 
 /* Add an entry, which comes back by `agreed`, once, here as on all other nodes; entries of one node keep their order. Returns its

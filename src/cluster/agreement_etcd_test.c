@@ -186,6 +186,7 @@ static void open_node(struct node *node, const char *prefix)
     pthread_mutex_init(&node->mutex, NULL);
     pthread_mutex_init(&node->gate, NULL);
     assert_int_equal(agreement_etcd_open(&settings, &events, &node->agreement, error), 0);
+    node->agreement->may_pack = node->author % 2 == 0; /* both forms are in one history */
 }
 
 static void close_node(struct node *node)

@@ -7,7 +7,8 @@
 
 /* All behind the prefix; numbers are hexadecimal, 16 digits, pieces 8.
  *
- *   log/AUTHOR/NUMBER            an entry: its index in the transaction (one byte), its bytes
+ *   log/AUTHOR/NUMBER            an entry: its index in the transaction (one byte), its bytes. Or all entries of a
+ *                                transaction, from NUMBER on: INDEX_PACKED, then each as a long string
  *   author/AUTHOR                its version counts the author's transactions. It stays for ever: a late copy of a
  *                                transaction must not find it gone
  *   head                         changes with each transaction: all can see that there is something new
@@ -17,6 +18,7 @@
  * A transaction creates all its keys in one revision. place = revision * 128 + index. */
 #define KEY_MAX 300U
 #define INDEX_MAX 128U /* as many operations as etcd takes at once */
+#define INDEX_PACKED (INDEX_MAX - 1)
 
 struct key {
     char text[KEY_MAX];

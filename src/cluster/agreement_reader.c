@@ -6,6 +6,7 @@
 #include "cluster/agreement_internal.h"
 
 #include "base/clock.h"
+#include "base/cursor.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -60,25 +61,45 @@ static void pause_reading(struct agreement_etcd *agreement)
 
 /* ---- entries ---- */
 
+/* A watch goes on from the revision of the last entry, since a connection may break between two of one transaction. */
+static void tell_entry(struct agreement_etcd *agreement, const struct agreed_entry *entry)
+{
+    if (entry->place <= agreement->place)
+        return;
+    agreement->place = entry->place;
+    agreement->next = entry->place / INDEX_MAX;
+    agreement->events.agreed(agreement->events.context, entry);
+    atomic_store(&agreement->seen, agreement->next);
+}
+
+/* `entry` has what the key says, and the first place of its revision. */
+static void tell_entries(struct agreement_etcd *agreement, struct agreed_entry entry,
+                         struct str value)
+{
+    struct cursor in = cursor_of_str(value);
+    uint8_t index = cursor_u8(&in);
+
+    if (index != INDEX_PACKED) {
+        entry.place += index;
+        entry.bytes = cursor_str(&in, cursor_left(&in));
+        tell_entry(agreement, &entry);
+        return;
+    }
+    for (; cursor_left(&in) > 0 && !in.failed; entry.place++, entry.number++) {
+        entry.bytes = cursor_longstr(&in);
+        tell_entry(agreement, &entry);
+    }
+}
+
 static void agree(struct agreement_etcd *agreement, const json_t *kv)
 {
-    uint64_t revision = etcd_read_number(kv, "create_revision");
     struct str key = etcd_read_bytes(kv, "key");
     struct str value = etcd_read_bytes(kv, "value");
-    struct agreed_entry entry = {0};
+    struct agreed_entry entry = {.place = etcd_read_number(kv, "create_revision") * INDEX_MAX};
 
     if (value.len > 0 &&
-        read_entry_key(agreement->settings.prefix, key, &entry.author, &entry.number)) {
-        entry.place = revision * INDEX_MAX + (unsigned char)value.data[0];
-        entry.bytes = str_of(value.data + 1, value.len - 1);
-    }
-    /* A watch goes on from the revision of the last entry, since a connection may break between two of one transaction. */
-    if (entry.place > agreement->place) {
-        agreement->place = entry.place;
-        agreement->next = revision;
-        agreement->events.agreed(agreement->events.context, &entry);
-        atomic_store(&agreement->seen, revision);
-    }
+        read_entry_key(agreement->settings.prefix, key, &entry.author, &entry.number))
+        tell_entries(agreement, entry, value);
     mem_free((char *)key.data);
     mem_free((char *)value.data);
 }

@@ -7,6 +7,7 @@
 #include "cluster/agreement_internal.h"
 
 #include "base/clock.h"
+#include "base/cursor.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -110,14 +111,38 @@ static void put_entry(const struct agreement_etcd *agreement, const struct added
     mem_free(value);
 }
 
+/* Three members of etcd spend 300 us on a key, almost whatever its size. */
+static void put_packed(const struct agreement_etcd *agreement, json_t *operations)
+{
+    uint64_t first = CONTAINER_OF(agreement->batch.next, struct added, link)->number;
+    struct key key = key_of_entry(agreement->settings.prefix, agreement->settings.author, first);
+    size_t size = 1;
+    struct writer w;
+
+    LIST_FOR_EACH (link, &agreement->batch)
+        size += 4 + CONTAINER_OF(link, struct added, link)->len;
+    w = writer_of(mem_alloc(size), size);
+    writer_u8(&w, INDEX_PACKED);
+    LIST_FOR_EACH (link, &agreement->batch) {
+        const struct added *added = CONTAINER_OF(link, struct added, link);
+        writer_longstr(&w, str_of(added->bytes, added->len));
+    }
+    json_array_append_new(
+        operations, operation("request_put", request_put(key_str(&key), str_of(w.start, size))));
+    mem_free(w.start);
+}
+
 static json_t *put_all(const struct agreement_etcd *agreement, struct str author_key)
 {
     struct key head = key_of(agreement->settings.prefix, "head");
     json_t *operations = json_array();
     uint32_t index = 0;
 
-    LIST_FOR_EACH (link, &agreement->batch)
-        put_entry(agreement, CONTAINER_OF(link, struct added, link), index++, operations);
+    if (atomic_load(&agreement->base.may_pack) && agreement->batch.next != agreement->batch.prev)
+        put_packed(agreement, operations);
+    else
+        LIST_FOR_EACH (link, &agreement->batch)
+            put_entry(agreement, CONTAINER_OF(link, struct added, link), index++, operations);
     json_array_append_new(operations, operation("request_put", request_put(author_key, STR("1"))));
     json_array_append_new(operations,
                           operation("request_put", request_put(key_str(&head), STR("1"))));

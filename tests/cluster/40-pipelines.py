@@ -149,7 +149,12 @@ def definitions_are_imported():
 
 
 @check
-def the_nodes_end_well():
+def a_node_that_starts_reads_packed_entries():
+    vhost, methods = new_vhost(), [exchange(f"x{i}") for i in range(300)]
+    eq(b.halt(), [])
+    are_answered(send_at_once(a, vhost, methods), methods)
+    b.start()
+    eq(len([row for row in Api(b.http_port()).get(f"/exchanges/{vhost}") if row["name"].startswith("x")]), 300)
     eq(b.halt() + a.halt(), [])
 
 

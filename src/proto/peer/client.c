@@ -158,6 +158,19 @@ static void set_up(struct peer_client *client, bool is_up)
              "node='%.*s'", STR_ARG(client->name));
 }
 
+static void note_lowest_version(struct peer_links *links)
+{
+    uint32_t lowest = PEER_VERSION_HIGHEST;
+    struct peer_facts facts;
+
+    LIST_FOR_EACH (link, &links->clients) {
+        const struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
+        if (peer_find(links->node, client->home, &facts))
+            lowest = MIN(lowest, client->version);
+    }
+    atomic_store(&links->node->peers.lowest_version, lowest);
+}
+
 static enum link_progress on_greeted(struct peer_link *link, const struct peer_hello *hello)
 {
     struct peer_client *client = CONTAINER_OF(link, struct peer_client, wire);
@@ -173,6 +186,8 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     client->place = 0;
     client->seen = 0;
     client->base = client->last;
+    client->version = link->version;
+    note_lowest_version(client->links);
     set_up(client, true);
     usage_report_all(&client->links->node->usage, client->links->here->shard);
     return LINK_TAKEN;
@@ -296,6 +311,7 @@ void clients_look(struct peer_links *links)
         if (link_is_open(&client->wire) && !peer_find(links->node, client->home, &facts))
             link_close(&client->wire, "it has left the cluster");
     }
+    note_lowest_version(links);
 }
 
 void clients_tell_seen(struct peer_links *links)

@@ -29,6 +29,7 @@ struct peer_client {
     struct peer_link wire;
     struct dial *dial; /* while a thread connects */
     bool is_up;
+    uint32_t version;  /* of its last link; 0: there was none */
     uint64_t since_ms; /* since 1970 */
     uint64_t dial_ms;  /* not before */
     uint32_t pause_ms; /* until the next try, when this one fails */
