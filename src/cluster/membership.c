@@ -19,7 +19,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -71,11 +70,9 @@ static void fill_endpoints(struct membership *self, const char *const *others)
 
 void membership_free(struct membership *self)
 {
-    const int all[] = {self->held[0], self->held[1], self->stopping};
-
-    for (size_t i = 0; i < ARRAY_LEN(all); i++)
-        if (all[i] >= 0)
-            close(all[i]);
+    for (size_t i = 0; i < ARRAY_LEN(self->held); i++)
+        if (self->held[i] >= 0)
+            close(self->held[i]);
     pthread_cond_destroy(&self->changed);
     pthread_mutex_destroy(&self->mutex);
     arena_fini(&self->others_texts);
@@ -94,7 +91,8 @@ static struct membership *make_membership(const struct membership_setup *setup)
     pthread_mutex_init(&self->mutex, NULL);
     pthread_cond_init(&self->changed, &monotonic);
     pthread_condattr_destroy(&monotonic);
-    self->held[0] = self->held[1] = self->stopping = -1;
+    self->held[0] = self->held[1] = -1;
+    self->chore = (struct chore){.name = "membership", .run = membership_look, .context = self};
     self->may_begin = !setup->others || !setup->others[0];
     self->setup = *setup;
     self->cookie = *setup->cookie;
@@ -117,13 +115,11 @@ int membership_open(const struct membership_setup *setup, struct membership **ou
     *out = NULL;
     if (rc == 0)
         rc = hold_port(&self->held[1], &self->peer_port);
-    if (rc == 0 && (self->stopping = eventfd(0, EFD_CLOEXEC)) < 0)
-        rc = -errno;
     if (rc == 0)
         rc = make_files(self);
     fill_endpoints(self, setup->others);
     if (rc == 0)
-        rc = -pthread_create(&self->thread, NULL, membership_main, self);
+        rc = chore_start(&self->chore);
     if (rc == 0) {
         *out = self;
         return 0;

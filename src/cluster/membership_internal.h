@@ -4,6 +4,7 @@
 #define TOKKI_CLUSTER_MEMBERSHIP_INTERNAL_H
 
 #include "base/arena.h"
+#include "cluster/chore.h"
 #include "cluster/membership.h"
 #include "cluster/voters.h"
 
@@ -23,9 +24,8 @@ struct membership {
     int held[2]; /* sockets that keep others from the member's ports while it does not run */
     uint16_t client_port;
     uint16_t peer_port;
-    int stopping; /* an eventfd */
+    struct chore chore;
     _Atomic bool stops;
-    pthread_t thread;
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -66,6 +66,7 @@ bool caller_open_one(const struct membership *self, const char *url, struct call
 void membership_stop_member(struct membership *self);
 /* It is on nobody's list any more. */
 void membership_erase_data(const struct membership *self);
-void *membership_main(void *arg);
+/* struct chore.run */
+uint32_t membership_look(void *membership);
 
 #endif

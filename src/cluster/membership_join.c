@@ -30,7 +30,7 @@ static void set_ready(struct membership *self, bool is_ready, const char *reason
 /* False: the membership ends. */
 static bool rest(const struct membership *self, uint32_t pause_ms)
 {
-    struct pollfd stopping = {.fd = self->stopping, .events = POLLIN};
+    struct pollfd stopping = {.fd = self->chore.stopping, .events = POLLIN};
 
     return poll(&stopping, 1, (int)pause_ms) == 0;
 }
@@ -268,13 +268,8 @@ static uint32_t pause_of(struct membership *self)
     return self->member ? LOOK_MS : GUEST_LOOK_MS;
 }
 
-void *membership_main(void *arg)
+uint32_t membership_look(void *membership)
 {
-    struct membership *self = arg;
-
-    (void)pthread_setname_np(pthread_self(), "membership");
-    do
-        look_after_member(self);
-    while (rest(self, pause_of(self)));
-    return NULL;
+    look_after_member(membership);
+    return pause_of(membership);
 }

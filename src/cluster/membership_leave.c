@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 /* For all that a stop does with others. */
@@ -135,8 +134,7 @@ static bool give_vote_back(const struct membership *self, struct etcd *etcd)
 static void end_thread(struct membership *self)
 {
     atomic_store(&self->stops, true);
-    (void)eventfd_write(self->stopping, 1);
-    pthread_join(self->thread, NULL);
+    chore_stop(&self->chore);
 }
 
 void membership_leave(struct membership *self)

@@ -3,6 +3,7 @@
 
 sources += files('agreement_etcd.c', 'agreement_keys.c', 'agreement_reader.c', 'agreement_saver.c', 'agreement_writer.c', 'authority.c', 'child.c', 'client_hello.c',
   'cookie.c', 'door.c', 'etcd.c', 'member.c', 'member_command.c',
+  'chore.c', 'epmd_server.c', 'port_mapper.c',
   'membership.c', 'membership_caller.c', 'membership_join.c', 'membership_leave.c',
   'neighbour.c', 'passage.c', 'proposal.c', 'roll.c', 'voters.c')
 

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cluster/authority.h"
 #include "cluster/door.h"
+#include "cluster/port_mapper.h"
 #include "io/http_client.h"
 
 #include <fcntl.h>
@@ -17,7 +18,6 @@
 #include <unistd.h>
 
 #define SOCKET_NAME "admin.sock"
-#define USUAL_PORT 25672U
 #define CONNECT_MS 2000U
 /* Lists of all queues can be long. */
 #define ANSWER_MAX (256U << 20)
@@ -33,14 +33,6 @@ struct place {
     char socket[64]; /* "": none */
     int directory;   /* that it is in; -1: none */
 };
-
-static uint16_t usual_port(void)
-{
-    const char *text = getenv("RABBITMQ_DIST_PORT");
-    unsigned long port = text ? strtoul(text, NULL, 10) : 0;
-
-    return port > 0 && port <= UINT16_MAX ? (uint16_t)port : (uint16_t)USUAL_PORT;
-}
 
 static int find_note(const char *name, struct place *out)
 {
@@ -58,9 +50,7 @@ static int find_note(const char *name, struct place *out)
 static int find_place(const struct neighbour *neighbour, const char *path, struct place *out,
                       char error[NEIGHBOUR_ERROR_MAX])
 {
-    const char *at = strchr(neighbour->name, '@');
-    const char *host = neighbour->host ? neighbour->host : at ? at + 1 : "localhost";
-    unsigned port = neighbour->port ? neighbour->port : usual_port();
+    const char *host = neighbour->host ? neighbour->host : node_name_host(neighbour->name);
 
     *out = (struct place){.directory = -1};
     if (find_note(neighbour->name, out) == 0) {
@@ -75,7 +65,7 @@ static int find_place(const struct neighbour *neighbour, const char *path, struc
         return ERR_NOT_FOUND;
     }
     snprintf(out->url, sizeof out->url, strchr(host, ':') ? "https://[%s]:%u%s" : "https://%s:%u%s",
-             host, port, path);
+             host, neighbour->port ? neighbour->port : port_mapper_find(neighbour->name), path);
     return 0;
 }
 

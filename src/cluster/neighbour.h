@@ -23,7 +23,7 @@ void neighbours_free(struct neighbours *neighbours);
 struct neighbour {
     const char *name; /* rabbit@b */
     const char *host; /* of its door; NULL: that of its name */
-    uint16_t port;    /* likewise; 0: $RABBITMQ_DIST_PORT, or 25672 */
+    uint16_t port;    /* likewise; 0: port_mapper_find */
 };
 
 /* Borrowed for the call. */

@@ -95,6 +95,7 @@ static const struct {
     {"$TOKKI_DATA_DIR", "tokkimq.data_dir"}, /* the tools look there, too */
     {"$TOKKI_MANAGEMENT_PORT", "management.tcp.port"},
     {"$TOKKI_METRICS_PORT", "prometheus.tcp.port"},
+    {"$TOKKI_PORT_MAPPER", "tokkimq.port_mapper"},
 };
 
 static const char *value_of(const struct variable *variable)

@@ -31,10 +31,14 @@ uint16_t far_door_port(const struct settings *settings)
     return amqp != 0 && amqp + ABOVE_AMQP <= UINT16_MAX ? (uint16_t)(amqp + ABOVE_AMQP) : 0;
 }
 
+static const char *address_of(const struct settings *settings)
+{
+    return settings->far_tools.address ? settings->far_tools.address : settings->address;
+}
+
 static int open_port(const struct settings *settings, uint32_t port, struct door **out)
 {
-    const char *address =
-        settings->far_tools.address ? settings->far_tools.address : settings->address;
+    const char *address = address_of(settings);
     uint32_t last = MAX(port, settings->far_tools.last);
     int rc;
 
@@ -67,4 +71,12 @@ struct door *far_door_open(struct admin_server *server, const struct settings *s
     admin_server_open_far(server, door_port(door), tls_context_new_late(equip, cookie));
     door_set_tools(door, admin_server_admit, server);
     return door;
+}
+
+struct port_mapper *far_door_announce(const struct door *door, const struct settings *settings,
+                                      const char *node_name)
+{
+    if (!door || door_port(door) == DOOR_USUAL_PORT || !settings->far_tools.has_port_mapper)
+        return NULL;
+    return port_mapper_start(node_name, address_of(settings), door_port(door));
 }

@@ -5,6 +5,7 @@
 
 #include "cluster/cookie.h"
 #include "cluster/door.h"
+#include "cluster/port_mapper.h"
 
 struct admin_server;
 struct settings;
@@ -15,5 +16,9 @@ struct door *far_door_open(struct admin_server *server, const struct settings *s
                            struct cookie *cookie);
 /* The port that it will have; 0: none. */
 uint16_t far_door_port(const struct settings *settings);
+
+/* Tell the machine's port mapper of a door that is not where others look anyway. NULL: there is no need. */
+struct port_mapper *far_door_announce(const struct door *door, const struct settings *settings,
+                                      const char *node_name);
 
 #endif

@@ -39,8 +39,9 @@ struct program {
     struct served_node served;
     struct disk *held; /* locks the data directory while no node does */
     struct admin_server *admin;
-    struct door *door; /* for other machines; NULL: closed */
-    const char *name;  /* of the node */
+    struct door *door;          /* for other machines; NULL: closed */
+    struct port_mapper *mapper; /* NULL: none */
+    const char *name;           /* of the node */
     time_t started_s;
     struct str plugins_file;
     struct arena arena; /* holds it */
@@ -416,6 +417,8 @@ static int open_admin(struct program *program, struct lines *complaints)
     if (rc == 0) {
         program->door =
             far_door_open(program->admin, &program->configuration->settings, &program->cookie);
+        program->mapper =
+            far_door_announce(program->door, &program->configuration->settings, program->name);
         cluster_life_set_door(&program->cluster, program->door);
         return http_ports_follow(program->admin, &program->configuration->settings,
                                  program->plugins_file.data, complaints);
@@ -481,6 +484,7 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     }
     node_note_remove(program.name, settings->data_dir);
     close_admin(&program);
+    port_mapper_stop(program.mapper);
     door_close(program.door);
     cluster_life_fini(&program.cluster);
     disk_free(program.held);

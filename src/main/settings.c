@@ -507,6 +507,7 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .management = {.port = 15672},
         .http_policy = {.cors_max_age_s = 1800},
         .metrics = {.port = 15692},
+        .far_tools = {.has_port_mapper = true},
         .amqp = TCP_PORTS_DEFAULT(5672),
         .stomp_ports = TCP_PORTS_DEFAULT(61613),
         .web_stomp = WEB_PORTS_DEFAULT(15674),

@@ -58,6 +58,7 @@ struct settings {
         uint32_t first; /* 0: by the port for AMQP */
         uint32_t last;  /* the first free one is taken */
         const char *address;
+        bool has_port_mapper;
     } far_tools; /* far_tools.h */
     struct http_policy http_policy;
     struct metrics_rules metrics_rules;

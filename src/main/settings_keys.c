@@ -124,6 +124,7 @@ const struct setting_key setting_keys[] = {
     WORKS("tokkimq.log_segment_size", SETTING_SIZE, segment_bytes, 1U << 20, 1U << 30),
     WORKS("tokkimq.recover", SETTING_BOOL, recovers, 0, 0),
     WORKS("tokkimq.witness", SETTING_BOOL, is_witness, 0, 0),
+    WORKS("tokkimq.port_mapper", SETTING_BOOL, far_tools.has_port_mapper, 0, 0),
     WORKS("tokkimq.pid_file", SETTING_TEXT, pid_file, 0, 0),
 
     /* Listeners and connections. */

@@ -14,6 +14,7 @@ SANITIZER = re.compile(rb"ERROR: AddressSanitizer|ERROR: LeakSanitizer|WARNING: 
 # Every broker has ports of its own for HTTP: any that are free.
 os.environ.setdefault("TOKKI_MANAGEMENT_PORT", "0")
 os.environ.setdefault("TOKKI_METRICS_PORT", "0")
+os.environ.setdefault("TOKKI_PORT_MAPPER", "false")  # port 4369 is one for the whole machine
 # Else they made one in the home directory.
 os.environ.setdefault("RABBITMQ_ERLANG_COOKIE", "the cookie of tests")
 SLOW = float(os.environ.get("TOKKI_TEST_PATIENCE", "15"))

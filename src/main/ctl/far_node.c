@@ -5,6 +5,7 @@
 
 #include "cluster/authority.h"
 #include "cluster/door.h"
+#include "cluster/port_mapper.h"
 #include "io/tls.h"
 
 #include <openssl/ssl.h>
@@ -13,20 +14,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#define USUAL_PORT "25672"
-
 bool far_node_is_meant(const struct invocation *invocation, char address[FAR_ADDRESS_MAX])
 {
     const char *name = invocation->node;
     const char *host = name ? strchr(name, '@') : NULL;
-    const char *port = getenv("RABBITMQ_DIST_PORT");
     char here[4096];
 
     if (!host || invocation->data_dir || getenv("TOKKI_DATA_DIR") || node_host_is_here(host + 1) ||
         node_note_find(name, here, sizeof here)) /* nodes may have names of their own */
         return false;
-    snprintf(address, FAR_ADDRESS_MAX, "https://%s:%s", host + 1,
-             port && *port ? port : USUAL_PORT);
+    snprintf(address, FAR_ADDRESS_MAX, "https://%s:%u", host + 1, port_mapper_find(name));
     return true;
 }
 
