@@ -71,6 +71,7 @@ static const struct operation operations[] = {
     ROW("DELETE", "/api/node/disk-watch", unwatch_disk, FOR_TOOLS),
     ROW("PUT", "/api/node/log-level", put_log_level, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROW("GET", "/api/cluster/status", get_cluster_status, FOR_TOOLS),
+    ROW("GET", "/api/cluster/discovered", get_discovered_peers, FOR_TOOLS),
     ROW("POST", "/api/cluster/join", join_cluster, FOR_TOOLS, .need = NEEDS_PROGRAM),
     ROW("POST", "/api/cluster/forget", forget_cluster_node, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROW("POST", "/api/cluster/seed", update_cluster_nodes, FOR_TOOLS, .need = NEEDS_PROGRAM),

@@ -179,7 +179,7 @@ operation_handler explain_rabbitmqadmin;
 /* cluster_nodes.c */
 operation_handler join_cluster, forget_cluster_node, update_cluster_nodes, change_cluster_node_type,
     get_cluster_status;
-operation_handler get_cluster_roll, admit_cluster_node, dismiss_cluster_node;
+operation_handler get_discovered_peers, get_cluster_roll, admit_cluster_node, dismiss_cluster_node;
 /* The others forget this node. False: the request is refused. */
 bool leave_cluster(struct request *request);
 

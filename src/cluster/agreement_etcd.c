@@ -159,6 +159,8 @@ int agreement_etcd_open(const struct agreement_etcd_settings *settings,
         .ca_file = settings->ca_file,
         .cert_file = settings->cert_file,
         .key_file = settings->key_file,
+        .verify = settings->verify,
+        .login = settings->login,
         .is_behind_door = settings->is_behind_door,
         .stops = &agreement->stops,
     };

@@ -15,6 +15,10 @@ struct agreement_etcd_settings {
     const char *ca_file;
     const char *cert_file;
     const char *key_file;
+    const char *verify;
+    struct etcd_login login;
+    bool
+        is_shared; /* other programs use this etcd, too: its operator compacts it, and we never do */
     bool is_behind_door; /* endpoints may be doors of other nodes (door.h) */
 };
 

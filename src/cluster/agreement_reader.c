@@ -214,13 +214,22 @@ static void restore(struct agreement_etcd *agreement, struct beginning *beginnin
     beginning->state = NULL;
 }
 
+/* A shared etcd compacts revisions while our keys rest. Nothing is missed as long as the saved state is not ahead of this reader. */
+static bool can_go_on(const struct agreement_etcd *agreement, const struct beginning *beginning)
+{
+    return agreement->settings.is_shared && agreement->next > 0 &&
+           !atomic_load(&agreement->is_behind) && beginning->saved.place > 0 &&
+           beginning->saved.place <= agreement->place;
+}
+
 static int begin(struct agreement_etcd *agreement)
 {
     struct beginning beginning = {0};
     int rc = find_beginning(agreement, &beginning);
 
     if (rc == 0) {
-        restore(agreement, &beginning);
+        if (!can_go_on(agreement, &beginning))
+            restore(agreement, &beginning);
         rc = read_entries(agreement, &beginning);
     }
     if (rc == 0) {

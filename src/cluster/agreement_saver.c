@@ -76,7 +76,7 @@ static void clean_up(struct agreement_etcd *agreement, const struct saved *old)
         rc = delete_entries(agreement, &runs, old->place / INDEX_MAX);
     if (rc == 0)
         rc = delete_range(agreement, &first, &end);
-    if (rc == 0)
+    if (rc == 0 && !agreement->settings.is_shared)
         (void)ask(agreement, "kv/compaction",
                   json_pack("{s:o}", "revision", etcd_number(old->since)));
     mem_free(runs.items);

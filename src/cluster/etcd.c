@@ -22,6 +22,7 @@ struct etcd {
     struct http_client *http;
     uint32_t at; /* the endpoint that is asked first */
     char error[ETCD_ERROR_MAX];
+    json_t *authorization; /* the header with the token of that endpoint; NULL: not logged in */
 };
 
 static bool ask_for_member(void *context, struct ssl_ctx_st *ssl)
@@ -38,6 +39,8 @@ int etcd_new(const struct etcd_settings *settings, struct etcd **out, char error
         .ca_file = settings->ca_file,
         .cert_file = settings->cert_file,
         .key_file = settings->key_file,
+        .key_password = settings->login.key_password,
+        .verify = settings->verify,
         .equip = settings->is_behind_door ? ask_for_member : NULL,
         .stops = settings->stops,
     };
@@ -63,6 +66,7 @@ void etcd_free(struct etcd *etcd)
     if (!etcd)
         return;
     http_client_free(etcd->http);
+    json_decref(etcd->authorization);
     mem_free(etcd);
 }
 
@@ -123,8 +127,15 @@ static void describe(const struct etcd *etcd, const char *call, char url[URL_MAX
     snprintf(url, URL_MAX, "%s/v3/%s", etcd->settings.endpoints[etcd->at], call);
 }
 
+static void log_out(struct etcd *etcd)
+{
+    json_decref(etcd->authorization);
+    etcd->authorization = NULL;
+}
+
 static void turn_to_next(struct etcd *etcd)
 {
+    log_out(etcd);
     etcd->at = (etcd->at + 1) % etcd->settings.endpoint_count;
 }
 
@@ -137,7 +148,9 @@ static bool is_revision_missing(const char *error)
 static int read_answer(struct etcd *etcd, const struct http_reply *reply, json_t **answer)
 {
     json_t *body = json_loadb(reply->body, reply->len, 0, NULL);
-    const char *error = json_string_value(json_object_get(body, "error"));
+    /* etcd 3.6 has only the latter. */
+    const char *error = json_string_value(
+        json_object_get(body, json_object_get(body, "error") ? "error" : "message"));
     int rc = ERR_REFUSED;
 
     if (reply->status == 200 && json_is_object(body) && !error) {
@@ -152,11 +165,12 @@ static int read_answer(struct etcd *etcd, const struct http_reply *reply, json_t
     return rc;
 }
 
-static int ask_one(struct etcd *etcd, const char *call, struct str body, json_t **answer)
+static int post(struct etcd *etcd, const char *call, struct str body, json_t **answer)
 {
     struct http_reply reply = {.most = ANSWER_MAX};
     char url[URL_MAX];
-    const struct http_request request = {.url = url, .post = body};
+    const struct http_request request = {
+        .url = url, .post = body, .header = json_string_value(etcd->authorization)};
     int rc;
 
     describe(etcd, call, url);
@@ -168,6 +182,42 @@ static int ask_one(struct etcd *etcd, const char *call, struct str body, json_t 
                  etcd->settings.endpoints[etcd->at], reply.error);
     http_reply_fini(&reply);
     return rc;
+}
+
+static int log_in(struct etcd *etcd)
+{
+    const struct etcd_login *login = &etcd->settings.login;
+    json_t *answer = NULL;
+    const char *token;
+    json_t *request;
+    char *body;
+    int rc;
+
+    if (!login->user || etcd->authorization)
+        return 0;
+    request = json_pack("{s:s, s:s?}", "name", login->user, "password", login->password);
+    body = json_dumps(request, JSON_COMPACT);
+    rc = post(etcd, "auth/authenticate", str_from_c(body), &answer);
+    token = json_string_value(json_object_get(answer, "token"));
+    if (token)
+        etcd->authorization = json_sprintf("Authorization: %s", token);
+    json_decref(answer);
+    json_decref(request);
+    free(body);
+    return rc;
+}
+
+static int ask_one(struct etcd *etcd, const char *call, struct str body, json_t **answer)
+{
+    int rc = log_in(etcd);
+
+    if (rc == 0)
+        rc = post(etcd, call, body, answer);
+    if (rc != ERR_REFUSED || !strstr(etcd->error, "invalid auth token"))
+        return rc;
+    log_out(etcd); /* it has expired */
+    rc = log_in(etcd);
+    return rc == 0 ? post(etcd, call, body, answer) : rc;
 }
 
 int etcd_ask(struct etcd *etcd, const char *call, json_t *request, json_t **answer)
@@ -185,6 +235,15 @@ int etcd_ask(struct etcd *etcd, const char *call, json_t *request, json_t **answ
     if (rc == ERR_REFUSED)
         turn_to_next(etcd);
     free(body);
+    return rc;
+}
+
+int etcd_tell(struct etcd *etcd, const char *call, json_t *request)
+{
+    json_t *answer;
+    int rc = etcd_ask(etcd, call, request, &answer);
+
+    json_decref(answer);
     return rc;
 }
 
@@ -280,9 +339,11 @@ int etcd_watch(struct etcd *etcd, const struct etcd_watch *watch)
     struct http_reply reply = {.most = 0};
     char url[URL_MAX];
     char *body = watch_request(watch);
+    int rc = log_in(etcd);
     const struct http_request request = {
         .url = url,
         .post = str_from_c(body),
+        .header = json_string_value(etcd->authorization),
         .is_endless = true,
         .arrived = on_bytes,
         .goes_on = on_second,
@@ -290,7 +351,7 @@ int etcd_watch(struct etcd *etcd, const struct etcd_watch *watch)
     };
 
     describe(etcd, "watch", url);
-    if (http_client_send(etcd->http, &request, &reply) != 0)
+    if (rc == 0 && http_client_send(etcd->http, &request, &reply) != 0)
         snprintf(etcd->error, sizeof etcd->error, "%.100s: %.150s",
                  etcd->settings.endpoints[etcd->at], reply.error);
     turn_to_next(etcd);

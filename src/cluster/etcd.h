@@ -16,6 +16,13 @@
  * defaults of etcd; a watch and a range answer with more. */
 #define ETCD_REQUEST_MAX (1536U << 10)
 
+/* What only an etcd needs that others run. NULL: none. */
+struct etcd_login {
+    const char *user;
+    const char *password;
+    const char *key_password;
+};
+
 /* Texts outlive the client. */
 struct etcd_settings {
     const char *const *endpoints; /* "http://10.0.0.1:2379"; asked in turn until one answers */
@@ -24,6 +31,8 @@ struct etcd_settings {
     const char *ca_file; /* NULL: the system's authorities */
     const char *cert_file;
     const char *key_file;
+    const char *verify; /* as in http_client_settings */
+    struct etcd_login login;
     bool is_behind_door;       /* endpoints may be doors of other nodes (door.h) */
     const _Atomic bool *stops; /* when it becomes true, requests fail within a second */
 };
@@ -41,6 +50,8 @@ void etcd_free(struct etcd *etcd);
  * ERR_REFUSED: no endpoint has given an answer, etcd_error says why; it may have done the work all the same.
  * ERR_NOT_FOUND: the revision that was asked for is compacted away, or never was. */
 MUST_CHECK int etcd_ask(struct etcd *etcd, const char *call, json_t *request, json_t **answer);
+/* The same, for a caller that needs no answer. */
+MUST_CHECK int etcd_tell(struct etcd *etcd, const char *call, json_t *request);
 const char *etcd_error(const struct etcd *etcd);
 
 /* Borrowed for the call. */

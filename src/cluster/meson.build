@@ -3,6 +3,7 @@
 
 sources += files('agreement_etcd.c', 'agreement_keys.c', 'agreement_reader.c', 'agreement_saver.c', 'agreement_writer.c', 'authority.c', 'child.c', 'client_hello.c',
   'cookie.c', 'door.c', 'etcd.c', 'member.c', 'member_command.c',
+  'discovery/by_consul.c', 'discovery/by_etcd.c', 'discovery/by_names.c', 'discovery/discovery.c', 'discovery/next_step.c',
   'chore.c', 'epmd_server.c', 'port_mapper.c',
   'membership.c', 'membership_caller.c', 'membership_join.c', 'membership_leave.c',
   'neighbour.c', 'passage.c', 'proposal.c', 'roll.c', 'voters.c')
@@ -12,6 +13,7 @@ unit_tests += {
   'cluster-authority': files('authority_test.c'),
   'cluster-door': files('door_test.c'),
   'cluster-histories': files('histories_test.c'),
+  'cluster-next-step': files('discovery/next_step_test.c'),
   'cluster-member': files('member_test.c'),
   'cluster-membership': files('membership_test.c'),
   'cluster-cookie': files('cookie_test.c'),

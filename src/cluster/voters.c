@@ -49,30 +49,20 @@ const struct voter *voters_find(const struct voters *voters, const char *url)
     return NULL;
 }
 
-/* Takes `request`; nobody looks at the answer. */
-static int tell(struct etcd *etcd, const char *call, json_t *request)
-{
-    json_t *answer;
-    int rc = etcd_ask(etcd, call, request, &answer);
-
-    json_decref(answer);
-    return rc;
-}
-
 int voters_add(struct etcd *etcd, const char *url)
 {
-    return tell(etcd, "cluster/member/add",
-                json_pack("{s:[s], s:b}", "peerURLs", url, "isLearner", 1));
+    return etcd_tell(etcd, "cluster/member/add",
+                     json_pack("{s:[s], s:b}", "peerURLs", url, "isLearner", 1));
 }
 
 int voters_promote(struct etcd *etcd, uint64_t id)
 {
-    return tell(etcd, "cluster/member/promote", json_pack("{s:o}", "ID", etcd_number(id)));
+    return etcd_tell(etcd, "cluster/member/promote", json_pack("{s:o}", "ID", etcd_number(id)));
 }
 
 int voters_remove(struct etcd *etcd, uint64_t id)
 {
-    return tell(etcd, "cluster/member/remove", json_pack("{s:o}", "ID", etcd_number(id)));
+    return etcd_tell(etcd, "cluster/member/remove", json_pack("{s:o}", "ID", etcd_number(id)));
 }
 
 int voters_set_own_url(struct etcd *etcd, const char *url)
@@ -84,8 +74,8 @@ int voters_set_own_url(struct etcd *etcd, const char *url)
     json_decref(status);
     if (rc != 0)
         return rc;
-    return tell(etcd, "cluster/member/update",
-                json_pack("{s:o, s:[s]}", "ID", etcd_number(id), "peerURLs", url));
+    return etcd_tell(etcd, "cluster/member/update",
+                     json_pack("{s:o, s:[s]}", "ID", etcd_number(id), "peerURLs", url));
 }
 
 /* ---- the lock ---- */
@@ -120,10 +110,10 @@ int voters_lock(struct etcd *etcd, uint64_t *lock)
 
 void voters_lock_keep(struct etcd *etcd, uint64_t lock)
 {
-    (void)!tell(etcd, "lease/keepalive", json_pack("{s:o}", "ID", etcd_number(lock)));
+    (void)!etcd_tell(etcd, "lease/keepalive", json_pack("{s:o}", "ID", etcd_number(lock)));
 }
 
 void voters_unlock(struct etcd *etcd, uint64_t lock)
 {
-    (void)!tell(etcd, "lease/revoke", json_pack("{s:o}", "ID", etcd_number(lock)));
+    (void)!etcd_tell(etcd, "lease/revoke", json_pack("{s:o}", "ID", etcd_number(lock)));
 }

@@ -95,6 +95,7 @@ struct exchange {
     const struct http_client *client;
     const struct http_request *request;
     struct http_reply *reply;
+    struct curl_slist header;
 };
 
 static size_t on_body(char *data, size_t size, size_t count, void *context)
@@ -226,6 +227,7 @@ static void describe(CURL *handle, struct exchange *exchange)
     curl->set(handle, CURLOPT_UNIX_SOCKET_PATH, request->socket);
     curl->set(handle, CURLOPT_TIMEOUT_MS, request->is_endless ? 0L : total_ms);
     curl->set(handle, CURLOPT_CUSTOMREQUEST, request->method);
+    curl->set(handle, CURLOPT_HTTPHEADER, request->header ? &exchange->header : NULL);
     curl->set(handle, CURLOPT_WRITEDATA, exchange);
     curl->set(handle, CURLOPT_XFERINFODATA, exchange);
     if (request->post.data) {
@@ -240,7 +242,8 @@ int http_client_send(struct http_client *client, const struct http_request *requ
                      struct http_reply *reply)
 {
     const struct curl_functions *curl = &client->curl;
-    struct exchange exchange = {client, request, reply};
+    struct exchange exchange = {
+        client, request, reply, {.data = (char *)(uintptr_t)request->header}};
     CURL *handle = take_handle(client);
     CURLcode code = CURLE_FAILED_INIT;
 

@@ -53,6 +53,7 @@ struct http_request {
     const char *socket; /* a Unix socket; the URL's host does not count then */
     const char *method; /* NULL: as `post` says */
     struct str post;    /* `data` NULL: GET */
+    const char *header; /* one more: "Name: value" */
     uint32_t total_ms;  /* 0: the client's */
     bool is_endless;    /* the answer may go on for ever: the client's total_ms is not for it */
     /* Gets the answer as it comes, instead of `reply->body`. False: that is enough, which is an error, too. */

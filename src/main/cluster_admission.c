@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "base/mem.h"
 
 #include <string.h>
 #include <sys/random.h>
@@ -60,20 +59,30 @@ static int remove_peer(const struct errand *errand, const char *name)
     return rc;
 }
 
+static bool does_run(const struct errand *errand, const struct roll_node *peer)
+{
+    const struct neighbour neighbour = {peer->name, peer->host, peer->port};
+    const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
+    struct neighbour_reply reply;
+    bool runs;
+
+    neighbour_ask(errand->life->neighbours, &neighbour, &request, &reply);
+    runs = json_is_true(json_object_get(reply.body, "running"));
+    json_decref(reply.body);
+    return runs;
+}
+
+/* By home: a node that was given up may have joined anew since. */
 static bool are_all_given_up(const struct errand *errand)
 {
-    uint32_t count;
     uint32_t left = 0;
     struct roll roll;
-    struct neighbour *others;
 
     cluster_life_roll(errand->life, &roll);
-    others = cluster_life_others(errand->life, &roll, &count);
-    for (uint32_t i = 0; i < count; i++)
-        left += roll_find(&errand->life->given_up, others[i].name) == NULL;
-    mem_free(others);
+    for (uint32_t i = 0; i < roll.count; i++)
+        left += roll_find_home(&errand->life->given_up, roll.nodes[i].home) == NULL;
     roll_fini(&roll);
-    return left == 0;
+    return left == 1; /* this node */
 }
 
 /* Those that crashed had the majority. It ends when all others are forgotten: then nobody can have another opinion. */
@@ -106,6 +115,9 @@ static int remove_former_self(const struct errand *errand, const struct roll_nod
 {
     int rc;
 
+    if (strcmp(former->name, errand_own_name(errand)) == 0 || does_run(errand, former))
+        return errand_decline(errand, ERR_REFUSED, "a node named %s runs in the cluster already",
+                              former->name);
     log_warn("a node comes back without its data: the queues that only it had are deleted",
              "name=%s", former->name);
     rc = remove_peer(errand, former->name);
@@ -127,6 +139,11 @@ int task_admit(const struct errand *errand)
     if (!errand_node_name(errand, "name", name) || facts.host.len == 0 || port <= 0 ||
         port > UINT16_MAX)
         return errand_decline(errand, ERR_USAGE, "It needs name, host and port");
+    if (json_is_true(json_object_get(errand->order, "external_etcd")) !=
+        life_has_external_etcd(errand->life))
+        return errand_decline(
+            errand, ERR_REFUSED,
+            "cluster_formation.etcd.endpoints must be set on both nodes or on neither");
     rc = cluster_life_found(errand->life, errand->node, error);
     if (rc != 0)
         return errand_decline(errand, rc, "node %s cannot begin a cluster: %s",
@@ -162,19 +179,6 @@ int task_dismiss(const struct errand *errand)
 }
 
 /* ---- forget_cluster_node ---- */
-
-static bool does_run(const struct errand *errand, const struct roll_node *peer)
-{
-    const struct neighbour neighbour = {peer->name, peer->host, peer->port};
-    const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
-    struct neighbour_reply reply;
-    bool runs;
-
-    neighbour_ask(errand->life->neighbours, &neighbour, &request, &reply);
-    runs = json_is_true(json_object_get(reply.body, "running"));
-    json_decref(reply.body);
-    return runs;
-}
 
 int task_forget(const struct errand *errand)
 {

@@ -81,7 +81,9 @@ static int wait_for_catalog(struct agreed *agreed, struct waiting *waiting,
         if (!waits_on(waiting, reason))
             return rc;
     if (rc == ERR_NOT_FOUND)
-        snprintf(reason, MEMBER_ERROR_MAX, "its cluster has nothing yet");
+        snprintf(reason, MEMBER_ERROR_MAX,
+                 "etcd has nothing of this cluster; if it has lost its data, use force_boot on the "
+                 "node that stopped last");
     else if (rc != 0)
         snprintf(reason, MEMBER_ERROR_MAX, "%s; the log says more", err_text(rc));
     return rc;
@@ -124,7 +126,8 @@ static int take_seat(struct cluster_life *life, const struct roll *roll, struct 
 
     if (rc == 0)
         rc = wait_for_others(life, waiting, reason);
-    if (rc == 0 && needs_state)
+    if (rc == 0 && needs_state &&
+        (life->membership || life_probe_external(life, reason) == ERR_NOT_FOUND))
         rc = restore_state(life, reason);
     if (rc == 0)
         rc = life_open_agreed(life, &seat->agreed, reason);
@@ -142,6 +145,14 @@ static void force_path(const struct cluster_life *life, char path[PATH_MAX])
     (void)snprintf(path, PATH_MAX, "%s/" CLUSTER_FORCE_FILE, life_directory(life));
 }
 
+bool life_take_force(const struct cluster_life *life)
+{
+    char path[PATH_MAX];
+
+    force_path(life, path);
+    return unlink(path) == 0;
+}
+
 /* Nothing has to be forced while another node runs. */
 static bool is_forced(const struct cluster_life *life, const struct hearing *heard)
 {
@@ -151,6 +162,20 @@ static bool is_forced(const struct cluster_life *life, const struct hearing *hea
     if (heard->does_any_run)
         (void)unlink(path);
     return !heard->does_any_run && access(path, F_OK) == 0;
+}
+
+/* An external etcd has the one history, whichever nodes run. A forced start needs a new one only if etcd has lost it. */
+static bool needs_new_history(struct cluster_life *life, const struct roll *roll)
+{
+    char error[MEMBER_ERROR_MAX];
+    bool is_lost;
+
+    if (!roll->has_external_etcd)
+        return true;
+    is_lost = life_open_etcd(life, roll, true, error) == 0 &&
+              life_probe_external(life, error) == ERR_NOT_FOUND;
+    life_close_etcd(life);
+    return is_lost;
 }
 
 /* Others drop their data when they hear of the new history, so it is saved only when it works. */
@@ -181,7 +206,7 @@ static int try_to_enter(struct cluster_life *life, struct roll *roll, struct wai
     log_info("this node takes part in its cluster", "nodes=%u generation=%u", roll->count,
              heard.generation);
     life->begins_again = is_forced(life, &heard);
-    if (life->begins_again) {
+    if (life->begins_again && needs_new_history(life, roll)) {
         roll->generation = heard.generation;
         return force_seat(life, roll, waiting, seat, errors);
     }
@@ -205,6 +230,11 @@ static int check_role(const struct cluster_life *life, const struct roll *roll,
                   "this node joined its cluster %s --witness and has to start that way; to change "
                   "that, reset it and let it join again",
                   own->is_witness ? "with" : "without");
+    else if (roll->has_external_etcd != life_has_external_etcd(life))
+        lines_add(errors,
+                  "this node's cluster was formed %s cluster_formation.etcd.endpoints, and cannot "
+                  "move to another etcd",
+                  roll->has_external_etcd ? "with" : "without");
     else
         return 0;
     return ERR_USAGE;
@@ -226,14 +256,14 @@ static int enter(struct cluster_life *life, struct roll *roll, bool (*goes_on)(v
     while ((rc = try_to_enter(life, roll, &waiting, seat, errors)) != 0) {
         agreed_close(seat->agreed);
         seat->agreed = NULL;
-        cluster_life_leave(life);
+        life_close_etcd(life);
         if (!waiting.has_news)
             break;
     }
     return rc;
 }
 
-int cluster_life_enter(struct cluster_life *life, bool (*goes_on)(void *context),
+int cluster_life_enter(struct cluster_life *life, bool is_blank, bool (*goes_on)(void *context),
                        struct cluster_seat *seat, struct lines *errors)
 {
     struct roll roll;
@@ -241,10 +271,25 @@ int cluster_life_enter(struct cluster_life *life, bool (*goes_on)(void *context)
 
     *seat = (struct cluster_seat){.cookie = life->door ? life->cookie : NULL};
     cluster_life_roll(life, &roll);
-    if (roll.count > 0)
+    if (!life->configuration->settings.is_witness) /* clients look in Consul, too */
+        life->registration = registration_start(life_formation(life), life_name(life));
+    if (roll.count == 0 && is_blank && life_formation(life)->backend) {
+        rc = life_discover(life, goes_on, errors);
+        cluster_life_roll(life, &roll);
+    }
+    if (rc == 0 && roll.count > 0)
         rc = enter(life, &roll, goes_on, seat, errors);
     roll_fini(&roll);
+    if (rc != 0)
+        cluster_life_leave(life);
     return rc;
+}
+
+void cluster_life_leave(struct cluster_life *life)
+{
+    life_close_etcd(life);
+    registration_stop(life->registration);
+    life->registration = NULL;
 }
 
 /* Those that were forgotten while the node was down. */

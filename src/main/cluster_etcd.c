@@ -1,18 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How this node reaches etcd: its membership, and the agreement on top of that. */
+/* How this node reaches etcd: by its own member or as a client of an external one, with the agreement on top. */
 #include "main/cluster_life_internal.h"
 
 #include "base/err.h"
+#include "cluster/agreement_keys.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define KEYS "/tokki/cluster/"
 
 #define COOKIE_LEAST 16U
+#define PROBE_PAUSE_MS 500U
 
-struct agreement_etcd_settings life_agreement_settings(const struct cluster_life *life,
-                                                       uint64_t author)
+bool life_has_external_etcd(const struct cluster_life *life)
+{
+    return life_formation(life)->etcd.client.endpoint_count > 0;
+}
+
+static struct agreement_etcd_settings external_settings(const struct cluster_life *life,
+                                                        uint64_t author)
+{
+    const struct etcd_settings *client = &life_formation(life)->etcd.client;
+
+    return (struct agreement_etcd_settings){
+        .endpoints = client->endpoints,
+        .endpoint_count = client->endpoint_count,
+        .prefix = life->keys,
+        .author = author,
+        .ca_file = client->ca_file,
+        .cert_file = client->cert_file,
+        .key_file = client->key_file,
+        .verify = client->verify,
+        .login = client->login,
+        .is_shared = true,
+    };
+}
+
+static struct agreement_etcd_settings member_settings(const struct cluster_life *life,
+                                                      uint64_t author)
 {
     const struct membership_access *access = membership_access(life->membership);
 
@@ -26,6 +53,12 @@ struct agreement_etcd_settings life_agreement_settings(const struct cluster_life
         .key_file = access->key,
         .is_behind_door = true,
     };
+}
+
+struct agreement_etcd_settings life_agreement_settings(const struct cluster_life *life,
+                                                       uint64_t author)
+{
+    return life->membership ? member_settings(life, author) : external_settings(life, author);
 }
 
 static int open_agreement(void *context, uint64_t author, const struct agreement_events *events,
@@ -102,19 +135,42 @@ int life_open_etcd(struct cluster_life *life, const struct roll *roll, bool is_a
 {
     int rc = life_check_door(life, error);
 
-    if (rc == 0)
+    if (roll->has_external_etcd)
+        snprintf(life->keys, sizeof life->keys, "%s%016llx/", life_formation(life)->etcd.prefix,
+                 (unsigned long long)roll->cluster);
+    else if (rc == 0)
         rc = open_membership(life, roll, is_alone, error);
     life->takes_part = rc == 0;
     return rc;
 }
 
+int life_probe_external(const struct cluster_life *life, char error[MEMBER_ERROR_MAX])
+{
+    struct saved saved = {0};
+    uint64_t revision;
+    struct etcd *etcd;
+    int rc = etcd_new(&life_formation(life)->etcd.client, &etcd, error);
+
+    if (rc == 0 && (rc = saved_find(etcd, life->keys, &saved, &revision)) != 0)
+        snprintf(error, MEMBER_ERROR_MAX, "etcd at %s", etcd_error(etcd));
+    etcd_free(etcd);
+    if (rc != 0)
+        return ERR_REFUSED;
+    return saved.place > 0 ? 0 : ERR_NOT_FOUND;
+}
+
 bool life_await_etcd(const struct cluster_life *life, uint32_t timeout_ms,
                      char error[MEMBER_ERROR_MAX])
 {
-    return !life->membership || membership_wait(life->membership, timeout_ms, error);
+    if (life->membership)
+        return membership_wait(life->membership, timeout_ms, error);
+    if (life_probe_external(life, error) != ERR_REFUSED)
+        return true;
+    usleep(MIN(timeout_ms, PROBE_PAUSE_MS) * 1000);
+    return false;
 }
 
-void cluster_life_leave(struct cluster_life *life)
+void life_close_etcd(struct cluster_life *life)
 {
     life->takes_part = false;
     membership_leave(life->membership);

@@ -33,7 +33,7 @@ static int begin(struct cluster_life *life, const struct roll *roll, struct node
 
 int cluster_life_found(struct cluster_life *life, struct node *node, char error[MEMBER_ERROR_MAX])
 {
-    struct roll roll = {0};
+    struct roll roll = {.has_external_etcd = life_has_external_etcd(life)};
     int rc;
 
     if (life->takes_part)
@@ -47,7 +47,7 @@ int cluster_life_found(struct cluster_life *life, struct node *node, char error[
     history_begin(&roll);
     rc = begin(life, &roll, node, error);
     if (rc != 0) {
-        cluster_life_leave(life);
+        life_close_etcd(life);
         return rc;
     }
     atomic_store(&node->peers.history, roll.cluster);

@@ -88,32 +88,39 @@ static int ask_roll(const struct errand *errand, const char *name, struct roll *
     return rc;
 }
 
-static json_t *describe_self(const struct errand *errand, const char *type, bool is_new)
+static json_t *describe_self(const struct cluster_life *life, const char *type, bool is_new)
 {
-    bool is_witness = errand->life->configuration->settings.is_witness;
+    return json_pack("{s:s, s:s, s:i, s:s, s:b, s:b}", "name", life_name(life), "host",
+                     life_host(life), "port", door_port(life->door), "type",
+                     life->configuration->settings.is_witness ? "witness" : type, "is_new", is_new,
+                     "external_etcd", life_has_external_etcd(life));
+}
 
-    return json_pack("{s:s, s:s, s:i, s:s, s:b}", "name", errand_own_name(errand), "host",
-                     life_host(errand->life), "port", door_port(errand->life->door), "type",
-                     is_witness ? "witness" : type, "is_new", is_new);
+int life_ask_admission(const struct cluster_life *life, const char *name, const char *type,
+                       struct roll *roll, char error[NEIGHBOUR_ERROR_MAX])
+{
+    const struct neighbour neighbour = {.name = name};
+    json_t *self = describe_self(life, type, true);
+    const struct neighbour_request request = {"POST", "/api/cluster/admit", self, ADMIT_MS};
+    struct neighbour_reply reply;
+
+    neighbour_ask(life->neighbours, &neighbour, &request, &reply);
+    roll_read(neighbour_has_done(&reply) ? reply.body : NULL, roll);
+    memcpy(error, reply.error, sizeof reply.error);
+    json_decref(reply.body);
+    json_decref(self);
+    return roll->count > 0 ? 0 : ERR_REFUSED;
 }
 
 /* The others know of it first: if this ends half-way, it can be done again. */
 static int join_at(const struct errand *errand, const char *name)
 {
-    const struct neighbour neighbour = {.name = name};
-    json_t *self = describe_self(errand, errand_text(errand, "type"), true);
-    const struct neighbour_request request = {"POST", "/api/cluster/admit", self, ADMIT_MS};
-    struct neighbour_reply reply;
-    struct roll roll = {0};
-    int rc;
+    struct roll roll;
+    int rc = life_ask_admission(errand->life, name, errand_text(errand, "type"), &roll,
+                                errand->answer->reason);
 
-    neighbour_ask(errand->life->neighbours, &neighbour, &request, &reply);
-    json_decref(self);
-    if (neighbour_has_done(&reply))
-        roll_read(reply.body, &roll);
-    json_decref(reply.body);
-    if (roll.count == 0)
-        return errand_decline(errand, ERR_REFUSED, "%s", reply.error);
+    if (rc != 0)
+        return rc;
     rc = errand->erase(errand->life->context);
     if (rc == 0)
         rc = cluster_life_set_roll(errand->life, &roll);
@@ -213,8 +220,8 @@ int task_change_type(const struct errand *errand)
                             "Cannot change the type of a node that is not clustered");
     } else if (own->is_ram == (strcmp(type, "ram") == 0)) {
         errand->answer->json = json_pack("{s:b}", "already", 1);
-    } else if (ask_any(errand, &roll, "/api/cluster/admit", describe_self(errand, type, false),
-                       &reply)) {
+    } else if (ask_any(errand, &roll, "/api/cluster/admit",
+                       describe_self(errand->life, type, false), &reply)) {
         roll_fini(&roll);
         roll_read(reply.body, &roll);
         rc = take_nodes(errand->life, &roll);

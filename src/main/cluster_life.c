@@ -23,6 +23,11 @@ const char *life_directory(const struct cluster_life *life)
     return life->configuration->settings.data_dir;
 }
 
+const struct discovery_settings *life_formation(const struct cluster_life *life)
+{
+    return &life->configuration->settings.formation;
+}
+
 const char *life_host(const struct cluster_life *life)
 {
     return node_name_host(life_name(life));

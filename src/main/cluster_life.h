@@ -5,6 +5,7 @@
 
 #include "broker/agreed.h"
 #include "broker/peers.h"
+#include "cluster/agreement_etcd.h"
 #include "cluster/door.h"
 #include "cluster/membership.h"
 #include "cluster/neighbour.h"
@@ -14,19 +15,25 @@
 
 #include <pthread.h>
 
+/* Is it a blank node that looks for its cluster? Other nodes get these numbers. */
+enum seeking { SEEKING_NOT = 0, SEEKING_AS_NODE = 1, SEEKING_AS_WITNESS = 2 };
+
 /* Owner: the program. Thread: main, or who makes the one change at a time (admin/server.c); but for the roll. */
 struct cluster_life {
     struct configuration *configuration;
     const struct cookie *cookie;
-    struct door *door;             /* NULL: closed, so it can be in no cluster */
-    struct neighbours *neighbours; /* likewise */
-    struct membership *membership; /* NULL: not started */
-    _Atomic bool takes_part;       /* from its start as a member, or the founding, to its stop */
-    bool has_followed;             /* at this start it has left its history for a newer one */
-    struct roll given_up;          /* forgotten while no majority could take note of it */
-    _Atomic bool begins_again;     /* a start was forced, and does not wait for others */
-    void (*lost)(void *context);   /* the node has to start again (struct agreed_setup) */
-    void *context;                 /* of that, and of goes_on */
+    struct door *door;                   /* NULL: closed, so it can be in no cluster */
+    struct neighbours *neighbours;       /* likewise */
+    struct membership *membership;       /* NULL: not started, or etcd is external */
+    char keys[AGREEMENT_PREFIX_MAX + 1]; /* prefix of the agreement's keys in an external etcd */
+    struct registration *registration;   /* NULL: none */
+    _Atomic enum seeking seeking;
+    _Atomic bool takes_part;     /* from its start as a member, or the founding, to its stop */
+    bool has_followed;           /* at this start it has left its history for a newer one */
+    struct roll given_up;        /* forgotten while no majority could take note of it */
+    _Atomic bool begins_again;   /* a start was forced, and does not wait for others */
+    void (*lost)(void *context); /* the node has to start again (struct agreed_setup) */
+    void *context;               /* of that, and of goes_on */
 
     pthread_mutex_t saving; /* held while the roll and its file change; taken before `mutex` */
     pthread_mutex_t mutex;
@@ -45,10 +52,12 @@ void cluster_life_roll(struct cluster_life *life, struct roll *out);
 /* It is kept, too. Errors: -errno. */
 MUST_CHECK int cluster_life_set_roll(struct cluster_life *life, const struct roll *roll);
 
-/* Before the node starts: take part again, if it is in a cluster. Waits for others, as long as `goes_on` says so. Fills
+/* Before the node starts: take part again, if it is in a cluster; one that `is_blank` looks for a cluster by peer discovery.
+ * Waits for others, as long as `goes_on` says so. Fills
  * `seat`, the caller's. What is wrong is in `errors`, and it takes no part then. */
-MUST_CHECK int cluster_life_enter(struct cluster_life *life, bool (*goes_on)(void *context),
-                                  struct cluster_seat *seat, struct lines *errors);
+MUST_CHECK int cluster_life_enter(struct cluster_life *life, bool is_blank,
+                                  bool (*goes_on)(void *context), struct cluster_seat *seat,
+                                  struct lines *errors);
 /* The node has ended, and its seat was given back. */
 void cluster_life_leave(struct cluster_life *life);
 

@@ -16,6 +16,7 @@
 const char *life_name(const struct cluster_life *life);
 const char *life_directory(const struct cluster_life *life);
 const char *life_host(const struct cluster_life *life);
+const struct discovery_settings *life_formation(const struct cluster_life *life);
 /* URLs of the others' doors, in `texts`. */
 const char *const *life_doors(const struct cluster_life *life, const struct roll *roll,
                               struct arena *texts);
@@ -27,6 +28,18 @@ void roll_from_node(struct node *node, struct roll *out);
 uint64_t cluster_new_number(void);
 /* Take a node off the catalog's list, and delete its queues. */
 MUST_CHECK int life_delete_node(struct node *node, const struct roll_node *gone);
+
+/* ---- cluster_entry.c, cluster_formation.c, cluster_joining.c ---- */
+
+/* Has force_boot been called? It counts once. */
+bool life_take_force(const struct cluster_life *life);
+/* Returns when the node has a roll, or is to start alone. */
+MUST_CHECK int life_discover(struct cluster_life *life, bool (*goes_on)(void *context),
+                             struct lines *errors);
+/* Have the node `name` put this one on its cluster's list, as a new one. Fills `roll`. ERR_REFUSED: `error` says why. */
+MUST_CHECK int life_ask_admission(const struct cluster_life *life, const char *name,
+                                  const char *type, struct roll *roll,
+                                  char error[NEIGHBOUR_ERROR_MAX]);
 
 /* ---- cluster_history.c ---- */
 
@@ -70,6 +83,11 @@ int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
 /* `is_alone`: without the other nodes of `roll`. */
 int life_open_etcd(struct cluster_life *life, const struct roll *roll, bool is_alone,
                    char error[MEMBER_ERROR_MAX]);
+void life_close_etcd(struct cluster_life *life);
+/* As the configuration says. */
+bool life_has_external_etcd(const struct cluster_life *life);
+/* Does the external etcd have this cluster's catalog? ERR_NOT_FOUND: no. ERR_REFUSED: `error` says why it does not answer. */
+MUST_CHECK int life_probe_external(const struct cluster_life *life, char error[MEMBER_ERROR_MAX]);
 /* As membership_wait. */
 bool life_await_etcd(const struct cluster_life *life, uint32_t timeout_ms,
                      char error[MEMBER_ERROR_MAX]);

@@ -5,6 +5,8 @@
 
 #include "main/settings.h"
 
+extern const struct discovery_settings formation_defaults;
+
 /* ERR_USAGE: `errors` has got a line for each mistake. */
 MUST_CHECK int cluster_settings_take(struct settings *settings, struct lines *errors);
 

@@ -2,6 +2,7 @@
 /* What this node tells tools and other nodes about its cluster. */
 #include "main/cluster_tasks_internal.h"
 
+#include "base/err.h"
 #include "base/mem.h"
 
 int task_show(const struct errand *errand)
@@ -12,7 +13,8 @@ int task_show(const struct errand *errand)
     cluster_life_roll(errand->life, &roll);
     errand->answer->json = roll_write(&roll);
     json_object_update_new(errand->answer->json,
-                           json_pack("{s:s, s:b, s:o}", "node", errand_own_name(errand), "running",
+                           json_pack("{s:i, s:s, s:b, s:o}", "seeking", (int)errand->life->seeking,
+                                     "node", errand_own_name(errand), "running",
                                      errand->node != NULL, "links",
                                      cluster_life_links(errand->life, errand->node)));
     roll_fini(&roll);
@@ -47,4 +49,11 @@ int task_status(const struct errand *errand)
     roll_fini(&roll);
     errand->answer->json = nodes;
     return 0;
+}
+
+int task_discover(const struct errand *errand)
+{
+    errand->answer->json = discovery_list(life_formation(errand->life), errand_own_name(errand),
+                                          errand->answer->reason);
+    return errand->answer->json ? 0 : ERR_REFUSED;
 }

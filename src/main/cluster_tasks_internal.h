@@ -30,6 +30,7 @@ bool errand_node_runs(const struct errand *errand);
 int task_show(const struct errand *errand);
 /* [{"name", "host", "port", "type", "status"}], without this node if it is alone; the status of who does not run is missing. */
 int task_status(const struct errand *errand);
+int task_discover(const struct errand *errand);
 
 /* ---- cluster_admission.c ---- */
 

@@ -93,7 +93,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     const struct node_preparation preparation = {prepare_node, program, program->plugins_file.data};
     const struct node *node;
     struct cluster_seat seat;
-    int rc = cluster_life_enter(&program->cluster, goes_on, &seat, reasons);
+    int rc = cluster_life_enter(&program->cluster, log_is_new(log), goes_on, &seat, reasons);
 
     if (rc != 0) {
         log_free(log);

@@ -519,6 +519,7 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .loopback_users = {STR("guest")},
         .loopback_user_count = 1,
         .backends = AUTH_SETTINGS_DEFAULT,
+        .formation = formation_defaults,
         .passwords = {.least_bytes = 5}, /* RabbitMQ's, should lengths be checked */
         .limits = LIMITS_DEFAULT,
         .items = items,

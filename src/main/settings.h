@@ -11,6 +11,7 @@
 #include "auth/password_rules.h"
 #include "broker/defaults.h"
 #include "broker/port.h"
+#include "cluster/discovery/discovery.h"
 #include "core/limits.h"
 #include "io/tls.h"
 #include "main/port_settings.h"
@@ -35,6 +36,7 @@ struct settings {
 
     /* Its cluster. */
     bool is_witness;
+    struct discovery_settings formation;
     struct str cluster_tags; /* a table */
     struct str node_tags;    /* likewise */
 

@@ -21,6 +21,8 @@
         name, KEY_WORKS, NULL, SETTING_TEXT, offsetof(struct settings, field), 0, 0, &rule         \
     }
 #define LIMIT(name, field, least) WORKS(name, SETTING_LIMIT, limits.field, least, SIZE_MAX_BYTES)
+#define FORMATION(name, type, field, least, most)                                                  \
+    WORKS("cluster_formation." name, type, formation.field, least, most)
 #define LATER(name, feature)                                                                       \
     {                                                                                              \
         name, KEY_LATER, feature, SETTING_NONE, 0, 0, 0, NULL                                      \
@@ -31,6 +33,7 @@
     }
 
 #define TLS "TLS"
+#define AWS "peer discovery on AWS"
 #define MANAGEMENT "the management API"
 #define CLUSTER "clustering"
 #define QUEUE_FEATURES "more features of queues"
@@ -305,7 +308,61 @@ const struct setting_key setting_keys[] = {
 
     /* Clusters. */
     WORKS("cluster_name", SETTING_TEXT, cluster_name, 0, 0),
-    LATER("cluster_formation.*", CLUSTER),
+    ITEM("cluster_formation.peer_discovery_backend", rule_text),
+    ITEM("cluster_formation.node_type", rule_node_type),
+    FORMATION("registration.enabled", SETTING_BOOL, registers, 0, 0),
+    FORMATION("registration", SETTING_BOOL, registers, 0, 0),
+    FORMATION("target_cluster_size_hint", SETTING_NUMBER32, size_hint, 1, 255),
+    FORMATION("discovery_retry_limit", SETTING_NUMBER32, retry_limit, 0, UINT32_MAX),
+    FORMATION("discovery_retry_interval", SETTING_NUMBER32, retry_interval_ms, 1, 3600000),
+    ITEM("cluster_formation.classic_config.nodes.$", rule_text),
+    FORMATION("dns.hostname", SETTING_TEXT, dns_name, 0, 0),
+    FORMATION("k8s.seed_node", SETTING_TEXT, k8s_seed, 0, 0),
+    FORMATION("k8s.ordinal_start", SETTING_NUMBER32, k8s_first_ordinal, 0, INT32_MAX),
+    TUNING("cluster_formation.k8s.*"), /* the Kubernetes API is not asked */
+    ITEM("cluster_formation.etcd.endpoints.$", rule_text),
+    ITEM("cluster_formation.etcd.host", rule_text),
+    ITEM("cluster_formation.etcd.port", rule_count),
+    ITEM("cluster_formation.etcd.scheme", rule_scheme),
+    ITEM("cluster_formation.etcd.key_prefix", rule_text),
+    ITEM("cluster_formation.etcd.cluster_name", rule_text),
+    FORMATION("etcd.node_ttl", SETTING_NUMBER32, etcd.ttl_s, 2, 86400),
+    FORMATION("etcd.username", SETTING_TEXT, etcd.client.login.user, 0, 0),
+    FORMATION("etcd.password", SETTING_TEXT, etcd.client.login.password, 0, 0),
+    FORMATION("etcd.ssl_options.password", SETTING_TEXT, etcd.client.login.key_password, 0, 0),
+    FORMATION("consul.scheme", SETTING_TEXT, consul.scheme, 0, 0),
+    FORMATION("consul.host", SETTING_TEXT, consul.host, 0, 0),
+    FORMATION("consul.port", SETTING_NUMBER32, consul.port, 1, 65535),
+    FORMATION("consul.acl_token", SETTING_TEXT, consul.token, 0, 0),
+    FORMATION("consul.cluster_name", SETTING_TEXT, consul.cluster, 0, 0),
+    FORMATION("consul.svc", SETTING_TEXT, consul.service, 0, 0),
+    FORMATION("consul.svc_id", SETTING_TEXT, consul.service_id, 0, 0),
+    FORMATION("consul.svc_addr", SETTING_TEXT, consul.address, 0, 0),
+    FORMATION("consul.svc_addr_auto", SETTING_BOOL, consul.has_auto_address, 0, 0),
+    FORMATION("consul.svc_addr_use_nodename", SETTING_BOOL, consul.uses_node_name, 0, 0),
+    FORMATION("consul.svc_port", SETTING_NUMBER32, consul.service_port, 1, 65535),
+    FORMATION("consul.svc_ttl", SETTING_NUMBER32, consul.ttl_s, 1, 86400),
+    FORMATION("consul.deregister_after", SETTING_NUMBER32, consul.deregister_after_s, 0,
+              UINT32_MAX),
+    FORMATION("consul.include_nodes_with_warnings", SETTING_BOOL, consul.includes_warnings, 0, 0),
+    ITEM("cluster_formation.consul.svc_tags.$", rule_text),
+    ITEM("cluster_formation.consul.svc_meta.$", rule_any),
+    FORMATION("consul.ssl_options.password", SETTING_TEXT, consul.client.key_password, 0, 0),
+    TUNING("cluster_formation.consul.use_longname"), /* nodes register their full names */
+    TUNING("cluster_formation.consul.domain_suffix"),
+    TUNING("cluster_formation.consul.lock_*"), /* no lock is needed (discovery/next_step.h) */
+    TUNING("cluster_formation.etcd.lock_*"),
+    TUNING("cluster_formation.lock_retry_*"),
+    TUNING("cluster_formation.internal_lock_retries"),
+    TUNING("cluster_formation.randomized_startup_delay_range.*"),
+    TUNING("cluster_formation.node_cleanup.*"),
+    CLIENT_TLS("cluster_formation.etcd.ssl_options", formation.etcd.client),
+    CLIENT_TLS("cluster_formation.consul.ssl_options", formation.consul.client),
+    LATER("cluster_formation.consul.svc_addr_nic", "addresses by network interface"),
+    LATER("cluster_formation.proxy.*", "peer discovery through a proxy"),
+    LATER("cluster_formation.aws.*", AWS),
+    ITEM("cluster_nodes.1.$", rule_text), /* {[rabbit@a, rabbit@b], disc} */
+    ITEM("cluster_nodes.2", rule_node_type),
     LATER("cluster_partition_handling*", CLUSTER),
     ITEM("cluster_tags.$", rule_any),
     ITEM("node_tags.$", rule_any),
@@ -460,7 +517,7 @@ const struct setting_key setting_keys[] = {
     ITEM("server_properties*", rule_any),
     ITEM("trace_vhosts", rule_text),
     ITEM("trace_vhosts.$", rule_text), /* own_exchanges.c looks them up */
-    LATER("cluster_nodes*", CLUSTER),
+    LATER("cluster_nodes*", "this form of the list of nodes"),
     WORKS("default_consumer_prefetch.false", SETTING_NUMBER32, limits.consumer_prefetch, 0, 65535),
     WORKS("default_consumer_prefetch.true", SETTING_NUMBER32, limits.channel_prefetch, 0, 65535),
     TUNING("credit_flow_default_credit*"),
@@ -478,6 +535,7 @@ const size_t setting_key_count = ARRAY_LEN(setting_keys);
 
 const struct value_word value_words[] = {
     /* No limit: what the protocol can count, and the largest frame here. */
+    {"cluster_formation.discovery_retry_limit", "unlimited", UINT32_MAX},
     {"channel_max", "0", UINT16_MAX},
     {"max_channels_per_connection", "0", UINT16_MAX},
     {"frame_max", "0", 524288},
@@ -496,13 +554,14 @@ const struct value_feature value_features[] = {
     {"http_dispatch.auth_backends*", "internal", NULL},
     {"http_dispatch.auth_backends*", "rabbit_auth_backend_internal", NULL},
     {"http_dispatch.auth_backends*", "*", "logins of the HTTP API by other backends than AMQP's"},
+    {"cluster_formation.peer_discovery_backend", "aws", AWS},
+    {"cluster_formation.peer_discovery_backend", "rabbit_peer_discovery_aws", AWS},
+    {"cluster_formation.k8s.address_type", "ip",
+     "nodes that are named by the IP address of their pod"},
+    {"cluster_formation.node_cleanup.only_log_warning", "false",
+     "automatic removal of absent nodes"},
     /* What any feature is without being used; many files say so. */
     {"cluster_partition_handling", "ignore", NULL},
-    {"cluster_formation.peer_discovery_backend", "classic_config", NULL},
-    {"cluster_formation.peer_discovery_backend", "rabbit_peer_discovery_classic_config", NULL},
-    {"cluster_formation.target_cluster_size_hint", "1", NULL},
-    {"cluster_formation.node_type", "disc", NULL},
-    {"cluster_nodes.2", "disc", NULL}, /* {[], disc} */
     {"*", "none", NULL},
     {"*", "false", NULL},
     {"*", "off", NULL},

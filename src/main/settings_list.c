@@ -42,6 +42,12 @@ static void add_loopback_users(struct text *text, const struct settings *setting
         add(text, "%s%.*s", i > 0 ? ", " : "", STR_ARG(settings->loopback_users[i]));
 }
 
+static bool is_secret(const char *key)
+{
+    const char *last = strrchr(key, '.');
+    return last && (strcmp(last, ".password") == 0 || strcmp(last, ".acl_token") == 0);
+}
+
 static void add_value(struct text *text, const struct setting_key *key,
                       const struct settings *settings)
 {
@@ -54,7 +60,8 @@ static void add_value(struct text *text, const struct setting_key *key,
         string = *(const char *const *)field;
         if (key->field == offsetof(struct settings, default_password) ||
             key->field == offsetof(struct settings, stomp.default_password) ||
-            key->field == offsetof(struct settings, anonymous_password))
+            key->field == offsetof(struct settings, anonymous_password) ||
+            (string && is_secret(key->name)))
             string = "(hidden)";
         add(text, "%s", string ? string : "");
         return;
@@ -123,13 +130,6 @@ static bool stands_for_field(const struct setting_key *key)
     return true;
 }
 
-static bool is_secret(const struct config_item *item)
-{
-    struct str end = STR(".password");
-    return item->key.len > end.len &&
-           str_equals(str_of(item->key.data + item->key.len - end.len, end.len), end);
-}
-
 /* Those without fields are there or not. */
 static void list_items(const struct settings *settings, enum setting_type type,
                        void (*each)(void *context, const struct setting_row *row), void *context)
@@ -141,7 +141,7 @@ static void list_items(const struct settings *settings, enum setting_type type,
             item != config_items_find(&settings->items, item->key))
             continue;
         add(&(struct text){row.value, sizeof row.value}, "%s",
-            is_secret(item) ? "(hidden)" : item->value.data);
+            is_secret(item->key.data) ? "(hidden)" : item->value.data);
         add_source(&(struct text){row.source, sizeof row.source}, item);
         each(context, &row);
     }

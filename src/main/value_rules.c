@@ -29,6 +29,8 @@ WORDS_RULE(time_format, "rfc3339_space, rfc3339_T, epoch_usecs, epoch_secs or la
            "rfc3339_space", "rfc3339_T", "epoch_usecs", "epoch_secs", "lager_default");
 WORDS_RULE(level_format, "lc, uc, lc3, uc3, lc4 or uc4", "lc", "uc", "lc3", "uc3", "lc4", "uc4");
 WORDS_RULE(websocket_frames, "text or binary", "text", "binary");
+WORDS_RULE(node_type, "disc or ram", "disc", "disk", "ram");
+WORDS_RULE(scheme, "http or https", "http", "https");
 WORDS_RULE(stdio, "stdout or stderr", "stdout", "stderr");
 WORDS_RULE(transport, "udp or tcp (this version has no TLS)", "udp", "tcp");
 WORDS_RULE(event_protocol, "amqp_0_9_1 (this version has no AMQP 1.0)", "amqp_0_9_1");

@@ -17,6 +17,8 @@ extern const struct value_rule rule_flag, rule_level, rule_count, rule_date, rul
 /* Of users and what comes with a vhost. */
 extern const struct value_rule rule_any, rule_pattern, rule_mechanism, rule_backend, rule_hashing,
     rule_validator;
+/* Of clusters. */
+extern const struct value_rule rule_node_type, rule_scheme;
 /* Of TLS. */
 extern const struct value_rule rule_verify, rule_tls_version, rule_crl_check, rule_nothing,
     rule_address_range;

@@ -161,7 +161,7 @@ const char *log_report_name(const struct log *log);
 bool log_was_clean(const struct log *log);
 /* Does it go on after damage? */
 bool log_recovers(const struct log *log);
-/* Is there nothing in the data directory yet? */
+/* Has no log ever been started in the data directory? */
 bool log_is_new(const struct log *log);
 
 /* Begin to write behind what was replayed. */

@@ -348,10 +348,9 @@ static int identify_directory(struct log *log, const struct listing *listing,
     if (rc == ERR_NOT_FOUND && listing->segment_count + listing->checkpoint_count > 0)
         rc = log_error_set(error, ERR_CORRUPT, FORMAT_FILE, 0,
                            "is missing, but there are segments or checkpoints");
-    if (rc == ERR_NOT_FOUND) {
-        log->is_new = true;
+    log->is_new = listing->segment_count + listing->checkpoint_count == 0;
+    if (rc == ERR_NOT_FOUND)
         return write_format_of(log, log->settings.seed | 1, FORMAT_FIRST, error);
-    }
     return log->settings.recovers ? mend_format(log, listing, rc, is_whole, error) : rc;
 }
 

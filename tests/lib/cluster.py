@@ -100,6 +100,9 @@ class Node(TokkiMQ):
     def status(self):
         return json.loads(self.ctl("--formatter", "json", "cluster_status"))
 
+    def discovered(self):
+        return self.tool("-q", "discover_peers", tool="rabbitmq-diagnostics")[1].split()
+
     def join(self, other, *options):
         self.ctl("stop_app")
         self.ctl("join_cluster", *options, other.name)
@@ -109,3 +112,20 @@ class Node(TokkiMQ):
         """Letters of those that are in its cluster, and of those that run."""
         status = self.status()
         return tuple("".join(sorted(name[0] for name in status[key])) for key in ("disk_nodes", "running_nodes"))
+
+
+def form(nodes):
+    """Starts blank nodes at the same moment, and checks that they become one cluster."""
+    for node in nodes:
+        node.start(wait=False)
+    await_cluster(nodes)
+    first = [node.name for node in nodes if b"first of a new cluster" in node.log()]
+    assert len(first) == 1, first
+
+
+def await_cluster(nodes):
+    names = sorted(node.name for node in nodes)
+    for node in nodes:
+        node.wait_ready()
+    for node in nodes:
+        until(lambda: sorted(node.status()["running_nodes"]) == names, f"the cluster of {node.name}")

@@ -62,6 +62,11 @@ void get_cluster_status(struct request *request)
     (void)run(request, CLUSTER_STATUS);
 }
 
+void get_discovered_peers(struct request *request)
+{
+    (void)run(request, CLUSTER_DISCOVER);
+}
+
 void get_cluster_roll(struct request *request)
 {
     (void)run(request, CLUSTER_SHOW);

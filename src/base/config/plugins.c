@@ -14,7 +14,6 @@
 #define DIRECTORY "/etc/rabbitmq"
 
 #define MANAGEMENT "more of the management API"
-#define CLUSTER "clustering"
 #define MORE_EXCHANGES "more types of exchanges"
 
 /* In the order of their names. */
@@ -37,13 +36,12 @@ const struct plugin plugins[] = {
     {"rabbitmq_management_agent", "rabbitmq_web_dispatch", NULL, "Statistics of the node"},
     {"rabbitmq_message_deduplication", "", NULL, "Exchanges and queues without duplicates"},
     {"rabbitmq_mqtt", "", "MQTT", "MQTT support"},
-    {"rabbitmq_peer_discovery_aws", "rabbitmq_peer_discovery_common", CLUSTER, "Peers on AWS"},
-    {"rabbitmq_peer_discovery_common", "", CLUSTER, "What all peer discovery shares"},
-    {"rabbitmq_peer_discovery_consul", "rabbitmq_peer_discovery_common", CLUSTER,
-     "Peers by Consul"},
-    {"rabbitmq_peer_discovery_etcd", "rabbitmq_peer_discovery_common", CLUSTER, "Peers by etcd"},
-    {"rabbitmq_peer_discovery_k8s", "rabbitmq_peer_discovery_common", CLUSTER,
-     "Peers on Kubernetes"},
+    {"rabbitmq_peer_discovery_aws", "rabbitmq_peer_discovery_common", "peer discovery on AWS",
+     "Peers on AWS"},
+    {"rabbitmq_peer_discovery_common", "", NULL, "What all peer discovery shares"},
+    {"rabbitmq_peer_discovery_consul", "rabbitmq_peer_discovery_common", NULL, "Peers by Consul"},
+    {"rabbitmq_peer_discovery_etcd", "rabbitmq_peer_discovery_common", NULL, "Peers by etcd"},
+    {"rabbitmq_peer_discovery_k8s", "rabbitmq_peer_discovery_common", NULL, "Peers on Kubernetes"},
     {"rabbitmq_prometheus", "rabbitmq_management_agent rabbitmq_web_dispatch", NULL,
      "Metrics for Prometheus"},
     {"rabbitmq_random_exchange", "", NULL, "Random exchange"},

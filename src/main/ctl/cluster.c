@@ -294,6 +294,23 @@ int show_cluster_status(struct invocation *invocation, const struct command *com
     return EXIT_SUCCESS;
 }
 
+int show_discovered_peers(struct invocation *invocation, const struct command *command)
+{
+    json_t *names;
+    int code = ask_node(invocation, command, &names);
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    if (!print_as_data(invocation, names)) {
+        if (json_array_size(names) > 0)
+            print_each(names, print_name);
+        else
+            puts("No peers discovered");
+    }
+    json_decref(names);
+    return EXIT_SUCCESS;
+}
+
 /* ---- waiting ---- */
 
 static size_t count_running(const struct invocation *invocation)

@@ -7,6 +7,7 @@
 
 /* For the table of commands. */
 int show_cluster_status(struct invocation *invocation, const struct command *command);
+int show_discovered_peers(struct invocation *invocation, const struct command *command);
 int await_online_nodes(struct invocation *invocation, const struct command *command);
 /* Says `command->done` only when nothing was to be done. */
 int run_cluster_change(struct invocation *invocation, const struct command *command);

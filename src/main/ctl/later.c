@@ -11,7 +11,6 @@ static const struct {
     unsigned tools;
     const char *names; /* with a space between them */
 } missing[] = {
-    {"clustering", TOOL_DIAGNOSTICS, "discover_peers"},
     {"clustering", TOOL_QUEUES, "add_member delete_member grow shrink reclaim_quorum_memory"},
     {"a way to read single messages of a queue", TOOL_QUEUES | TOOL_DIAGNOSTICS, "peek"},
     {"streams", TOOL_STREAMS,

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a source of node names has to do. */
+#ifndef TOKKI_CLUSTER_DISCOVERY_BACKEND_H
+#define TOKKI_CLUSTER_DISCOVERY_BACKEND_H
+
+#include "base/arena.h"
+#include "cluster/discovery/discovery.h"
+
+/* One call of a backend. Backends keep nothing between calls. */
+struct discovery_call {
+    const struct discovery_settings *settings;
+    const char *own_name;
+    struct arena texts; /* freed after the call */
+    char error[DISCOVERY_ERROR_MAX];
+};
+
+/* Functions return 0, or what discovery_fail returns. */
+struct discovery_backend {
+    int (*list)(struct discovery_call *call, json_t *names);
+    /* NULL, both: nodes do not register. A registration ends by itself after `*ttl_s`. */
+    int (*announce)(struct discovery_call *call, uint32_t *ttl_s);
+    int (*withdraw)(struct discovery_call *call);
+};
+
+extern const struct discovery_backend discovery_classic, discovery_dns, discovery_k8s,
+    discovery_etcd, discovery_consul;
+
+PRINTF_LIKE(2, 3) int discovery_fail(struct discovery_call *call, const char *format, ...);
+/* Keeps `names` sorted, "mq-9" before "mq-10", and without repetitions. */
+void discovery_add(json_t *names, const char *name);
+
+#endif

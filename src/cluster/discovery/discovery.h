@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Peer discovery: the names of the nodes that are meant to be one cluster, from the sources that RabbitMQ has. */
+#ifndef TOKKI_CLUSTER_DISCOVERY_DISCOVERY_H
+#define TOKKI_CLUSTER_DISCOVERY_DISCOVERY_H
+
+#include "base/attr.h"
+#include "base/str.h"
+#include "cluster/etcd.h"
+#include "io/http_client.h"
+
+#include <jansson.h>
+
+#define DISCOVERY_ERROR_MAX 600U
+
+struct text_list {
+    const char **all;
+    uint32_t count;
+};
+
+struct consul_settings {
+    const char *scheme;
+    const char *host;
+    uint32_t port;
+    const char *token;
+    struct http_client_settings client;
+    const char *cluster;
+    const char *service;
+    const char *service_id; /* NULL: made of the names of service and node */
+    const char *address;    /* of the service; NULL: see the next two, then the agent's */
+    bool has_auto_address;  /* the machine's name ... */
+    bool uses_node_name;    /* ... or the host in the node's name */
+    uint32_t service_port;
+    uint32_t ttl_s;
+    uint32_t deregister_after_s; /* 0: never */
+    bool includes_warnings;
+    struct text_list tags;
+    struct text_list meta_names;
+    struct text_list meta_values;
+};
+
+struct external_etcd {
+    struct etcd_settings client; /* without endpoints: the nodes run their own members */
+    const char *prefix;          /* of all our keys; it ends in a slash */
+    uint32_t ttl_s;
+};
+
+struct discovery_backend;
+
+/* cluster_formation.* of the configuration. Owner: struct settings, which has the texts. */
+struct discovery_settings {
+    const struct discovery_backend *backend; /* NULL: no discovery is configured */
+    bool registers;
+    bool is_ram;
+    uint32_t size_hint; /* nodes that the cluster will have; 0: unknown */
+    uint32_t retry_limit;
+    uint32_t retry_interval_ms;
+    struct text_list nodes; /* classic_config */
+    const char *dns_name;
+    const char *k8s_seed;
+    uint32_t k8s_first_ordinal;
+    struct consul_settings consul;
+    struct external_etcd etcd;
+};
+
+/* By RabbitMQ's name, such as "dns" or "rabbit_peer_discovery_dns". NULL: there is none. */
+const struct discovery_backend *discovery_backend_find(const char *name);
+
+/* An array of node names, the caller's, in the same order on every node. NULL: `error` says why. Waits for seconds at most. */
+json_t *discovery_list(const struct discovery_settings *settings, const char *own_name,
+                       char error[DISCOVERY_ERROR_MAX]);
+
+/* Keeps this node listed in etcd or Consul. Owner: the caller. Thread: its own. Freed by: registration_stop. */
+struct registration;
+
+/* Both arguments stay as long. NULL: there is nothing to register with. */
+struct registration *registration_start(const struct discovery_settings *settings,
+                                        const char *own_name);
+/* Takes the node off the list. NULL is fine. */
+void registration_stop(struct registration *registration);
+
+#endif

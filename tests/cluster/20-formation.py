@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# Blank nodes with the same list form one cluster, and a node that has lost its disk comes back by itself.
+from cluster import Node, await_cluster, form
+from harness import *
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+
+def listed(letters, more=""):
+    nodes = [Node(letter, starts=False) for letter in letters]
+    lines = [f"cluster_formation.classic_config.nodes.{i} = {node.name}" for i, node in enumerate(reversed(nodes))]
+    for node in nodes:
+        node.configure("\n".join([*lines, "cluster_formation.discovery_retry_interval = 200", more]))
+    return nodes
+
+
+a, b, c = listed("abc", "cluster_formation.discovery_retry_limit = unlimited")
+
+
+@check
+def a_node_that_is_killed_while_it_waits_is_still_blank():
+    b.start(wait=False)
+    b.await_log("only the first node of the list starts a cluster")
+    b.kill()
+
+
+@check
+def all_start_at_once():
+    form([c, b, a])
+    eq(b.discovered(), [a.name, b.name, c.name])
+
+
+@check
+def the_first_of_the_list_loses_its_disk():
+    a.declare("on-a")
+    b.declare("on-b")
+    b.publish("on-b", b"kept")
+    a.wipe()
+    a.start()
+    await_cluster([a, b, c])
+    eq((a.queues(), a.take("on-b")), (["on-b"], b"kept"))
+    c.declare("on-a")
+
+
+@check
+def the_majority_loses_its_disks():
+    b.publish("on-b", b"still kept")
+    a.wipe()
+    c.wipe()
+    a.start(wait=False)
+    c.start(wait=False)
+    await_cluster([a, b, c])
+    eq(c.take("on-b"), b"still kept")
+    eq(a.halt() + c.halt() + b.halt(), [])
+
+
+@check
+def the_first_node_does_not_wait_for_ever():
+    first, _ = listed("de", "cluster_formation.discovery_retry_limit = 1")
+    first.start()
+    eq(first.halt(), [])
+
+
+@check
+def with_a_size_hint_it_waits_until_it_is_forced():
+    first, _ = listed("fg", "cluster_formation.discovery_retry_limit = 0\ncluster_formation.target_cluster_size_hint = 2")
+    first.start(wait=False)
+    first.await_log("no majority of target_cluster_size_hint")
+    first.ctl("force_boot")
+    first.wait_ready()
+    eq(first.halt(), [])
+
+
+@check
+def mistakes_are_named():
+    node = Node("x", starts=False)
+    for backend, text in ("dns", "dns.hostname"), ("etcd", "endpoints"), ("aws", "AWS"), ("zookeeper", "must be"):
+        node.configure(f"cluster_formation.peer_discovery_backend = {backend}")
+        assert text in node.refused(), backend
+
+
+main()

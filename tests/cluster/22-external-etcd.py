@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# Nodes find each other in an etcd that somebody else runs, with TLS and a password, and decide there.
+import atexit
+import base64
+import json
+import os
+import shutil
+import subprocess
+import urllib.request
+
+from broker import free_port
+from certificates import Authority
+from cluster import Node, await_cluster, form
+from harness import *
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+PASSWORD = "open-sesame"
+authority = Authority()
+
+
+def encoded(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+class Etcd:
+    def __init__(self):
+        self.port, self.data = free_port(), authority.path("etcd")
+        self.url, peers = f"https://127.0.0.1:{self.port}", f"http://127.0.0.1:{free_port()}"
+        certificate, key = authority.sign("server")
+        self.command = ["etcd", f"--data-dir={self.data}", f"--cert-file={certificate}", f"--key-file={key}"]
+        self.command += [f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}"]
+        self.command += [f"--listen-peer-urls={peers}", "--bcrypt-cost=4"]
+        atexit.register(self.kill)
+
+    def ask(self, path, token=None, **body):
+        request = urllib.request.Request(f"{self.url}/v3/{path}", json.dumps(body).encode())
+        if token:
+            request.add_header("Authorization", token)
+        opener = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=authority.client())
+        )
+        return json.load(opener.open(request, timeout=PATIENCE))
+
+    def as_root(self, path, **body):
+        return self.ask(path, self.ask("auth/authenticate", name="root", password=PASSWORD)["token"], **body)
+
+    def start(self):
+        with open(authority.path("etcd.log"), "w") as log:
+            environment = {**os.environ, "ETCD_UNSUPPORTED_ARCH": "arm64"}
+            self.process = subprocess.Popen(self.command, stdout=log, stderr=log, env=environment)
+        until(lambda: "serving client" in open(log.name).read(), "etcd's start")
+
+    def begin(self):
+        """Empty, with a user who may only touch keys below /shop/."""
+        shutil.rmtree(self.data, ignore_errors=True)
+        self.start()
+        for name in "root", "mq":
+            self.ask("auth/user/add", name=name, password=PASSWORD)
+            self.ask("auth/role/add", name=name)
+            self.ask("auth/user/grant", user=name, role=name)
+        keys = {"permType": "READWRITE", "key": encoded("/shop/"), "range_end": encoded("/shop0")}
+        self.ask("auth/role/grant", name="mq", perm=keys)
+        self.ask("auth/enable")
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+
+etcd = Etcd()
+etcd.begin()
+SETTINGS = f"""cluster_formation.peer_discovery_backend = etcd
+cluster_formation.etcd.endpoints.1 = 127.0.0.1:{free_port()}
+cluster_formation.etcd.endpoints.2 = 127.0.0.1:{etcd.port}
+cluster_formation.etcd.ssl_options.cacertfile = {authority.file}
+cluster_formation.etcd.key_prefix = shop
+cluster_formation.etcd.username = mq
+cluster_formation.etcd.password = {PASSWORD}"""
+a, b = Node("a", starts=False), Node("b", starts=False)
+
+
+def can_change(node):
+    return node.tool("add_vhost", unique())[0] == 0
+
+
+@check
+def a_wrong_password_is_named():
+    a.configure(SETTINGS + "-not")
+    a.start(wait=False)
+    a.await_log("authentication failed")
+    a.kill()
+
+
+@check
+def nodes_run_no_members():
+    for node in a, b:
+        node.configure(SETTINGS)
+    form([b, a])
+    a.declare("first")
+    eq((b.queues(), b.status().get("warnings")), (["first"], None))
+    assert not any(os.path.exists(f"{node.data}/etcd") for node in (a, b))
+    assert PASSWORD not in a.ctl("environment") + a.log().decode()
+
+
+@check
+def etcd_is_compacted_and_restarts():
+    for _ in range(3):
+        revision = etcd.as_root("kv/put", key=encoded("/other"))["header"]["revision"]
+    etcd.as_root("kv/compaction", revision=revision, physical=True)
+    with b.visit() as channel:
+        etcd.kill()
+        b.publish("first", b"without etcd")
+        etcd.start()
+        for node in a, b:
+            until(lambda: can_change(node), "a change")
+        eq(channel.count("first"), 1)  # the node did not have to restart
+
+
+@check
+def one_of_two_crashes_and_loses_its_disk():
+    b.wipe()
+    a.declare("second")
+    b.start()
+    await_cluster([a, b])
+    eq(b.halt(), [])
+    eq(a.discovered(), [a.name])
+
+
+@check
+def a_cluster_keeps_its_kind_of_etcd():
+    b.configure("")
+    assert "was formed with cluster_formation.etcd" in b.refused()
+    b.configure(SETTINGS)
+
+
+@check
+def etcd_loses_its_data():
+    eq(a.halt(), [])
+    etcd.kill()
+    etcd.begin()
+    assert "force_boot" in a.refused()
+    a.ctl("--data-dir", a.data, "force_boot")
+    a.start()
+    b.start()
+    eq((b.queues(), b.take("first")), (["first", "second"], b"without etcd"))
+    eq(a.halt() + b.halt(), [])
+
+
+main()

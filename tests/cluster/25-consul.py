@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# Nodes find each other in Consul. Debian has no package of it: without a `consul` in PATH a small stand-in answers.
+import atexit
+import http.client
+import http.server
+import json
+import shutil
+import subprocess
+import threading
+
+from broker import answers, free_port
+from cluster import Node, form
+from harness import *
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+TOKEN, port = "the-acl-token", free_port()
+
+
+class StandIn(http.server.BaseHTTPRequestHandler):
+    services = {}
+
+    def reply(self, body=None):
+        self.send_response(200 if self.headers["X-Consul-Token"] == TOKEN else 403)
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+    def do_GET(self):
+        self.reply([{"Service": each, "Checks": [each["Check"]]} for each in list(self.services.values())])
+
+    def do_PUT(self):
+        if self.path == "/v1/agent/service/register":
+            service = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            self.services[service["ID"]] = service
+        self.services.pop(self.path.removeprefix("/v1/agent/service/deregister/"), None)
+        self.reply()
+
+    def log_message(self, *_):
+        pass
+
+
+def start_consul():
+    if not shutil.which("consul"):
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", port), StandIn)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        return
+    ports = f"ports {{ http={port} server={free_port()} serf_lan={free_port()} serf_wan=-1 dns=-1 grpc=-1 }}"
+    acl = f'acl {{ enabled=true default_policy="deny" tokens {{ master="{TOKEN}" agent="{TOKEN}" }} }}'
+    options = ["-hcl", ports, "-hcl", acl, "-hcl", "disable_update_check=true"]
+    atexit.register(subprocess.Popen(["consul", "agent", "-dev", *options], stdout=subprocess.DEVNULL).kill)
+
+
+def ask(method, path, body=None):
+    connection = http.client.HTTPConnection("127.0.0.1", port)
+    connection.request(method, f"/v1/{path}", body and json.dumps(body), {"X-Consul-Token": TOKEN})
+    return connection.getresponse()
+
+
+start_consul()
+until(lambda: answers(port) and ask("GET", "health/service/mq").status == 200, "Consul's start")
+a, b = Node("a", starts=False), Node("b", starts=False)
+keys = {"host": "127.0.0.1", "port": port, "acl_token": TOKEN, "svc": "mq", "cluster_name": "shop", "deregister_after": 90}
+keys |= {"svc_tags.1": "blue", "svc_meta.owner": "anna", "svc_addr_auto": "true", "svc_addr_use_nodename": "true"}
+for node in a, b:
+    lines = [f"cluster_formation.consul.{key} = {value}" for key, value in keys.items()]
+    node.configure("\n".join(["cluster_formation.peer_discovery_backend = consul", *lines]))
+
+
+@check
+def dead_nodes_and_other_clusters_do_not_count():
+    for name, cluster, status in ("0dead", "shop", "critical"), ("0other", "bank", "passing"):
+        meta = {"erlang-node-name": f"{name}@localhost", "cluster": cluster}
+        service = {"ID": name, "Name": "mq", "Meta": meta, "Check": {"TTL": "1h", "Status": status}}
+        eq(ask("PUT", "agent/service/register", service).status, 200)
+    form([b, a])
+    eq(a.discovered(), [a.name, b.name])
+
+
+@check
+def the_service_is_as_configured():
+    (own,) = [it["Service"] for it in json.load(ask("GET", "health/service/mq")) if it["Service"]["ID"] == f"mq:{a.name}"]
+    eq((own["Address"], own["Port"], own["Tags"], own["Meta"]["owner"]), ("localhost", 5672, ["shop", "blue"], "anna"))
+    assert TOKEN not in a.ctl("environment") + a.log().decode()
+
+
+@check
+def a_node_that_stops_deregisters():
+    eq(b.halt(), [])
+    until(lambda: a.discovered() == [a.name], "one name")
+    eq(a.halt(), [])
+
+
+main()
