@@ -27,7 +27,8 @@ static int force_start(const char *directory)
     char path[PATH_MAX];
     FILE *file;
 
-    (void)snprintf(path, sizeof path, "%s/" CLUSTER_FORCE_FILE, directory);
+    if (snprintf(path, sizeof path, "%s/" CLUSTER_FORCE_FILE, directory) >= PATH_MAX)
+        return complain_of(directory, strerror(ENAMETOOLONG));
     file = fopen(path, "we");
     if (!file || fclose(file) != 0)
         return complain_of(path, strerror(errno));
