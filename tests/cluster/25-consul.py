@@ -46,7 +46,8 @@ def start_consul():
         server = http.server.ThreadingHTTPServer(("127.0.0.1", port), StandIn)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         return
-    ports = f"ports {{ http={port} server={free_port()} serf_lan={free_port()} serf_wan=-1 dns=-1 grpc=-1 }}"
+    gossip = free_port() + 20000  # free_port keeps the UDP port of its own number
+    ports = f"ports {{ http={port} server={free_port()} serf_lan={gossip} serf_wan=-1 dns=-1 grpc=-1 }}"
     acl = f'acl {{ enabled=true default_policy="deny" tokens {{ master="{TOKEN}" agent="{TOKEN}" }} }}'
     options = ["-hcl", ports, "-hcl", acl, "-hcl", "disable_update_check=true"]
     atexit.register(subprocess.Popen(["consul", "agent", "-dev", *options], stdout=subprocess.DEVNULL).kill)
