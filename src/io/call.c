@@ -54,6 +54,14 @@ static void tell(struct call_waiter *waiter)
     pthread_mutex_unlock(&waiter->mutex);
 }
 
+/* The last one lets the shards end. */
+static void count_out(struct shard_set *shards)
+{
+    if (atomic_fetch_sub(&shards->calls, 1) == 1 && !atomic_load(&shards->takes_calls))
+        for (uint16_t i = 0; i < shards->count; i++)
+            shard_poke(shards->shards[i]);
+}
+
 void call_end(struct call *call, int status)
 {
     struct shard_set *shards = call->shards;
@@ -65,10 +73,26 @@ void call_end(struct call *call, int status)
         tell(waiter);
     else
         call->ended(call);
-    /* The last one lets the shards end. */
-    if (atomic_fetch_sub(&shards->calls, 1) == 1 && !atomic_load(&shards->takes_calls))
-        for (uint16_t i = 0; i < shards->count; i++)
-            shard_poke(shards->shards[i]);
+    count_out(shards);
+}
+
+void calls_hold(struct shard *here)
+{
+    atomic_fetch_add(&here->set->calls, 1);
+}
+
+bool calls_try_hold(struct shard *here)
+{
+    calls_hold(here);
+    if (atomic_load(&here->set->takes_calls))
+        return true;
+    calls_release(here);
+    return false;
+}
+
+void calls_release(struct shard *here)
+{
+    count_out(here->set);
 }
 
 /* ---- waiting ---- */

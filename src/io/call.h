@@ -64,6 +64,13 @@ static inline bool call_is_given_up(const struct call *call)
 /* All calls of a turn together get 200 us. One that finds that they are over goes on in the next turn. */
 bool call_has_time(const struct shard *here);
 
+/* Keep the shards from ending, as a call does, for work that no connection waits for. calls_hold needs something else
+ * that keeps them now, such as a connection; calls_try_hold does not, and is false when the node stops. */
+void calls_hold(struct shard *here);
+MUST_CHECK bool calls_try_hold(struct shard *here);
+/* On any shard. */
+void calls_release(struct shard *here);
+
 /* The turn's part: run what waits. */
 void calls_run(struct shard *shard);
 

@@ -462,6 +462,22 @@ int stream_detach(struct stream *stream, struct transport **transport)
     return fd;
 }
 
+int stream_attach(struct stream *stream, struct shard *shard, int fd, struct transport *transport)
+{
+    const struct stream old = *stream;
+    int rc = stream_open(stream, shard, fd, old.events);
+
+    if (transport && rc == 0)
+        stream_set_transport(stream, transport);
+    else if (transport)
+        transport->ops->free(transport);
+    stream->received_total = old.received_total;
+    stream->sent_total = old.sent_total;
+    stream->receives = old.receives;
+    stream->sends = old.sends;
+    return rc;
+}
+
 void stream_close(struct stream *stream)
 {
     struct transport *transport;

@@ -91,6 +91,9 @@ bool stream_holds_output(const struct stream *stream);
 /* Stop watching and give the socket up, with its transport (or NULL), for a move to another shard. No
  * output may be queued. */
 MUST_CHECK int stream_detach(struct stream *stream, struct transport **transport);
+/* Go on with both (taken) on `shard`; the counters stay. Errors: -errno, and the stream is closed. */
+MUST_CHECK int stream_attach(struct stream *stream, struct shard *shard, int fd,
+                             struct transport *transport);
 /* End the sending side (FIN) once; the peer's remaining input is still read. */
 void stream_shutdown(struct stream *stream);
 

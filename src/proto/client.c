@@ -107,7 +107,10 @@ static void on_step(struct deferred *work, struct shard *shard)
     (void)shard;
     if (client->state <= CLIENT_OPEN) {
         client->is_step_due = false;
-        client_parse_leftover(client);
+        if (client->is_moving)
+            client_move_now(client);
+        else
+            client_parse_leftover(client);
         return;
     }
     while (client->waits == 0 && take_end_step(client))

@@ -38,6 +38,8 @@ struct client_ops {
     /* Handle the first frame of `input` (borrowed) and return its size. 0: the same bytes come again, when more have
      * arrived or after a wait. A frame of any size is gathered in one piece, so the protocol must limit it. */
     size_t (*parse)(struct client *client, struct str input);
+    /* After the frames of one read, before anything else runs. May be NULL. */
+    void (*parsed)(struct client *client);
     /* The result of client_login, already logged. A client that is not admitted is closed after this. `reason` is that
      * of CLIENT_BAD_VHOST. */
     void (*logged_in)(struct client *client, enum client_admission admission, const char *reason);
@@ -85,6 +87,8 @@ struct client {
     struct inquiry *inquiry;
     struct str wanted_vhost; /* heap, during the login */
     const char *mechanism;
+    uint16_t move_to;
+    bool is_moving;
     bool is_step_due;
     bool has_input_end;
     bool has_log_end;
@@ -96,6 +100,8 @@ struct client {
 void client_accept(struct client *client, struct shard *shard, int fd,
                    const struct sockaddr_storage *peer, struct port *port,
                    uint32_t login_timeout_ms);
+/* From ops->parse, before the login: move to another shard, where the frame is parsed again. */
+void client_move(struct client *client, uint16_t shard);
 /* Log in and enter `vhost`; the strings are copied. `password` NULL: `user` is the name in a verified certificate.
  * Input waits until ops->logged_in. identity.client_id, if it was set before, stays. */
 void client_login(struct client *client, struct str user, const struct str *password,

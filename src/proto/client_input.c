@@ -126,6 +126,8 @@ static void close_at_input_end(struct client *client)
 static void parse(struct client *client)
 {
     keep(client, parse_frames(client, unparsed(client)));
+    if (client->ops->parsed)
+        client->ops->parsed(client);
     broker_dispatch(client->broker);
     if (client->state > CLIENT_OPEN)
         return;

@@ -12,6 +12,9 @@ void client_drop(struct client *client);
 void client_schedule(struct client *client);
 void client_dismiss(struct client *client, enum client_dismissal why, const char *reason);
 
+/* client_move.c: at the end of the turn. The caller must not touch the client afterwards. */
+void client_move_now(struct client *client);
+
 /* client_input.c */
 extern const struct stream_events client_stream_events;
 extern const struct flow_ops client_flow_ops;

@@ -56,23 +56,14 @@ static void parse_arrival(struct deferred *work, struct shard *shard)
 
 static void reopen(struct amqp_conn *conn, struct arrival *arrival)
 {
-    struct stream old = conn->stream;
     struct shard *shard = conn->broker->shard;
 
-    if (stream_open(&conn->stream, shard, arrival->fd, &amqp_stream_events) != 0) {
-        if (arrival->transport)
-            arrival->transport->ops->free(arrival->transport);
+    if (stream_attach(&conn->stream, shard, arrival->fd, arrival->transport) != 0) {
         mem_free(arrival->carry);
         mem_free(arrival);
         conn_drop(conn);
         return;
     }
-    if (arrival->transport)
-        stream_set_transport(&conn->stream, arrival->transport);
-    conn->stream.received_total = old.received_total;
-    conn->stream.sent_total = old.sent_total;
-    conn->stream.receives = old.receives;
-    conn->stream.sends = old.sends;
     input_attach(&conn->input, shard, arrival->carry, arrival->carry_len);
     shard_defer(shard, &arrival->deferred, parse_arrival);
 }
