@@ -22,6 +22,11 @@ uint64_t str_hash(struct str s, uint64_t seed)
     return XXH3_64bits_withSeed(s.data ? s.data : "", s.len, seed);
 }
 
+void str_free(struct str s)
+{
+    mem_free((void *)(uintptr_t)s.data);
+}
+
 struct str str_dup(struct str s)
 {
     char *copy = mem_alloc(s.len + 1);

@@ -49,6 +49,8 @@ uint64_t str_hash(struct str s, uint64_t seed);
 
 /* A heap copy with a NUL behind it; the caller frees `.data` with free(). */
 MUST_CHECK struct str str_dup(struct str s);
+/* Free a str whose bytes are on the heap. One without data is fine. */
+void str_free(struct str s);
 
 /* Copy the bytes to `*at`, where there is room for them, and move that behind them. Returns the copy. */
 static inline struct str str_place(struct str s, char **at)

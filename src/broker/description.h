@@ -19,7 +19,8 @@ struct connection_description {
     const struct sockaddr_storage *peer;
     const struct stream *stream;
     struct str client_properties; /* a table */
-    struct str details;           /* a table of columns that only this protocol has */
+    struct str
+        details; /* a table of columns that only this protocol has; valid until the next describe */
     uint32_t heartbeat_s;
     uint32_t frame_max;
     uint32_t channel_max;

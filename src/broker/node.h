@@ -35,6 +35,7 @@ struct queue_names;
 struct requester;
 struct rights_watch;
 struct session;
+struct settings_watcher;
 struct spill_sweep;
 
 /* Of server_properties: the first frame must fit in what every client takes, 4096 bytes. */
@@ -123,6 +124,7 @@ struct node {
     uint32_t home;         /* queue_home of the queues that are here; likewise */
     bool tells_homes;      /* the link shard hears of them (far.h); likewise */
     struct login_service *logins;
+    struct settings_watcher *settings_watcher; /* operation_setting.h; or NULL */
     struct usage_table usage;
     struct log *log;   /* NULL: nothing is kept */
     struct log *spill; /* core/queue/spill.h; or NULL */

@@ -15,12 +15,30 @@ static void barrier_passed_far(struct operation *operation, struct broker_shard 
     operation_send(operation, here, operation->origin, barrier_step);
 }
 
+static void on_retry(struct timer *timer)
+{
+    barrier_step(&CONTAINER_OF(timer, struct barrier, retry)->operation, broker_of(shard_current));
+}
+
+/* A transaction waits only for lower numbers, so two never wait for each other. */
+static bool waits_for_earlier(struct barrier *barrier, struct broker_shard *here)
+{
+    if (!barrier->is_ordered || barrier->transaction == 0 ||
+        transactions_are_over(here, barrier->transaction - 1))
+        return false;
+    timer_init(&barrier->retry, on_retry);
+    timer_start(&here->shard->timers, &barrier->retry, here->shard->now_ms + 1);
+    return true;
+}
+
 /* Between two shards it comes home: only mail from there is behind what the session sent. */
 static void barrier_step(struct operation *operation, struct broker_shard *here)
 {
     struct barrier *barrier = CONTAINER_OF(operation, struct barrier, operation);
     uint16_t next;
 
+    if (waits_for_earlier(barrier, here))
+        return;
     if (far_is_here(here) && here->shard->id != operation->origin) {
         const struct far_question question = {.kind = FAR_BARRIER,
                                               .transaction = barrier->transaction};
@@ -45,7 +63,8 @@ static void barrier_step(struct operation *operation, struct broker_shard *here)
 void barrier_start(struct broker_shard *here, const struct barrier *request)
 {
     struct barrier *barrier = operation_new(here, request, sizeof *request, 0);
+    uint64_t all = barrier->is_ordered ? UINT64_MAX >> (64 - here->node->settings.shards) : 0;
 
-    barrier->shards_left = barrier->session->touched & ~(1ULL << here->shard->id);
+    barrier->shards_left = (barrier->session->touched | all) & ~(1ULL << here->shard->id);
     barrier_step(&barrier->operation, here);
 }

@@ -8,12 +8,14 @@
 struct barrier {
     struct operation operation;
     struct session *session;
+    bool is_ordered; /* its transaction commits behind all of this node that began earlier */
 
     /* transaction.c's: a barrier may end a transaction. */
     uint64_t transaction; /* 0: none */
     bool has_records;     /* something of it may have been staged */
 
     uint64_t shards_left; /* on the way: bit i for shard i */
+    struct timer retry;   /* while it waits for those */
 };
 
 void barrier_start(struct broker_shard *here, const struct barrier *request);

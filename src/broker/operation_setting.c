@@ -95,10 +95,15 @@ static void change_applied(struct operation *operation, struct broker_shard *her
                            const struct catalog_result *result)
 {
     struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
+    struct settings_watcher *watcher = here->node->settings_watcher;
     bool is_policy =
         change->setting.kind == SETTING_POLICY || change->setting.kind == SETTING_OPERATOR_POLICY;
 
     change->status = result->status;
+    if (change->skips_disk)
+        operation_wait_for(operation, here, 0);
+    if (change->status == CATALOG_DONE && watcher)
+        watcher->changed(watcher, here, change);
     if (change->is_deletion && change->setting.kind == SETTING_USER &&
         result->status == CATALOG_DONE)
         operation_after_commit(operation, here, end_user);

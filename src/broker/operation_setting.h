@@ -12,6 +12,7 @@ struct setting_change {
     struct str vhost; /* "" for the settings of the node */
     struct catalog_setting setting;
     bool is_deletion;
+    bool skips_disk; /* it ends when readers see the change, which may not be durable yet */
 
     /* A changed policy on its way through the queues. */
     struct deferred rest;
@@ -20,6 +21,13 @@ struct setting_change {
     /* Results. */
     enum catalog_status status; /* CATALOG_EXISTED is a refusal with SETTING_MUST_BE_NEW only */
     bool was_there;             /* before */
+};
+
+/* Embedded in the service of a protocol that keeps its state in settings. */
+struct settings_watcher {
+    /* This node or another has made the change. May start requests. Thread: the catalog's writer. */
+    void (*changed)(struct settings_watcher *watcher, struct broker_shard *here,
+                    const struct setting_change *change);
 };
 
 /* Another node of the cluster has proposed it: apply it. Thread: the catalog's writer. */

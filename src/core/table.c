@@ -181,6 +181,13 @@ int table_validate(struct str table)
     return is_valid(table, true, TABLE_DEPTH_MAX) ? 0 : ERR_CORRUPT;
 }
 
+uint64_t table_number(struct str table, struct str name)
+{
+    int64_t number;
+
+    return table_find_integer(table, name, &number) ? (uint64_t)number : 0;
+}
+
 size_t table_count(struct str table)
 {
     struct table_iter iter;

@@ -54,6 +54,9 @@ bool table_find_longstr(struct str table, struct str name, struct str *value);
 /* As table_find(), and the entry is of an integer type. */
 bool table_find_integer(struct str table, struct str name, int64_t *value);
 
+/* The same as an unsigned number; 0 when there is no such entry. */
+uint64_t table_number(struct str table, struct str name);
+
 /* Check every entry, nested ones too. 0 exactly when a walk over all of it would never fail and it
  * nests no deeper than TABLE_DEPTH_MAX, else ERR_CORRUPT. Refused as RabbitMQ does: unknown tags
  * ('U', 'C'...), cut values, NaN and infinity. */

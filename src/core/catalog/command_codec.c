@@ -91,6 +91,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
         return has_priorities(&command->queue_declare) ? 3 : 1;
     case CATALOG_SETTING_PUT:
     case CATALOG_SETTING_DELETE:
+        if (command->setting.kind >= SETTING_MQTT_SESSION)
+            return 5;
         return command->setting.kind == SETTING_IMPORT ? 3 : 2;
     }
     return FORMAT_FIRST; /* there is no such command: it cannot be encoded */

@@ -25,20 +25,25 @@ enum setting_kind {
     SETTING_IMPORT =
         12, /* name: a number; commands of an import that are not applied yet (broker/import.h) */
     SETTING_CLUSTER_NODE = 13, /* name: a node of the cluster (cluster/README.md); not in the log */
+    /* Of a vhost (proto/mqtt). */
+    SETTING_MQTT_SESSION = 14,  /* name: the client id; with a second name: a request for it */
+    SETTING_MQTT_RETAINED = 15, /* name: the routing key, second: which piece of the message */
 };
-#define SETTING_KINDS 14U /* numbers are below */
+#define SETTING_KINDS 16U /* numbers are below */
 
 /* Of the entries of a setting's table. Bounds the size of a record. */
 #define SETTING_VALUE_MAX (128U * 1024)
 
 static inline bool setting_kind_is_of_vhost(enum setting_kind kind)
 {
-    return kind >= SETTING_VHOST && kind <= SETTING_OPERATOR_POLICY;
+    return (kind >= SETTING_VHOST && kind <= SETTING_OPERATOR_POLICY) ||
+           kind == SETTING_MQTT_SESSION || kind == SETTING_MQTT_RETAINED;
 }
 
 static inline bool setting_kind_has_second(enum setting_kind kind)
 {
-    return kind == SETTING_TOPIC_PERMISSION || kind == SETTING_PARAMETER;
+    return kind == SETTING_TOPIC_PERMISSION || kind == SETTING_PARAMETER ||
+           kind == SETTING_MQTT_SESSION || kind == SETTING_MQTT_RETAINED;
 }
 
 /* One setting. Immutable. Owner: the catalog. Freed by: the catalog, by way of reclaim. */
