@@ -122,6 +122,7 @@ foreach folder : [
     'broker',
     'proto',
     'proto/amqp091',
+    'proto/mqtt',
     'proto/peer',
     'proto/stomp',
     'links',

@@ -7,6 +7,7 @@
 #include "broker/entry.h"
 #include "main/enabled_plugins.h"
 #include "proto/amqp091/conn.h"
+#include "proto/mqtt/mqtt.h"
 
 #include <errno.h>
 
@@ -26,6 +27,10 @@ static const struct protocol_row {
      "stomp.listeners.tcp.default", "stomp.listeners.ssl.default"},
     {&web_stomp_protocol, "rabbitmq_web_stomp", FIELD(web_stomp), FIELD(stomp),
      "web_stomp.tcp.port", "web_stomp.ssl.port"},
+    {&mqtt_protocol, "rabbitmq_mqtt", FIELD(mqtt_ports), FIELD(mqtt), "mqtt.listeners.tcp.default",
+     "mqtt.listeners.ssl.default"},
+    {&web_mqtt_protocol, "rabbitmq_web_mqtt", FIELD(web_mqtt), FIELD(mqtt), "web_mqtt.tcp.port",
+     "web_mqtt.ssl.port"},
 };
 
 /* The listeners of one row, in the same form for TCP and WebSocket. */

@@ -12,6 +12,7 @@
 #include "main/control.h"
 #include "main/definitions_file.h"
 #include "main/store.h"
+#include "proto/mqtt/mqtt.h"
 #include "proto/peer/peers.h"
 
 #include <errno.h>
@@ -156,6 +157,7 @@ static int serve_clients(struct node *node, struct definitions_file *definitions
     node_follow_divisions(node);
     preparation->run(preparation->context, node);
     peers_await(node, LINKS_MS);
+    mqtt_service_start(node);
     rc = node_serve(node);
     if (rc != 0) {
         preparation->run(preparation->context, NULL);
@@ -177,6 +179,7 @@ static int serve(struct node *node, const struct settings *settings,
         return rc;
     rc = disk_watch_start(node, settings->data_dir, &out->watch);
     control_start(node);
+    mqtt_service_init(node, &settings->mqtt);
     if (seat->cookie)
         peers_start(node, seat->cookie);
     if (rc == 0)
@@ -239,6 +242,7 @@ int served_node_start(const struct settings *settings, struct str name,
         return 0;
     }
     agreed_close(seat->agreed);
+    mqtt_service_fini(node);
     node_free(node);
     *out = (struct served_node){0};
     return rc;
@@ -253,6 +257,7 @@ int served_node_stop(struct served_node *self, const char *directory)
     if (self->node->agreed)
         cluster_state_save(directory, self->node);
     agreed_close(self->node->agreed);
+    mqtt_service_fini(self->node);
     node_free(self->node);
     *self = (struct served_node){0};
     return rc;

@@ -338,12 +338,25 @@ static bool take_loopback(struct settings *settings, const struct config_item *i
 
 /* ---- fields ---- */
 
+static const char *choices_of(const struct setting_key *key, char *text, size_t cap)
+{
+    size_t len = 0;
+
+    for (size_t i = 0; i < value_word_count && len < cap; i++)
+        if (strcmp(value_words[i].name, key->name) == 0)
+            len += (size_t)snprintf(text + len, cap - len, "%s%s", len ? " or " : "",
+                                    value_words[i].word);
+    return text;
+}
+
 /* What a value must be, as words behind "must be". */
 static const char *expected(const struct setting_key *key, char *text, size_t cap)
 {
     switch (key->type) {
     case SETTING_BOOL:
         return "true or false";
+    case SETTING_ENUM:
+        return choices_of(key, text, cap);
     case SETTING_LIMIT:
         snprintf(text, cap, "infinity, or a number from %llu on", (unsigned long long)key->least);
         return text;
@@ -409,6 +422,7 @@ static bool take_value(struct settings *settings, const struct setting_key *key,
     case SETTING_LIMIT:
         *(uint64_t *)field = NO_LIMIT;
         return strcmp(text, "infinity") == 0 || take_number(text, key, field);
+    case SETTING_ENUM:
     case SETTING_NUMBER32:
     case SETTING_BYTES32:
         if (!take_word(text, key, &number) &&
@@ -460,7 +474,7 @@ static int refuse_later(const struct config_item *item, const char *feature, str
 static int refuse_value(const struct config_item *item, const struct setting_key *key,
                         struct lines *errors)
 {
-    char text[80];
+    char text[160];
 
     config_complain(errors, item->file, item->line, "'%.*s' must be %s, not '%.*s'",
                     STR_ARG(item->key), expected(key, text, sizeof text), STR_ARG(item->value));
@@ -504,6 +518,9 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .data_dir = "data",
         .spin_us = 50,
         .segment_bytes = 64ULL << 20,
+        .mqtt_ports = TCP_PORTS_DEFAULT(1883),
+        .web_mqtt = WEB_PORTS_DEFAULT(15675),
+        .mqtt = MQTT_SETTINGS_DEFAULT,
         .management = {.port = 15672},
         .http_policy = {.cors_max_age_s = 1800},
         .metrics = {.port = 15692},
@@ -541,6 +558,8 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
     if (cluster_settings_take(settings, errors) != 0)
         rc = ERR_USAGE;
     allow_named_user(settings);
+    if (settings->mqtt.subscription_ttl_ms != 0)
+        settings->mqtt.session_expiry_max_s = (uint32_t)(settings->mqtt.subscription_ttl_ms / 1000);
     settings->segment_bytes = settings->segment_bytes / 4096 * 4096;
     return rc;
 }

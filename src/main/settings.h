@@ -16,6 +16,7 @@
 #include "io/tls.h"
 #include "main/port_settings.h"
 #include "proto/stomp/stomp.h"
+#include "proto/mqtt/settings.h"
 
 #include <stdbool.h>
 
@@ -39,6 +40,11 @@ struct settings {
     struct discovery_settings formation;
     struct str cluster_tags; /* a table */
     struct str node_tags;    /* likewise */
+
+    /* MQTT. */
+    struct tcp_ports mqtt_ports;
+    struct web_ports web_mqtt;
+    struct mqtt_settings mqtt;
 
     /* AMQP. */
     const char *address; /* for listeners that name none; NULL: all */

@@ -20,6 +20,7 @@
     {                                                                                              \
         name, KEY_WORKS, NULL, SETTING_TEXT, offsetof(struct settings, field), 0, 0, &rule         \
     }
+#define ENUM(name, field) WORKS(name, SETTING_ENUM, field, 1, 0) /* no number is in this range */
 #define LIMIT(name, field, least) WORKS(name, SETTING_LIMIT, limits.field, least, SIZE_MAX_BYTES)
 #define FORMATION(name, type, field, least, most)                                                  \
     WORKS("cluster_formation." name, type, formation.field, least, most)
@@ -158,6 +159,40 @@ const struct setting_key setting_keys[] = {
     LIMIT("cluster_exchange_limit", exchanges_max, 0),
     LATER("session_max_per_connection", "AMQP 1.0"),
     LATER("link_max_per_session", "AMQP 1.0"),
+
+    /* MQTT. */
+    TCP_PORTS("mqtt", mqtt_ports),
+    WEB_PORTS("web_mqtt", web_mqtt),
+    WORKS("mqtt.vhost", SETTING_TEXT, mqtt.vhost, 0, 255),
+    WORKS("mqtt.exchange", SETTING_TEXT, mqtt.exchange, 0, 255),
+    WORKS("mqtt.allow_anonymous", SETTING_BOOL, mqtt.allows_anonymous, 0, 0),
+    WORKS("mqtt.default_user", SETTING_TEXT, mqtt.default_user, 0, 255),
+    WORKS("mqtt.default_pass", SETTING_TEXT, mqtt.default_password, 0, 0),
+    WORKS("mqtt.ignore_colons_in_username", SETTING_BOOL, mqtt.ignores_colons, 0, 0),
+    WORKS("mqtt.login_timeout", SETTING_NUMBER32, mqtt.login_timeout_ms, 1, UINT32_MAX),
+    WORKS("mqtt.disconnect_on_unauthorized", SETTING_BOOL, mqtt.disconnects_unauthorized, 0, 0),
+    WORKS("mqtt.ssl_cert_login", SETTING_BOOL, mqtt.has_certificate_login, 0, 0),
+    ENUM("mqtt.ssl_cert_client_id_from", mqtt.client_id_from),
+    ENUM("mqtt.ssl_cert_login_san_type", mqtt.san_type),
+    WORKS("mqtt.ssl_cert_login_san_index", SETTING_NUMBER32, mqtt.san_index, 0, 255),
+    WORKS("mqtt.max_session_expiry_interval_seconds", SETTING_NUMBER32, mqtt.session_expiry_max_s,
+          0, MQTT_NEVER),
+    WORKS("mqtt.subscription_ttl", SETTING_NUMBER, mqtt.subscription_ttl_ms, 1,
+          MQTT_NEVER * 1000ULL),
+    ENUM("mqtt.durable_queue_type", mqtt.has_quorum_queues),
+    WORKS("mqtt.prefetch", SETTING_NUMBER32, mqtt.prefetch, 0, 65535),
+    WORKS("mqtt.mailbox_soft_limit", SETTING_NUMBER32, mqtt.qos0_backlog_max, 0, INT32_MAX),
+    WORKS("mqtt.max_packet_size_unauthenticated", SETTING_BYTES32, mqtt.connect_max_bytes, 1,
+          268435455),
+    WORKS("mqtt.max_packet_size_authenticated", SETTING_BYTES32, mqtt.packet_max_bytes, 1,
+          268435455),
+    WORKS("mqtt.topic_alias_maximum", SETTING_NUMBER32, mqtt.aliases_max, 0, 65535),
+    WORKS("mqtt.sparkplug", SETTING_BOOL, mqtt.sparkplug, 0, 0),
+    ENUM("mqtt.retained_message_store", mqtt.keeps_retained),
+    TUNING("mqtt.retained_message_store_dets_sync_interval"),
+    WORKS("mqtt.max_retained_bytes", SETTING_SIZE, mqtt.retained_max_bytes, 0, SIZE_MAX_BYTES),
+    WORKS("mqtt.sys_interval", SETTING_NUMBER32, mqtt.sys_interval_s, 0, 86400),
+    LATER("mqtt.message_interceptors.*", "message interceptors"),
 
     /* TLS. */
     WORKS("listeners.ssl", SETTING_LISTENER, amqp.tls, 0, 0),
@@ -493,8 +528,6 @@ const struct setting_key setting_keys[] = {
     WORKS("tracing.dir", SETTING_TEXT, traces_dir, 0, 0),
     TUNING("tracing.username"), /* a trace needs no login */
     TUNING("tracing.password"),
-    LATER("mqtt.*", "MQTT"),
-    LATER("web_mqtt.*", "MQTT"),
     LATER("amqp1_0.*", "AMQP 1.0"),
     LATER("shovel.*", "shovels"),
     LATER("federation.*", "federation"),
@@ -543,6 +576,20 @@ const struct value_word value_words[] = {
     {"consumer_timeout", "undefined", 0},
     {"consumer_timeout", "infinity", 0},
     {"auth_ldap.timeout", "infinity", 10000}, /* nobody waits for ever */
+    {"mqtt.max_session_expiry_interval_seconds", "infinity", MQTT_NEVER},
+    {"mqtt.subscription_ttl", "undefined", MQTT_NEVER * 1000ULL},
+    {"mqtt.durable_queue_type", "classic", false},
+    {"mqtt.durable_queue_type", "quorum", true},
+    {"mqtt.retained_message_store", "rabbit_mqtt_retained_msg_store_dets", true},
+    {"mqtt.retained_message_store", "rabbit_mqtt_retained_msg_store_ets", true},
+    {"mqtt.retained_message_store", "rabbit_mqtt_retained_msg_store_noop", false},
+    {"mqtt.ssl_cert_client_id_from", "distinguished_name", MQTT_ID_FROM_SUBJECT},
+    {"mqtt.ssl_cert_client_id_from", "subject_alternative_name", MQTT_ID_FROM_SAN},
+    {"mqtt.ssl_cert_login_san_type", "dns", TLS_SAN_DNS},
+    {"mqtt.ssl_cert_login_san_type", "ip", TLS_SAN_IP},
+    {"mqtt.ssl_cert_login_san_type", "email", TLS_SAN_EMAIL},
+    {"mqtt.ssl_cert_login_san_type", "uri", TLS_SAN_URI},
+    {"mqtt.ssl_cert_login_san_type", "other_name", TLS_SAN_OTHER},
 };
 
 const size_t value_word_count = ARRAY_LEN(value_words);

@@ -11,6 +11,7 @@ enum setting_type {
     SETTING_TEXT,  /* of at most `most` bytes, if that is not 0 */
     SETTING_WORDS, /* a text to which each item adds a word, with a space between */
     SETTING_BOOL,
+    SETTING_ENUM,   /* uint32_t: one of its value_words */
     SETTING_NUMBER, /* uint64_t, from `least` to `most` */
     SETTING_NUMBER32,
     SETTING_BYTES32,  /* likewise, or with KB or MB, which are 1024 and 1024 * 1024 here */

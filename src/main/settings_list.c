@@ -48,6 +48,14 @@ static bool is_secret(const char *key)
     return last && (strcmp(last, ".password") == 0 || strcmp(last, ".acl_token") == 0);
 }
 
+static const char *word_of(const struct setting_key *key, uint32_t number)
+{
+    for (size_t i = 0; i < value_word_count; i++)
+        if (strcmp(value_words[i].name, key->name) == 0 && value_words[i].number == number)
+            return value_words[i].word;
+    return "";
+}
+
 static void add_value(struct text *text, const struct setting_key *key,
                       const struct settings *settings)
 {
@@ -60,10 +68,14 @@ static void add_value(struct text *text, const struct setting_key *key,
         string = *(const char *const *)field;
         if (key->field == offsetof(struct settings, default_password) ||
             key->field == offsetof(struct settings, stomp.default_password) ||
+            key->field == offsetof(struct settings, mqtt.default_password) ||
             key->field == offsetof(struct settings, anonymous_password) ||
             (string && is_secret(key->name)))
             string = "(hidden)";
         add(text, "%s", string ? string : "");
+        return;
+    case SETTING_ENUM:
+        add(text, "%s", word_of(key, *(const uint32_t *)field));
         return;
     case SETTING_BOOL:
         add(text, "%s", *(const bool *)field ? "true" : "false");

@@ -177,6 +177,7 @@ int tls_options_take(struct settings *settings, struct lines *errors)
 {
     struct reading readings[] = {
         {settings, STR("ssl_options"), &settings->tls},
+        {settings, STR("web_mqtt.ssl"), &settings->web_mqtt.http.tls},
         {settings, STR("management.ssl"), &settings->management.tls},
         {settings, STR("prometheus.ssl"), &settings->metrics.tls},
         {settings, STR("web_stomp.ssl"), &settings->web_stomp.http.tls},

@@ -220,7 +220,7 @@ void get_connections_of_user(struct request *request)
 
 void get_connections_of_protocol(struct request *request)
 {
-    static const char *const protocols[] = {"amqp", "mqtt", "stomp"};
+    static const char *const protocols[] = {"amqp", "mqtt", "web-mqtt", "stomp"};
 
     for (size_t i = 0; i < ARRAY_LEN(protocols); i++)
         if (str_equals(request->names[0], str_from_c(protocols[i]))) {

@@ -119,13 +119,17 @@ static json_t *as_json(json_t *value)
     return string;
 }
 
-/* "AMQP 0-9-1" is {0,9,1} here. Takes `value`. */
+/* "AMQP 0-9-1" is {0,9,1} here, and "MQTT 5-0" is {'MQTT',{5,0}}. Takes `value`. */
 static json_t *protocol_version(json_t *value)
 {
     const char *protocol = json_string_value(value);
+    int digits = (int)strcspn(protocol, "0123456789");
     char text[40];
 
-    snprintf(text, sizeof text, "{%s}", protocol + strcspn(protocol, "0123456789"));
+    if (strstr(protocol, "MQTT"))
+        snprintf(text, sizeof text, "{'%.*s',{%s}}", digits - 1, protocol, protocol + digits);
+    else
+        snprintf(text, sizeof text, "{%s}", protocol + digits);
     for (char *at = text; *at; at++)
         if (*at == '-')
             *at = ',';

@@ -2,6 +2,26 @@
 /* The commands that show or end what is live: connections, channels, consumers. */
 #include "main/ctl/commands.h"
 
+#include "main/ctl/tools.h"
+
+#include <stdio.h>
+
+#define MQTT_COLUMNS                                                                               \
+    "client_id conn_name=name connection=pid connection_state=state protocol user vhost host "     \
+    "port "                                                                                        \
+    "peer_host peer_port ssl ssl_protocol ssl_key_exchange ssl_cipher ssl_hash keepalive=timeout " \
+    "clean_sess session_expiry exchange prefetch will_defined subscriptions messages_unconfirmed " \
+    "messages_unacknowledged"
+
+/* Scripts for RabbitMQ 3 call it before they remove a node. */
+static int decommission_mqtt_node(struct invocation *invocation, const struct command *command)
+{
+    (void)invocation;
+    (void)command;
+    puts("Nothing to do: MQTT client ids have no list of nodes of their own.");
+    return 0;
+}
+
 static const struct command commands[] = {
     {.name = "list_connections",
      .usage = "[<column> ...]",
@@ -16,6 +36,31 @@ static const struct command commands[] = {
          "auth_mechanism user vhost timeout frame_max channel_max client_properties connected_at "
          "recv_oct recv_cnt send_oct send_cnt send_pend",
      .help = "who is connected"},
+    {.name = "list_mqtt_connections",
+     .usage = "[<column> ...]",
+     .most = ARGUMENTS_MAX,
+     .banner = "Listing MQTT connections ...",
+     .method = "GET",
+     .path = "/api/protocols/mqtt/connections",
+     .columns = "client_id conn_name=name",
+     .more_columns = MQTT_COLUMNS,
+     .help = "who is connected over MQTT"},
+    {.name = "list_web_mqtt_connections",
+     .usage = "[<column> ...]",
+     .most = ARGUMENTS_MAX,
+     .banner = "Listing Web MQTT connections ...",
+     .method = "GET",
+     .path = "/api/protocols/web-mqtt/connections",
+     .columns = "client_id conn_name=name",
+     .more_columns = MQTT_COLUMNS,
+     .help = "who is connected over Web MQTT"},
+    {.name = "decommission_mqtt_node",
+     .tools = TOOL_CTL,
+     .usage = "<node>",
+     .least = 1,
+     .most = 1,
+     .run = decommission_mqtt_node,
+     .help = "not needed here: forget_cluster_node is enough"},
     {.name = "list_stomp_connections",
      .usage = "[<column> ...]",
      .most = ARGUMENTS_MAX,

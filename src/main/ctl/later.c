@@ -21,7 +21,6 @@ static const struct {
      "list_stream_connections list_stream_consumers list_stream_publishers"},
     {"shovels", TOOL_CTL | TOOL_DIAGNOSTICS, "shovel_status restart_shovel delete_shovel"},
     {"federation", TOOL_CTL | TOOL_DIAGNOSTICS, "federation_status restart_federation_link"},
-    {"MQTT", TOOL_CTL | TOOL_DIAGNOSTICS, "list_mqtt_connections decommission_mqtt_node"},
     {"streams", TOOL_STREAMS | TOOL_QUEUES | TOOL_DIAGNOSTICS, "stream_status"},
     {"TLS", TOOL_DIAGNOSTICS,
      "certificates check_certificate_expiration cipher_suites tls_versions"},

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writing, trimming and reading the stored state of QoS 2. */
+#include "proto/mqtt/qos2.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "broker/operation_consume.h"
+#include "broker/transaction.h"
+#include "proto/mqtt/conn.h"
+#include "core/image.h"
+#include "proto/mqtt/queues.h"
+
+/* The body of a state: this version u8 | the received ids (id_set.h) | the flights (flights.h). */
+#define STATE_VERSION 1
+#define STATE_MAX (128U * 1024U)
+
+static bool is_lasting(const struct mqtt_conn *conn)
+{
+    return conn->session->record.expiry_s > 0;
+}
+
+static struct str queue_name(const struct mqtt_conn *conn, struct mqtt_name *out)
+{
+    return mqtt_queue_name(conn->client_id, conn->session->record.variant, MQTT_QUEUE_QOS2, out);
+}
+
+/* The queue is the broker's own matter: a user who may only publish needs no permission for it. */
+static struct operation begin_request(struct mqtt_conn *conn, operation_step done)
+{
+    client_wait(&conn->client);
+    conn->qos2.is_busy = true;
+    return (struct operation){.done = done, .context = conn};
+}
+
+/* False: it has failed. Then `is_busy` stays, so nothing more is stored. */
+static bool end_request(const struct operation *operation)
+{
+    struct mqtt_conn *conn = operation->context;
+
+    client_go_on(&conn->client);
+    if (operation->refusal.code != 0) {
+        mqtt_fail(conn, MQTT_UNAVAILABLE, "the state of QoS 2 is not available: %s",
+                  operation->refusal.text);
+        return false;
+    }
+    conn->qos2.is_busy = false;
+    mqtt_schedule(conn);
+    return true;
+}
+
+/* ---- reading and trimming ---- */
+
+static void read_state(struct mqtt_conn *conn, struct message *message)
+{
+    size_t size = MIN(message->body_bytes, STATE_MAX);
+    struct writer w = writer_of(mem_alloc(size + 1), size);
+    struct body_reader reader = {.message = message};
+    struct cursor in;
+    struct str part;
+
+    while (body_next(&reader, &part))
+        writer_str(&w, part);
+    in = cursor_of(w.start, writer_len(&w));
+    if (cursor_u8(&in) != STATE_VERSION)
+        in.failed = true;
+    id_set_read(&conn->qos2.received, &in);
+    flights_read(&conn->outbox.flights, &in);
+    if (!cursor_is_done(&in))
+        mqtt_fail(conn, MQTT_UNAVAILABLE,
+                  "the state of QoS 2 is unreadable; start a clean session");
+    mem_free(w.start);
+}
+
+/* Returns whether the queue needs another look. */
+static bool take_state(struct mqtt_conn *conn, struct get *get, struct broker_shard *here)
+{
+    const struct ledger_run run = {.position = get->position, .queue = get->queue, .count = 1};
+    bool is_newest = get->message_count == 0;
+
+    if (is_newest && !conn->qos2.is_loaded)
+        read_state(conn, &get->message);
+    message_unref(here->shard, &here->queues.descriptors, &get->message);
+    session_settle_run(&conn->channel, &run, is_newest ? QUEUE_SETTLE_RETURN : QUEUE_SETTLE_ACK);
+    return !is_newest;
+}
+
+static void on_loaded(struct operation *operation, struct broker_shard *here)
+{
+    struct get *get = CONTAINER_OF(operation, struct get, operation);
+    struct mqtt_conn *conn = operation->context;
+
+    if (end_request(operation))
+        conn->qos2.is_loaded = !get->found || !take_state(conn, get, here);
+}
+
+/* A refusal may have changed the ids meanwhile. That must be stored also when the connection ends. */
+static void on_trimmed(struct operation *operation, struct broker_shard *here)
+{
+    struct get *get = CONTAINER_OF(operation, struct get, operation);
+
+    if (end_request(operation) && get->found)
+        take_state(operation->context, get, here);
+    mqtt_qos2_commit(operation->context);
+}
+
+static void get_oldest(struct mqtt_conn *conn, operation_step done)
+{
+    struct mqtt_name name;
+    const struct get request = {.operation = begin_request(conn, done),
+                                .vhost = conn->channel.vhost,
+                                .queue_name = queue_name(conn, &name)};
+
+    get_start(conn->client.broker, &request);
+}
+
+int mqtt_qos2_load(struct mqtt_conn *conn)
+{
+    conn->qos2.is_loaded |= !mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2);
+    if (conn->qos2.is_loaded)
+        return 0;
+    get_oldest(conn, on_loaded);
+    return ERR_AGAIN;
+}
+
+/* ---- writing ---- */
+
+static void on_declared(struct operation *operation, struct broker_shard *here)
+{
+    (void)here;
+    end_request(operation);
+}
+
+int mqtt_qos2_prepare(struct mqtt_conn *conn)
+{
+    struct operation operation;
+    struct mqtt_name name;
+
+    if (!is_lasting(conn) || conn->qos2.has_transaction ||
+        mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2))
+        return 0;
+    operation = begin_request(conn, on_declared);
+    mqtt_queue_declare_durable(conn, queue_name(conn, &name), &operation);
+    return ERR_AGAIN;
+}
+
+void mqtt_qos2_note_change(struct mqtt_conn *conn)
+{
+    conn->qos2.is_changed |= is_lasting(conn);
+}
+
+void mqtt_qos2_begin(struct mqtt_conn *conn)
+{
+    mqtt_qos2_note_change(conn);
+    if (!conn->qos2.is_changed || conn->qos2.has_transaction)
+        return;
+    conn->qos2.has_transaction = true;
+    transaction_begin(&conn->channel);
+}
+
+static void publish_state(struct mqtt_conn *conn, const struct queue_record *queue)
+{
+    static const uint8_t persistent[] = {CONTENT_HAS_DELIVERY_MODE >> 8, 0, CONTENT_PERSISTENT};
+    struct message_draft draft = {.routing_key = queue->name,
+                                  .properties = str_of(persistent, sizeof persistent)};
+    struct broker_shard *here = conn->client.broker;
+    size_t room =
+        1 + id_set_size(&conn->qos2.received) + FLIGHT_BYTES * conn->outbox.flights.ring.count;
+    struct writer w = writer_of(mem_alloc(room), room);
+    struct message image;
+
+    writer_u8(&w, STATE_VERSION);
+    id_set_write(&conn->qos2.received, &w);
+    flights_write(&conn->outbox.flights, &w);
+    draft.body = str_of(w.start, writer_len(&w));
+    image = image_new(here->shard, &here->queues.descriptors, &draft);
+    image.flags |= MESSAGE_PERSISTENT;
+    conn->channel.is_confirming = false;
+    session_publish_to(&conn->channel, &queue->ref, 1, &image);
+    mem_free(w.start);
+}
+
+static void on_committed(struct operation *operation, struct broker_shard *here)
+{
+    struct mqtt_conn *conn = operation->context;
+
+    (void)here;
+    if (!end_request(operation))
+        return;
+    conn->qos2.committed = conn->qos2.written;
+    get_oldest(conn, on_trimmed);
+}
+
+/* Queues deliver a message before its publisher's transaction is committed. If a crash undid that transaction after we
+ * sent the message, the publisher would repeat it. So our commit is ordered behind all that began earlier. */
+void mqtt_qos2_commit(struct mqtt_conn *conn)
+{
+    struct mqtt_qos2 *qos2 = &conn->qos2;
+    const struct queue_record *queue;
+    struct barrier barrier;
+
+    if (LIKELY(!qos2->is_changed) || qos2->is_busy || mqtt_qos2_prepare(conn) != 0)
+        return;
+    mqtt_qos2_begin(conn);
+    queue = mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2);
+    if (queue) /* else it was just deleted, and trimming closes the connection */
+        publish_state(conn, queue);
+    qos2->written++;
+    qos2->is_changed = qos2->has_transaction = false;
+    barrier = (struct barrier){.operation = begin_request(conn, on_committed),
+                               .session = &conn->channel,
+                               .is_ordered = conn->outbox.admitted > 0};
+    transaction_end(&conn->channel, &barrier);
+    barrier_start(conn->client.broker, &barrier);
+}
+
+void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id)
+{
+    bool is_known = id_set_has(&conn->qos2.received, id);
+
+    if (is_known)
+        mqtt_qos2_note_change(conn);
+    id_set_remove(&conn->qos2.received, id);
+    mqtt_acks_add(conn, MQTT_PUBCOMP, id, is_known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND);
+}

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Exactly once: the packet identifiers of QoS 2 outlive a connection and a crash. */
+#ifndef TOKKI_MQTT_QOS2_H
+#define TOKKI_MQTT_QOS2_H
+
+#include "proto/mqtt/id_set.h"
+
+/* A lasting session keeps the ids of both directions as one message, the state, in a queue of its own. A transaction
+ * publishes the new state together with what it speaks of, and the client is told after the commit:
+ *
+ *     PUBLISH comes   { publish the message, state has the id }        then PUBREC
+ *     PUBREL comes    { state lacks the id }                           then PUBCOMP
+ *     a delivery      { state has id and token }                       then PUBLISH
+ *     PUBREC comes    { acknowledge the delivery, state has the id }   then PUBREL
+ *
+ * All packets of one read share a transaction, and the connection waits for its commit. Older states are removed after
+ * it; the newest in the queue counts. Other sessions keep the ids in memory and wait for nothing. */
+
+struct mqtt_conn;
+
+/* Owner: the connection. Thread: its shard. */
+struct mqtt_qos2 {
+    struct id_set
+        received; /* published by the client and not released; the other direction is in flights.h */
+    uint64_t written; /* states so far */
+    uint64_t committed;
+    bool is_loaded;
+    bool is_changed;      /* since the last state */
+    bool is_busy;         /* a request is under way */
+    bool has_transaction; /* only during a parse */
+};
+
+/* The value of `committed` from which on all changes so far are safe. */
+static inline uint64_t mqtt_qos2_needed(const struct mqtt_qos2 *qos2)
+{
+    return qos2->written + qos2->is_changed;
+}
+
+/* Steps (conn.h): read the stored state; declare its queue. */
+MUST_CHECK int mqtt_qos2_load(struct mqtt_conn *conn);
+MUST_CHECK int mqtt_qos2_prepare(struct mqtt_conn *conn);
+
+void mqtt_qos2_note_change(struct mqtt_conn *conn);
+/* The same, and what this parse publishes and settles from now on is atomic with the change. */
+void mqtt_qos2_begin(struct mqtt_conn *conn);
+/* Store the state if it has changed. */
+void mqtt_qos2_commit(struct mqtt_conn *conn);
+
+/* PUBREL */
+void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id);
+
+#endif

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The topics $SYS/broker/...: figures of this node, sent with QoS 0 to who subscribes to them. */
+#ifndef TOKKI_MQTT_SYS_H
+#define TOKKI_MQTT_SYS_H
+
+#include "io/timer.h"
+
+struct mqtt_conn;
+
+/* The subscriptions have changed: send the figures now and from then on, if any of them asks for that. */
+void mqtt_sys_watch(struct mqtt_conn *conn);
+void mqtt_sys_on_timer(struct timer *timer);
+
+#endif
