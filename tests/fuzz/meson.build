@@ -21,6 +21,7 @@ fuzzers += {
   'frames': files('frames/fuzz_frames.c'),
   'links': files('links/fuzz_links.c'),
   'methods': files('methods/fuzz_methods.c'),
+  'mqtt': files('mqtt/fuzz_mqtt.c'),
   'properties': files('properties/fuzz_properties.c'),
   'requests': files('requests/fuzz_requests.c'),
   'stomp': files('stomp/fuzz_stomp.c'),

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+# Messages cross between MQTT and AMQP 0-9-1 with RabbitMQ's mapping.
+from mqtt_brokers import *
+
+if PEER == "mosquitto":
+    skip("needs AMQP")
+b = any_broker()
+ch = connect(port=b.port if PEER == "tokkimq" else int(os.environ["ORACLE_AMQP_PORT"])).channel(1)
+
+
+@check
+def from_mqtt():
+    root, queue, c = unique(), ch.queue(), b.client()
+    ch.bind(queue, "amq.topic", f"{root}.*")
+    ch.consume(queue, no_ack=True)
+    c.publish(
+        f"{root}/a",
+        "hello",
+        content_type="text/plain",
+        correlation=b"7",
+        response_topic="r/1",
+        user=[("k", "v")],
+        expiry=600,
+    )
+    got = ch.delivery()
+    eq((got.routing_key, got.body), (f"{root}.a", b"hello"))
+    headers = {"k": "v", "x-reply-to-topic": "r.1"}
+    wanted = {
+        "delivery_mode": 2,
+        "content_type": "text/plain",
+        "correlation_id": "7",
+        "expiration": "600000",
+        "headers": headers,
+    }
+    eq({name: got.props.get(name) for name in wanted}, wanted)
+    c.publish(f"{root}/a", qos=0)
+    eq(ch.delivery().props["delivery_mode"], 1)
+
+
+@check
+def to_mqtt():
+    root, body = unique(), os.urandom(400_000)
+    c = b.client().subscribe(f"{root}/+")
+    headers = {"a": "text", "b": 7, "c": True, "d": {"nested": 1}, "x-reply-to-topic": "r.1"}
+    ch.publish(
+        "amq.topic",
+        f"{root}.a",
+        body,
+        {"delivery_mode": 2, "content_type": "a/b", "correlation_id": "7", "headers": headers},
+    )
+    m = c.receive()
+    eq((m.topic, m.qos, m.payload == body), (f"{root}/a", 1, True))
+    user = [("a", "text"), ("b", "7"), ("c", "true")]
+    eq(m.props, {"content_type": "a/b", "correlation": b"7", "response_topic": "r/1", "user": user})
+    ch.publish("amq.topic", f"{root}.a", b"transient")
+    eq(c.receive().qos, 0)
+
+
+@ours
+def amqp_cannot_forge_or_break_a_topic():
+    root = unique()
+    c = b.client().subscribe(f"{root}/#")
+    ch.publish("amq.topic", f"{root}.#", b"", {"delivery_mode": 2})
+    forged = {"x-mqtt-topic": Tagged("x", b"other"), "x-mqtt-properties": Tagged("x", b"\xff")}
+    ch.publish("amq.topic", root, b"", {"headers": forged})
+    m = c.receive()
+    eq((m.topic, m.props), (root, {}))
+
+
+@ours
+def a_full_queue_refuses():
+    topic, queue = unique(), ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+    ch.bind(queue, "amq.topic", topic)
+    c, old = b.lasting(), b.client(version=4)
+    c.ids = itertools.repeat(1)
+    eq([c.publish(topic, "a"), c.publish(topic, "b"), c.publish(topic, "c", 2)], [0, 0x97, 0x97])
+    old.write(old.publish_packet(topic, "d", 1, 99))
+    old.publish("elsewhere")  # the first PUBACK is for this one
+    eq(ch.get(queue).body, b"a")
+    eq(c.publish(topic, "e", 2), 0)
+    eq(ch.get(queue).body, b"e")
+
+
+@ours
+def a_deleted_queue_ends_its_connection():
+    c = b.lasting().subscribe(unique())
+    ch.rpc("queue.delete", queue=f"mqtt-subscription-{c.id}qos1")
+    c.ends()
+
+
+@ours
+def a_session_from_imported_definitions():
+    id = unique()
+    ch.bind(ch.queue(f"mqtt-subscription-{id}qos1", exclusive=False, durable=True), "amq.topic", id)
+    c = b.lasting(id)
+    c.publish(id, "a")
+    c.gets("a")
+    eq((c.connack.present, c.unsubscribe(id)), (True, [0]))
+
+
+@check
+def amqp_ends():
+    ch.c.close()
+
+
+run(b)

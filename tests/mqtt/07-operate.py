@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+# Users, vhosts, permissions, TLS, settings, listings and the plugin's switch.
+from certificates import Authority
+from mqtt_brokers import *
+
+authority, tls_port = Authority(), free_port()
+certificate, key = authority.sign("server")
+b = MqttNode(
+    f"""
+mqtt.listeners.ssl.default = {tls_port}
+ssl_options.cacertfile = {authority.file}
+ssl_options.certfile = {certificate}
+ssl_options.keyfile = {key}
+ssl_options.verify = verify_peer
+ssl_cert_login_from = common_name
+mqtt.ssl_cert_login = true
+mqtt.ssl_cert_client_id_from = subject_alternative_name
+"""
+)
+ALL = {"configure": ".*", "write": ".*", "read": ".*"}
+ANN = ("ann", "secret")
+b.api.put("/vhosts/farm")
+b.api.put("/users/ann", {"password": "secret", "tags": ""})
+for vhost in "%2F", "farm":
+    b.api.put(f"/permissions/{vhost}/ann", ALL)
+
+
+def listed(c):
+    return next(row for row in b.api.get("/connections") if row["client_properties"].get("client_id") == c.id)
+
+
+@check
+def logins():
+    b.client(login=("ann", "wrong"), reason=0x86).ends()
+    b.client(version=4, login=("ann",), reason=4).ends()
+    b.client(version=4, login=("nowhere:ann", "secret"), reason=5).ends()
+    b.api.put("/vhost-limits/farm/max-connections", {"value": 0})
+    b.client(login=("farm:ann", "secret"), reason=0x97).ends()
+    b.api.delete("/vhost-limits/farm/max-connections")
+
+
+@check
+def vhosts_are_apart():
+    farm, home = b.client("same", login=("farm:ann", "secret")), b.client("same", login=ANN)
+    farm.publish("field", "a", retain=True)
+    home.subscribe("#").quiet()
+    b.api.put("/global-parameters/mqtt_port_to_vhost_mapping", {"value": {str(b.mqtt_port): "farm"}})
+    b.client(login=ANN).subscribe("#").gets("a")
+    b.api.delete("/global-parameters/mqtt_port_to_vhost_mapping")
+    b.api.delete("/vhosts/farm")
+    farm.ends(0x98)
+    b.api.put("/vhosts/farm")
+    b.api.put("/permissions/farm/ann", ALL)
+    b.client(login=("farm:ann", "secret")).subscribe("#").quiet()
+
+
+@check
+def certificates():
+    Client(tls_port, tls=authority.client()).connect(login=ANN).ping()
+    tls = authority.client(*authority.sign("ann", extension="subjectAltName=DNS:tractor"))
+    Client(tls_port, tls=tls).connect("other", reason=0x85)
+    b.api.put("/global-parameters/mqtt_default_vhosts", {"value": {"ann": "farm"}})
+    row = listed(Client(tls_port, tls=tls).connect("tractor"))
+    eq((row["user"], row["vhost"], row["ssl"]), ("ann", "farm", True))
+
+
+@check
+def permissions():
+    own = r"^own\.{client_id}$"
+    b.api.put("/topic-permissions/%2F/ann", {"exchange": "amq.topic", "write": own, "read": own})
+    watcher = b.client().subscribe("foreign")
+    for options in {}, {"retain": True}, {"qos": 2}:
+        c = b.lasting("d1", login=ANN, will=("foreign", "will", 1, True, {})).subscribe("own/d1")
+        c.publish("own/d1")
+        c.write(c.publish_packet("foreign", "x", **options))
+        assert "foreign" in c.ends(0x87)
+    b.client(login=ANN).subscribe("own/d1", granted=0x87).ends(0x87)
+    b.api.put("/permissions/%2F/ann", {**ALL, "configure": "^$"})
+    b.client(watcher.id, login=ANN, reason=0x87)
+    watcher.subscribe("foreign").quiet()
+
+
+@check
+def listings():
+    c, amqp = b.lasting("listed", 4, keepalive=600).subscribe("a"), b.connect()
+    row = listed(c)
+    eq((row["protocol"], row["timeout"], row["state"]), ("MQTT 3-1-1", 600, "running"))
+    until(lambda: b.ctl("-s", "list_mqtt_connections") == f"listed\t{row['name']}\n", "only this one is listed")
+    columns = "clean_sess", "prefetch", "exchange", "user", "protocol"
+    eq(b.ctl("-s", "list_mqtt_connections", *columns), "false\t10\tamq.topic\tguest\t{'MQTT',{3,1,1}}\n")
+    eq(b.ctl("-s", "list_web_mqtt_connections"), "")
+    assert {"mqtt", "mqtt/ssl", "http/web-mqtt"} <= {one["protocol"] for one in b.api.get("/overview")["listeners"]}
+    b.ctl("close_connection", row["pid"], "enough")
+    c.ends()
+    amqp.close()
+
+
+@check
+def the_plugin_is_switched_while_the_node_runs():
+    def switch(verb):
+        eq(b.tool(verb, "rabbitmq_mqtt", tool="rabbitmq-plugins", RABBITMQ_ENABLED_PLUGINS_FILE=b.plugins)[0], 0)
+
+    c = b.lasting()
+    switch("disable")
+    c.ends(0x98)
+    assert not answers(b.mqtt_port)
+    switch("enable")
+    assert b.lasting(c.id).connack.present
+
+
+@check
+def other_settings():
+    settings = [
+        "allow_anonymous = false",
+        "exchange = devices",
+        "sparkplug = true",
+        "durable_queue_type = quorum",
+        "subscription_ttl = 60000",
+        "disconnect_on_unauthorized = false",
+        "retained_message_store = rabbit_mqtt_retained_msg_store_noop",
+    ]
+    with MqttNode("\n".join(f"mqtt.{line}" for line in settings), "other") as other:
+        other.client(reason=0x86)
+        c = other.lasting(login=("guest", "guest"))
+        eq(c.connack.props["session_expiry"], 60)
+        assert "no exchange 'devices'" in c.subscribe("a", granted=0x83).suback.props["text"]
+        other.api.put("/exchanges/%2F/devices", {"type": "topic"})
+        c.publish("spBv1.0/a", "not kept", retain=True)
+        c.subscribe("+/a", 2).publish("spBv1.0/a", "one level", 2)
+        c.gets("one level")
+        eq({queue["type"] for queue in other.queues_with(c.id).values()}, {"quorum"})
+        other.api.put("/permissions/%2F/guest", {**ALL, "write": "^$"})
+        eq(c.publish("a"), 0x87)
+        c.disconnect()
+        eq(other.halt(), [])
+        other.configure("mqtt.durable_queue_type = stream")
+        assert "must be classic or quorum" in other.refused()
+
+
+run(b)

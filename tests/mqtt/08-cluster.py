@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 120
+# Sessions, client ids and retained messages belong to the whole cluster.
+from mqtt_brokers import *
+
+a, b, c = (MqttNode(name=name, options=["--shards=2"]) for name in "abc")
+b.join(a)
+c.join(a)
+
+
+@check
+def retained_messages_are_on_all_nodes():
+    for payload in os.urandom(3_000_000), b"small":
+        a.client().publish("state/x", payload, retain=True)
+        assert all(node.client().subscribe("state/#").receive().payload == payload for node in (b, c))
+
+
+@check
+def a_client_id_is_taken_over_from_another_node():
+    heir = c.client().subscribe("will")
+    old = a.client("clean", will=("will", "taken", 1, False, {})).subscribe("t")
+    new = b.client("clean").subscribe("t")
+    old.ends(0x8E)
+    heir.gets("taken")
+    heir.publish("t", "once")
+    new.gets("once")
+    heir.quiet()
+
+
+@check
+def a_goodbye_on_one_node_counts_when_the_client_is_already_on_the_next():
+    heir = c.client().subscribe("hops")
+    for node in [a, b] * 5:
+        node.client("hopper", will=("hops", "false alarm", 1, False, {})).disconnect()
+    a.client("hopper").publish("hops", "end")
+    heir.gets("end")
+
+
+@check
+def a_session_follows_its_client():
+    old = a.lasting("roamer").subscribe("r", 2)
+    for node in b, c, a:
+        c.lasting().publish("r", node.name, 2)
+        sent = old.wait(PUBLISH)
+        new = node.lasting("roamer")
+        old.ends(0x8E)
+        again = new.receive()
+        eq((new.connack.present, again.id, again.payload), (True, sent.id, node.name.encode()))
+        new.quiet()
+        old = new
+    b.lasting("roamer").disconnect(session_expiry=1)
+    until(lambda: not a.queues_with("roamer"), "it expires")
+
+
+@check
+def members_of_a_group_on_several_nodes():
+    members = [node.client(receive_max=1).subscribe("$share/g/jobs") for node in (a, b, c)]
+    for i in range(3):
+        members[0].publish("jobs", i)
+    eq(sorted(int(member.wait(PUBLISH).payload) for member in members), [0, 1, 2])
+
+
+@check
+def a_client_of_a_dead_node_goes_to_another():
+    heir = a.client().subscribe("will")
+    old = c.client("survivor", will=("will", "node died", 1, False, {})).subscribe("s")
+    old.publish("state/y", "from c", retain=True)
+    c.kill()
+    new = b.client("survivor").subscribe("s")
+    heir.gets("node died")
+    heir.publish("s", "again")
+    new.gets("again")
+    new.subscribe("state/y").gets("from c")
+    new.publish("state/y", "while c was down", retain=True)
+    c.start()
+    c.client().subscribe("+/y").gets("while c was down")
+    new.ping()
+
+
+run(c, b, a)
