@@ -128,6 +128,21 @@ static int join_at(const struct errand *errand, const char *name)
     return rc == 0 ? 0 : errand_decline(errand, ERR_REFUSED, "%s; the log says more", err_text(rc));
 }
 
+/* The node that a stopped one is told to ask. */
+static int read_other_node(const struct errand *errand, char name[NODE_NAME_MAX])
+{
+    char error[MEMBER_ERROR_MAX];
+
+    name[0] = '\0';
+    if (errand_node_runs(errand))
+        return ERR_STOPPED;
+    if (life_check_door(errand->life, error) != 0)
+        return errand_decline(errand, ERR_REFUSED, "%s", error);
+    return errand_node_name(errand, "node", name)
+               ? 0
+               : errand_decline(errand, ERR_USAGE, "It needs a node");
+}
+
 int task_join(const struct errand *errand)
 {
     char name[NODE_NAME_MAX];
@@ -136,14 +151,9 @@ int task_join(const struct errand *errand)
     bool is_member;
     int rc;
 
-    if (errand_node_runs(errand))
-        return ERR_STOPPED;
-    if (!errand->life->door)
-        return errand_decline(
-            errand, ERR_REFUSED,
-            "no other node can reach this one: its log says what is wrong with the port");
-    if (!errand_node_name(errand, "node", name))
-        return errand_decline(errand, ERR_USAGE, "It needs a node");
+    rc = read_other_node(errand, name);
+    if (rc != 0)
+        return rc;
     if (strcmp(name, errand_own_name(errand)) == 0)
         return errand_decline(errand, ERR_EXISTS, "Error: cannot cluster node with itself: %s",
                               name);
@@ -184,14 +194,9 @@ int task_learn_from(const struct errand *errand)
     struct roll theirs;
     int rc;
 
-    if (errand_node_runs(errand))
-        return ERR_STOPPED;
-    if (!errand->life->door)
-        return errand_decline(
-            errand, ERR_REFUSED,
-            "no other node can reach this one: its log says what is wrong with the port");
-    if (!errand_node_name(errand, "node", name))
-        return errand_decline(errand, ERR_USAGE, "It needs a node");
+    rc = read_other_node(errand, name);
+    if (rc != 0)
+        return rc;
     rc = ask_roll(errand, name, &theirs);
     if (rc == 0 && !roll_find(&theirs, errand_own_name(errand)))
         rc = errand_decline(errand, ERR_REFUSED,
