@@ -72,7 +72,7 @@ static void count_files(struct disk_watch *watch)
 
 static struct timespec next_look(void)
 {
-    uint64_t ns = clock_read_ns(CLOCK_REALTIME) + LOOK_MS * 1000000ULL;
+    uint64_t ns = clock_mono_ns() + LOOK_MS * 1000000ULL;
     return (struct timespec){.tv_sec = (time_t)(ns / 1000000000U),
                              .tv_nsec = (long)(ns % 1000000000U)};
 }
@@ -100,11 +100,15 @@ static void *watch_main(void *arg)
 int disk_watch_start(struct node *node, const char *path, struct disk_watch **out)
 {
     struct disk_watch *watch = mem_alloc_zero(sizeof *watch);
+    pthread_condattr_t monotonic; /* a wall clock that steps back must not delay the alarm */
     int rc;
 
     *watch = (struct disk_watch){.node = node, .path = path};
     pthread_mutex_init(&watch->mutex, NULL);
-    pthread_cond_init(&watch->changed, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&watch->changed, &monotonic);
+    pthread_condattr_destroy(&monotonic);
     look(watch); /* before the first publisher */
     rc = pthread_create(&watch->thread, NULL, watch_main, watch);
     if (rc != 0) {
