@@ -14,6 +14,7 @@
 #include <openssl/rand.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -79,9 +80,8 @@ static X509 *make_certificate(EVP_PKEY *key)
     return NULL;
 }
 
-bool authority_equip(const struct cookie *cookie, struct ssl_ctx_st *ssl)
+static bool equip_with(EVP_PKEY *key, struct ssl_ctx_st *ssl)
 {
-    EVP_PKEY *key = make_key(cookie);
     X509 *certificate = key ? make_certificate(key) : NULL;
     bool is_good = certificate && SSL_CTX_set_min_proto_version(ssl, TLS1_3_VERSION) == 1 &&
                    SSL_CTX_use_certificate(ssl, certificate) == 1 &&
@@ -90,7 +90,32 @@ bool authority_equip(const struct cookie *cookie, struct ssl_ctx_st *ssl)
 
     SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     X509_free(certificate);
-    EVP_PKEY_free(key);
+    return is_good;
+}
+
+bool authority_equip_cached(const struct cookie *cookie, struct authority_cache *cache,
+                            struct ssl_ctx_st *ssl)
+{
+    if (!atomic_load(&cache->key)) {
+        EVP_PKEY *key = make_key(cookie);
+        EVP_PKEY *none = NULL;
+        if (!atomic_compare_exchange_strong(&cache->key, &none, key))
+            EVP_PKEY_free(key); /* another thread was faster */
+    }
+    return equip_with(atomic_load(&cache->key), ssl);
+}
+
+void authority_cache_fini(struct authority_cache *cache)
+{
+    EVP_PKEY_free(atomic_load(&cache->key));
+}
+
+bool authority_equip(const struct cookie *cookie, struct ssl_ctx_st *ssl)
+{
+    struct authority_cache cache = {NULL};
+    bool is_good = authority_equip_cached(cookie, &cache, ssl);
+
+    authority_cache_fini(&cache);
     return is_good;
 }
 

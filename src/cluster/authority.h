@@ -14,6 +14,16 @@ struct ssl_ctx_st;
  * configuration forbids these ciphers (FIPS), or memory is short. */
 MUST_CHECK bool authority_equip(const struct cookie *cookie, struct ssl_ctx_st *ssl);
 
+/* The cookie's key, for a caller that equips a context for each connection. All 0: not made yet.
+ * Owner: the caller. Thread: any. Freed by: authority_cache_fini. */
+struct authority_cache {
+    struct evp_pkey_st *_Atomic key;
+};
+
+MUST_CHECK bool authority_equip_cached(const struct cookie *cookie, struct authority_cache *cache,
+                                       struct ssl_ctx_st *ssl);
+void authority_cache_fini(struct authority_cache *cache);
+
 /* What authority_issue writes: PEM, mode 0600. */
 #define AUTHORITY_FILE "authority.pem"
 #define AUTHORITY_NODE_FILE "node.pem"

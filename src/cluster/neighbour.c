@@ -18,7 +18,8 @@
 #include <unistd.h>
 
 #define SOCKET_NAME "admin.sock"
-#define CONNECT_MS 2000U
+/* With the TLS handshake, for which each side derives its key the first time. */
+#define CONNECT_MS 4000U
 /* Lists of all queues can be long. */
 #define ANSWER_MAX (256U << 20)
 #define URL_MAX 5000U
@@ -26,6 +27,7 @@
 struct neighbours {
     const struct cookie *cookie;
     struct http_client *http;
+    struct authority_cache authority;
 };
 
 struct place {
@@ -71,20 +73,23 @@ static int find_place(const struct neighbour *neighbour, const char *path, struc
 
 /* ---- the client ---- */
 
-static bool equip(void *cookie, struct ssl_ctx_st *ssl)
+static bool equip(void *context, struct ssl_ctx_st *ssl)
 {
-    return authority_equip(cookie, ssl) && tls_ask_for(ssl, DOOR_TOOLS);
+    struct neighbours *neighbours = context;
+
+    return authority_equip_cached(neighbours->cookie, &neighbours->authority, ssl) &&
+           tls_ask_for(ssl, DOOR_TOOLS);
 }
 
 struct neighbours *neighbours_new(const struct cookie *cookie, char error[NEIGHBOUR_ERROR_MAX])
 {
+    struct neighbours *neighbours = mem_alloc_zero(sizeof *neighbours);
     const struct http_client_settings settings = {
         .connect_ms = CONNECT_MS,
         .total_ms = CONNECT_MS,
         .equip = equip,
-        .equip_context = (void *)(uintptr_t)cookie,
+        .equip_context = neighbours,
     };
-    struct neighbours *neighbours = mem_alloc_zero(sizeof *neighbours);
 
     neighbours->cookie = cookie;
     if (http_client_new(&settings, &neighbours->http, error) == 0)
@@ -98,6 +103,7 @@ void neighbours_free(struct neighbours *neighbours)
     if (!neighbours)
         return;
     http_client_free(neighbours->http);
+    authority_cache_fini(&neighbours->authority);
     mem_free(neighbours);
 }
 
