@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Port 25672 leads to links of nodes, to etcd and to administrators' operations: nobody without the cookie gets a byte there.
+import collections
+import contextlib
 import re
 import socket
 import ssl
 
+from broker import open_files
 from certificates import Authority
 from cluster import Node
 from harness import *
@@ -75,6 +78,33 @@ def strangers_hold_up_nobody():
     eq(a.nodes(), ("ab", "ab"))
     for s in strangers:
         s.close()
+
+
+def begin_link(source):
+    """Offers a link to node a, and stops in the middle of the handshake."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.set_alpn_protocols(["tokki-peer"])
+    hello = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), hello).do_handshake()
+    s = socket.create_connection(("127.0.0.1", a.far_port), PATIENCE, source_address=(source, 0))
+    s.sendall(hello.read())
+    s.recv(1)
+    return s
+
+
+@check
+def unfinished_links_are_limited_and_lock_no_node_out():
+    b.ctl("stop_app")
+    ask(["tokki-peer"])  # the door has seen the end of the strangers before
+    before, links = open_files(a.pid), a.log().count(b"node uses the queues")
+    strangers = collections.deque((begin_link("127.0.0.2") for _ in range(300)), maxlen=300)
+    assert open_files(a.pid) < before + 100
+    starting = threading.Thread(target=b.ctl, args=["start_app"])
+    starting.start()
+    until(lambda: strangers.append(begin_link("127.0.0.2")) or a.log().count(b"node uses the queues") > links, "b's link")
+    starting.join()
 
 
 @check

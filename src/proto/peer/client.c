@@ -10,6 +10,8 @@
 #include "io/tls.h"
 #include "proto/peer/dial.h"
 
+#include <errno.h>
+
 /* After a failure it is tried again so soon, and each time later. */
 #define PAUSE_MS_MIN 100U
 #define PAUSE_MS_MAX 2000U
@@ -188,6 +190,7 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     client->base = client->last;
     client->version = link->version;
     note_lowest_version(client->links);
+    client->is_cut_off = false;
     set_up(client, true);
     usage_report_all(&client->links->node->usage, client->links->here->shard);
     return LINK_TAKEN;
@@ -208,6 +211,8 @@ static void on_lost(struct peer_link *link)
 {
     struct peer_client *client = CONTAINER_OF(link, struct peer_client, wire);
 
+    /* The host of a node that stops or crashes closes the connection. Only silence may be a partition. */
+    client->is_cut_off = (client->is_up || client->is_cut_off) && link_is_silent(link);
     if (client->is_up) {
         set_up(client, false);
         outstanding_refuse(&client->outstanding, tell_publisher, client);
@@ -232,6 +237,8 @@ static void on_dialled(void *context, int fd)
     struct transport *transport = NULL;
 
     client->dial = NULL;
+    if (fd == -ECONNREFUSED)
+        client->is_cut_off = false;
     if (fd >= 0)
         transport = tls_transport_to_peer(client->links->tls, true);
     if (fd < 0 || !transport ||

@@ -28,6 +28,7 @@ struct peer_client {
     uint32_t home;
     struct peer_link wire;
     struct dial *dial; /* while a thread connects */
+    bool is_cut_off;   /* see struct peer_status */
     bool is_up;
     uint32_t version;  /* of its last link; 0: there was none */
     uint64_t since_ms; /* since 1970 */

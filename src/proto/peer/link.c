@@ -50,6 +50,8 @@ void link_close(struct peer_link *link, const char *why)
         return;
     if (reason)
         log_warn_rarely("a node cannot be linked", "error='%s'", reason);
+    else if (why && !link->is_greeted) /* strangers must not fill the log */
+        log_warn_rarely("a node cannot be linked", "error='%s'", why);
     else if (why)
         log_info("link to a node has ended", "reason='%s'", why);
     link->end = NULL;
@@ -240,6 +242,11 @@ int link_open(struct peer_link *link, struct peer_links *links, int fd, struct t
 }
 
 /* ---- signs of life ---- */
+
+bool link_is_silent(const struct peer_link *link)
+{
+    return link->links->here->shard->now_ms - link->stream.last_received_ms > SILENCE_MS - BEAT_MS;
+}
 
 void link_look(struct peer_link *link)
 {

@@ -65,6 +65,8 @@ static inline bool link_is_open(const struct peer_link *link)
 void link_go_on(struct peer_link *link);
 /* Once a second: a sign of life, and the end when there was none for too long. */
 void link_look(struct peer_link *link);
+/* Have several signs of life been missed? Also for a link that has just been lost. */
+bool link_is_silent(const struct peer_link *link);
 
 void link_send_note(struct peer_link *link, enum peer_frame type, const struct peer_note *note);
 /* A frame with a message (borrowed): `head` stands before it. `left_ms` as in peer_message. */

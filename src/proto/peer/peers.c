@@ -206,6 +206,7 @@ void peers_start(struct node *node, const struct cookie *cookie)
     links->tls = tls_context_new_late(equip, (void *)(uintptr_t)cookie);
     list_init(&links->clients);
     list_init(&links->servers);
+    list_init(&links->handshakes);
     list_init(&links->waiting);
     if (node->tells_homes)
         homes_read(&links->homes, node);
@@ -251,11 +252,15 @@ static void read_status(struct call *call, struct shard *shard)
         LIST_FOR_EACH (link, &links_of(here)->clients) {
             const struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
             struct peer_status *out = &ask->out[ask->count];
-            if (ask->count == ask->max)
-                break;
+            struct peer_facts facts;
+            if (ask->count == ask->max || !peer_find(here->node, client->home, &facts))
+                continue;
             *out = (struct peer_status){.home = client->home,
                                         .is_up = client->is_up,
                                         .was_tried = client->is_up || client->dial_ms > 0,
+                                        .is_cut_off = client->is_cut_off,
+                                        .has_memory_alarm = client->state & PEER_LOW_MEMORY,
+                                        .has_disk_alarm = client->state & PEER_LOW_DISK,
                                         .since_ms = client->since_ms};
             (void)snprintf(out->name, sizeof out->name, "%.*s", STR_ARG(client->name));
             ask->count++;

@@ -19,9 +19,12 @@ void peer_accept(struct node *node, int fd);
 /* What cluster_status tells of another node. */
 struct peer_status {
     char name[PEER_NAME_MAX];
-    uint32_t home;     /* its number (broker/peers.h) */
-    bool is_up;        /* this node can use its queues */
-    bool was_tried;    /* and it is, or it could not be reached */
+    uint32_t home;   /* its number (broker/peers.h) */
+    bool is_up;      /* this node can use its queues */
+    bool was_tried;  /* and it is, or it could not be reached */
+    bool is_cut_off; /* its link fell silent, and its host has not answered since */
+    bool has_memory_alarm;
+    bool has_disk_alarm;
     uint64_t since_ms; /* that is so, since 1970 */
 };
 

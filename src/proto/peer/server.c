@@ -215,7 +215,9 @@ static void on_lost(struct peer_link *link)
 
     server->is_ending = true;
     usage_forget(&server->node->usage, link);
-    peer_has_seen(server->node, server->home, UINT64_MAX);
+    handshake_end(&server->handshake);
+    if (link->is_greeted) /* a stranger must not pass for the node with home 0 */
+        peer_has_seen(server->node, server->home, UINT64_MAX);
     end_when_answered(server);
 }
 
@@ -236,6 +238,7 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     struct peer_server *server = CONTAINER_OF(link, struct peer_server, wire);
 
     log_info("node uses the queues of this one", "node='%.*s'", STR_ARG(hello->name));
+    handshake_end(&server->handshake);
     server->home = hello->home;
     client_hurry(server->links, hello->home);
     return LINK_TAKEN;
@@ -265,6 +268,7 @@ void server_begin(struct call *call, struct shard *shard)
     places_set_limit(&server->session, 0);
     server->session.gate = GATE_RELAYING;
     list_push_back(&server->links->servers, &server->link);
+    handshake_begin(&server->handshake, &server->links->handshakes, &server->wire, fd);
     if (link_open(&server->wire, server->links, fd, transport, &server_end) != 0)
         on_lost(&server->wire);
 }

@@ -3,6 +3,7 @@
 #ifndef TOKKI_PROTO_PEER_SERVER_H
 #define TOKKI_PROTO_PEER_SERVER_H
 
+#include "proto/peer/handshake.h"
 #include "proto/peer/links_internal.h"
 
 /* To the broker the other node is a client with one session: what that consumes and has not settled goes back when the link
@@ -18,6 +19,7 @@ struct peer_server {
     struct list link;
     struct peer_links *links;
     struct peer_link wire;
+    struct handshake handshake;
     struct session session;
     struct subscription **consumers; /* by their numbers */
     uint32_t consumer_capacity;
