@@ -132,6 +132,11 @@ void request_end(struct request *request, int rc)
     case ERR_STOPPED:
         request_refuse(request, REQUEST_UNAVAILABLE, "The node is stopping");
         return;
+    case ERR_AGAIN:
+        request_refuse(request, REQUEST_UNAVAILABLE,
+                       "No majority of the cluster's nodes answers; the change may still happen "
+                       "when they are back");
+        return;
     case -E2BIG:
         request_refuse(request, REQUEST_BAD,
                        "Too many samples: ask for a shorter time, fewer of them, or one object");

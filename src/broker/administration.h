@@ -82,12 +82,26 @@ MUST_CHECK int connections_end(struct node *node, const struct connection_filter
 
 /* ---- the node ---- */
 
+/* Why listeners are closed. They open when no reason is left. */
+enum suspension {
+    SUSPENDED_BY_OPERATOR = 1 << 0, /* suspend_listeners, drain */
+    SUSPENDED_BY_PARTITION = 1 << 1,
+};
+
 /* No client can connect, until listeners are resumed: their ports are closed. Connections stay. */
-MUST_CHECK int listeners_suspend(struct node *node);
-/* -EADDRINUSE: another program has taken a port. */
-MUST_CHECK int listeners_resume(struct node *node);
+MUST_CHECK int listeners_suspend(struct node *node, enum suspension reason);
+/* -EADDRINUSE: another program has taken a port, and the reason stays. */
+MUST_CHECK int listeners_resume(struct node *node, enum suspension reason);
 /* Open and close sockets after node_listen or a change of port.is_disabled. Errors likewise. */
 MUST_CHECK int listeners_update(struct node *node);
+
+static inline bool node_is_paused(const struct node *node)
+{
+    return (atomic_load(&node->suspensions) & SUSPENDED_BY_PARTITION) != 0;
+}
+
+/* Maintenance mode begins or ends: here in any case, and in the cluster's catalog. Errors: as setting_put. */
+MUST_CHECK int node_set_drained(struct node *node, bool is_drained);
 
 /* ---- queues, exchanges, bindings ---- */
 

@@ -64,33 +64,43 @@ static int close_port(struct node *node, struct port *port)
     return rc;
 }
 
-int listeners_update(struct node *node)
+/* With the mutex. */
+static int update_ports(struct node *node, uint32_t suspensions)
 {
     int rc = 0;
 
     for (uint32_t i = 0; i < node->port_count && rc == 0; i++) {
         struct port *port = &node->ports[i];
-        rc = port->is_disabled || node->are_ports_suspended ? close_port(node, port)
-                                                            : open_port(node, port);
+        rc = port->is_disabled || suspensions != 0 ? close_port(node, port) : open_port(node, port);
     }
     return rc;
 }
 
-int listeners_suspend(struct node *node)
+int listeners_update(struct node *node)
 {
-    node->are_ports_suspended = true;
+    int rc;
+
+    pthread_mutex_lock(&node->listeners_mutex);
+    rc = update_ports(node, atomic_load(&node->suspensions));
+    pthread_mutex_unlock(&node->listeners_mutex);
+    return rc;
+}
+
+int listeners_suspend(struct node *node, enum suspension reason)
+{
+    atomic_fetch_or(&node->suspensions, reason);
     return listeners_update(node);
 }
 
-int listeners_resume(struct node *node)
+int listeners_resume(struct node *node, enum suspension reason)
 {
     int rc;
     int undone;
 
-    node->are_ports_suspended = false;
+    atomic_fetch_and(&node->suspensions, ~(uint32_t)reason);
     rc = listeners_update(node);
     if (rc == 0)
         return 0;
-    undone = listeners_suspend(node); /* all or none */
+    undone = listeners_suspend(node, reason); /* all or none */
     return undone != 0 ? undone : rc;
 }

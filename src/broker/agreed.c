@@ -176,7 +176,7 @@ int agreed_open(const struct agreed_setup *setup, struct agreed **out, char erro
         agreed_close(agreed);
         return rc;
     }
-    (void)agreement_add(agreed->agreement, STR("")); /* the mark */
+    (void)agreed_mark(agreed);
     *out = agreed;
     return 0;
 }
@@ -269,6 +269,8 @@ static void found(struct call *call, struct shard *shard)
     mem_free((char *)(uintptr_t)state.data);
     node->agreed = agreed;
     far_homes_begin(node);
+    for (uint16_t i = 0; i < node->settings.shards; i++)
+        shard_poke(node->shards->shards[i]); /* starts its pulse (agreed_catch_up.c) */
     call_end(call, 0);
 }
 

@@ -70,9 +70,22 @@ void agreed_committed(struct broker_shard *here);
  * to other nodes, which wait until they are there (proto/peer). */
 void agreed_committing(struct broker_shard *here);
 
+/* Is the node in a cluster, and has no contact to a majority just now? Thread: any, like those below. */
+bool agreed_lacks_majority(const struct node *node);
 /* Has no majority answered for so long that changes are refused? */
 bool agreed_is_alone(const struct agreed *agreed);
 /* Likewise, and RabbitMQ-like words for the client. */
 MUST_CHECK int agreed_check(const struct node *node, struct refusal *refusal);
+/* The words for a change that was proposed before the majority was lost. */
+void agreed_refuse_pending(const struct node *node, struct refusal *refusal);
+
+/* ---- catching up ---- */
+
+/* Add an empty entry. Once it is reached, readers see all that was agreed before this call. Thread: any. */
+uint64_t agreed_mark(struct agreed *agreed);
+bool agreed_has_reached(const struct agreed *agreed, uint64_t mark);
+/* First thing in each turn of a cluster's shard: after a freeze, wait until the catalog is up to date. `follow` applies
+ * and commits entries if this is the catalog shard. */
+void agreed_catch_up(struct broker_shard *here, void (*follow)(struct broker_shard *here));
 
 #endif

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a client has declared here, it may use on every node: the answer waits until all of them have it.
  *
- * A node tells on its links how far readers of its catalog are (peer_has_seen). Who says nothing for long is about to be lost to
- * its cluster, and learns of the change before it serves again. */
+ * A node tells on its links how far readers of its catalog are (peer_has_seen). A node that stays silent delays answers
+ * once, and then counts as away until it reports again. It catches up before it serves (agreed_catch_up.c). */
 #include "broker/agreed_internal.h"
 #include "broker/peers.h"
-
-/* For a node that does not say anything. */
-#define WAIT_MS 100U
 
 struct waiting_answer {
     struct operation *operation;
@@ -22,6 +19,17 @@ static bool is_known(const struct node *node, uint64_t place)
         if (atomic_load_explicit(&node->peers.seen[i], memory_order_relaxed) < place)
             return false;
     return true;
+}
+
+static void give_up_on_late_peers(struct node *node, uint64_t place)
+{
+    uint32_t count = atomic_load_explicit(&node->peers.count, memory_order_relaxed);
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t seen = atomic_load(&node->peers.seen[i]);
+        if (seen < place)
+            (void)atomic_compare_exchange_strong(&node->peers.seen[i], &seen, UINT64_MAX);
+    }
 }
 
 static void answer(struct operation *operation, struct broker_shard *here)
@@ -39,9 +47,10 @@ void agreed_answer(struct operation *operation, struct broker_shard *here)
         return;
     }
     *RING_PUSH(&agreed->answers, struct waiting_answer) =
-        (struct waiting_answer){operation, here->shard->now_ms + WAIT_MS};
+        (struct waiting_answer){operation, here->shard->now_ms + AGREED_ANSWER_WAIT_MS};
     if (!timer_is_running(&agreed->timer))
-        timer_start(&here->shard->timers, &agreed->timer, here->shard->now_ms + WAIT_MS);
+        timer_start(&here->shard->timers, &agreed->timer,
+                    here->shard->now_ms + AGREED_ANSWER_WAIT_MS);
 }
 
 /* In their order: who waits for a later place waits for longer. */
@@ -57,6 +66,7 @@ void agreed_answer_all(struct broker_shard *here)
                 timer_start(&here->shard->timers, &agreed->timer, first.until_ms);
             return;
         }
+        give_up_on_late_peers(here->node, first.operation->place);
         ring_pop(&agreed->answers);
         answer(first.operation, here);
     }

@@ -22,8 +22,6 @@
 #define SAVE_EVERY 4096U
 /* Nodes whose links speak this version read packed entries. */
 #define PACKING_VERSION 2U
-/* So long changes wait for a majority, and only then are refused. */
-#define PATIENCE_MS 5000U
 
 /* ---- proposals ---- */
 
@@ -75,23 +73,6 @@ void agreed_propose(struct operation *operation, struct broker_shard *here,
         propose(here->node->agreed, command, proposal);
 }
 
-bool agreed_is_alone(const struct agreed *agreed)
-{
-    uint64_t since_ms = atomic_load_explicit(&agreed->alone_since_ms, memory_order_relaxed);
-    return since_ms != 0 && clock_mono_ms() > since_ms + PATIENCE_MS;
-}
-
-int agreed_check(const struct node *node, struct refusal *refusal)
-{
-    if (LIKELY(!node->agreed) || !agreed_is_alone(node->agreed))
-        return 0;
-    return refuse(
-        refusal, REFUSAL_INTERNAL_ERROR,
-        "no majority of the cluster's nodes answers node '%.*s': nothing can be declared, "
-        "deleted or set",
-        STR_ARG(node->settings.name));
-}
-
 /* ---- entries ---- */
 
 /* Here its effects follow, too; nobody waits for an answer. */
@@ -132,7 +113,7 @@ static void apply_own(struct broker_shard *here, struct agreed *agreed,
 
     if (agreed->proposals.count > 0)
         own = *RING_AT(&agreed->proposals, struct own_proposal, 0);
-    if (own.number > entry->number) { /* decide_alone was faster */
+    if (own.number > entry->number) { /* it has timed out, and was agreed after all */
         apply_others(here, command);
         return;
     }
@@ -170,8 +151,10 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
 
     agreed->place = entry->place;
     here->catalog_changed = true; /* so that others hear of the place */
+    if (is_own)
+        agreed->own_applied = entry->number;
     if (entry->bytes.len == 0)
-        return; /* another node has begun */
+        return; /* a mark (agreed_mark) */
     if (proposal_decode(entry->bytes, &command, &scratch) != 0) {
         log_error("this node cannot follow its cluster",
                   "reason='a change needs a newer version of TokkiMQ'%s", "");
@@ -184,26 +167,6 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
         apply_others(here, &command);
     if (is_own && entry->number % SAVE_EVERY == 0)
         save_state(here, agreed);
-}
-
-/* From now on nothing that this node proposes comes back. */
-static bool is_alone(const struct agreed *agreed)
-{
-    return atomic_load(&agreed->alone_since_ms) != 0 || atomic_load(&agreed->is_lost);
-}
-
-/* The node ends, and nobody answers: nothing may wait for ever. The next start begins with what the cluster has. */
-static void decide_alone(struct broker_shard *here, struct agreed *agreed)
-{
-    while (agreed->proposals.count > 0) {
-        struct own_proposal own = *RING_AT(&agreed->proposals, struct own_proposal, 0);
-        ring_pop(&agreed->proposals);
-        if (!own.operation)
-            continue;
-        (void)refuse(&own.operation->refusal, REFUSAL_INTERNAL_ERROR,
-                     "the node stops, and no majority of its cluster answers");
-        own.applied(own.operation, here, &(struct catalog_result){.status = CATALOG_MISSING});
-    }
 }
 
 void agreed_follow(struct broker_shard *here)
@@ -228,9 +191,9 @@ void agreed_follow(struct broker_shard *here)
         mem_free(first);
     }
     agreed_answer_all(here);
+    if (agreed->proposals.count > 0)
+        agreed_time_out(here);
     agreed_retry_all(here);
-    if (UNLIKELY(here->shard->stopping) && agreed->proposals.count > 0 && is_alone(agreed))
-        decide_alone(here, agreed);
 }
 
 bool agreed_is_due(const struct broker_shard *here)
@@ -257,5 +220,6 @@ void agreed_committed(struct broker_shard *here)
         return;
     peers_number(node);
     atomic_store(&node->catalog_seen, node->agreed->place);
+    atomic_store(&node->agreed->own_committed, node->agreed->own_applied);
     shard_poke(node->shards->shards[node_link_shard(node)]);
 }

@@ -8,6 +8,9 @@
 
 #include <pthread.h>
 
+/* So long an answer waits for a linked node that does not report the change. */
+#define AGREED_ANSWER_WAIT_MS 2000U
+
 /* An entry that waits for the catalog shard. Heap. */
 struct waiting_entry {
     struct waiting_entry *next;
@@ -32,6 +35,7 @@ struct agreed {
     struct agreement *agreement;
     uint64_t author;
     _Atomic uint64_t alone_since_ms; /* 0: a majority answers */
+    _Atomic uint64_t own_committed;  /* the number of the newest own entry that readers see */
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -50,6 +54,8 @@ struct agreed {
 
     /* The catalog shard's. */
     struct waiting_entry *taken;
+    uint64_t own_applied; /* the number of the newest own entry that was applied */
+    uint64_t timed_out;   /* nobody waits for proposals up to this number */
     bool has_begun;
     struct ring proposals; /* struct own_proposal */
     struct ring retries;   /* agreed_pending.c */
@@ -63,6 +69,9 @@ void agreed_retry_all(struct broker_shard *here);
 /* Let go of answers that have waited long enough. */
 void agreed_answer_all(struct broker_shard *here);
 void agreed_on_timer(struct timer *timer);
+
+/* Without a majority: answer those who wait for proposals. There is at least one. */
+void agreed_time_out(struct broker_shard *here);
 
 /* Those that have come since the last call, oldest first. */
 struct waiting_entry *agreed_take_entries(struct agreed *agreed);

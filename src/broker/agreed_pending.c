@@ -48,9 +48,14 @@ void agreed_retry_all(struct broker_shard *here)
 
     while (agreed->retries.count > 0) {
         struct retry first = *RING_AT(&agreed->retries, struct retry, 0);
-        if (agreed->proposals.count > 0 && pending_at(agreed, 0)->number <= first.after)
+        bool is_refused = agreed_check(here->node, &first.operation->refusal) != 0;
+        if (!is_refused && agreed->proposals.count > 0 &&
+            pending_at(agreed, 0)->number <= first.after)
             return;
         ring_pop(&agreed->retries);
-        first.operation->step(first.operation, here);
+        if (is_refused)
+            operation_return(first.operation, here);
+        else
+            first.operation->step(first.operation, here);
     }
 }

@@ -28,16 +28,25 @@ static struct str find_word(struct broker_shard *here, const struct vhost_view *
     return here->node->settings.queue_locator;
 }
 
-/* This node and those that it reaches, without witnesses. Returns their number. */
+static bool takes_queues(const struct node *node, uint32_t home)
+{
+    struct peer_facts facts;
+
+    if (home == node->home)
+        return !node->settings.is_witness && !atomic_load(&node->is_drained);
+    return peer_find(node, home, &facts) && !peer_is_witness(node, home) && !facts.is_drained;
+}
+
+/* This node and those that it reaches, without witnesses and nodes under maintenance. Returns their number. */
 static uint32_t find_homes(const struct node *node, uint32_t homes[PEERS_MAX + 1])
 {
     uint32_t peers = atomic_load(&node->peers.count);
     uint32_t count = 0;
 
-    if (!node->settings.is_witness)
+    if (takes_queues(node, node->home))
         homes[count++] = node->home;
     for (uint32_t i = 0; i < peers; i++)
-        if (peer_is_up(node, i) && !peer_is_witness(node, node->peers.homes[i]))
+        if (peer_is_up(node, i) && takes_queues(node, node->peers.homes[i]))
             homes[count++] = node->peers.homes[i];
     return count;
 }
@@ -91,7 +100,7 @@ uint32_t locate_queue(struct broker_shard *here, const struct vhost_view *view, 
     if (!here->node->agreed)
         return here->node->home;
     word = find_word(here, view, name, arguments);
-    if (!here->node->settings.is_witness &&
+    if (takes_queues(here->node, here->node->home) &&
         (word.len == 0 || str_equals(word, STR("client-local"))))
         return here->node->home;
     count = find_homes(here->node, homes);

@@ -61,6 +61,8 @@ const struct vhost_view *broker_route_view(struct broker_shard *broker, const st
 
 /* ---- the turn ---- */
 
+static void commit_catalog(struct broker_shard *broker);
+
 static void on_awake(struct shard *shard)
 {
     struct broker_shard *broker = broker_of(shard);
@@ -71,6 +73,8 @@ static void on_awake(struct shard *shard)
     else
         reclaim_reader_online(broker->node->reclaim, shard->id);
     broker->is_reading = true;
+    if (broker->node->agreed)
+        agreed_catch_up(broker, commit_catalog);
 }
 
 static void on_asleep(struct shard *shard)
@@ -502,6 +506,7 @@ int node_new(const struct node_settings *settings, struct node **out)
     if (!settings->defaults.user.data)
         node->settings.defaults = NODE_DEFAULTS;
     pthread_mutex_init(&node->limits_mutex, NULL);
+    pthread_mutex_init(&node->listeners_mutex, NULL);
     set_first_limits(node);
     node->token_secret = random[0];
     node->agreed = settings->agreed;
@@ -645,6 +650,7 @@ void node_free(struct node *node)
         log_stop(node->log); /* when it was started and the shards could not be */
     log_free(node->log);
     log_free(node->spill);
+    pthread_mutex_destroy(&node->listeners_mutex);
     pthread_mutex_destroy(&node->spill_mutex);
     node_free_limits(node);
     usage_table_fini(&node->usage);

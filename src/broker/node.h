@@ -120,17 +120,18 @@ struct node {
     struct broker_shard *brokers[SHARDS_MAX];
     struct reclaim *reclaim;
     struct catalog *catalog;
-    struct agreed *agreed; /* the catalog shard's; NULL: it decides alone */
-    uint32_t home;         /* queue_home of the queues that are here; likewise */
-    bool tells_homes;      /* the link shard hears of them (far.h); likewise */
+    struct agreed *_Atomic agreed; /* set by the catalog shard; NULL: it decides alone */
+    uint32_t home;                 /* queue_home of the queues that are here; likewise */
+    bool tells_homes;              /* the link shard hears of them (far.h); likewise */
     struct login_service *logins;
     struct settings_watcher *settings_watcher; /* operation_setting.h; or NULL */
     struct usage_table usage;
     struct log *log;   /* NULL: nothing is kept */
     struct log *spill; /* core/queue/spill.h; or NULL */
     struct port ports[PORTS_MAX];
-    _Atomic uint32_t port_count; /* only rises, when the new port is complete */
-    _Atomic bool are_ports_suspended;
+    _Atomic uint32_t port_count;               /* only rises, when the new port is complete */
+    pthread_mutex_t listeners_mutex;           /* held while listeners open or close */
+    _Atomic uint32_t suspensions;              /* enum suspension bits (administration.h) */
     uint64_t token_secret;                     /* makes direct reply-to addresses hard to guess */
     struct slot_allocator slots[SHARDS_MAX];   /* the writer's */
     _Atomic uint32_t queue_counts[SHARDS_MAX]; /* queues placed per shard */
@@ -248,6 +249,7 @@ struct broker_shard {
     struct commit_source commits; /* the log (durable.h) */
     struct timer settle_timer;
     struct timer ack_timer; /* ack_timeout.h */
+    struct timer pulse;     /* agreed_catch_up.c */
     bool settles_due;
     uint64_t touching; /* bit i: shard i was told of the transaction that works here now */
     uint64_t far_transaction[SHARDS_MAX]; /* that the mail of shard i belongs to; 0: none */

@@ -49,6 +49,8 @@ struct operation {
     operation_step step; /* what runs next */
     struct operation *next; /* on a waiting list */
     char *text;             /* where operation_keep puts the next string */
+    /* Of a deletion that waits for a majority: end the operation now, and return a copy that waits in its place. */
+    struct operation *(*detach)(struct operation *operation, struct broker_shard *here);
 };
 
 /* ---- for the files that implement requests ---- */

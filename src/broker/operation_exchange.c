@@ -325,6 +325,12 @@ static void bind_propose(struct operation *operation, struct broker_shard *here)
         .routing_key = bind->routing_key,
         .arguments = bind->arguments,
     };
+    /* Clients that reconnect bind again, and what is declared must keep working without a majority. */
+    if (!bind->is_unbind && agreed_lacks_majority(here->node) &&
+        catalog_has_binding(here->node->catalog, bind->vhost, &command.binding)) {
+        operation_return(operation, here);
+        return;
+    }
     if (bind_has_both_ends(bind) && !has_history(bind))
         catalog_propose_checked(operation, here, &command, bind_applied);
     else

@@ -36,8 +36,10 @@ static void declare_attach(struct operation *operation, struct broker_shard *her
     if (queue) {
         queue_attach(queue);
         /* Exclusive queues live on their owner's shard, so this is the owner's thread. */
-        if (declare->exclusive)
+        if (declare->exclusive && operation->by.connection)
             list_push_back(&operation->by.connection->exclusive_queues, &queue->exclusive);
+        else if (declare->exclusive) /* agreed after its declare had timed out: it has no owner */
+            queue_delete_idle(queue);
     }
     operation_return(operation, here);
 }
@@ -192,6 +194,7 @@ void queue_declare_by_others(struct broker_shard *here, struct catalog_command *
         .name = wanted->name,
         .arguments = wanted->arguments,
         .durable = wanted->durable,
+        .exclusive = wanted->exclusive,
         .home = wanted->home,
         .settings = {.durable = wanted->durable, .auto_delete = wanted->auto_delete}};
     struct catalog_result result;
@@ -255,7 +258,10 @@ static void declare_count(struct operation *operation, struct broker_shard *here
         return;
     }
     if (queue->state == QUEUE_DELETING) {
-        operation_after_queue(operation, queue, declare_again);
+        if (agreed_check(here->node, &operation->refusal) == 0)
+            operation_after_queue(operation, queue, declare_again);
+        else
+            operation_return(operation, here);
         return;
     }
     if (!queue->ref.is_quorum) /* as RabbitMQ: there only consumers and gets count */

@@ -5,7 +5,8 @@
  *   2. the catalog shard deletes   and clears the queue's slot once readers see that
  *   3. the queue's shard ends it   consumers are told, messages dropped, the struct freed
  *
- * A declare or delete that meets a queue in QUEUE_DELETING waits for step 3 (operation_after_queue). */
+ * A declare or delete that meets a queue in QUEUE_DELETING waits for step 3 (operation_after_queue). In a cluster
+ * without a majority step 2 can take any time, so clients are detached from it (agreed_timeout.c). */
 #include "base/mem.h"
 #include "broker/agreed.h"
 #include "broker/delayed.h"
@@ -18,6 +19,26 @@
 #include "broker/slots.h"
 #include "core/catalog/command_codec.h"
 #include "core/queue/consumer.h"
+
+/* Its connection may end now, and those who wait for it look again. */
+static void release_queue(struct broker_shard *here, struct queue *queue)
+{
+    struct operation *waiters = queue->waiters;
+
+    list_remove(&queue->exclusive);
+    queue->waiters = NULL;
+    operation_run_all(waiters, here);
+}
+
+/* A copy of the request that answers nobody. */
+static struct operation *copy_detached(const struct operation *operation, struct broker_shard *here,
+                                       size_t size)
+{
+    struct operation *copy = operation_new(here, operation, size, 0);
+
+    *copy = (struct operation){.origin = operation->origin};
+    return copy;
+}
 
 /* Step 3. */
 static void end_queue(struct broker_shard *here, struct queue *queue)
@@ -60,6 +81,23 @@ static void delete_applied(struct operation *operation, struct broker_shard *her
     operation_after_commit(operation, here, delete_committed);
 }
 
+static void delete_release(struct operation *operation, struct broker_shard *here)
+{
+    release_queue(here, CONTAINER_OF(operation, struct queue_delete, operation)->dying);
+    agreed_refuse_pending(here->node, &operation->refusal);
+    operation_return(operation, here);
+}
+
+/* Mail keeps its order, so the queue is released before the copy can end it. */
+static struct operation *delete_detach(struct operation *operation, struct broker_shard *here)
+{
+    const struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
+    struct operation *copy = copy_detached(operation, here, sizeof *delete);
+
+    operation_send(operation, here, delete->queue.shard, delete_release);
+    return copy;
+}
+
 static void delete_propose(struct operation *operation, struct broker_shard *here)
 {
     struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
@@ -69,6 +107,7 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
                                       .vhost_incarnation = delete->vhost->incarnation};
 
     command.queues_delete = (struct catalog_queues_delete){&id, 1};
+    operation->detach = delete_detach;
     catalog_propose(operation, here, &command, delete_applied);
 }
 
@@ -137,12 +176,12 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         delete_none(operation, here);
         return;
     }
-    if (queue->state == QUEUE_DELETING) {
-        operation_after_queue(operation, queue, delete_none);
-        return;
-    }
     if (agreed_check(here->node, &operation->refusal) != 0) {
         operation_return(operation, here);
+        return;
+    }
+    if (queue->state == QUEUE_DELETING) {
+        operation_after_queue(operation, queue, delete_decide);
         return;
     }
     objection = find_objection(delete, queue);
@@ -369,6 +408,25 @@ static void delete_all_applied(struct operation *operation, struct broker_shard 
     operation_after_commit(operation, here, delete_all_committed);
 }
 
+static void delete_all_release(struct operation *operation, struct broker_shard *here)
+{
+    struct exclusive_queues_delete *delete =
+        CONTAINER_OF(operation, struct exclusive_queues_delete, operation);
+
+    for (uint32_t i = 0; i < delete->count; i++)
+        release_queue(here, delete->dying[i]);
+    operation_return(operation, here);
+}
+
+/* The copy takes the arrays. */
+static struct operation *delete_all_detach(struct operation *operation, struct broker_shard *here)
+{
+    struct operation *copy = copy_detached(operation, here, sizeof(struct exclusive_queues_delete));
+
+    operation_send(operation, here, operation->origin, delete_all_release);
+    return copy;
+}
+
 static void delete_all_propose(struct operation *operation, struct broker_shard *here)
 {
     struct exclusive_queues_delete *delete =
@@ -378,6 +436,7 @@ static void delete_all_propose(struct operation *operation, struct broker_shard 
                                       .vhost_incarnation = delete->vhost->incarnation};
 
     command.queues_delete = (struct catalog_queues_delete){delete->ids, delete->count};
+    operation->detach = delete_all_detach;
     catalog_propose(operation, here, &command, delete_all_applied);
 }
 

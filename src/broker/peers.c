@@ -91,6 +91,8 @@ void peer_facts_read(const struct setting *setting, struct peer_facts *out)
         out->host = STR("");
     out->port = (uint16_t)read_number(setting->value, STR("port"));
     out->home = read_number(setting->value, STR("home"));
+    out->is_drained =
+        table_find(setting->value, STR("drained"), &value) && value.tag == 't' && value.boolean;
     out->is_ram =
         table_find(setting->value, STR("ram"), &value) && value.tag == 't' && value.boolean;
     out->is_witness =
@@ -142,6 +144,7 @@ struct str peer_facts_write(const struct peer_facts *facts)
     table_put_longstr(&w, STR("host"), facts->host);
     table_put_i64(&w, STR("port"), facts->port);
     table_put_i64(&w, STR("home"), facts->home);
+    table_put_bool(&w, STR("drained"), facts->is_drained);
     table_put_bool(&w, STR("ram"), facts->is_ram);
     table_put_bool(&w, STR("witness"), facts->is_witness);
     BUG_ON(w.failed, "facts of a node do not fit in %zu bytes", size);

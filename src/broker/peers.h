@@ -11,6 +11,7 @@ struct peer_facts {
     struct str host; /* where others reach it ... */
     uint16_t port;   /* ... for links, members of etcd and tools */
     uint32_t home;   /* queue_home of its queues */
+    bool is_drained; /* under maintenance: it gets no new queues */
     bool is_ram;     /* as it was added: a word for listings */
     bool is_witness; /* it only votes: no queue or replica is placed there */
 };

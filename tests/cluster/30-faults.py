@@ -20,21 +20,13 @@ def links_lost(host):
     return host.log().count(b"link to a node is down")
 
 
-def try_declare(host):
-    """It may be refused while etcd elects a leader."""
-    try:
-        return declare(host, unique())
-    except Closed as closed:
-        assert "no majority" in closed.how.reply_text, closed
-
-
 def lose(traffic, others, fault):
     """The other nodes notice the fault, and go on with messages and declares."""
     before = [links_lost(host) for host in others]
     fault()
     until(lambda: all(links_lost(host) > count for host, count in zip(others, before)), "the loss of the links")
     traffic.flows([queues[host] for host in others], others)
-    declared.add(until(lambda: try_declare(others[0]), "a declare"))
+    declared.add(declare(others[0], unique()))
 
 
 def kill(traffic, victim, others):
@@ -76,7 +68,7 @@ def every_confirmed_message_arrives():
         victim, *others = dice.sample(hosts, len(hosts))
         print(time.strftime("%T"), fault.__name__, victim.name)
         fault(traffic, victim, others)
-        declared.add(until(lambda: try_declare(victim), "a declare", 60))
+        declared.add(declare(victim, unique()))
     traffic.finish()
 
 

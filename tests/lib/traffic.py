@@ -116,7 +116,16 @@ class Traffic:
 
 
 def declare(host, name, **arguments):
-    """A durable queue, declared through this host."""
-    connection = host.connect()
-    with connection.sock:
-        return connection.channel().queue(name, durable=True, exclusive=False, arguments=arguments)
+    """A durable queue, declared through this host as soon as it has a majority."""
+
+    def attempt():
+        connection = host.connect()
+        try:
+            return connection.channel().queue(name, durable=True, exclusive=False, arguments=arguments)
+        except Closed as closed:
+            if "no majority" not in str(closed):
+                raise
+        finally:
+            connection.close()
+
+    return until(attempt, f"a majority for {host.name}", 60)

@@ -15,11 +15,11 @@
 
 /* ---- what it is ---- */
 
-static const char *state_name(enum node_state state)
+static const char *state_name(const struct request *request)
 {
     static const char *const names[] = {
         [NODE_STARTS] = "starting", [NODE_RUNS] = "running", [NODE_IS_STOPPED] = "stopped"};
-    return names[state];
+    return request->node && node_is_paused(request->node) ? "paused" : names[request->state];
 }
 
 void get_node(struct request *request)
@@ -27,8 +27,8 @@ void get_node(struct request *request)
     request_answer(request,
                    json_pack("{s:o, s:s, s:i, s:o}", "node",
                              json_of_text(request->program->node_name), "state",
-                             state_name(request->state), "pid", (int)getpid(),
-                             "enabled_plugin_file", json_of_text(request->program->plugins_file)));
+                             state_name(request), "pid", (int)getpid(), "enabled_plugin_file",
+                             json_of_text(request->program->plugins_file)));
 }
 
 void get_node_settings(struct request *request)
@@ -162,12 +162,12 @@ static void end_listeners(struct request *request, int rc)
 
 void suspend_listeners(struct request *request)
 {
-    end_listeners(request, listeners_suspend(request->node));
+    end_listeners(request, listeners_suspend(request->node, SUSPENDED_BY_OPERATOR));
 }
 
 void resume_listeners(struct request *request)
 {
-    end_listeners(request, listeners_resume(request->node));
+    end_listeners(request, listeners_resume(request->node, SUSPENDED_BY_OPERATOR));
 }
 
 /* Maintenance: the node goes on, without clients. A restart ends it. */
@@ -178,8 +178,9 @@ void drain_node(struct request *request)
     int rc;
 
     log_text(LOG_DEFAULT, LOG_WARN, "This node is being put into maintenance (drain) mode");
-    atomic_store(&request->node->is_drained, true);
-    rc = listeners_suspend(request->node);
+    if (node_set_drained(request->node, true) != 0) /* its clients have to go all the same */
+        log_warn("the other nodes cannot be told of the maintenance mode", "%s", "");
+    rc = listeners_suspend(request->node, SUSPENDED_BY_OPERATOR);
     if (rc == 0) {
         log_text(LOG_DEFAULT, LOG_WARN,
                  "Suspended all listeners and will no longer accept client connections");
@@ -194,13 +195,13 @@ void drain_node(struct request *request)
 
 void revive_node(struct request *request)
 {
-    int rc = listeners_resume(request->node);
+    int rc = listeners_resume(request->node, SUSPENDED_BY_OPERATOR);
 
-    if (rc == 0) {
-        atomic_store(&request->node->is_drained, false);
+    if (rc == 0)
+        rc = node_set_drained(request->node, false);
+    if (rc == 0)
         log_text(LOG_DEFAULT, LOG_INFO,
                  "Marked this node as back from maintenance and ready to serve clients");
-    }
     end_listeners(request, rc);
 }
 

@@ -166,6 +166,16 @@ static void source_changed(struct catalog *catalog, struct exchange *source,
     source->generation = ++catalog->last_generation;
 }
 
+bool catalog_has_binding(struct catalog *catalog, const struct vhost *vhost,
+                         const struct catalog_binding *command)
+{
+    struct ends ends;
+    if (ends_include_default(command) || !ends_find(catalog_working_view(vhost), command, &ends))
+        return false;
+    struct hamt_item identity = identity_of(catalog, command, &ends);
+    return hamt_find(&ends.source->bindings_from, identity.hash, identity.key) != NULL;
+}
+
 void apply_bind(struct catalog *catalog, struct vhost *vhost, const struct catalog_binding *command,
                 struct catalog_result *out)
 {

@@ -257,6 +257,10 @@ struct catalog_binding {
     struct str arguments; /* valid table without the u32 length; exchange_check_binding() passed */
 };
 
+/* In the working view. Thread: the writer. */
+bool catalog_has_binding(struct catalog *catalog, const struct vhost *vhost,
+                         const struct catalog_binding *command);
+
 enum setting_condition { SETTING_ANY, SETTING_MUST_BE_NEW, SETTING_MUST_EXIST };
 
 /* The vhost of the command is "" for the settings of the node. Deleting a user takes along the user's limits,

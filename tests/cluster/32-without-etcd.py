@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+# Without etcd what is declared keeps working, and changes fail. A frozen node misses no change. timeout: 200
+import signal
+
+from harness import *
+from hosts import Network
+from traffic import Traffic, declare
+
+PENDING = re.compile("no majority of the cluster's nodes answers node 'rabbit@a'")
+hosts = a, b, c = Network().cluster("abc")
+
+
+def channel(host):
+    return host.connect().channel()
+
+
+def queues(host):
+    return sorted(host.ctl("-s", "list_queues", "name").split())
+
+
+def set_up(ch):
+    """What an application does after each connect."""
+    ch.bind(ch.queue("kept", durable=True, exclusive=False), ch.exchange("x", durable=True), "key")
+
+
+@check
+def a_frozen_node_knows_what_was_declared_meanwhile():
+    """Its clients' requests are the first thing that it finds when it wakes up."""
+    waiting = [channel(c) for _ in range(4)]
+    c.freeze()
+    try:
+        declare(a, "kept")
+        channel(a).exchange("new")
+        for ch in waiting:
+            ch.send("exchange.declare", exchange="new", type="direct", passive=True)
+    finally:
+        c.thaw()
+    for ch in waiting:
+        ch.wait("exchange.declare-ok")
+
+
+@check
+def changes_wait_and_fail_while_messages_flow():
+    set_up(channel(a))
+    Traffic(["kept"], publishers=hosts, consumers=hosts).finish()  # all links are back after the freeze
+    traffic = Traffic([declare(a, "busy")], publishers=hosts, consumers=[b])
+    owner = channel(a)
+    owner.consume(owner.queue("owned-auto-delete", auto_delete=True))
+    owner.queue("owned")
+    changes = [
+        (channel(a), "queue.declare", {"queue": "late", "durable": True}),
+        (channel(a), "queue.declare", {"queue": "late-exclusive", "exclusive": True}),
+        (channel(a), "queue.delete", {"queue": declare(a, "doomed")}),
+        (channel(b), "queue.delete", {"queue": "doomed"}),
+        (channel(a), "queue.bind", {"queue": "kept", "exchange": "x", "routing_key": "new"}),
+    ]
+    for host in hosts:
+        host.signal_etcd(signal.SIGSTOP)
+    for ch, method, arguments in changes:
+        ch.send(method, **arguments)
+    owner.c.send("connection.close", reply_code=200, reply_text="bye")
+    assert "No majority" in a.api.put("/vhosts/late", status=503)["reason"]
+    for ch, method, _ in changes:
+        ch.c.closes(541, PENDING, method)
+    owner.c.wait(0, "connection.close-ok")
+    traffic.finish(undisturbed=True)
+
+
+@check
+def an_application_can_reconnect():
+    until(lambda: b"no majority" in b.log(), "the warning")
+    set_up(channel(b))
+    channel(a).kills(541, PENDING, "queue.declare", queue="refused")
+    channel(a).kills(541, PENDING, "queue.declare", queue="doomed", durable=True)
+    assert "No majority" in a.tool("add_user", "late", "password")[2]
+
+
+@check
+def all_nodes_agree_when_etcd_is_back():
+    for host in hosts:
+        host.signal_etcd(signal.SIGCONT)
+    declare(a, "after")
+    for host in hosts:
+        until(lambda: [q for q in queues(host) if q != "late"] == ["after", "busy", "kept"], "the queues")
+    eq(queues(a), queues(b))
+    for host in hosts:
+        eq(host.halt(), [])
+
+
+main()
