@@ -2,7 +2,10 @@
 /* Words are those of "rabbitmq-diagnostics listeners" and "rabbitmqctl status". */
 #include "admin/node_rows.h"
 
+#include "base/mem.h"
+#include "broker/administration.h"
 #include "broker/alarm.h"
+#include "proto/peer/peers.h"
 
 #include <stdio.h>
 
@@ -41,7 +44,7 @@ json_t *node_listener_rows(const struct request *request)
     add_http(request, rows, request->far_tools, tools, tools_purposes);
     add_http(request, rows, request->management, management, management_purposes);
     add_http(request, rows, request->metrics, metrics, metrics_purposes);
-    for (uint32_t i = 0; i < request->node->port_count; i++) {
+    for (uint32_t i = 0; i < request->node->port_count && !node_is_paused(request->node); i++) {
         const struct port *port = &request->node->ports[i];
         char text[ADDRESS_TEXT_MAX];
         char purpose[40];
@@ -59,11 +62,10 @@ json_t *node_listener_rows(const struct request *request)
 
 /* ---- alarms ---- */
 
-static void add_alarm(const struct request *request, json_t *rows, const char *resource)
+static void add_alarm(struct str node, json_t *rows, const char *resource)
 {
-    json_array_append_new(rows,
-                          json_pack("{s:s, s:s, s:o}", "type", "resource_limit", "resource",
-                                    resource, "node", json_of_text(request->program->node_name)));
+    json_array_append_new(rows, json_pack("{s:s, s:s, s:o}", "type", "resource_limit", "resource",
+                                          resource, "node", json_of_text(node)));
 }
 
 json_t *node_alarm_rows(const struct request *request)
@@ -72,13 +74,52 @@ json_t *node_alarm_rows(const struct request *request)
     json_t *rows = json_array();
 
     if (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE))
-        add_alarm(request, rows, "disk");
+        add_alarm(request->program->node_name, rows, "disk");
     if (alarms & ALARM_MEMORY)
-        add_alarm(request, rows, "memory");
+        add_alarm(request->program->node_name, rows, "memory");
     for (uint32_t i = 0; i < request->node->port_count; i++)
         if (listener_is_starved(request->node->ports[i].listener)) {
-            add_alarm(request, rows, "file_descriptors");
+            add_alarm(request->program->node_name, rows, "file_descriptors");
             break;
         }
     return rows;
+}
+
+/* ---- what the links know of other nodes ---- */
+
+static json_t *rows_of_peers(struct node *node,
+                             void (*add)(const struct peer_status *peer, json_t *rows))
+{
+    struct peer_status *peers = mem_alloc(PEERS_MAX * sizeof *peers);
+    uint32_t count = node->agreed ? peers_status(node, peers, PEERS_MAX) : 0;
+    json_t *rows = json_array();
+
+    for (uint32_t i = 0; i < count; i++)
+        add(&peers[i], rows);
+    mem_free(peers);
+    return rows;
+}
+
+static void add_peer_alarms(const struct peer_status *peer, json_t *rows)
+{
+    if (peer->has_disk_alarm)
+        add_alarm(str_from_c(peer->name), rows, "disk");
+    if (peer->has_memory_alarm)
+        add_alarm(str_from_c(peer->name), rows, "memory");
+}
+
+json_t *node_peer_alarm_rows(const struct request *request)
+{
+    return rows_of_peers(request->node, add_peer_alarms);
+}
+
+static void add_partition(const struct peer_status *peer, json_t *rows)
+{
+    if (peer->is_cut_off)
+        json_array_append_new(rows, json_string(peer->name));
+}
+
+json_t *node_partitions(const struct request *request)
+{
+    return rows_of_peers(request->node, add_partition);
 }

@@ -9,6 +9,10 @@
 json_t *node_listener_rows(const struct request *request);
 /* Each with node, type and resource ("memory", "disk", "file_descriptors"); empty: all is well. The caller's. */
 json_t *node_alarm_rows(const struct request *request);
+/* Likewise of the other nodes that are linked: their alarms block publishers here, too. */
+json_t *node_peer_alarm_rows(const struct request *request);
+/* Names of the nodes that this one is cut off from. */
+json_t *node_partitions(const struct request *request);
 
 /* The breakdown of "rabbitmqctl status": numbers of bytes by their use, "strategy", and "total" with rss and allocated. The
  * caller's. */

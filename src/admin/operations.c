@@ -265,9 +265,9 @@ static const struct operation operations[] = {
         .help = "would queues be lost without this node?"),
     ROW("GET", "/api/health/checks/certificate-expiration/*/*", check_certificates, FOR_MANAGEMENT,
         .help = "does a certificate expire within so many days, weeks, months or years?"),
-    ROW("GET", "/api/healthchecks/node", check_all_alarms, FOR_MANAGEMENT,
+    ROW("GET", "/api/healthchecks/node", check_node_health, FOR_MANAGEMENT,
         .help = "200: no alarm; 503: there are some"),
-    ROW("GET", "/api/healthchecks/node/*", check_all_alarms, FOR_MANAGEMENT,
+    ROW("GET", "/api/healthchecks/node/*", check_node_health, FOR_MANAGEMENT,
         .help = "200: no alarm; 503: there are some"),
 
     ROW("POST", "/api/log-rotation", rotate_logs, FOR_TOOLS, .need = NEEDS_NOTHING),

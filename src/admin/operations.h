@@ -185,7 +185,7 @@ bool leave_cluster(struct request *request);
 
 /* health.c */
 operation_handler check_all_alarms, check_local_alarms, check_port, check_protocol, check_node,
-    check_service, check_replicas, check_certificates;
+    check_node_health, check_service, check_replicas, check_certificates;
 
 /* reference.c */
 operation_handler get_reference;

@@ -25,15 +25,9 @@ static const struct config_item *find_item(const struct build *build, const char
                                            const char *end)
 {
     char name[SETTING_NAME_MAX];
-    char text[SETTING_NAME_MAX];
 
     snprintf(name, sizeof name, "%s%s", begin, end);
-    for (size_t i = build->items->count; i > 0; i--) {
-        const struct config_item *item = &build->items->all[i - 1];
-        if (str_equals(setting_name(item->key, text), str_from_c(name)))
-            return item;
-    }
-    return NULL;
+    return setting_item_find(build->items, str_from_c(name));
 }
 
 /* The value of the key `begin` + `end`, or `otherwise`. */

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "broker/administration.h"
 #include "broker/agreed.h"
 #include "broker/divided.h"
 #include "broker/recover.h"
@@ -147,8 +148,10 @@ static int load(struct node *node, const struct settings *settings, struct lines
 }
 
 /* The node runs; before this nobody could see that it has not everything yet. */
-static int serve_clients(struct node *node, struct definitions_file *definitions,
-                         const struct node_preparation *preparation, struct lines *errors)
+static int serve_clients(struct node *node, const struct settings *settings,
+                         struct definitions_file *definitions,
+                         const struct node_preparation *preparation, struct served_node *out,
+                         struct lines *errors)
 {
     int rc = definitions_file_import(definitions, node, errors);
 
@@ -158,7 +161,13 @@ static int serve_clients(struct node *node, struct definitions_file *definitions
     preparation->run(preparation->context, node);
     peers_await(node, LINKS_MS);
     mqtt_service_start(node);
+    if (node_set_drained(node, false) != 0) /* a restart ends maintenance mode */
+        log_warn(
+            "the other nodes take this one to be under maintenance until 'rabbitmq-upgrade revive'",
+            "%s", "");
     rc = node_serve(node);
+    if (rc == 0)
+        rc = partition_watch_start(node, settings, &out->partitions);
     if (rc != 0) {
         preparation->run(preparation->context, NULL);
         lines_add(errors, "cannot listen: %s", err_text(rc));
@@ -189,7 +198,7 @@ static int serve(struct node *node, const struct settings *settings,
         lines_add(errors, "cannot start threads: %s", err_text(rc));
         return rc;
     }
-    rc = serve_clients(node, definitions, preparation, errors);
+    rc = serve_clients(node, settings, definitions, preparation, out, errors);
     if (rc != 0) {
         disk_watch_stop(out->watch);
         (void)node_stop(node);
@@ -252,6 +261,7 @@ int served_node_stop(struct served_node *self, const char *directory)
 {
     int rc;
 
+    partition_watch_stop(self->partitions);
     disk_watch_stop(self->watch);
     rc = node_stop(self->node);
     if (self->node->agreed)

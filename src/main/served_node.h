@@ -5,12 +5,14 @@
 
 #include "broker/disk_watch.h"
 #include "broker/node.h"
+#include "main/partition_watch.h"
 #include "main/settings.h"
 
 /* Owner: program.c. All 0: it does not run. */
 struct served_node {
     struct node *node;
     struct disk_watch *watch;
+    struct partition_watch *partitions; /* NULL: it never pauses */
 };
 
 /* A node's place in its cluster. */

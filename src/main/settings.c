@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/size.h"
 #include "main/cluster_settings.h"
+#include "main/partition_rules.h"
 #include "main/server_properties.h"
 #include "main/settings_keys.h"
 #include "main/tls_options.h"
@@ -60,6 +61,10 @@ static const struct {
     {"rabbit.log.syslog.enabled", "log.syslog"},
     {"rabbit.log.exchange.enabled", "log.exchange"},
     {"rabbit.log.categories.*", "log.*"},
+    {"rabbit.cluster_partition_handling.1", "cluster_partition_handling"},
+    {"rabbit.cluster_partition_handling.2.*",
+     "cluster_partition_handling.pause_if_all_down.nodes.*"},
+    {"rabbit.cluster_partition_handling.3", "cluster_partition_handling.pause_if_all_down.recover"},
     {"rabbit.default_permissions.1", "default_permissions.configure"},
     {"rabbit.default_permissions.2", "default_permissions.write"},
     {"rabbit.default_permissions.3", "default_permissions.read"},
@@ -118,6 +123,16 @@ struct str setting_name(struct str name, char text[SETTING_NAME_MAX])
     if (str_starts_with(name, plugin))
         return str_of(name.data + plugin.len, name.len - plugin.len);
     return name;
+}
+
+const struct config_item *setting_item_find(const struct config_items *items, struct str name)
+{
+    char text[SETTING_NAME_MAX];
+
+    for (size_t i = items->count; i-- > 0;)
+        if (str_equals(setting_name(items->all[i].key, text), name))
+            return &items->all[i];
+    return NULL;
 }
 
 const struct setting_key *setting_key_find(struct str name)
@@ -550,6 +565,8 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
     if (user_settings_take(settings, errors) != 0)
         rc = ERR_USAGE;
     if (tls_options_take(settings, errors) != 0)
+        rc = ERR_USAGE;
+    if (partition_rules_check(&settings->items, errors) != 0)
         rc = ERR_USAGE;
     if (vhost_defaults_take(settings, errors) != 0)
         rc = ERR_USAGE;

@@ -117,6 +117,8 @@ struct setting_key;
 #define SETTING_NAME_MAX 256
 /* What RabbitMQ's files call it now ("heartbeat"), for what they called it ("rabbit.heartbeat"). `text` may hold it. */
 struct str setting_name(struct str name, char text[SETTING_NAME_MAX]);
+/* The last item that sets `name`, by its new or its old name; NULL: none. */
+const struct config_item *setting_item_find(const struct config_items *items, struct str name);
 /* The key of this name, as RabbitMQ's files write it now ("heartbeat") or wrote it
  * ("rabbit.heartbeat"); NULL: there is none. */
 const struct setting_key *setting_key_find(struct str name);

@@ -398,7 +398,9 @@ const struct setting_key setting_keys[] = {
     LATER("cluster_formation.aws.*", AWS),
     ITEM("cluster_nodes.1.$", rule_text), /* {[rabbit@a, rabbit@b], disc} */
     ITEM("cluster_nodes.2", rule_node_type),
-    LATER("cluster_partition_handling*", CLUSTER),
+    ITEM("cluster_partition_handling", rule_partition_handling),
+    ITEM("cluster_partition_handling.pause_if_all_down.recover", rule_partition_recovery),
+    ITEM("cluster_partition_handling.pause_if_all_down.nodes.$", rule_text),
     ITEM("cluster_tags.$", rule_any),
     ITEM("node_tags.$", rule_any),
     TUNING("net_ticktime"),
@@ -608,7 +610,6 @@ const struct value_feature value_features[] = {
     {"cluster_formation.node_cleanup.only_log_warning", "false",
      "automatic removal of absent nodes"},
     /* What any feature is without being used; many files say so. */
-    {"cluster_partition_handling", "ignore", NULL},
     {"*", "none", NULL},
     {"*", "false", NULL},
     {"*", "off", NULL},

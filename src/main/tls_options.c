@@ -17,14 +17,9 @@ static const struct config_item *find_option(const struct reading *reading, cons
 {
     struct str key = reading->begin;
     char text[SETTING_NAME_MAX];
-    char found[SETTING_NAME_MAX];
-    const struct config_items *items = &reading->settings->items;
 
     (void)snprintf(text, sizeof text, "%.*s.%s", STR_ARG(key), name);
-    for (size_t i = items->count; i-- > 0;)
-        if (str_equals(setting_name(items->all[i].key, found), str_from_c(text)))
-            return &items->all[i];
-    return NULL;
+    return setting_item_find(&reading->settings->items, str_from_c(text));
 }
 
 static const char *text_of(const struct reading *reading, const char *name)

@@ -37,6 +37,9 @@ WORDS_RULE(event_protocol, "amqp_0_9_1 (this version has no AMQP 1.0)", "amqp_0_
 WORDS_RULE(syslog_protocol, "rfc3164 or rfc5424", "rfc3164", "rfc5424");
 WORDS_RULE(mechanism, "PLAIN, AMQPLAIN, EXTERNAL or ANONYMOUS", "PLAIN", "AMQPLAIN", "EXTERNAL",
            "ANONYMOUS");
+WORDS_RULE(partition_handling, "ignore, pause_minority, pause_if_all_down or autoheal", "ignore",
+           "pause_minority", "pause_if_all_down", "autoheal");
+WORDS_RULE(partition_recovery, "ignore or autoheal", "ignore", "autoheal");
 WORDS_RULE(nothing, "none, or have options behind it", "none", "[]");
 WORDS_RULE(verify, "verify_peer or verify_none", "verify_peer", "verify_none");
 WORDS_RULE(tls_version, "tlsv1.3, tlsv1.2, tlsv1.1 or tlsv1", "tlsv1.3", "tlsv1.2", "tlsv1.1",

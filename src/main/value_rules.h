@@ -19,6 +19,8 @@ extern const struct value_rule rule_any, rule_pattern, rule_mechanism, rule_back
     rule_validator;
 /* Of clusters. */
 extern const struct value_rule rule_node_type, rule_scheme;
+/* Of network partitions. */
+extern const struct value_rule rule_partition_handling, rule_partition_recovery;
 /* Of TLS. */
 extern const struct value_rule rule_verify, rule_tls_version, rule_crl_check, rule_nothing,
     rule_address_range;

@@ -2,6 +2,7 @@
 /* Health checks: 200 when all is well, 503 and the reason when not; load balancers and probes look at the status only. */
 #include "admin/node_rows.h"
 #include "admin/operations.h"
+#include "broker/administration.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,9 +25,9 @@ static void fail(struct request *request, const char *reason, json_t *details)
 
 /* ---- alarms ---- */
 
-static void check_alarms(struct request *request, const char *reason)
+/* Takes `alarms`. */
+static void check_alarms(struct request *request, json_t *alarms, const char *reason)
 {
-    json_t *alarms = node_alarm_rows(request);
     json_t *alarm;
     size_t i;
 
@@ -44,12 +45,17 @@ static void check_alarms(struct request *request, const char *reason)
 
 void check_all_alarms(struct request *request)
 {
-    check_alarms(request, "There are alarms in effect in the cluster");
+    json_t *alarms = node_alarm_rows(request);
+    json_t *of_peers = node_peer_alarm_rows(request);
+
+    json_array_extend(alarms, of_peers);
+    json_decref(of_peers);
+    check_alarms(request, alarms, "There are alarms in effect in the cluster");
 }
 
 void check_local_alarms(struct request *request)
 {
-    check_alarms(request, "There are alarms in effect on the node");
+    check_alarms(request, node_alarm_rows(request), "There are alarms in effect on the node");
 }
 
 /* ---- listeners ---- */
@@ -131,11 +137,25 @@ void check_node(struct request *request)
     pass(request);
 }
 
-/* Under maintenance it takes no clients. */
+/* RabbitMQ's old check of a node. */
+void check_node_health(struct request *request)
+{
+    json_t *partitions = node_partitions(request);
+
+    if (json_array_size(partitions) > 0)
+        fail(request, "cluster partition in effect", json_pack("{s:O}", "partitions", partitions));
+    else
+        check_all_alarms(request);
+    json_decref(partitions);
+}
+
+/* Under maintenance, or paused, it takes no clients. */
 void check_service(struct request *request)
 {
     if (atomic_load(&request->node->is_drained))
         fail(request, "the rabbit node is in maintenance mode", json_object());
+    else if (node_is_paused(request->node))
+        fail(request, "the rabbit node is paused by a network partition", json_object());
     else
         pass(request);
 }

@@ -198,7 +198,8 @@ static void add_names(const struct request *request, json_t *row)
     row_add_word(request, row, "type", "disc");
     row_add_flag(request, row, "running", true);
     row_add_word(request, row, "rates_mode", RATES_MODE);
-    row_add(request, row, "partitions", json_array());
+    row_add(request, row, "partitions", node_partitions(request));
+    row_add_flag(request, row, "being_drained", atomic_load(&request->node->is_drained));
     row_add(request, row, "cluster_links", json_array());
     row_add(request, row, "exchange_types", fact_exchange_types());
     row_add(request, row, "auth_mechanisms", fact_auth_mechanisms(request));

@@ -102,7 +102,14 @@ int tell_booting(struct invocation *invocation, const struct command *command)
 
 /* ---- alarms ---- */
 
-int check_alarms(struct invocation *invocation, const struct command *command)
+static void add_peer_alarms(json_t *status)
+{
+    (void)json_array_extend(json_object_get(status, "alarms"),
+                            json_object_get(status, "peer_alarms"));
+}
+
+static int fail_on_alarms(struct invocation *invocation, const struct command *command,
+                          bool of_cluster)
 {
     json_t *status;
     const json_t *alarm;
@@ -111,6 +118,8 @@ int check_alarms(struct invocation *invocation, const struct command *command)
 
     if (code != EXIT_SUCCESS)
         return code;
+    if (of_cluster)
+        add_peer_alarms(status);
     json_array_foreach(json_object_get(status, "alarms"), i, alarm)
     {
         code = EXIT_UNAVAILABLE;
@@ -125,8 +134,17 @@ int check_alarms(struct invocation *invocation, const struct command *command)
     return code;
 }
 
-/* As RabbitMQ's tool has it for scripts. */
-static json_t *describe_alarms(const struct invocation *invocation, const json_t *alarms)
+int check_alarms(struct invocation *invocation, const struct command *command)
+{
+    return fail_on_alarms(invocation, command, false);
+}
+
+int check_cluster_alarms(struct invocation *invocation, const struct command *command)
+{
+    return fail_on_alarms(invocation, command, true);
+}
+
+static json_t *alarm_lines(const json_t *alarms)
 {
     json_t *lines = json_array();
     const json_t *alarm;
@@ -138,12 +156,21 @@ static json_t *describe_alarms(const struct invocation *invocation, const json_t
         alarm_text(alarm, text, sizeof text);
         json_array_append_new(lines, json_string(text));
     }
-    if (json_array_size(lines) == 0)
-        return json_pack("{s:s, s:s, s:o}", "result", "ok", "node", invocation->node_name, "alarms",
-                         lines);
-    snprintf(text, sizeof text, "Node %s reported alarms", invocation->node_name);
-    return json_pack("{s:s, s:o, s:[], s:s}", "result", "ok", "local", lines, "global", "message",
-                     text);
+    return lines;
+}
+
+/* As RabbitMQ's tool has it for scripts. */
+static json_t *describe_alarms(const struct invocation *invocation, const json_t *status)
+{
+    const json_t *local = json_object_get(status, "alarms");
+    const json_t *global = json_object_get(status, "peer_alarms");
+
+    if (json_array_size(local) + json_array_size(global) == 0)
+        return json_pack("{s:s, s:s, s:[]}", "result", "ok", "node", invocation->node_name,
+                         "alarms");
+    return json_pack("{s:s, s:o, s:o, s:o}", "result", "ok", "local", alarm_lines(local), "global",
+                     alarm_lines(global), "message",
+                     json_sprintf("Node %s reported alarms", invocation->node_name));
 }
 
 int list_alarms(struct invocation *invocation, const struct command *command)
@@ -158,7 +185,8 @@ int list_alarms(struct invocation *invocation, const struct command *command)
     if (code != EXIT_SUCCESS)
         return code;
     alarms = json_object_get(status, "alarms");
-    described = describe_alarms(invocation, alarms);
+    described = describe_alarms(invocation, status);
+    add_peer_alarms(status);
     if (!print_as_data(invocation, described)) {
         json_array_foreach(alarms, i, alarm) print_alarm(alarm, stdout);
         if (json_array_size(alarms) == 0)

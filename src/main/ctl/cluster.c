@@ -147,6 +147,22 @@ static void add_if_any(json_t *cluster, const char *name, json_t *value)
     json_decref(value);
 }
 
+/* For each node that is cut off from others, their names. */
+static json_t *partitions_of(const json_t *nodes)
+{
+    json_t *partitions = json_object();
+    const json_t *node;
+    size_t i;
+
+    json_array_foreach(nodes, i, node)
+    {
+        json_t *names = json_object_get(status_of(node), "partitions");
+        if (json_array_size(names) > 0)
+            json_object_set(partitions, text_in(node, "name"), names);
+    }
+    return partitions;
+}
+
 static json_t *describe_cluster(const json_t *nodes, const char *cluster_name)
 {
     json_t *maintenance = json_object();
@@ -167,11 +183,11 @@ static json_t *describe_cluster(const json_t *nodes, const char *cluster_name)
                             json_pack("{s:s, s:s}", "rabbitmq_name", "RabbitMQ", "rabbitmq_version",
                                       text_in(status, "rabbitmq_version")));
     }
-    return json_pack("{s:o, s:s, s:o, s:o, s:o, s:o, s:{}, s:o, s:o}", "alarms", alarms_of(nodes),
+    return json_pack("{s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "alarms", alarms_of(nodes),
                      "cluster_name", cluster_name, "disk_nodes", names_of(nodes, "disc"),
                      "ram_nodes", names_of(nodes, "ram"), "running_nodes", names_of(nodes, NULL),
-                     "maintenance_status", maintenance, "partitions", "listeners", listeners,
-                     "versions", versions);
+                     "maintenance_status", maintenance, "partitions", partitions_of(nodes),
+                     "listeners", listeners, "versions", versions);
 }
 
 /* ---- sections ---- */
@@ -247,6 +263,25 @@ static void print_running(const char *heading, const json_t *nodes,
     }
 }
 
+static void print_partitions(const json_t *nodes)
+{
+    json_t *partitions = partitions_of(nodes);
+    const char *node;
+    json_t *names;
+
+    print_heading("Network Partitions");
+    json_object_foreach(partitions, node, names)
+    {
+        printf("Node %s cannot communicate with", node);
+        for (size_t i = 0; i < json_array_size(names); i++)
+            printf("%s %s", i > 0 ? "," : "", json_string_value(json_array_get(names, i)));
+        putchar('\n');
+    }
+    if (json_object_size(partitions) == 0)
+        puts("(none)");
+    json_decref(partitions);
+}
+
 static void print_cluster(const json_t *nodes, const char *cluster_name, json_t *tags)
 {
     json_t *alarms = alarms_of(nodes);
@@ -263,8 +298,7 @@ static void print_cluster(const json_t *nodes, const char *cluster_name, json_t 
     print_running("Maintenance status", nodes, print_maintenance);
     print_heading("Alarms");
     print_each(alarms, print_alarm);
-    print_heading("Network Partitions");
-    puts("(none)");
+    print_partitions(nodes);
     print_running("Listeners", nodes, print_listeners);
     json_decref(alarms);
 }
