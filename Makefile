@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install deb package-test test torture asan tsan test-clients differ bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install deb package-test test test-upgrade torture asan tsan test-clients differ bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -57,6 +57,9 @@ package-test: deb ## package and container image in a Debian of their own; as ro
 test: ## everything CI runs but lint's builds: unit and wire tests under sanitizers
 	@tools/install-deps build test
 	@tools/test-all
+
+test-upgrade: build ## a rolling upgrade of a loaded cluster from the previous commit, or FROM=commit; needs root
+	tools/test-upgrade $(BUILD)/release/tokkimq $(FROM)
 
 torture: ## 30 minutes of seeded histories on a disk that forgets; HISTORIES=n, or ARGS='--seed N --verbose' repeats one
 	@tools/install-deps build

@@ -37,13 +37,14 @@ static void close_channel(amqp_channel_t channel)
     check_reply(amqp_channel_close(conn, channel, AMQP_REPLY_SUCCESS), "closing a channel");
 }
 
-/* Declares an exclusive queue with a name of its own, which it puts into `name`. */
+/* Declares a queue with a name of its own, which it puts into `name`. */
 static amqp_bytes_t own_queue(amqp_channel_t channel, char name[NAME_MAX_BYTES])
 {
     static int count;
 
     snprintf(name, NAME_MAX_BYTES, "tokki-librabbitmq-%ld-%d", (long)getpid(), ++count);
-    amqp_queue_declare(conn, channel, amqp_cstring_bytes(name), 0, 0, 1, 0, amqp_empty_table);
+    amqp_queue_declare(conn, channel, amqp_cstring_bytes(name), 0, 0,
+                       !getenv("TOKKI_SHARED_QUEUES"), 0, amqp_empty_table);
     check_reply(amqp_get_rpc_reply(conn), "declaring a queue");
     return amqp_cstring_bytes(name);
 }

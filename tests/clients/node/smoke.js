@@ -11,7 +11,7 @@ let connection;
 
 async function ownQueue(channel) {
   const name = `tokki-amqplib-${randomUUID()}`;
-  await channel.assertQueue(name, { exclusive: true });
+  await channel.assertQueue(name, { exclusive: !process.env.TOKKI_SHARED_QUEUES });
   return name;
 }
 

@@ -4,6 +4,7 @@
 
 import datetime
 import decimal
+import os
 import pathlib
 import sys
 import uuid
@@ -32,9 +33,9 @@ class Checks:
         self.connection = pika.BlockingConnection(pika.URLParameters(harness.URI))
 
     def queue(self, channel):
-        """An exclusive queue with a name of its own."""
+        """A queue with a name of its own."""
         name = f"tokki-pika-{uuid.uuid4()}"
-        channel.queue_declare(queue=name, exclusive=True)
+        channel.queue_declare(queue=name, exclusive="TOKKI_SHARED_QUEUES" not in os.environ)
         return name
 
     def publisher_confirms(self):
