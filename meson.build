@@ -138,7 +138,7 @@ foreach folder : [
 endforeach
 subdir('ui')
 torture_sources = files()
-foreach folder : ['tests/fuzz', 'tests/torture', 'bench']
+foreach folder : ['tests/fuzz', 'tests/torture', 'tests/simulator', 'bench']
   if fs.is_file(folder / 'meson.build')
     subdir(folder)
   endif
@@ -219,6 +219,8 @@ else
     executable('bench-' + name, srcs, include_directories: inc, dependencies: lib_deps)
   endforeach
 
+  executable('cluster-simulator', simulator_sources, include_directories: inc, dependencies: lib_deps,
+    link_args: simulator_link_args, build_by_default: false)
   executable('torture', torture_sources, include_directories: inc, dependencies: lib_deps,
     build_by_default: false)
 

@@ -303,6 +303,31 @@ static void turn(struct shard *shard, const struct epoll_event *events, int coun
     run_deferred(shard);
 }
 
+/* True: the shard has ended. */
+static bool stop_if_requested(struct shard *shard)
+{
+    if (!atomic_load_explicit(&shard->stop_requested, memory_order_acquire))
+        return false;
+    if (!shard->stopping) {
+        shard->stopping = true;
+        shard->hooks->stop(shard);
+        run_deferred(shard);
+    }
+    return shard->hooks->is_stopped(shard) && atomic_load(&shard->set->calls) == 0;
+}
+
+void shard_step(struct shard *shard)
+{
+    struct epoll_event events[EVENTS_PER_TURN];
+    int count = epoll_wait(shard->epoll_fd, events, EVENTS_PER_TURN, 0);
+
+    shard_current = shard;
+    turn(shard, events, MAX(count, 0));
+    (void)stop_if_requested(shard);
+    (void)publish_mail(shard);
+    shard->hooks->asleep(shard);
+}
+
 static void *shard_main(void *arg)
 {
     struct shard *shard = arg;
@@ -317,15 +342,8 @@ static void *shard_main(void *arg)
     for (;;) {
         bool congested;
         turn(shard, events, MAX(count, 0));
-        if (atomic_load_explicit(&shard->stop_requested, memory_order_acquire)) {
-            if (!shard->stopping) {
-                shard->stopping = true;
-                shard->hooks->stop(shard);
-                run_deferred(shard);
-            }
-            if (shard->hooks->is_stopped(shard) && atomic_load(&shard->set->calls) == 0)
-                break;
-        }
+        if (stop_if_requested(shard))
+            break;
         /* What sending and stopping made to post (block releases above all) must not sleep here. */
         congested = publish_mail(shard);
         count = wait_events(shard, events, was_busy, congested);

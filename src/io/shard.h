@@ -116,6 +116,8 @@ MUST_CHECK int shard_set_new(uint16_t count, uint32_t spin_us, const struct shar
                              struct shard_set **out);
 /* The shard's time is now: for who did long work on it before its thread runs. */
 void shard_read_clock(struct shard *shard);
+/* One turn on the calling thread, without waiting: for simulations, whose shards have no threads. */
+void shard_step(struct shard *shard);
 /* Start one thread per shard. Errors: -errno; shards started before it have been stopped. */
 MUST_CHECK int shard_set_start(struct shard_set *set);
 /* Ask all shards to stop in good order (hooks->stop) and wait for their threads. No call is taken any more; those

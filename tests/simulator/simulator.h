@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A cluster of real nodes in one thread, with a simulated clock, network, etcd and disks. README.md explains it. */
+#ifndef TOKKI_SIMULATOR_H
+#define TOKKI_SIMULATOR_H
+
+#include "base/ring.h"
+#include "broker/agreed.h"
+#include "broker/session.h"
+#include "storage/chance.h"
+
+#define MACHINES 4U
+#define QUEUES 24U
+#define MESSAGES 512U
+
+/* ---- etcd ---- */
+
+/* The one order of all entries, and the newest saved state. Entry i has the place i + 1. */
+struct store {
+    struct ring entries; /* struct agreed_entry; their bytes are heap */
+    struct str state;    /* heap */
+    uint64_t state_place;
+    bool is_away;
+};
+
+/* A node's connection to the store. Freed by: agreement_close. */
+struct seat {
+    struct agreement agreement;
+    struct agreement_events events;
+    struct store *store;
+    struct ring unsent; /* struct agreed_entry */
+    uint64_t author;
+    uint64_t numbers;
+    uint64_t place; /* of the last entry that the node got */
+    bool has_contact;
+};
+
+/* Takes `state`. */
+void store_save(struct store *store, uint64_t place, struct str state);
+void store_init(struct store *store, struct str state);
+void store_fini(struct store *store);
+struct seat *seat_open(struct store *store, uint64_t author, const struct agreement_events *events);
+void seat_set_contact(struct seat *seat, bool has_contact);
+/* With contact, so many entries at most go to the store, and so many come from it. */
+void seat_carry(struct seat *seat, uint64_t sends, uint64_t receives);
+
+/* ---- machines ---- */
+
+/* Its index is its node's home, and its port. */
+struct machine {
+    struct world *world;
+    uint32_t index;
+    char name[16];
+    bool is_member;   /* its join was answered */
+    bool is_isolated; /* from all machines and from the store */
+    struct disk *disk;
+    struct node *node; /* NULL: it is down */
+    struct seat *seat;
+
+    /* Its one client. */
+    struct session session;
+    bool has_session;
+    uint32_t unanswered;        /* requests */
+    uint32_t unconfirmed;       /* publishes */
+    uint32_t published;         /* by this session */
+    uint32_t numbers[MESSAGES]; /* of these messages */
+};
+
+/* The catalog of a cluster that has only this machine; heap. */
+struct str machine_first_state(const struct machine *machine);
+/* The setting that makes it a member; its value is heap. */
+struct catalog_setting machine_setting(const struct machine *machine);
+/* Nothing happens if the store is out of reach, or does not know the machine. */
+void machine_start(struct machine *machine);
+/* A turn of each shard. */
+void machine_step(struct machine *machine, bool syncs);
+/* A power cut: the disk loses a random part of what was not synced. */
+void machine_crash(struct machine *machine);
+/* This thread goes on as that shard. */
+struct broker_shard *machine_enter(struct machine *machine, uint16_t shard);
+
+/* ---- the network ---- */
+
+struct network {
+    struct list dials;
+    struct list pipes;
+    bool is_cut[MACHINES][MACHINES]; /* from, to */
+};
+
+/* Answer dials and carry bytes: all of them when the world is calm, else some. */
+void network_step(struct world *world);
+/* All its connections break, and the bytes on their way are lost. */
+void network_reset(struct machine *machine);
+
+/* ---- what clients were told ---- */
+
+struct queue_model {
+    char name[8];
+    uint32_t homes;    /* bit i: it was seen on machine i */
+    uint32_t in_doubt; /* declares that were not answered with success */
+    bool is_declared;
+    bool is_bound;
+    bool may_be_deleted;
+    bool is_deleted;
+    bool may_return; /* a declare in doubt may follow its deletion */
+    uint32_t
+        next[MACHINES]; /* while it is drained: the lowest number that may follow, by publisher */
+};
+
+struct message_model {
+    struct queue_model *queue;
+    uint32_t publisher;
+    bool is_answered;
+    bool is_confirmed;
+    bool is_received;
+};
+
+struct model {
+    struct queue_model queues[QUEUES];
+    struct message_model messages[MESSAGES];
+    uint32_t message_count;
+    uint32_t forgotten; /* bit i: machine i, and its queues with it */
+};
+
+void client_open(struct machine *machine);
+void client_close(struct machine *machine);
+void client_declare(struct machine *machine, struct queue_model *queue);
+void client_bind(struct machine *machine, struct queue_model *queue);
+void client_delete(struct machine *machine, struct queue_model *queue);
+void client_publish(struct machine *machine, struct queue_model *queue);
+void client_drain(struct machine *machine, struct queue_model *queue);
+void client_join(struct machine *machine, struct machine *other);
+void client_forget(struct machine *machine, struct machine *other);
+/* In the machine's catalog; NULL: it is not there. */
+const struct queue_record *client_find(const struct machine *machine,
+                                       const struct queue_model *queue);
+
+/* ---- a history ---- */
+
+/* Over all histories: shows that the interesting things have happened. */
+struct totals {
+    unsigned long answered, refused, confirmed, nacked, crashes, joins, forgets;
+};
+
+/* Owner: history_run. */
+struct world {
+    struct chance chance;
+    uint64_t now_ms;
+    bool is_calm; /* nothing is delayed */
+    struct store store;
+    struct network network;
+    struct machine machines[MACHINES];
+    struct model model;
+    struct totals *totals;
+};
+
+/* For the functions that stand in for the system's, which have no context. */
+extern struct world *current_world;
+
+/* Aborts when a promise is broken. */
+void history_run(uint64_t seed, struct totals *totals);
+/* Time passes, and everything takes a step. */
+void world_tick(struct world *world);
+/* After all faults have ended. */
+void world_verify(struct world *world);
+
+static inline uint32_t world_roll(struct world *world, uint32_t sides)
+{
+    return (uint32_t)chance_below(&world->chance, sides);
+}
+
+static inline bool machine_reaches_store(const struct machine *machine)
+{
+    return !machine->is_isolated && !machine->world->store.is_away;
+}
+
+static inline bool machine_is_forgotten(const struct machine *machine)
+{
+    return (machine->world->model.forgotten >> machine->index & 1) != 0;
+}
+
+/* Declares the function that the linker calls in place of `name` (meson.build). */
+#define STAND_IN(name) __typeof__(name) __wrap_##name
+
+#endif
