@@ -65,6 +65,8 @@ static int declare_take_slot(struct queue_declare *declare, struct node *node)
     struct refusal *refusal = &declare->operation.refusal;
     uint64_t limit = slot_limit(node);
 
+    if (declare->placement == node_link_shard(node)) /* an earlier attempt chose another node */
+        declare->placement = node_place_queue(node, declare->name);
     if (slot_take(node, declare->placement, &declare->slot) == 0)
         return 0;
     if (declare->exclusive) /* bound to its connection's shard */
