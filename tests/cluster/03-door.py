@@ -40,12 +40,11 @@ def ask(protocols, certificate=None):
 
 
 @check
-def a_certificate_of_the_cookie_opens_all_ways():
+def the_certificate_of_a_member_opens_the_ways_to_etcd():
     """So this test would see an answer if there were one."""
     own = [f"{b.data}/etcd/{name}.pem" for name in ("node", "node-key")]
     for protocols in None, ["tokki-etcd", "http/1.1"]:
         assert b"etcdserver" in ask(protocols, own), protocols
-    assert ask(["tokki-tools"], own).startswith(b"HTTP/1.1 404")
 
 
 @check

@@ -22,7 +22,8 @@ def clients_do_not_notice():
         folder = f"{TESTS}/clients/{language}"
         code = subprocess.call([sys.executable, f"{folder}/smoke_test.py"], cwd=folder, env=environment)
         assert code in (0, SKIPPED), f"{language}: {code}"
-    eq({queue["node"] for queue in a.api.get("/queues")}, {a.name})
+    homes = {queue["name"]: queue["node"] for queue in a.api.get("/queues")}
+    eq(set(homes.values()), {a.name}, homes)
     eq((b.halt(), a.halt()), ([], []))
 
 
