@@ -222,6 +222,7 @@ static void restore_catalog(struct recover *recover)
                : MAX(recovery->last_incarnation, catalog_last_incarnation(recovery->catalog)));
     atomic_store(&node->last_transaction, recovery->last_transaction);
     catalog_commit(node->catalog);
+    peers_number(node); /* before links come up: locators and answers count on what these report */
 }
 
 /* x-expires counts from the end of the recovery, however long that took. */
