@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install deb package-test test test-upgrade torture asan tsan test-clients differ bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install deb package-test test test-upgrade torture torture-cluster asan tsan test-clients differ bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -66,6 +66,12 @@ torture: ## 30 minutes of seeded histories on a disk that forgets; HISTORIES=n, 
 	@$(CONFIGURE) $(BUILD)/release -Dtests=disabled
 	@$(COMPILE) $(BUILD)/release torture
 	$(BUILD)/release/torture $(or $(ARGS),$(if $(HISTORIES),--histories $(HISTORIES),--seconds $(TORTURE_SECONDS)))
+	$(if $(ARGS)$(HISTORIES),,@$(MAKE) --no-print-directory torture-cluster)
+
+torture-cluster: build ## the last part of torture: CLUSTERS=10000 simulated ones, then FAULT_SECONDS=600 of faults on real nodes, as root
+	@$(COMPILE) $(BUILD)/release cluster-simulator
+	$(BUILD)/release/cluster-simulator $$(date +%s)00000 $(or $(CLUSTERS),10000)
+	TOKKI_FAULT_SECONDS=$(or $(FAULT_SECONDS),600) TOKKI_TEST_PATIENCE=30 tests/run --bin $(BUILD)/release/tokkimq --suite cluster --slow 1000 -v 02-life 30-faults
 
 asan: ## build/asan: debug with AddressSanitizer and UBSan
 	@$(CONFIGURE) --kind asan $(BUILD)/asan
