@@ -255,6 +255,12 @@ static void declare_count(struct operation *operation, struct broker_shard *here
                 declare_counted_far);
         return;
     }
+    /* A node that stops without a majority ends queues that its catalog still has (agreed_timeout.c). */
+    if (!queue && here->node->agreed && atomic_load(&here->shard->stop_requested)) {
+        refuse(&operation->refusal, REFUSAL_INTERNAL_ERROR, "the node is stopping");
+        operation_return(operation, here);
+        return;
+    }
     if (!queue) {
         declare_again(operation, here);
         return;
