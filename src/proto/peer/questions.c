@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Operations that another node must answer: asked, waited for, refused when it is down. None is forgotten. */
 #include "base/mem.h"
+#include "broker/agreed.h"
 #include "proto/peer/client.h"
 
 /* A barrier asks all nodes at once. */
@@ -219,6 +220,17 @@ static bool is_due(const struct peer_request *question)
            links_know(question->client->links, question->place);
 }
 
+/* Without a majority this node's catalog does not get to the place of the answer. True: it is refused. */
+static bool time_out(const struct peer_links *links, struct peer_request *question)
+{
+    if (question->place == 0 || !question->operation || !links->node->agreed ||
+        !(links->is_stopping || agreed_is_alone(links->node->agreed)))
+        return false;
+    question->answer.is_gone = false;
+    agreed_refuse_pending(links->node, &question->operation->refusal);
+    return true;
+}
+
 void questions_go_on(struct peer_links *links)
 {
     struct list waiting;
@@ -227,7 +239,7 @@ void questions_go_on(struct peer_links *links)
     list_take_all(&waiting, &links->waiting);
     while ((link = list_pop_front(&waiting))) {
         struct peer_request *question = CONTAINER_OF(link, struct peer_request, link);
-        if (is_due(question))
+        if (is_due(question) || time_out(links, question))
             finish(links, question);
         else
             list_push_back(&links->waiting, &question->link);
