@@ -75,7 +75,7 @@ sources += files(
   'object_totals.c',
   'operations.c',
   'page.c',
-  'pairs.c',
+  'pairs.c', 'protocol_name.c',
   'queue_details.c',
   'queue_samples.c',
   'queue_views.c',

@@ -25,17 +25,21 @@ def listeners_follow_plugins_and_maintenance():
             return server.ctl(*words, tool="rabbitmq-plugins", **options)
 
         def listed():
-            return {row["protocol"]: row["port"] for row in api.get("/overview")["listeners"] if "stomp" in row["protocol"]}
+            rows = api.get("/overview")["listeners"]
+            return {row["protocol"]: row["port"] for row in rows if "stomp" in row["protocol"]}
 
         assert not answers(server.port) and not listed()
         with socket.create_server(("", server.web_port)):
             assert f"port {server.web_port} is taken" in plugins("enable", "rabbitmq_web_stomp", fails=True)
         plugins("enable", "rabbitmq_web_stomp")
         eq(listed(), {"stomp": server.port, "http/web-stomp": server.web_port})
+        api.get("/health/checks/protocol-listener/stomp1.2")
+        server.ctl("check_protocol_listener", "web-stomp", tool="rabbitmq-diagnostics")
         client, ch = server.client(), server.amqp()
         plugins("disable", "rabbitmq_stomp")
         client.error("connection_forced", "its plugin was disabled")
         ch.quiet()
+        ch.c.close()
         assert not answers(server.port) and not answers(server.web_port) and not listed()
         server.ctl("drain", tool="rabbitmq-upgrade")
         plugins("enable", "rabbitmq_stomp")
@@ -96,7 +100,7 @@ def settings_of_stomp():
 @check
 def settings_of_websocket():
     own = "ws_path = /stomp", "ws_frame = binary", "use_http_auth = true", "ws_opts.max_frame_size = 999"
-    own += "allow_origins.1 = https://a.example", "allow_origins.2 = https://b.example", "ws_opts.idle_timeout = 3000"
+    own += "allow_origins.1 = https://a.example", "allow_origins.2 = https://b.example", "ws_opts.idle_timeout = 4000"
     with Server("stomp.default_user = none", *(f"web_stomp.{line}" for line in own)) as server:
         good = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode(), "Origin": "https://a.example"}
         eq(server.websocket(path="/stomp", headers={"Origin": "https://a.example.org"}).status, 403)

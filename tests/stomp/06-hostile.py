@@ -64,8 +64,8 @@ def a_subscriber_that_reads_nothing_leaves_messages_in_the_queue():
 
 @check
 def who_reads_no_answers_is_not_read():
-    web = Client(server.websocket()).login()
-    floods = (server.client().sock, frame("FOO", receipt="r" * 60000)), (web.sock.sock, ws_frame(PING, b"p" * 125) * 500)
+    web = Client(server.websocket()).login().sock
+    floods = (server.client().sock, frame("FOO", receipt="r" * 60000)), (web.sock, ws_frame(PING, b"p" * 125) * 500)
     for sock, data in floods:
         sent = 0
         with contextlib.suppress(ConnectionError):
@@ -73,6 +73,7 @@ def who_reads_no_answers_is_not_read():
                 sent += sock.send(data[sent % len(data) :])
                 assert sent < 200 << 20
         others_are_served()
+    web.close()
 
 
 @check

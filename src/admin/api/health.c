@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health checks: 200 when all is well, 503 and the reason when not; load balancers and probes look at the status only. */
 #include "admin/node_rows.h"
+#include "admin/protocol_name.h"
 #include "admin/operations.h"
 #include "broker/administration.h"
 
@@ -119,13 +120,8 @@ void check_port(struct request *request)
 
 void check_protocol(struct request *request)
 {
-    static const char *const aliases[] = {"amqp091", "amqp0.9.1", "amqp0-9-1", "amqp0_9_1",
-                                          "amqp10",  "amqp1.0",   "amqp"};
-    struct str name = request->names[0];
+    struct str name = protocol_listed_name(request->names[0]);
 
-    for (size_t i = 0; i < ARRAY_LEN(aliases); i++)
-        if (str_equals(name, str_from_c(aliases[i])))
-            name = STR("amqp");
     check_listener(request, "protocol", "protocols", json_of_text(name));
 }
 

@@ -2,6 +2,7 @@
 /* Scripts look at the exit code; with --silent there is nothing else. */
 #include "main/ctl/checks.h"
 
+#include "admin/protocol_name.h"
 #include "main/ctl/ask.h"
 #include "main/ctl/far_node.h"
 #include "main/ctl/help.h"
@@ -278,11 +279,9 @@ int check_port(struct invocation *invocation, const struct command *command)
 /* Older names stand for the same protocol. */
 int check_protocol(struct invocation *invocation, const struct command *command)
 {
-    const char *name = invocation->arguments[0];
-    bool is_amqp = strcasecmp(name, "amqp") == 0 || strcmp(name, "amqp091") == 0 ||
-                   strcmp(name, "amqp0.9.1") == 0;
+    struct str name = protocol_listed_name(str_from_c(invocation->arguments[0]));
 
-    return check_listener(invocation, command, "protocol", is_amqp ? "amqp" : name, "protocol");
+    return check_listener(invocation, command, "protocol", name.data, "protocol");
 }
 
 /* One that listens on all addresses is reached by this machine's own. */
