@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Users, vhosts, permissions, TLS, settings, listings and the plugin's switch.
 from certificates import Authority
+from login_service import LoginService
 from mqtt_brokers import *
 
 authority, tls_port = Authority(), free_port()
@@ -78,6 +79,33 @@ def permissions():
     b.api.put("/permissions/%2F/ann", {**ALL, "configure": "^$"})
     b.client(watcher.id, login=ANN, reason=0x87)
     watcher.subscribe("foreign").quiet()
+
+
+@check
+def an_http_backend_is_asked_for_each_kind_of_packet():
+    service = LoginService(lambda _, fields: "deny" if fields.get("routing_key") == "secret" else "allow")
+    with MqttNode("auth_backends.1 = http\n" + service.settings(), "asking") as asking:
+        c = asking.lasting(login=ANN, will=("will", "gone", 1, False, {})).subscribe("a/#", 2).subscribe("$share/g/b")
+        for qos in range(3):
+            c.publish(f"a/{qos}", qos, qos, retain=qos == 1)
+        c.gets(0, 1, 2)
+        c = asking.lasting(c.id, login=ANN)
+        c.write(c.publish_packet("a/2", qos=2) + c.publish_packet("secret"))  # the second is inside a transaction
+        c.ends(0x87)
+
+
+@check
+def messages_are_traced():
+    b.ctl("trace_on")
+    with b.visit() as ch:
+        ch.bind(queue := ch.queue(), "amq.rabbitmq.trace", "#")
+        ch.consume(queue, no_ack=True)
+        c = b.lasting().subscribe("traced", 2)
+        c.publish("traced", "seen", 2)
+        c.gets("seen")
+        keys = {copy.routing_key for copy in ch.deliveries(2)}
+        eq(keys, {"publish.amq.topic", f"deliver.mqtt-subscription-{c.id}qos1"})
+    b.ctl("trace_off")
 
 
 @check
