@@ -93,6 +93,7 @@ static void apply_others(struct broker_shard *here, struct catalog_command *comm
     case CATALOG_SETTING_DELETE:
         setting_change_by_others(here, command);
         break;
+    case CATALOG_QUEUE_GROUP:
     case CATALOG_VHOST_ADD:
     case CATALOG_EXCHANGE_DECLARE:
     case CATALOG_EXCHANGE_DELETE:

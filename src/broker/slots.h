@@ -6,7 +6,7 @@
 #include "broker/node.h"
 
 /* In place of the slot of a queue that this node had and lost with its last start: no queue is there. */
-#define LOST_SLOT (QUEUE_TABLE_SLOTS - 2)
+#define LOST_SLOT (LEADERLESS_SLOT - 1)
 
 /* Queues that a shard takes. */
 uint32_t slot_limit(const struct node *node);

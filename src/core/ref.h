@@ -4,8 +4,10 @@
 #ifndef TOKKI_CORE_REF_H
 #define TOKKI_CORE_REF_H
 
+#include <assert.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 /* Names a queue from any thread. Only its shard touches the queue itself. An old handle is
  * harmless: by then the slot is empty or has another incarnation. */
@@ -16,10 +18,13 @@ struct queue_ref {
     bool is_durable; /* its persistent messages survive a restart */
     bool is_quorum;  /* x-queue-type: its transient messages do, too */
 };
+static_assert(sizeof(struct queue_ref) == 16, "no padding: refs are compared as bytes");
 
 /* In place of a queue's slot: the memory of the exchange that has this incarnation (broker/exchange_memory.h).
  * No shard has so many queues that one of them is there. */
 #define MEMORY_SLOT 4194303U
+/* Likewise: a replicated queue whose leader is not known now (broker/failover.h). */
+#define LEADERLESS_SLOT (MEMORY_SLOT - 1)
 
 /* A classic queue has a lane for each priority (core/queue/lane.h). The lane's number is the top byte
  * of its incarnation in the log. So a record of a lane tells its queue, and a queue without
@@ -27,9 +32,10 @@ struct queue_ref {
 #define LANE_SHIFT 56
 #define LANE_REST ((UINT64_C(1) << LANE_SHIFT) - 1)
 
+/* The same queue at the same place. A replicated queue moves, and a position is valid only where it was delivered. */
 static inline bool queue_ref_equals(struct queue_ref a, struct queue_ref b)
 {
-    return a.incarnation == b.incarnation; /* no two queues ever have the same */
+    return memcmp(&a, &b, sizeof a) == 0;
 }
 
 #endif

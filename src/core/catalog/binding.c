@@ -176,6 +176,29 @@ bool catalog_has_binding(struct catalog *catalog, const struct vhost *vhost,
     return hamt_find(&ends.source->bindings_from, identity.hash, identity.key) != NULL;
 }
 
+static void binding_link(struct catalog *catalog, struct vhost *vhost, struct binding *binding)
+{
+    hamt_put(bindings_to_own(catalog, vhost, binding), &catalog->edit, &binding->item);
+    struct exchange *source = source_own(catalog, vhost, binding);
+    hamt_put(&source->bindings_from, &catalog->edit, &binding->item);
+    source->ops->bind(source, &catalog->edit, binding);
+    source_changed(catalog, source, binding, true);
+}
+
+/* Returns its source. */
+static struct exchange *binding_unlink(struct catalog *catalog, struct vhost *vhost,
+                                       const struct binding *binding)
+{
+    const struct edit *edit = &catalog->edit;
+    struct hamt *to = bindings_to_own(catalog, vhost, binding);
+    hamt_remove(to, edit, binding->item.hash, binding->item.key);
+    struct exchange *source = source_own(catalog, vhost, binding);
+    hamt_remove(&source->bindings_from, edit, binding->item.hash, binding->item.key);
+    source->ops->unbind(source, edit, binding);
+    source_changed(catalog, source, binding, false);
+    return source;
+}
+
 void apply_bind(struct catalog *catalog, struct vhost *vhost, const struct catalog_binding *command,
                 struct catalog_result *out)
 {
@@ -194,11 +217,7 @@ void apply_bind(struct catalog *catalog, struct vhost *vhost, const struct catal
         return;
     }
     struct binding *binding = binding_new(catalog, &ends, identity, command->routing_key.len);
-    hamt_put(bindings_to_own(catalog, vhost, binding), &catalog->edit, &binding->item);
-    struct exchange *source = source_own(catalog, vhost, binding);
-    hamt_put(&source->bindings_from, &catalog->edit, &binding->item);
-    source->ops->bind(source, &catalog->edit, binding);
-    source_changed(catalog, source, binding, true);
+    binding_link(catalog, vhost, binding);
     journal_bind(catalog, vhost, binding);
     observe_binding(catalog, vhost, CATALOG_BIND, binding);
 }
@@ -208,12 +227,7 @@ void binding_remove(struct catalog *catalog, struct vhost *vhost, const struct b
 {
     const struct edit *edit = &catalog->edit;
     observe_binding(catalog, vhost, CATALOG_UNBIND, binding);
-    struct hamt *to = bindings_to_own(catalog, vhost, binding);
-    hamt_remove(to, edit, binding->item.hash, binding->item.key);
-    struct exchange *source = source_own(catalog, vhost, binding);
-    hamt_remove(&source->bindings_from, edit, binding->item.hash, binding->item.key);
-    source->ops->unbind(source, edit, binding);
-    source_changed(catalog, source, binding, false);
+    struct exchange *source = binding_unlink(catalog, vhost, binding);
     out->bindings_deleted++;
     if (source->auto_delete && source->bindings_from.count == 0 && !catalog->replaying)
         doomed_push(catalog, source->body);
@@ -256,6 +270,24 @@ void bindings_remove_to_queue(struct catalog *catalog, struct vhost *vhost,
     const struct binding *binding;
     while ((binding = first_binding(&queue_own(catalog, vhost, name)->bindings_to)))
         binding_remove(catalog, vhost, binding, out);
+}
+
+/* All go before the first comes back: an exchange keeps one destination for several bindings. */
+void bindings_follow_queue(struct catalog *catalog, struct vhost *vhost, struct queue_record *queue)
+{
+    size_t count = queue->bindings_to.count;
+    struct binding **bindings = mem_alloc((count + 1) * sizeof(struct binding *));
+    struct ends ends = {.to_queue = queue, .kind = DESTINATION_QUEUE};
+
+    for (size_t i = 0; i < count; i++) {
+        const struct binding *old = first_binding(&queue->bindings_to);
+        ends.source = binding_unlink(catalog, vhost, old);
+        bindings[i] = binding_new(catalog, &ends, old->item, old->routing_key.len);
+        edit_dispose(&catalog->edit, (void *)old, old->stamp);
+    }
+    for (size_t i = 0; i < count; i++)
+        binding_link(catalog, vhost, bindings[i]);
+    mem_free(bindings);
 }
 
 void bindings_remove_of_exchange(struct catalog *catalog, struct vhost *vhost,

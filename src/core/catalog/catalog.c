@@ -160,6 +160,7 @@ static void view_clear(const struct edit *edit, struct vhost_view *view)
 {
     hamt_clear(&view->exchanges, edit, exchange_drop);
     hamt_clear(&view->queues, edit, queue_drop);
+    hamt_clear(&view->replicated, edit, replicated_drop);
     settings_drop(edit, view->settings);
     view->deleted = true;
 }
@@ -196,6 +197,9 @@ static void apply_in_vhost(struct catalog *catalog, struct vhost *vhost,
         return;
     case CATALOG_QUEUES_DELETE:
         apply_queues_delete(catalog, vhost, &command->queues_delete, out);
+        return;
+    case CATALOG_QUEUE_GROUP:
+        apply_queue_group(catalog, vhost, &command->queue_group, out);
         return;
     case CATALOG_BIND:
         apply_bind(catalog, vhost, &command->binding, out);

@@ -35,13 +35,15 @@ struct queue_record {
     bool exclusive;
     bool is_hidden;          /* queue_name_is_hidden */
     uint32_t mark;           /* see struct destination */
+    uint32_t home;           /* queue_home */
     struct hamt bindings_to; /* struct binding: this is the destination */
     struct queue_body *body; /* the catalog's: name and arguments, shared by all its records */
     uint64_t stamp;          /* the catalog's */
 };
 
 /* The number of the node of a cluster that has the queue's messages: a random one, or 0 for the node that the cluster
- * began with, and for one that is in none. Names are in the settings (SETTING_CLUSTER_NODE). */
+ * began with, and for one that is in none. Names are in the settings (SETTING_CLUSTER_NODE).
+ * The home of a replicated queue is its leader, so it changes. */
 uint32_t queue_home(const struct queue_record *queue);
 
 /* Is "quorum" the x-queue-type? Their table says so wherever it is kept, in the log too. */
@@ -68,6 +70,7 @@ struct vhost_view {
     struct hamt exchanges;        /* struct exchange by name */
     struct hamt queues;           /* struct queue_record by name */
     size_t hidden_queues;         /* of them */
+    struct hamt replicated;       /* struct replicated_queue by incarnation (replicated.h) */
     struct setting_set *settings; /* the vhost's */
     uint64_t stamp;               /* the catalog's */
 };
@@ -88,6 +91,7 @@ struct vhost {
 };
 
 struct catalog;
+struct replica_group;
 
 /* The vhost's present view. Valid until this reader's next quiescent point. Thread: any reader. */
 static inline const struct vhost_view *catalog_view(const struct vhost *vhost)
@@ -199,6 +203,7 @@ enum catalog_command_kind {
     CATALOG_UNBIND = 8,
     CATALOG_SETTING_PUT = 9,
     CATALOG_SETTING_DELETE = 10,
+    CATALOG_QUEUE_GROUP = 11,
 };
 
 /* A queue to delete: one of the same name and another incarnation is left alone. */
@@ -249,6 +254,12 @@ struct catalog_queues_delete {
     size_t count;
 };
 
+/* CATALOG_REFUSED: the queue's group does not have the revision before this one. */
+struct catalog_queue_group {
+    struct catalog_queue_id queue;
+    const struct replica_group *group;
+};
+
 struct catalog_binding {
     struct str source; /* exchange; not the default one */
     enum destination_kind kind;
@@ -288,6 +299,7 @@ struct catalog_command {
         struct catalog_exchange_delete exchange_delete;
         struct catalog_queue_declare queue_declare;
         struct catalog_queues_delete queues_delete;
+        struct catalog_queue_group queue_group;
         struct catalog_binding binding; /* CATALOG_BIND, CATALOG_UNBIND */
         struct catalog_setting setting; /* CATALOG_SETTING_PUT, CATALOG_SETTING_DELETE */
     };

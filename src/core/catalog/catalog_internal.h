@@ -16,7 +16,6 @@ struct exchange_body {
 /* The same for a queue. */
 struct queue_body {
     uint64_t stamp;
-    uint32_t home;
     char bytes[];
 };
 
@@ -179,5 +178,17 @@ void apply_setting_put(struct catalog *catalog, struct vhost *vhost,
                        const struct catalog_setting *command, struct catalog_result *out);
 void apply_setting_delete(struct catalog *catalog, struct vhost *vhost,
                           const struct catalog_setting *command, struct catalog_result *out);
+
+/* --- Replicated queues --- */
+
+void apply_queue_group(struct catalog *catalog, struct vhost *vhost,
+                       const struct catalog_queue_group *command, struct catalog_result *out);
+/* A queue is deleted. The edit owns `view`. */
+void replicated_remove(struct catalog *catalog, struct vhost_view *view, uint64_t incarnation);
+/* Dispose of a struct replicated_queue. NULL is fine. */
+void replicated_drop(const struct edit *edit, struct hamt_item *item);
+/* `queue`, which the edit owns, has another ref: make its bindings lead there. */
+void bindings_follow_queue(struct catalog *catalog, struct vhost *vhost,
+                           struct queue_record *queue);
 
 #endif

@@ -18,6 +18,7 @@
  *     8 unbind                        | arguments longstr |
  *     9 setting put         | kind u8 | name shortstr | second name shortstr | value longstr |
  *     10 setting delete     | kind u8 | name shortstr | second name shortstr |
+ *     11 queue group        | incarnation u64 | name shortstr | group (group.c) |
  *
  *     shortstr   u8 length, then that many bytes
  *     longstr    u32 length, then that many bytes; arguments are the entries of an AMQP field table
@@ -89,6 +90,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
         return command->exchange_declare.type > EXCHANGE_HEADERS ? 4 : 1;
     case CATALOG_QUEUE_DECLARE:
         return has_priorities(&command->queue_declare) ? 3 : 1;
+    case CATALOG_QUEUE_GROUP:
+        return 5;
     case CATALOG_SETTING_PUT:
     case CATALOG_SETTING_DELETE:
         if (command->setting.kind >= SETTING_MQTT_SESSION)
@@ -144,6 +147,9 @@ static size_t body_size(const struct catalog_command *command)
                longstr_size(command->queue_declare.arguments);
     case CATALOG_QUEUES_DELETE:
         return queues_delete_size(&command->queues_delete);
+    case CATALOG_QUEUE_GROUP:
+        return INCARNATION_BYTES + shortstr_size(command->queue_group.queue.name) +
+               group_size(command->queue_group.group);
     case CATALOG_BIND:
     case CATALOG_UNBIND:
         return binding_size(&command->binding);
@@ -225,6 +231,13 @@ static void write_queues_delete(struct writer *w, const struct catalog_queues_de
     }
 }
 
+static void write_queue_group(struct writer *w, const struct catalog_queue_group *command)
+{
+    write_incarnation(w, command->queue.incarnation);
+    writer_shortstr(w, command->queue.name);
+    group_write(w, command->group);
+}
+
 static void write_binding(struct writer *w, const struct catalog_binding *binding)
 {
     w->failed |= binding->kind != DESTINATION_QUEUE && binding->kind != DESTINATION_EXCHANGE;
@@ -278,6 +291,9 @@ static void write_body(struct writer *w, const struct catalog_command *command)
         return;
     case CATALOG_QUEUES_DELETE:
         write_queues_delete(w, &command->queues_delete);
+        return;
+    case CATALOG_QUEUE_GROUP:
+        write_queue_group(w, &command->queue_group);
         return;
     case CATALOG_BIND:
     case CATALOG_UNBIND:
@@ -375,6 +391,15 @@ static void read_queues_delete(struct cursor *in, struct catalog_queues_delete *
     }
 }
 
+static void read_queue_group(struct cursor *in, struct catalog_queue_group *out,
+                             struct catalog_command_scratch *scratch)
+{
+    out->queue.incarnation = read_incarnation(in);
+    out->queue.name = cursor_shortstr(in);
+    group_read(in, &scratch->group);
+    out->group = &scratch->group;
+}
+
 static void read_binding(struct cursor *in, struct catalog_binding *out)
 {
     out->kind = (enum destination_kind)read_below(in, DESTINATION_EXCHANGE + 1U);
@@ -417,6 +442,9 @@ static void read_body(struct cursor *in, struct catalog_command *out,
         return;
     case CATALOG_QUEUES_DELETE:
         read_queues_delete(in, &out->queues_delete, scratch);
+        return;
+    case CATALOG_QUEUE_GROUP:
+        read_queue_group(in, &out->queue_group, scratch);
         return;
     case CATALOG_BIND:
     case CATALOG_UNBIND:

@@ -6,6 +6,7 @@
 #include "core/catalog/catalog.h"
 
 #include "base/cursor.h"
+#include "core/catalog/group.h"
 
 /* The most queues that one CATALOG_QUEUES_DELETE record names. Bounds the size of a record (67 KiB
  * here; declares and binds by their tables, which came in one frame) and the memory to read it. */
@@ -28,6 +29,7 @@ void catalog_command_encode(const struct catalog_command *command, struct writer
 /* Room for what a decoded command points to beside the input. */
 struct catalog_command_scratch {
     struct catalog_queue_id queues[CATALOG_RECORD_QUEUES_MAX];
+    struct replica_group group;
 };
 
 /* Read one command that fills `bytes` exactly. Strings in `out` borrow from `bytes`, the list of queues

@@ -5,6 +5,7 @@
 #include "core/catalog/command_codec.h"
 
 #include "base/bug.h"
+#include "core/catalog/replicated.h"
 
 /* --- Records of single things; their strings are the catalog's --- */
 
@@ -341,6 +342,19 @@ static void emit_queues(const struct vhost *vhost, const struct sink *sink)
             emit_one(sink, record_of_queue(vhost, queue));
 }
 
+static void emit_groups(const struct vhost *vhost, const struct sink *sink)
+{
+    struct catalog_command record = record_of(vhost, CATALOG_QUEUE_GROUP);
+    struct hamt_iter iter;
+    const struct replicated_queue *queue;
+    hamt_iter_init(&iter, &vhost->working->replicated);
+    while (sink->takes_all && (queue = view_next_replicated(&iter))) {
+        record.queue_group =
+            (struct catalog_queue_group){{queue->name, queue->incarnation}, &queue->group};
+        emit_one(sink, record);
+    }
+}
+
 static void emit_bindings_from(const struct vhost *vhost, const struct exchange *source,
                                const struct sink *sink)
 {
@@ -387,6 +401,7 @@ static void emit_content(const struct catalog *catalog, const struct sink *sink)
         emit_settings(vhost, vhost->working->settings, sink);
         emit_exchanges(vhost, sink);
         emit_queues(vhost, sink);
+        emit_groups(vhost, sink);
         emit_bindings(vhost, sink); /* after both kinds of ends */
     }
 }

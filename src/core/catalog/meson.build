@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Files of core/catalog/: all that is declared, as an immutable value; the lists are explained in the root meson.build.
 
-sources += files('binding.c', 'catalog.c', 'command_codec.c', 'exchange.c', 'journal.c', 'own.c', 'queue.c', 'settings.c')
+sources += files('binding.c', 'catalog.c', 'command_codec.c', 'exchange.c', 'group.c',
+  'journal.c', 'own.c', 'queue.c',
+  'replicated.c', 'settings.c')
 
 unit_tests += {
   'core-catalog': files('catalog_test.c'),

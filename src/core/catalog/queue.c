@@ -16,7 +16,7 @@ bool queue_arguments_are_quorum(struct str arguments)
 
 uint32_t queue_home(const struct queue_record *queue)
 {
-    return queue->body->home;
+    return queue->home;
 }
 
 static struct queue_body *body_new(const struct catalog *catalog,
@@ -30,7 +30,6 @@ static struct queue_body *body_new(const struct catalog *catalog,
     if (arguments.len)
         memcpy(body->bytes + name.len, arguments.data, arguments.len);
     body->stamp = catalog->edit.stamp;
-    body->home = command->home;
     return body;
 }
 
@@ -55,6 +54,7 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
         .exclusive = command->exclusive,
         .is_hidden = queue_name_is_hidden(command->name),
         .mark = marks_take(vhost->marks),
+        .home = command->home,
         .body = body,
         .stamp = catalog->edit.stamp,
     };
@@ -87,6 +87,7 @@ static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct ha
         (struct queue_record *)hamt_remove(&view->queues, &catalog->edit, name.hash, name.key);
     BUG_ON(!queue || queue->bindings_to.count, "queue to remove is missing or bound");
     view->hidden_queues -= queue->is_hidden;
+    replicated_remove(catalog, view, queue->ref.incarnation);
     marks_give(vhost->marks, queue->mark);
     edit_dispose(&catalog->edit, queue->body, queue->body->stamp);
     edit_dispose(&catalog->edit, queue, queue->stamp);
