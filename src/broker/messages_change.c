@@ -54,7 +54,7 @@ static void on_watch(struct timer *timer)
 static struct queue *queue_of(const struct change_call *ask)
 {
     struct queue *queue = queue_find(&ask->session.broker->queues, ask->change->queue);
-    return queue && queue->state == QUEUE_LIVE ? queue : NULL;
+    return queue && queue->state != QUEUE_DELETING ? queue : NULL;
 }
 
 static void finish_message(const struct change_call *ask, struct chosen_message *chosen,

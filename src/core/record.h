@@ -32,6 +32,8 @@
  *     HOLD        command first:64 until:64 count:32 was-delivered:32
  *                 Messages may not be delivered before that time: new ones, whose records follow, or such that came
  *                 back
+ *     SPAN        command copy id:64 first sequence:64 position:64
+ *                 A copy of a replicated queue begins a span (core/queue/spans.h); its term is the command's epoch
  *     DELIVERED   incarnation:64 upto:64
  *                 Messages below `upto` may have been delivered
  *     COMMIT      transaction:64
@@ -75,6 +77,8 @@
  *     HOLD_STATE    incarnation:64 first position:64 held:128 were-delivered:128 earliest:64 width:32 0:32 time ...
  *                   Until when messages of a chunk are held, after the QUEUE_STATE that has them: for each bit of
  *                   `held` a number of `width` bytes, milliseconds after the earliest time
+ *     SPAN_STATE    incarnation:64 copy id:64 term:64 first sequence:64 end:64 position:64
+ *                   One for each span of a lane, in their order, as they were at its first QUEUE_STATE
  *     CATALOG_STATE captured:64 last incarnation:64 last transaction:64
  *
  * A long queue has several QUEUE_STATE records, written at different times. Replay goes on after
@@ -102,6 +106,8 @@ enum record_kind {
     RECORD_KEY_STATE = 18,
     RECORD_HOLD = 19,
     RECORD_HOLD_STATE = 20,
+    RECORD_SPAN = 21,
+    RECORD_SPAN_STATE = 22,
 };
 
 /* The version in a record's header: the format of the data directory (storage/format.h) that
@@ -117,7 +123,8 @@ static const uint8_t record_versions[] = {
     [RECORD_SPILL_STATE] = 1,  [RECORD_RETURN] = 3,
     [RECORD_RETURN_STATE] = 3, [RECORD_KEY] = 4,
     [RECORD_KEY_STATE] = 4,    [RECORD_HOLD] = 4,
-    [RECORD_HOLD_STATE] = 4,
+    [RECORD_HOLD_STATE] = 4,   [RECORD_SPAN] = 5,
+    [RECORD_SPAN_STATE] = 5,
 };
 
 #define RECORD_COMMAND_BYTES 32U
@@ -134,6 +141,7 @@ static const uint8_t record_versions[] = {
 #define RECORD_PAGE_ENTRY 32U
 #define RECORD_KEY_BYTES 24U
 #define RECORD_HOLDS_FIXED 64U
+#define RECORD_SPAN_STATE_BYTES 48U
 #define RECORD_RETURN_MAX 65536U /* messages in one record */
 #define RECORD_REDELIVERED (1ULL << 63)
 

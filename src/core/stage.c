@@ -208,6 +208,19 @@ void stage_hold(struct stage *stage, const struct queue_identity *queue, const s
     (void)end_record(stage, &w);
 }
 
+void stage_span(struct stage *stage, const struct queue_identity *queue, uint64_t copy_id,
+                uint64_t first, uint64_t position)
+{
+    uint64_t id;
+    struct writer w = begin_record(stage, RECORD_SPAN, RECORD_COMMAND_BYTES + 24, &id);
+
+    write_command(stage, &w, queue);
+    writer_u64(&w, copy_id);
+    writer_u64(&w, first);
+    writer_u64(&w, position);
+    (void)end_record(stage, &w);
+}
+
 void stage_delivered(struct stage *stage, uint64_t incarnation, uint64_t upto)
 {
     uint64_t id;

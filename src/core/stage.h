@@ -64,6 +64,9 @@ lsn_t stage_all(struct stage *stage);
 /* Messages are held back. For new ones this comes before stage_enqueue. */
 void stage_hold(struct stage *stage, const struct queue_identity *queue,
                 const struct held_run *run);
+/* A copy of a replicated queue begins a span, of the term queue->epoch. */
+void stage_span(struct stage *stage, const struct queue_identity *queue, uint64_t copy_id,
+                uint64_t first, uint64_t position);
 /* Messages below `upto` may have been delivered. */
 void stage_delivered(struct stage *stage, uint64_t incarnation, uint64_t upto);
 /* A chunk of a queue leaves memory: write its PAGE record. Returns the id. It can be read back from

@@ -76,11 +76,21 @@ static void note_behind(struct lane *lane, const struct message *message)
     lane->host->behind_length = message->length;
 }
 
+/* Of a replicated queue: somebody wants the message at `position`. Must he wait for the other copies? */
+static bool must_wait_for_copies(struct lane *lane, uint64_t position)
+{
+    if (position < lane->deliver_below)
+        return false;
+    lane->wanted_below = position + 1;
+    return true;
+}
+
 /* Deliver what consumers can take. False when a message is left that the next one must wait for. */
 static HOT bool dispatch_lane(struct lane *lane)
 {
     struct gone_run gone = {.kind = RECORD_SETTLE};
     bool is_empty;
+    bool is_copy = lane->queue->copy != NULL;
     uint64_t position;
 
     while (!(is_empty = !first_ready(lane, &position))) {
@@ -95,6 +105,8 @@ static HOT bool dispatch_lane(struct lane *lane)
             note_behind(lane, message);
             break;
         }
+        if (UNLIKELY(is_copy) && must_wait_for_copies(lane, position))
+            break;
         if (UNLIKELY(!message || (message->flags & MESSAGE_OUT))) {
             lane_load_message(lane, position, true);
             break;
@@ -115,6 +127,8 @@ static void dispatch_by_rules(struct classic_queue *classic)
 {
     uint32_t number = classic->queue.lane_count;
 
+    if (!queue_serves(&classic->queue))
+        return;
     if (classic->queue.is_hidden) {
         classic_hand_over_due(classic);
         return;
@@ -147,7 +161,7 @@ static COLD bool deliver_at_once(struct lane *lane, const struct message *messag
 
     classic_dispatch(lane->queue);
     consumer = consumer_next(lane->queue);
-    if (queue_count(lane->queue).ready > 0 || !consumer)
+    if (queue_count(lane->queue).ready > 0 || !consumer || !queue_serves(lane->queue))
         return false;
     position = entries_push(&lane->entries, &lane->host->store, message);
     lane->ready++;
@@ -186,6 +200,16 @@ static inline lsn_t append_message(struct lane *lane, const struct message *mess
         lane_note_unmoved(lane, position);
     queue_mark_dirty(lane->queue);
     return is_kept(lane, message) ? log_message(lane, position, message) : 0;
+}
+
+void lane_append_copied(struct lane *lane, const struct message *message)
+{
+    uint64_t position = lane->entries.tail;
+    lsn_t lsn = append_message(lane, message);
+    struct message_key key;
+
+    if (UNLIKELY(lane->queue->settings.effective.deduplicates) && message_key_read(message, &key))
+        (void)classic_note_key(lane, position, &key, lsn);
 }
 
 /* The message dies as it comes. With a dead-letter exchange it has an entry until its copy is safe. */
@@ -362,6 +386,8 @@ static enum queue_got get_from_lane(struct lane *lane, bool no_ack, struct messa
     expire_head(lane);
     if (!first_ready(lane, &first))
         return QUEUE_GOT_NONE;
+    if (UNLIKELY(lane->queue->copy != NULL) && must_wait_for_copies(lane, first))
+        return QUEUE_GOT_LATER;
     entry = entries_at(&lane->entries, first);
     if (UNLIKELY(!entry || (entry->flags & MESSAGE_OUT))) {
         lane_load_message(lane, first, true);
@@ -413,7 +439,8 @@ static struct queue_counts classic_count(const struct queue *queue)
 
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
         counts.ready += lane->ready;
-        counts.unacked += lane->unacked - lane->dead - lane->held;
+        /* A copy counts a dead message until its dead letter is safe, also when another leader has dropped it. */
+        counts.unacked += lane->unacked - MIN(lane->dead + lane->held, lane->unacked);
         counts.dead += lane->dead;
         counts.delayed += lane->held;
         counts.ready_bytes += lane->ready_bytes;

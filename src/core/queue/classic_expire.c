@@ -101,8 +101,11 @@ bool lane_has_turn(struct lane *lane, struct timer *timer)
     struct queue_host *host = lane->host;
     struct shard *shard = host->shard;
 
-    if (lane->queue->state != QUEUE_LIVE)
+    if (!queue_serves(lane->queue)) {
+        if (lane->queue->copy)
+            lane->queue->copy->missed_timers = true;
         return false;
+    }
     if (host->expiry_turn != shard->turns) {
         host->expiry_turn = shard->turns;
         host->expiry_work = 0;

@@ -115,6 +115,7 @@ void flush_held(struct lane *lane, struct held_run *run)
 
     if (run->count > 0)
         stage_hold(lane->host->stage, &identity, run);
+    lane_tell_edit(lane, LANE_HELD, run->first, run->count, run->until_ms);
     run->count = 0;
 }
 
@@ -167,7 +168,7 @@ static void put_back(struct lane *lane, uint64_t first, uint64_t end)
         positions_add(&lane->returned, first, MIN(end, lane->next) - first);
 }
 
-static void release(struct lane *lane, uint64_t number, const struct entry_bits *entries)
+void lane_release(struct lane *lane, uint64_t number, const struct entry_bits *entries)
 {
     uint64_t base = number * ENTRIES_PER_CHUNK;
     struct entry_page *page = entries_page(&lane->entries, base);
@@ -198,7 +199,7 @@ void lane_hold_due(struct timer *timer)
         return;
     due = holds_due(holds, lane->host->shard->now_ms);
     lane->host->expiry_work += bits_count(&due) / RELEASED_PER_WORK;
-    release(lane, holds->number, &due);
+    lane_release(lane, holds->number, &due);
 }
 
 void lane_release_all(struct lane *lane)
@@ -209,7 +210,7 @@ void lane_release_all(struct lane *lane)
          p = entries_next_live(entries, (p / ENTRIES_PER_CHUNK + 1) * ENTRIES_PER_CHUNK)) {
         struct entry_bits held = lane_held_in(lane, p / ENTRIES_PER_CHUNK);
         if (bits_count(&held) > 0)
-            release(lane, p / ENTRIES_PER_CHUNK, &held);
+            lane_release(lane, p / ENTRIES_PER_CHUNK, &held);
     }
 }
 

@@ -4,7 +4,7 @@
 #ifndef TOKKI_CORE_QUEUE_CLASSIC_INTERNAL_H
 #define TOKKI_CORE_QUEUE_CLASSIC_INTERNAL_H
 
-#include "core/queue/lane.h"
+#include "core/queue/copy.h"
 
 /* ---- records ---- */
 
@@ -12,6 +12,11 @@ static inline bool is_kept(const struct lane *lane, const struct message *messag
 {
     return UNLIKELY(lane->queue->settings.durable && (message->flags & MESSAGE_PERSISTENT)) &&
            stage_keeps(lane->host->stage);
+}
+
+static inline bool lane_has_log(const struct lane *lane)
+{
+    return lane->queue->settings.durable && stage_keeps(lane->host->stage);
 }
 
 static inline struct queue_identity identity_of(struct lane *lane)
@@ -29,7 +34,7 @@ static inline lsn_t log_message(struct lane *lane, uint64_t position, const stru
     return lsn;
 }
 
-/* Positions of persistent messages that are gone. A run of them becomes one record. */
+/* Positions of persistent messages that are gone; in a replicated queue of all messages. A run of them becomes one record. */
 struct gone_run {
     enum record_kind kind;
     uint64_t first;
@@ -45,7 +50,7 @@ void flush_gone(struct lane *lane, struct gone_run *run);
 static inline void note_gone(struct lane *lane, struct gone_run *run, uint64_t position,
                              const struct message *message)
 {
-    if (UNLIKELY(is_kept(lane, message)))
+    if (UNLIKELY(is_kept(lane, message) || lane->queue->copy))
         note_gone_run(lane, run, position, 1);
 }
 
@@ -159,6 +164,9 @@ static inline bool is_expired(const struct lane *lane, const struct message *mes
     return UNLIKELY(message->expires_ms != 0) && message->expires_ms <= lane->host->shard->now_ms;
 }
 
+/* classic.c: append a message that the leader has taken, whatever the queue's rules say. Takes its reference. */
+void lane_append_copied(struct lane *lane, const struct message *message);
+
 /* classic_length.c: give up the message at `position`, which is from first_ready. */
 void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *gone,
                         enum queue_death reason);
@@ -204,6 +212,8 @@ void lane_hold_returned(struct lane *lane, struct held_run *run, uint64_t positi
 void flush_held(struct lane *lane, struct held_run *run);
 /* Of a hidden queue: hand ready messages over, for their exchange to route. */
 void classic_hand_over_due(struct classic_queue *classic);
+/* These held entries of chunk `number` are ready now. */
+void lane_release(struct lane *lane, uint64_t number, const struct entry_bits *entries);
 /* All of them are ready now. */
 void lane_release_all(struct lane *lane);
 

@@ -61,6 +61,18 @@ static void trim_lane(struct lane *lane, bool has_returns, uint64_t *budget)
     flush_gone(lane, &gone);
 }
 
+/* Would consumers have taken some messages already, if they did not have to wait for other copies? Then the length says nothing
+ * yet. */
+static bool waits_for_copies(const struct queue *queue)
+{
+    const struct lane *lane;
+
+    for (uint32_t i = 0; queue->copy && (lane = queue_lane(queue, i)); i++)
+        if (lane->wanted_below > lane->deliver_below)
+            return true;
+    return false;
+}
+
 /* From the head, as RabbitMQ: those of the highest priority go first. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns)
 {
@@ -68,8 +80,8 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
     uint64_t budget = DROPPED_AT_ONCE + queue->stats.published - classic->kept_at;
 
     classic->kept_at = queue->stats.published;
-    if (queue->state != QUEUE_LIVE || queue->settings.effective.overflow != OVERFLOW_DROP_HEAD ||
-        !is_over(queue, 0, 0))
+    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !is_over(queue, 0, 0) ||
+        !queue_serves(queue) || waits_for_copies(queue))
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
@@ -87,5 +99,6 @@ bool classic_has_room(struct classic_queue *classic, const struct message *messa
         !is_over(queue, 1, message->body_bytes))
         return true;
     queue->ops->dispatch(queue); /* consumers may take some of those that wait */
-    return !is_over(queue, 1, message->body_bytes);
+    return !is_over(queue, 1, message->body_bytes) ||
+           (waits_for_copies(queue) && queue_serves(queue));
 }

@@ -20,6 +20,7 @@ void flush_returned(struct lane *lane, struct returned_run *run)
 
     if (run->count > 0)
         stage_return(lane->host->stage, &identity, run->first, run->count, run->returns);
+    lane_tell_edit(lane, LANE_RETURNED, run->first, run->count, run->returns);
     run->count = 0;
 }
 

@@ -2,6 +2,7 @@
 /* The classic queue: settle, purge and clear. Messages in memory go one by one, those in pages 128
  * at a time. */
 #include "base/bug.h"
+#include "base/mem.h"
 #include "core/queue/classic_internal.h"
 #include "core/queue/dead.h"
 #include "core/queue/load.h"
@@ -13,8 +14,11 @@ void flush_gone(struct lane *lane, struct gone_run *run)
 {
     struct queue_identity identity = identity_of(lane);
 
-    if (run->count > 0)
+    if (run->count == 0)
+        return;
+    if (lane_has_log(lane))
         run->lsn = stage_settle(lane->host->stage, &identity, run->kind, run->first, run->count);
+    lane_tell_edit(lane, LANE_DROPPED, run->first, run->count, 0);
     run->count = 0;
 }
 
@@ -51,7 +55,7 @@ void remove_from_page(struct lane *lane, struct entry_page *page, uint64_t numbe
     uint64_t ready_bytes = page_ready_bytes(page);
     struct entry_bits kept = bits_and(gone, &page->kept);
 
-    for (uint32_t i = 0, end; bits_next_run(&kept, &i, &end); i = end)
+    for (uint32_t i = 0, end; bits_next_run(lane->queue->copy ? gone : &kept, &i, &end); i = end)
         note_gone_run(lane, run, number * ENTRIES_PER_CHUNK + i, end - i);
     if (lane->host->spill)
         log_settled(lane->host->spill->stream, bits_count(gone) - bits_count(&kept));
@@ -321,4 +325,6 @@ void lane_clear(struct lane *lane)
     list_remove(&lane->unmoved);
     positions_fini(&lane->returned);
     positions_fini(&lane->set_aside);
+    mem_free(lane->spans.items);
+    lane->spans = (struct spans){0};
 }

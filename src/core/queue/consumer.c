@@ -302,7 +302,7 @@ static void cancel(struct consumer *consumer, bool is_leaving)
         return;
     queue->abandoned_ms = queue->host->shard->now_ms;
     if (queue->settings.auto_delete)
-        queue->host->events->idle(queue);
+        queue_tell_idle(queue);
     else
         queue_touch(queue);
 }

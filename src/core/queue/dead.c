@@ -209,6 +209,12 @@ static bool hand_over_first(struct dead_queue *dead)
     bool is_out = message ? (message->flags & MESSAGE_OUT) != 0
                           : entries_page(&lane->entries, position) != NULL;
 
+    if (UNLIKELY(queue->copy != NULL) &&
+        (queue->state == QUEUE_FOLLOWING || (!message && !is_out))) {
+        drop_first(dead); /* another leader decides, or has decided */
+        queue_copy_settle(queue, run.first, 1, QUEUE_SETTLE_DEAD);
+        return true;
+    }
     if (is_out && request(dead, lane, &run))
         return false;
     /* Before the event, which may add dead messages. */

@@ -5,6 +5,7 @@
 
 #include "core/queue/positions.h"
 #include "core/queue/queue.h"
+#include "core/queue/spans.h"
 
 /* A classic queue has one lane, or one for each priority. A lane knows nothing of consumers. It can
  * be written to the log, leave memory and come back by itself: records name it by an incarnation of
@@ -29,7 +30,7 @@ struct lane {
     uint64_t unmoved_from;     /* no entry before it is in a receive block (relocate.h) */
     uint64_t ahead_from;       /* chunks [ahead_from, ahead_to) were requested (load.h) ... */
     uint64_t ahead_to;         /* ... 0: none */
-    uint64_t epoch;            /* of a replicated queue; 0 */
+    uint64_t epoch;            /* of a replicated queue: the term of its last span; else 0 */
     uint64_t sequence;         /* number of its last command in the log */
     uint64_t marked;           /* the log says: positions below may have been delivered */
     uint64_t to_mark;          /* persistent messages below this position were delivered */
@@ -37,6 +38,12 @@ struct lane {
     struct list unmoved;       /* on host->unmoved */
     uint64_t restored;         /* messages below this position were there at the node's start */
     struct arrivals *arrivals; /* when its messages came (arrivals.h); NULL: not sampled */
+    /* Of a replicated queue (copy.h): */
+    struct spans spans;
+    uint64_t deliver_below; /* all copies in sync have these, and know that they may be delivered */
+    uint64_t wanted_below;  /* somebody waits until deliver_below is here */
+    uint64_t
+        flagged_below; /* these are MESSAGE_REDELIVERED, since another leader may have delivered them */
 };
 
 /* The lane that has these entries. */

@@ -14,6 +14,9 @@ sources += files(
   'classic_settle.c',
   'consumed.c',
   'consumer.c',
+  'copy.c',
+  'copy_edit.c',
+  'copy_read.c',
   'dead.c',
   'entries.c',
   'expiry.c',
@@ -33,6 +36,7 @@ sources += files(
   'return_counts.c',
   'set_aside.c',
   'shared_numbers.c',
+  'spans.c',
   'spill.c',
 )
 

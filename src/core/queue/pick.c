@@ -50,7 +50,7 @@ bool queue_pick(struct queue *queue, struct queue_place place)
 {
     struct lane *lane = queue_lane(queue, place.lane);
 
-    if (!lane || !change(lane, place.position, false))
+    if (!lane || !queue_serves(queue) || !change(lane, place.position, false))
         return false;
     leave_ready(lane, place.position, place.position + 1, 1);
     lane->unacked++;
@@ -87,7 +87,8 @@ void queue_return_picked(struct queue *queue, struct queue_place place)
         (void)lane_settle(lane, place.position, 1, QUEUE_SETTLE_RETURN);
         return;
     }
-    (void)change(lane, place.position, true);
+    if (!change(lane, place.position, true))
+        return; /* another leader has dropped it */
     lane->unacked--;
     lane->ready++;
     queue_mark_dirty(queue);

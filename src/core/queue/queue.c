@@ -6,14 +6,24 @@
 #include "base/mem.h"
 #include "core/queue/arrivals.h"
 #include "core/queue/consumer.h"
+#include "core/queue/copy.h"
 #include "core/queue/dead.h"
 #include "core/history.h"
+
+/* A leader that is cut off has no consumers, though the queue may have some on another node. */
+void queue_tell_idle(struct queue *queue)
+{
+    if (queue_serves(queue))
+        queue->host->events->idle(queue);
+    else if (queue->copy)
+        queue->copy->missed_idle = true;
+}
 
 static void on_idle(struct timer *timer)
 {
     struct queue *queue = CONTAINER_OF(timer, struct queue, idle_timer);
     if (queue->state == QUEUE_LIVE && queue->consumer_count == 0)
-        queue->host->events->idle(queue);
+        queue_tell_idle(queue);
 }
 
 /* ---- settings ---- */
@@ -29,9 +39,10 @@ static void copy_effective(struct queue *queue, const struct queue_effective *ef
     if (effective->dead_letter_key.data)
         to->dead_letter_key = str_dup(effective->dead_letter_key);
     shared_numbers_set(&queue->host->table->ack_limits, queue->ref, to->ack_timeout_ms);
-    queue->is_plain = queue->settings.max_priority == 0 && !queue->delayed && !queue->is_hidden &&
-                      to->ttl_ms == QUEUE_NO_TTL && to->max_length == QUEUE_NO_LIMIT &&
-                      to->max_bytes == QUEUE_NO_LIMIT && !to->deduplicates;
+    queue->is_plain = queue->settings.max_priority == 0 && !queue->delayed && !queue->copy &&
+                      !queue->is_hidden && to->ttl_ms == QUEUE_NO_TTL &&
+                      to->max_length == QUEUE_NO_LIMIT && to->max_bytes == QUEUE_NO_LIMIT &&
+                      !to->deduplicates;
 }
 
 static void free_effective(const struct queue_effective *effective)
@@ -121,7 +132,7 @@ void queue_begin_delete(struct queue *queue)
     uint64_t all;
 
     assert_on_shard(queue->host->shard);
-    BUG_ON(queue->state != QUEUE_LIVE, "queue %.*s deleted twice", STR_ARG(queue->name));
+    BUG_ON(queue->state == QUEUE_DELETING, "queue %.*s deleted twice", STR_ARG(queue->name));
     counts = queue->ops->count(queue);
     all = counts.ready + counts.unacked + counts.dead + counts.delayed;
     queue->state = QUEUE_DELETING;

@@ -83,8 +83,9 @@ struct queue_settings {
  *
  * LIVE: all operations work. DELETING: the queue's shard has decided to end it and waits for the
  * catalog's commit. Publishes are dropped (as to a missing queue), declares wait, for all other
- * operations there is no queue. */
-enum queue_state { QUEUE_LIVE, QUEUE_DELETING };
+ * operations there is no queue. FOLLOWING: a copy of a replicated queue that another node leads (copy.h). It becomes LIVE and
+ * FOLLOWING again at any time. Publishes are refused. */
+enum queue_state { QUEUE_LIVE, QUEUE_DELETING, QUEUE_FOLLOWING };
 
 enum queue_settle_how {
     QUEUE_SETTLE_ACK,     /* gone */
@@ -98,7 +99,7 @@ enum queue_settle_how {
 enum queue_got {
     QUEUE_GOT_NONE,
     QUEUE_GOT_MESSAGE,
-    QUEUE_GOT_LATER, /* it is being read from the disk: ask again after host->events->loaded */
+    QUEUE_GOT_LATER, /* it waits for the disk or for other copies: ask again after host->events->loaded */
 };
 
 /* Counters since the queue was made. */
@@ -126,6 +127,7 @@ struct queue_counts {
 };
 
 struct lane;
+struct queue_copy;
 struct queue_ops;
 
 /* What all types of queues have: name, consumers, a life. A type's own struct begins with it
@@ -136,6 +138,7 @@ struct queue {
     const struct queue_ops *ops;
     struct queue_host *host;
     struct commit_source *commits; /* what replies wait for: host->commits, or its own */
+    struct queue_copy *copy;       /* copy.h; NULL: it is not replicated */
     struct queue_ref ref;
     struct queue_settings settings;
     struct lane
@@ -168,6 +171,8 @@ struct queue {
     uint64_t waits_since;     /* arrivals.h */
     uint64_t abandoned_ms;    /* when its last consumer went; 0: it has some, or never had */
     struct capacity capacity;
+    uint64_t
+        copy_id; /* random: tells this copy from an earlier one on the same node; 0: none yet */
 };
 
 /* A walk over all entries of a host's queues that takes several turns. Between two turns everything
@@ -282,6 +287,9 @@ void queue_set_effective(struct queue *queue, const struct queue_effective *effe
 
 /* The queue was used (get, declare, end of its last consumer): x-expires starts anew. */
 void queue_touch(struct queue *queue);
+
+/* Nobody uses it (auto-delete, x-expires): have it deleted. */
+void queue_tell_idle(struct queue *queue);
 
 void queue_begin_delete(struct queue *queue);
 

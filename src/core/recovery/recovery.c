@@ -431,6 +431,25 @@ static int hold(struct recovery *recovery, struct cursor *in, uint64_t id)
     return rc;
 }
 
+/* The positions before a span stay used, also when their messages were transient. */
+static int begin_span(struct recovery *recovery, struct cursor *in, uint64_t id)
+{
+    struct record_command command;
+    struct recovered_queue *queue;
+    int rc = begin_command(recovery, in, id, &command, &queue);
+    uint64_t copy_id = cursor_u64(in);
+    uint64_t first = cursor_u64(in);
+    uint64_t position = cursor_u64(in);
+
+    if (rc == 0 && (!cursor_is_done(in) || !name_positions(queue, position, 0)))
+        rc = recovery_bad(recovery, "malformed span record");
+    if (rc != 0 || !queue)
+        return rc;
+    queue->copy_id = copy_id;
+    spans_begin(&queue->spans, command.epoch, first, position);
+    return 0;
+}
+
 static int delivered(struct recovery *recovery, struct cursor *in)
 {
     uint64_t incarnation = cursor_u64(in);
@@ -609,6 +628,25 @@ static int hold_state(struct recovery *recovery, struct cursor *in)
     return 0;
 }
 
+static int span_state(struct recovery *recovery, struct cursor *in)
+{
+    uint64_t incarnation = cursor_u64(in);
+    uint64_t copy_id = cursor_u64(in);
+    struct span span = {.term = cursor_u64(in)};
+    struct recovered_queue *queue;
+
+    span.first = cursor_u64(in);
+    span.end = cursor_u64(in);
+    span.position = cursor_u64(in);
+    if (!cursor_is_done(in) || !is_incarnation(incarnation) || span.first > span.end ||
+        span.position > QUEUE_POSITION_MAX)
+        return recovery_bad(recovery, "malformed state of a span");
+    queue = recovery_queue(recovery, incarnation);
+    queue->copy_id = copy_id;
+    spans_push(&queue->spans, &span);
+    return 0;
+}
+
 /* ---- all of them ---- */
 
 static int apply(struct recovery *recovery, uint64_t id, const struct record_header *header,
@@ -642,6 +680,8 @@ static int apply(struct recovery *recovery, uint64_t id, const struct record_hea
         return keyed(recovery, &in);
     case RECORD_HOLD:
         return hold(recovery, &in, id);
+    case RECORD_SPAN:
+        return begin_span(recovery, &in, id);
     case RECORD_DELIVERED:
         return delivered(recovery, &in);
     case RECORD_COMMIT:
@@ -660,6 +700,8 @@ static int apply(struct recovery *recovery, uint64_t id, const struct record_hea
         return key_state(recovery, &in);
     case RECORD_HOLD_STATE:
         return hold_state(recovery, &in);
+    case RECORD_SPAN_STATE:
+        return span_state(recovery, &in);
     case RECORD_CATALOG_STATE:
         return catalog_state(recovery, &in);
     }
@@ -736,6 +778,7 @@ void recovery_free(struct recovery *recovery)
         return_counts_free(recovery->queues[i]->returns);
         message_keys_free(recovery->queues[i]->keys);
         mem_free(recovery->queues[i]->holds);
+        mem_free(recovery->queues[i]->spans.items);
         mem_free(recovery->queues[i]);
     }
     mem_free(recovery->queues);

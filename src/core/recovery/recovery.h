@@ -7,6 +7,7 @@
 #include "core/queue/message_keys.h"
 #include "core/queue/page.h"
 #include "core/queue/return_counts.h"
+#include "core/queue/spans.h"
 #include "core/record.h"
 #include "core/stage.h"
 #include "storage/log.h"
@@ -63,6 +64,8 @@ struct recovered_queue {
         *holds; /* in the order of the records: of two for a position the last counts */
     size_t hold_count;
     size_t hold_capacity;
+    struct spans spans; /* of a copy of a replicated queue ... */
+    uint64_t copy_id;   /* ... and its id */
 };
 
 struct transaction_undo;

@@ -185,6 +185,16 @@ static void restore_holds(struct lane *lane, const struct recovered_queue *model
 
 /* ---- a queue ---- */
 
+/* A copy keeps its mark after an orderly stop, too: other copies get it from here. */
+static void restore_copy(struct lane *lane, const struct recovered_queue *model)
+{
+    for (uint32_t i = 0; i < model->spans.count; i++)
+        spans_push(&lane->spans, &model->spans.items[i]);
+    lane->marked = model->delivered;
+    if (lane->number == 0)
+        lane->queue->copy_id = model->copy_id;
+}
+
 static int restore_lane(struct lane *lane, const struct recovered_queue *model, struct log *log,
                         struct log_error *error)
 {
@@ -213,6 +223,8 @@ static int restore_lane(struct lane *lane, const struct recovered_queue *model, 
     restore_holds(lane, model);
     lane->epoch = model->epoch;
     lane->marked = log_was_clean(log) ? 0 : model->delivered;
+    if (model->spans.count > 0)
+        restore_copy(lane, model);
     return rc;
 }
 

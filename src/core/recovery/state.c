@@ -293,6 +293,23 @@ static uint64_t write_holds(struct log_gather *gather, const struct stage *stage
     return written;
 }
 
+static void write_spans(struct log_gather *gather, const struct lane *lane)
+{
+    for (uint32_t i = 0; i < lane->spans.count; i++) {
+        const struct span *span = &lane->spans.items[i];
+        struct writer w = writer_of(log_gather_record(gather, RECORD_SPAN_STATE,
+                                                      record_versions[RECORD_SPAN_STATE],
+                                                      RECORD_SPAN_STATE_BYTES),
+                                    RECORD_SPAN_STATE_BYTES);
+        writer_u64(&w, lane->incarnation);
+        writer_u64(&w, lane->queue->copy_id);
+        writer_u64(&w, span->term);
+        writer_u64(&w, span->first);
+        writer_u64(&w, span->end);
+        writer_u64(&w, span->position);
+    }
+}
+
 /* From `walk` on. Returns how much it wrote; the walk is in the middle of the queue when there is more. */
 static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
                            const struct lane *lane, struct queue_walk *walk, uint64_t max_items)
@@ -302,6 +319,8 @@ static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
 
     if (walk->incarnation == lane->incarnation)
         part.next = walk->position;
+    else
+        write_spans(gather, lane);
     do {
         uint64_t from = part.next;
         struct writer w;
