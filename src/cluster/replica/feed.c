@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A feed sends one member the leader's messages, in their order and as fast as the member's disk takes them. */
+#include "base/mem.h"
+#include "cluster/replica/replica_internal.h"
+#include "core/queue/load.h"
+
+/* Bytes that one shard sends to one node before that must answer. Members that catch up get half: the others never wait for
+ * them. */
+#define WINDOW_BYTES (4U * 1024U * 1024U)
+/* What a message counts for beside its bytes. */
+#define MESSAGE_OVERHEAD 256U
+/* A message that is not in memory after so many requests cannot be read. */
+#define REQUESTS_MAX 16U
+
+/* ---- notes ---- */
+
+void feed_send(struct feed *feed, struct replica_note note)
+{
+    note.feed = feed->id;
+    replica_send(feed->replica, feed->peer->node, note);
+}
+
+/* Messages that it was not sent yet come as they are then, or not at all. */
+void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lane_edit *edit)
+{
+    static const uint8_t kinds[] = {
+        [LANE_DROPPED] = NOTE_DROP, [LANE_RETURNED] = NOTE_RETURN, [LANE_HELD] = NOTE_HOLD};
+    uint64_t end = MIN(edit->end, feed->lanes[lane->number].next);
+    uint64_t past_ms = edit->kind == LANE_HELD ? MIN(edit->value, lane->host->shard->now_ms) : 0;
+
+    if (edit->first < end)
+        feed_send(feed, (struct replica_note){.kind = kinds[edit->kind],
+                                              .lane = (uint16_t)lane->number,
+                                              .first = spans_sequence_of(&lane->spans, edit->first),
+                                              .end = spans_sequence_of(&lane->spans, end),
+                                              .value = edit->value - past_ms});
+}
+
+void feed_send_waiting(struct feed *feed, const struct lane *lane, uint64_t position)
+{
+    uint32_t returns = return_counts_get(lane->entries.returns, position);
+    const struct holds *holds = entries_holds(&lane->entries, position);
+    uint32_t i = (uint32_t)(position % ENTRIES_PER_CHUNK);
+
+    if (returns > 0)
+        feed_send_edit(feed, lane,
+                       &(struct lane_edit){LANE_RETURNED, position, position + 1, returns});
+    if (holds && bits_has(&holds->held, i))
+        feed_send_edit(
+            feed, lane,
+            &(struct lane_edit){LANE_HELD, position, position + 1, holds_until(holds, i)});
+}
+
+static void send_message(struct feed *feed, const struct lane *lane, uint64_t position,
+                         struct message *message)
+{
+    struct replica *replica = feed->replica;
+    const struct span *span = spans_at(&lane->spans, position);
+    const struct replica_note note = {.kind = NOTE_ADD,
+                                      .lane = (uint16_t)lane->number,
+                                      .epoch = replica->epoch,
+                                      .feed = feed->id,
+                                      .queue = replica->queue->ref.incarnation,
+                                      .first = span_sequence(span, position),
+                                      .value = span->term};
+    uint64_t bytes = queue_out_bytes(message) + MESSAGE_OVERHEAD;
+
+    replica->host->events->send(replica->host, feed->peer->node, &note, message);
+    feed->lanes[lane->number].next = position + 1;
+    feed->sent_bytes += bytes;
+    feed->peer->in_flight += bytes;
+    feed->requests = 0;
+    if (UNLIKELY(lane->entries.returns || lane->held > 0))
+        feed_send_waiting(feed, lane, position);
+}
+
+/* ---- the window ---- */
+
+static bool has_room(struct feed *feed)
+{
+    if (feed->peer->in_flight <
+        (feed->is_needed || feed->has_caught_up ? WINDOW_BYTES : WINDOW_BYTES / 2))
+        return true;
+    if (!list_is_linked(&feed->waiting))
+        list_push_back(&feed->peer->waiting, &feed->waiting);
+    return false;
+}
+
+/* Those that have waited longest are looked at first. */
+static void give_room_back(struct feed *feed, uint64_t acked_bytes)
+{
+    struct list *link;
+
+    feed->peer->in_flight -= acked_bytes - feed->acked_bytes;
+    feed->acked_bytes = acked_bytes;
+    while ((link = list_pop_front(&feed->peer->waiting)))
+        replica_mark_dirty(CONTAINER_OF(link, struct feed, waiting)->replica);
+}
+
+static bool owes_answer(const struct feed *feed)
+{
+    return feed->state == FEED_ASKED || feed->acked_round < feed->sent_round ||
+           feed->acked_bytes < feed->sent_bytes;
+}
+
+uint64_t feed_stalled_ms(const struct feed *feed)
+{
+    uint64_t now_ms = host_now(feed->replica->host);
+
+    if (owes_answer(feed))
+        return now_ms - feed->progress_ms;
+    return list_is_linked(&feed->waiting) ? now_ms - feed->peer->progress_ms : 0;
+}
+
+bool feed_is_fresh(const struct feed *feed)
+{
+    return feed->state == FEED_MATCHED &&
+           host_now(feed->replica->host) < feed->peer->echo_ms + FRESH_MS;
+}
+
+/* ---- messages that it does not get ---- */
+
+void feed_pass_over(struct feed *feed, const struct lane *lane)
+{
+    struct feed_lane *at = &feed->lanes[lane->number];
+
+    at->next = at->missing_below = lane->entries.tail;
+    feed->has_caught_up = false;
+    feed->requests = 0;
+}
+
+bool feed_misses_messages(const struct feed *feed)
+{
+    const struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(feed->replica->queue, i)); i++)
+        if (feed->lanes[i].missing_below > 0 &&
+            entries_next_live(&lane->entries, 0) < feed->lanes[i].missing_below)
+            return true;
+    return false;
+}
+
+/* A copy in sync must have every message, so it leaves the set before one is passed over. */
+static COLD void skip_unreadable(struct feed *feed, struct feed_lane *at)
+{
+    log_warn_rarely("a message cannot be read for another copy, which is not in sync until that "
+                    "message is gone",
+                    QUEUE_FORMAT, QUEUE_ARG(feed->replica));
+    feed->requests = 0;
+    replica_mark_dirty(feed->replica);
+    if (feed->is_needed) {
+        feed->state = FEED_UNFIT;
+        return;
+    }
+    at->missing_below = ++at->next;
+    feed->has_caught_up = false;
+    feed->is_cancelled = true;
+}
+
+/* ---- sending ---- */
+
+/* False: it waits for room, for the disk or for the next batch. */
+static HOT bool send_lane(struct feed *feed, struct lane *lane, uint64_t *budget)
+{
+    struct feed_lane *at = &feed->lanes[lane->number];
+
+    while (at->next < at->goal &&
+           (at->next = entries_next_live(&lane->entries, at->next)) < at->goal) {
+        struct message *message = entries_at(&lane->entries, at->next);
+        if (*budget == 0 || !has_room(feed))
+            return false;
+        if (UNLIKELY(!message || (message->flags & MESSAGE_OUT))) {
+            if (feed->requests > REQUESTS_MAX)
+                skip_unreadable(feed, at);
+            else if (lane_copy_request(lane, at->next) || feed->requests == 0)
+                feed->requests++;
+            return false;
+        }
+        send_message(feed, lane, at->next, message);
+        --*budget;
+    }
+    return true;
+}
+
+/* A feed that is behind aims at one round until it has sent that whole: else none would ever commit. */
+static bool send_round(struct feed *feed, uint64_t *budget)
+{
+    struct queue *queue = feed->replica->queue;
+    struct lane *lane;
+
+    if (feed->goal_round == feed->sent_round) {
+        feed->goal_round = feed->replica->round;
+        for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+            feed->lanes[i].goal = lane->entries.tail;
+    }
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        if (!send_lane(feed, lane, budget))
+            return false;
+    feed->sent_round = feed->goal_round;
+    feed->requests = 0;
+    return true;
+}
+
+static void send_seal(struct feed *feed)
+{
+    const struct lane *lane;
+
+    for (uint16_t i = 0; (lane = queue_lane(feed->replica->queue, i)); i++) {
+        uint64_t mark = MIN(feed->replica->leader->paces[i].mark, feed->lanes[i].next);
+        if (mark > feed->lanes[i].mark)
+            feed_send(feed, (struct replica_note){.kind = NOTE_MARK,
+                                                  .lane = i,
+                                                  .first = spans_sequence_of(&lane->spans, mark)});
+        feed->lanes[i].mark = mark;
+    }
+    feed_send(feed, (struct replica_note){.kind = NOTE_SEAL,
+                                          .flags = feed->has_caught_up ? NOTE_IS_WHOLE : 0,
+                                          .first = feed->sent_bytes,
+                                          .value = feed->sent_round});
+}
+
+/* A member that catches up gets one batch at a time. */
+static uint64_t budget_of(const struct feed *feed)
+{
+    if (feed->is_needed || feed->has_caught_up)
+        return UINT64_MAX;
+    return feed->acked_bytes < feed->sent_bytes ? 0 : feed->replica->policy.sync_batch;
+}
+
+static void send_news(struct feed *feed)
+{
+    uint64_t budget = budget_of(feed);
+    uint64_t before = feed->sent_round + feed->sent_bytes + feed->has_caught_up;
+    bool owed_answer = owes_answer(feed);
+
+    if (feed->peer->in_flight == 0)
+        feed->peer->progress_ms = host_now(feed->replica->host);
+    while (feed->sent_round < feed->replica->round && send_round(feed, &budget))
+        ;
+    if (!feed->has_caught_up && feed->sent_round == feed->replica->round)
+        feed->has_caught_up = !feed_misses_messages(feed);
+    if (before == feed->sent_round + feed->sent_bytes + feed->has_caught_up)
+        return;
+    if (!owed_answer)
+        feed->progress_ms = host_now(feed->replica->host);
+    send_seal(feed);
+}
+
+/* ---- life ---- */
+
+static void greet(struct feed *feed)
+{
+    struct replica *replica = feed->replica;
+
+    feed->state = FEED_ASKED;
+    feed->id = ++replica->last_feed;
+    feed->progress_ms = host_now(replica->host);
+    feed_send(feed, (struct replica_note){.kind = NOTE_HELLO, .value = replica->group.revision});
+}
+
+static bool must_sync_now(const struct feed *feed)
+{
+    return !feed->has_caught_up && !feed->is_cancelled &&
+           (feed->may_sync || feed->replica->policy.syncs_by_itself) && feed_misses_messages(feed);
+}
+
+void feed_look(struct feed *feed)
+{
+    if (feed->state == FEED_MATCHED && must_sync_now(feed))
+        feed_reset(feed);
+    if (feed->state == FEED_MATCHED)
+        send_news(feed);
+    else if (feed->state == FEED_DOWN && feed->peer->reach == REACH_UP)
+        greet(feed);
+}
+
+static void on_ack(struct feed *feed, const struct replica_note *note)
+{
+    if (note->value > feed->sent_round || note->first > feed->sent_bytes ||
+        note->first < feed->acked_bytes)
+        return;
+    feed->acked_round = MAX(feed->acked_round, note->value);
+    feed->progress_ms = feed->peer->progress_ms = host_now(feed->replica->host);
+    feed->may_sync &= !feed->is_needed;
+    give_room_back(feed, note->first);
+}
+
+static void forget_answer(struct feed *feed)
+{
+    mem_free(feed->answer.items);
+    feed->answer = (struct ring){0};
+}
+
+void feed_receive(struct feed *feed, const struct replica_note *note)
+{
+    if (feed->state == FEED_MATCHED && note->kind == NOTE_ACK) {
+        on_ack(feed, note);
+    } else if (feed->state == FEED_ASKED && note->kind == NOTE_STATE) {
+        match_copies(feed, note);
+        forget_answer(feed);
+    } else if (feed->state == FEED_ASKED && note->kind != NOTE_ACK) {
+        *RING_PUSH(&feed->answer, struct replica_note) = *note;
+    }
+    replica_mark_dirty(feed->replica);
+}
+
+static size_t lanes_size(const struct replica *replica)
+{
+    return replica_lane_count(replica) * sizeof(struct feed_lane);
+}
+
+void feed_reset(struct feed *feed)
+{
+    list_remove(&feed->waiting);
+    give_room_back(feed, feed->sent_bytes);
+    forget_answer(feed);
+    *feed = (struct feed){.replica = feed->replica,
+                          .peer = feed->peer,
+                          .is_needed = feed->is_needed,
+                          .may_sync = feed->may_sync};
+    memset(feed->lanes, 0, lanes_size(feed->replica));
+    list_init(&feed->waiting);
+}
+
+static bool is_empty(const struct queue *queue)
+{
+    struct queue_counts counts = queue_count(queue);
+    return counts.ready + counts.unacked + counts.dead + counts.delayed == 0;
+}
+
+/* What is published while the member is greeted is no older than the member. */
+struct feed *feed_new(struct replica *replica, uint32_t node)
+{
+    struct feed *feed = mem_alloc_zero(sizeof *feed + lanes_size(replica));
+
+    feed->replica = replica;
+    feed->peer = host_peer(replica->host, node);
+    feed->may_sync =
+        feed->peer->reach == REACH_UP && (replica->leader->is_new || is_empty(replica->queue));
+    list_init(&feed->waiting);
+    return feed;
+}
+
+void feed_free(struct feed *feed)
+{
+    feed_reset(feed);
+    mem_free(feed);
+}

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A follower tells its leader what it has, does what the leader says, and answers when that is on the disk. */
+#include "cluster/replica/replica_internal.h"
+
+/* No leader counts that far. */
+#define SEQUENCE_MAX LANE_REST
+
+static void answer(struct replica *replica, struct replica_note note)
+{
+    note.feed = replica->following.feed;
+    replica_send(replica, replica->following.peer->node, note);
+}
+
+static void cut_all(struct replica *replica)
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(replica->queue, i)); i++)
+        lane_copy_cut(lane, 0);
+}
+
+/* A leader that knows a newer group has added this node again. */
+void follower_discard(struct replica *replica)
+{
+    if (replica->group.revision < replica->following.revision)
+        return;
+    replica->following.feed = 0;
+    replica->is_newcomer = true;
+    replica->has_followed = false;
+    cut_all(replica);
+}
+
+/* ---- HELLO ---- */
+
+static void describe_lane(struct replica *replica, const struct lane *lane)
+{
+    uint16_t number = (uint16_t)lane->number;
+    struct sequence_run run;
+    uint64_t position = 0;
+
+    for (uint32_t i = 0; i < lane->spans.count; i++) {
+        const struct span *span = &lane->spans.items[i];
+        answer(replica, (struct replica_note){.kind = NOTE_SPAN,
+                                              .lane = number,
+                                              .first = span->first,
+                                              .end = span_end(span, lane->entries.tail),
+                                              .value = span->term});
+    }
+    while (lane_copy_next_run(lane, &position, &run))
+        answer(replica, (struct replica_note){
+                            .kind = NOTE_HAS, .lane = number, .first = run.first, .end = run.end});
+}
+
+/* A start loses transient messages, of which a quorum queue has none. */
+static uint8_t state_flags(const struct replica *replica)
+{
+    if (!replica->is_newcomer)
+        return 0;
+    return NOTE_IS_NEWCOMER |
+           (!replica_is_quorum(replica) || replica->host->was_damaged ? NOTE_MAY_HAVE_LOST : 0);
+}
+
+/* Rule 6: it drops nothing yet. */
+static void on_hello(struct replica *replica, struct replica_peer *peer,
+                     const struct replica_note *note)
+{
+    struct lane *lane = queue_lane(replica->queue, 0);
+
+    replica_accept_epoch(replica, note->epoch);
+    if (replica->leader ||
+        (replica->following.peer == peer && note->feed <= replica->following.feed))
+        return;
+    replica->epoch = note->epoch;
+    replica->following.peer = peer;
+    replica->following.feed = note->feed;
+    replica->following.revision = note->value;
+    replica_mark_dirty(replica);
+    if (replica_name_copy(replica))
+        lane_copy_begin_span(lane, 0, 0, lane->entries.tail);
+    if (!OBEYS(replica, RULE_CUTASK))
+        cut_all(replica);
+    for (uint32_t i = 0; (lane = queue_lane(replica->queue, i)); i++)
+        describe_lane(replica, lane);
+    answer(replica, (struct replica_note){.kind = NOTE_STATE,
+                                          .flags = state_flags(replica),
+                                          .first = replica->queue->copy_id,
+                                          .value = replica->host->run});
+}
+
+/* ---- what follows it ---- */
+
+/* Rule 9: the answer waits for the disk. */
+static void on_seal(struct replica *replica, const struct replica_note *note)
+{
+    lsn_t lsn = replica_sync_log(replica);
+    struct replica_note ack = *note;
+
+    ack.kind = NOTE_ACK;
+    host_send_when_durable(replica->host, replica->following.peer->node, &ack,
+                           OBEYS(replica, RULE_SYNCACK) ? lsn : 0);
+    replica->has_followed = true;
+    replica->election.tries = 0;
+    if (note->flags & NOTE_IS_WHOLE)
+        replica->is_newcomer = false;
+}
+
+static void on_edit(struct lane *lane, enum lane_edit_kind kind, const struct replica_note *note,
+                    uint64_t value)
+{
+    lane_copy_edit(lane, &(struct lane_edit){kind, lane_copy_position(lane, note->first),
+                                             lane_copy_position(lane, note->end), value});
+}
+
+/* It answers no more, so the leader takes it out of the set in sync and asks again. */
+static COLD void give_up_feed(struct replica *replica)
+{
+    log_warn("the leader has sent what does not fit this copy", QUEUE_FORMAT, QUEUE_ARG(replica));
+    replica->following.feed = 0;
+}
+
+static bool on_add(struct replica *replica, struct lane *lane, const struct replica_note *note,
+                   const struct message *message)
+{
+    if (note->first < lane_copy_end(lane) || note->first >= SEQUENCE_MAX) {
+        give_up_feed(replica);
+        return false;
+    }
+    lane_copy_add(lane, note->value, note->first, message);
+    return true;
+}
+
+static void obey(struct replica *replica, struct lane *lane, const struct replica_note *note)
+{
+    switch (note->kind) {
+    case NOTE_CUT:
+        lane_copy_cut(lane, note->first); /* rule 7 */
+        break;
+    case NOTE_DROP:
+        on_edit(lane, LANE_DROPPED, note, 0);
+        break;
+    case NOTE_RETURN:
+        on_edit(lane, LANE_RETURNED, note, note->value);
+        break;
+    case NOTE_HOLD:
+        on_edit(lane, LANE_HELD, note, host_now(replica->host) + MIN(note->value, HOLD_MAX_MS));
+        break;
+    case NOTE_MARK:
+        lane_copy_flag(lane, lane_copy_position(lane, note->first));
+        break;
+    case NOTE_SEAL:
+        on_seal(replica, note);
+        break;
+    }
+}
+
+/* Rule 8: only the feed counts whose HELLO it has answered last. */
+static bool is_followed(const struct replica *replica, const struct replica_peer *peer,
+                        const struct replica_note *note)
+{
+    return peer == replica->following.peer && note->epoch == replica->epoch &&
+           note->feed == replica->following.feed;
+}
+
+bool follower_receive(struct replica *replica, struct replica_peer *peer,
+                      const struct replica_note *note, struct message *message)
+{
+    struct lane *lane = queue_lane(replica->queue, note->lane);
+
+    if (note->epoch < replica->epoch && OBEYS(replica, RULE_REFUSE)) { /* rule 3 */
+        if (note->kind == NOTE_HELLO || note->kind == NOTE_SEAL)
+            replica_send(replica, peer->node, (struct replica_note){.kind = NOTE_REFUSED});
+    } else if (note->kind == NOTE_HELLO) {
+        on_hello(replica, peer, note);
+    } else if (lane && is_followed(replica, peer, note)) {
+        if (note->kind == NOTE_ADD)
+            return on_add(replica, lane, note, message);
+        obey(replica, lane, note);
+    }
+    return false;
+}

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A leader hands its queue to another member, and no publish is refused or lost on the way.
+ *
+ *     NONE ----> DRAINING -------------------> CLOSED -----------------> the successor's epoch is proposed
+ *                the group says is_moving, so  publishes are refused;
+ *                all nodes hold publishes      a last round commits
+ *                back; nothing is delivered
+ *
+ * If the successor falls out of sync meanwhile, the leader goes on as before. */
+#include "cluster/replica/replica_internal.h"
+
+/* When no publish has come for so long, none is on its way any more. */
+#define SILENCE_MS 50U
+/* So long consumers may take to acknowledge what they have. The rest is delivered again. */
+#define ACKS_MS 500U
+/* So long all nodes may take to learn of the move. */
+#define DRAIN_MS 3000U
+#define STEP_MS 10U
+
+static bool can_lead(const struct leader *leader, uint32_t node)
+{
+    const struct feed *feed = members_feed(leader, node);
+    return feed && feed->state == FEED_MATCHED && group_copy_of(&leader->replica->group, node) != 0;
+}
+
+static bool is_drained(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+    uint64_t now_ms = host_now(replica->host);
+
+    if (!replica->group.is_moving)
+        return false;
+    if (!replica->host->events->is_known_everywhere(replica))
+        leader->published_ms = now_ms;
+    if (now_ms >= replica->group_ms + DRAIN_MS)
+        return true;
+    return now_ms >= MAX(leader->published_ms, replica->group_ms) + SILENCE_MS &&
+           (queue_count(replica->queue).unacked == 0 || now_ms >= leader->handover_ms + ACKS_MS);
+}
+
+static void propose_successor(struct leader *leader)
+{
+    struct replica_group next = leader->replica->group;
+
+    next.epoch++;
+    next.leader = leader->successor;
+    next.leader_run = members_feed(leader, leader->successor)->run;
+    next.is_moving = false;
+    next.was_handed_over = true;
+    next.claim = (struct group_claim){0};
+    replica_propose(leader->replica, &next);
+}
+
+void handover_look(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (replica->proposed)
+        return;
+    replica_look_in(replica, STEP_MS);
+    if (!can_lead(leader, leader->successor) || leader->is_stuck) {
+        leader->handover = HANDOVER_NONE;
+        leader->must_plan = true;
+    } else if (leader->handover == HANDOVER_DRAINING && is_drained(leader)) {
+        leader->handover = HANDOVER_CLOSED;
+        leader->is_changed = true;
+        replica_mark_dirty(replica);
+    } else if (leader->handover == HANDOVER_CLOSED && leader->rounds.count == 0 &&
+               !leader->is_changed) {
+        propose_successor(leader);
+    }
+}
+
+enum replica_answer replica_hand_over(struct replica *replica, uint32_t node)
+{
+    struct leader *leader = replica->leader;
+
+    if (!leader || leader->handover != HANDOVER_NONE)
+        return REPLICA_BUSY;
+    if (node == replica->host->node)
+        return REPLICA_IS_LEADER;
+    if (!can_lead(leader, node))
+        return group_find(&replica->group, node) ? REPLICA_NOT_IN_SYNC : REPLICA_NO_MEMBER;
+    leader->handover = HANDOVER_DRAINING;
+    leader->handover_ms = host_now(replica->host);
+    leader->successor = node;
+    leader->must_plan = true;
+    replica_mark_dirty(replica);
+    return REPLICA_BEGUN;
+}
+
+/* In the order of an election. A node under maintenance is only better than a node that stops. */
+enum replica_answer replica_hand_over_to_any(struct replica *replica)
+{
+    struct replica_host *host = replica->host;
+    const struct replica_group *group = &replica->group;
+    uint64_t start = replica_is_quorum(replica) ? replica->queue->ref.incarnation : 0;
+
+    if (!replica->leader)
+        return REPLICA_BUSY;
+    for (uint32_t i = 0; i < (host->is_leaving ? 2 : 1) * group->count; i++) {
+        uint32_t node = group->members[(start + i) % group->count].node;
+        if (can_lead(replica->leader, node) &&
+            (i >= group->count || !host->events->is_drained(host, node)))
+            return replica_hand_over(replica, node);
+    }
+    return REPLICA_NOT_IN_SYNC;
+}
+
+/* Those that stay here plan again: ha-promote-on-shutdown holds from now on. */
+void replica_host_hand_over(struct replica_host *host, bool is_leaving)
+{
+    host->is_leaving |= is_leaving;
+    LIST_FOR_EACH (link, &host->all)
+        (void)replica_hand_over_to_any(CONTAINER_OF(link, struct replica, link));
+    replica_host_plan_again(host);
+}
+
+bool replica_host_is_handing_over(const struct replica_host *host)
+{
+    LIST_FOR_EACH (link, &host->all) {
+        const struct replica *replica = CONTAINER_OF(link, struct replica, link);
+        const struct leader *leader = replica->queue->state == QUEUE_LIVE ? replica->leader : NULL;
+        if (leader && (leader->handover != HANDOVER_NONE || leader->must_plan))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The leader: when a change is committed, and when the queue may deliver.
+ *
+ * All changes of one turn are a *round*. The leader seals it at the end of the turn, and its feeds send it. Confirms wait for the
+ * round's number, as those of other queues wait for a part of the log. */
+#include "base/mem.h"
+#include "cluster/replica/replica_internal.h"
+
+/* So long a new queue waits for copies that it can do without. */
+#define NEW_COPIES_MS 2000U
+
+/* ---- may it act? ---- */
+
+bool leader_is_alone(const struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (host_now(replica->host) >= replica->quiet_until_ms)
+        return true;
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        if (leader->feeds[i]->state < FEED_MATCHED && leader->feeds[i]->peer->reach != REACH_GONE)
+            return false;
+    replica->quiet_until_ms = 0;
+    return true;
+}
+
+/* Could a member be elected that this leader does not wait for? Rule 28: one that is only proposed counts. */
+static bool needs_proof(const struct leader *leader)
+{
+    const struct replica *replica = leader->replica;
+    const struct replica_group *proposed = replica->proposed;
+
+    if (!replica->group.allows_unsynced && !(proposed && proposed->allows_unsynced))
+        return false;
+    if (!OBEYS(replica, RULE_TOUCH) ||
+        (!OBEYS(replica, RULE_TOUCHALL) && group_in_sync_count(&replica->group) > 1))
+        return false;
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        if (!leader->feeds[i]->is_needed)
+            return true;
+    for (uint32_t i = 0; proposed && OBEYS(replica, RULE_GROWSENT) && i < proposed->count; i++)
+        if (!group_find(&replica->group, proposed->members[i].node))
+            return true;
+    return false;
+}
+
+/* Rules 25 and 26: less than PROOF_MS ago the cluster had this leader, and no claim. */
+static bool has_proof(struct replica *replica)
+{
+    return host_has_proof(replica->host) &&
+           (!replica->group.claim.is_made || !OBEYS(replica, RULE_KEYTOO));
+}
+
+/* Rule 24. Fewer are in sync when the queue is new, or copies were lost. */
+static bool lacks_majority(const struct replica *replica)
+{
+    return replica_is_quorum(replica) &&
+           group_in_sync_count(&replica->group) < group_majority(&replica->group) &&
+           OBEYS(replica, RULE_QMAJ);
+}
+
+static bool may_commit(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    return !leader->is_new && !lacks_majority(replica) &&
+           (leader_is_alone(leader) || !OBEYS(replica, RULE_WAITOLD)) &&
+           (!needs_proof(leader) || has_proof(replica));
+}
+
+static bool may_deliver(struct leader *leader)
+{
+    const struct replica *replica = leader->replica;
+
+    if (leader->handover != HANDOVER_NONE)
+        return false;
+    if (leader->committed < leader->first_round && OBEYS(replica, RULE_WHOLE)) /* rule 22 */
+        return false;
+    for (uint32_t i = 0; i < leader->feed_count && OBEYS(replica, RULE_FRESH); i++)
+        if (leader->feeds[i]->is_needed && !feed_is_fresh(leader->feeds[i])) /* rule 19 */
+            return false;
+    return may_commit(leader);
+}
+
+static void wait_for_signs(struct leader *leader)
+{
+    if (!list_is_linked(&leader->stale))
+        list_push_back(&leader->replica->host->stale, &leader->stale);
+    replica_look_in(leader->replica, LOOK_MS);
+}
+
+bool leader_serves(struct leader *leader)
+{
+    if (LIKELY(may_deliver(leader))) {
+        leader->has_served = true;
+        return true;
+    }
+    leader->was_refused = true;
+    wait_for_signs(leader);
+    return false;
+}
+
+/* ---- what the queue has done ---- */
+
+static void send_edit(struct leader *leader, const struct lane *lane, const struct lane_edit *edit)
+{
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        if (leader->feeds[i]->state == FEED_MATCHED)
+            feed_send_edit(leader->feeds[i], lane, edit);
+}
+
+static void send_dropped(struct leader *leader)
+{
+    if (leader->dropped_in)
+        send_edit(leader, leader->dropped_in, &leader->dropped);
+    leader->dropped_in = NULL;
+}
+
+/* An edit opens no round: nobody waits for an ack, so it costs no sync. */
+void leader_edited(struct leader *leader, struct lane *lane, const struct lane_edit *edit)
+{
+    if (edit->kind != LANE_DROPPED) {
+        send_edit(leader, lane, edit);
+    } else if (leader->dropped_in == lane && leader->dropped.end == edit->first) {
+        leader->dropped.end = edit->end;
+    } else {
+        send_dropped(leader);
+        leader->dropped_in = lane;
+        leader->dropped = *edit;
+        replica_mark_dirty(leader->replica);
+    }
+}
+
+/* ---- rounds ---- */
+
+static struct open_round *round_at(const struct leader *leader, uint32_t i)
+{
+    return RING_AT(&leader->rounds, struct open_round, i);
+}
+
+static void seal(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+    struct open_round round = {.round = replica->round + 1, .sealed_ms = host_now(replica->host)};
+    uint32_t before = leader->rounds.count;
+    struct lane *lane;
+
+    for (; (lane = queue_lane(replica->queue, round.lane)); round.lane++) {
+        round.mark = marks_advance(lane, &leader->paces[round.lane]);
+        if (round.mark != 0)
+            *RING_PUSH(&leader->rounds, struct open_round) = round;
+    }
+    if (leader->rounds.count == before && !leader->is_changed)
+        return;
+    if (leader->rounds.count == before)
+        *RING_PUSH(&leader->rounds, struct open_round) = round;
+    for (lsn_t lsn = replica_sync_log(replica); before < leader->rounds.count; before++)
+        round_at(leader, before)->lsn = lsn;
+    replica->round++;
+    leader->is_changed = false;
+    leader->transaction = 0;
+}
+
+static uint64_t acked_by_all(const struct leader *leader)
+{
+    uint64_t round = leader->replica->round;
+
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        if (leader->feeds[i]->is_needed || members_awaits(leader->feeds[i]))
+            round = MIN(round, leader->feeds[i]->acked_round);
+    return round;
+}
+
+static bool is_synced_here(struct leader *leader, lsn_t lsn)
+{
+    struct replica_host *host = leader->replica->host;
+
+    if (host_is_durable(host, lsn) || !OBEYS(leader->replica, RULE_SYNCOWN))
+        return true;
+    if (!list_is_linked(&leader->syncing))
+        list_push_back(&host->syncing, &leader->syncing);
+    return false;
+}
+
+/* Rule 10. Returns the last round that is committed now; 0: no further one. */
+static uint64_t take_committed(struct leader *leader)
+{
+    struct queue *queue = leader->replica->queue;
+    uint64_t acked = acked_by_all(leader);
+    uint64_t last = 0;
+
+    while (leader->rounds.count > 0) {
+        const struct open_round *round = round_at(leader, 0);
+        if (round->round > acked || !is_synced_here(leader, round->lsn))
+            break;
+        if (round->mark != 0) {
+            queue_lane(queue, round->lane)->deliver_below = round->mark;
+            queue_mark_dirty(queue);
+        }
+        last = round->round;
+        ring_pop(&leader->rounds);
+    }
+    return last;
+}
+
+/* Clients go on from these calls, and may do anything to the queue. */
+static void tell_clients(struct queue *queue, uint64_t round, bool has_failed)
+{
+    queue->host->events->committed(queue, round, has_failed);
+    if (queue->getters)
+        queue->host->events->loaded(queue);
+}
+
+/* The messages stay in the queue, and are delivered if it recovers: a nack only says that nobody can promise it. */
+static void refuse_when_stuck(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (host_now(replica->host) <
+        MAX(round_at(leader, 0)->sealed_ms, leader->committed_ms) + REPLICA_PATIENCE_MS)
+        return;
+    if (!leader->is_stuck)
+        log_warn_rarely("a queue refuses publishes until more of its nodes answer", QUEUE_FORMAT,
+                        QUEUE_ARG(replica));
+    leader->is_stuck = true;
+    tell_clients(replica->queue, replica->round, true);
+}
+
+static void commit(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+    uint64_t round = 0;
+
+    if (leader->rounds.count == 0)
+        return;
+    if (may_commit(leader))
+        round = take_committed(leader);
+    else
+        wait_for_signs(leader);
+    replica_look_in(replica, LOOK_MS);
+    if (round == 0) {
+        refuse_when_stuck(leader);
+        return;
+    }
+    leader->committed = round;
+    leader->committed_ms = host_now(replica->host);
+    leader->is_stuck = false;
+    replica->election.tries = 0;
+    tell_clients(replica->queue, round, false);
+}
+
+/* ---- a look ---- */
+
+static bool has_its_first_copies(const struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (replica->group.revision == 0)
+        return false;
+    for (uint32_t i = 0; i < replica->group.count; i++) {
+        const struct group_member *member = &replica->group.members[i];
+        if (member->copy == 0 && !replica_host_misses(replica->host, member->node))
+            return host_now(replica->host) >= replica->group_ms + NEW_COPIES_MS;
+    }
+    return true;
+}
+
+static void resume(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    leader->was_refused = false;
+    if (!queue_serves(replica->queue))
+        return;
+    replica->host->events->resumed(replica);
+    queue_copy_resume(replica->queue);
+}
+
+void leader_look(struct leader *leader)
+{
+    send_dropped(leader);
+    seal(leader);
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        feed_look(leader->feeds[i]);
+    if (leader->is_new && has_its_first_copies(leader))
+        leader->is_new = false;
+    commit(leader);
+    if (leader->handover != HANDOVER_NONE)
+        handover_look(leader);
+    /* A group must not name a copy whose id is not on the disk. */
+    if (!leader->replica->proposed && is_synced_here(leader, leader->first_lsn))
+        members_look(leader);
+    if (leader->was_refused)
+        resume(leader);
+}
+
+/* ---- life ---- */
+
+/* With the run in it a term is unique even if epochs repeat, because the cluster was restored from a backup. */
+static uint64_t term_of(const struct replica *replica)
+{
+    return (uint64_t)replica->epoch << 32 | (uint32_t)replica->group.leader_run;
+}
+
+void leader_begin(struct replica *replica)
+{
+    struct leader *leader =
+        mem_alloc_zero(sizeof *leader + replica_lane_count(replica) * sizeof *leader->paces);
+
+    queue_copy_lead(replica->queue, term_of(replica));
+    leader->replica = replica;
+    leader->first_round = replica->round + 1;
+    leader->first_lsn = replica_sync_log(replica);
+    leader->is_changed = true;
+    leader->was_refused = true;
+    list_init(&leader->syncing);
+    list_init(&leader->stale);
+    replica->leader = leader;
+    replica->is_newcomer = false;
+    members_follow_group(leader);
+    replica_mark_dirty(replica);
+}
+
+void leader_free(struct leader *leader)
+{
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        feed_free(leader->feeds[i]);
+    list_remove(&leader->syncing);
+    list_remove(&leader->stale);
+    leader->replica->leader = NULL;
+    mem_free(leader->rounds.items);
+    mem_free(leader);
+}
+
+/* Publishers get a nack for what is undecided: the next leader may have it or not. */
+void leader_end(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    leader_free(leader);
+    if (replica->queue->state == QUEUE_DELETING)
+        return;
+    queue_copy_follow(replica->queue);
+    replica_mark_dirty(replica);
+    replica->host->events->resumed(replica);
+    tell_clients(replica->queue, ++replica->round, true);
+}

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The leader compares a member's copy with its own, lane by lane.
+ *
+ * Up to the *common* sequence both got the same messages. What the member has behind it is cut off. Before it, the two differ only
+ * in what they have dropped since:
+ *
+ *     only the member has a message    the leader tells it to drop that one
+ *     only the leader has it           a *hole*
+ *
+ * A copy in sync got every message, so its holes are settles of an earlier leader that this one has missed. It takes them over
+ * (rule 23). Any other copy may just lack the message: it is cut at its first hole, and gets the rest again. */
+#include "cluster/replica/replica_internal.h"
+
+#define NO_HOLE UINT64_MAX
+
+/* The notes [first, end) of the member's answer, which are about one lane: SPAN, then HAS. */
+struct comparison {
+    struct feed *feed;
+    struct lane *lane;
+    uint32_t first;
+    uint32_t end;
+    uint64_t common;
+    bool takes_holes;
+    uint64_t first_hole;
+};
+
+static const struct replica_note *note_at(const struct feed *feed, uint32_t i)
+{
+    return RING_AT(&feed->answer, struct replica_note, i);
+}
+
+/* ---- the common sequence ---- */
+
+static const struct span *find_term(const struct spans *spans, uint64_t term)
+{
+    for (uint32_t i = spans->count; term != 0 && i-- > 0;)
+        if (spans->items[i].term == term)
+            return &spans->items[i];
+    return NULL;
+}
+
+/* Rule 11: in the newest term that both have, the smaller of the two ends. */
+static uint64_t find_common(const struct comparison *c)
+{
+    for (uint32_t i = c->end; i-- > c->first;) {
+        const struct replica_note *theirs = note_at(c->feed, i);
+        const struct span *ours;
+        if (theirs->kind != NOTE_SPAN)
+            continue;
+        ours = OBEYS(c->feed->replica, RULE_CUTEPOCH) ? find_term(&c->lane->spans, theirs->value)
+                                                      : spans_last(&c->lane->spans);
+        if (ours)
+            return MIN(theirs->end, span_end(ours, c->lane->entries.tail));
+    }
+    return 0;
+}
+
+/* ---- before it ---- */
+
+static void on_hole(struct comparison *c, uint64_t first, uint64_t end)
+{
+    if (c->takes_holes)
+        lane_copy_edit(c->lane,
+                       &(struct lane_edit){LANE_DROPPED, lane_copy_position(c->lane, first),
+                                           lane_copy_position(c->lane, end), 0});
+    else
+        c->first_hole = MIN(c->first_hole, first);
+}
+
+static void on_surplus(struct comparison *c, uint64_t first, uint64_t end)
+{
+    feed_send(c->feed, (struct replica_note){.kind = NOTE_DROP,
+                                             .lane = (uint16_t)c->lane->number,
+                                             .first = first,
+                                             .end = end});
+}
+
+static const struct sequence_run no_run = {UINT64_MAX, UINT64_MAX};
+
+static struct sequence_run next_of_member(const struct comparison *c, uint32_t *i)
+{
+    while (*i < c->end) {
+        const struct replica_note *note = note_at(c->feed, (*i)++);
+        if (note->kind == NOTE_HAS)
+            return (struct sequence_run){note->first, note->end};
+    }
+    return no_run;
+}
+
+/* Where a run next begins or ends, seen from `at`. */
+static uint64_t next_border(const struct sequence_run *run, uint64_t at)
+{
+    return run->first > at ? run->first : run->end;
+}
+
+static void compare_runs(struct comparison *c)
+{
+    struct sequence_run ours = {0};
+    struct sequence_run theirs = {0};
+    uint64_t position = 0;
+    uint32_t i = c->first;
+
+    for (uint64_t at = 0, end; at < c->common; at = end) {
+        if (ours.end <= at && !lane_copy_next_run(c->lane, &position, &ours))
+            ours = no_run;
+        while (theirs.end <= at)
+            theirs = next_of_member(c, &i);
+        end = MIN(MIN(next_border(&ours, at), next_border(&theirs, at)), c->common);
+        if (ours.first <= at && theirs.first > at)
+            on_hole(c, at, end);
+        else if (theirs.first <= at && ours.first > at)
+            on_surplus(c, at, end);
+    }
+}
+
+/* It may have missed that some came back. */
+static void send_returns(struct feed *feed, const struct lane *lane)
+{
+    const struct entries *entries = &lane->entries;
+
+    for (const struct returned_chunk *chunk = return_counts_next(entries->returns, 0); chunk;
+         chunk = return_counts_next(entries->returns, chunk->number + 1))
+        for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++) {
+            uint64_t position = chunk->number * ENTRIES_PER_CHUNK + i;
+            if (chunk->returns[i] > 0 && entries_next_live(entries, position) == position)
+                feed_send_waiting(feed, lane, position);
+        }
+}
+
+/* ---- the outcome ---- */
+
+/* `syncs` false: ha-sync-mode manual. The member keeps what it has, and gets only new messages. */
+static void start_lane(struct comparison *c, bool syncs)
+{
+    uint64_t from = MIN(c->common, c->first_hole);
+    uint64_t position = lane_copy_position(c->lane, from);
+
+    feed_send(c->feed, (struct replica_note){.kind = NOTE_CUT,
+                                             .lane = (uint16_t)c->lane->number,
+                                             .first = syncs ? from : c->common});
+    c->feed->lanes[c->lane->number].next = position;
+    if (!syncs && entries_next_live(&c->lane->entries, position) < c->lane->entries.tail)
+        feed_pass_over(c->feed, c->lane);
+    send_returns(c->feed, c->lane);
+}
+
+/* Once the leader has served, all copies in sync were compared, and got nothing but its own settles. */
+static bool trusts_holes(const struct feed *feed, const struct replica_note *state)
+{
+    return (feed->is_needed && !feed->replica->leader->has_served &&
+            !(state->flags & NOTE_MAY_HAVE_LOST)) ||
+           !OBEYS(feed->replica, RULE_HOLES);
+}
+
+/* Rule 4. */
+static bool is_another_copy(const struct feed *feed)
+{
+    const struct replica *replica = feed->replica;
+    uint64_t named = group_copy_of(&replica->group, feed->peer->node);
+
+    if (named == 0 && replica->proposed)
+        named = group_copy_of(replica->proposed, feed->peer->node);
+    return feed->is_needed && named != feed->copy;
+}
+
+void match_copies(struct feed *feed, const struct replica_note *state)
+{
+    const struct replica *replica = feed->replica;
+    bool syncs = feed->is_needed || feed->may_sync || replica->policy.syncs_by_itself ||
+                 !(state->flags & NOTE_IS_NEWCOMER);
+    struct comparison c = {.feed = feed, .takes_holes = trusts_holes(feed, state)};
+
+    feed->copy = state->first;
+    feed->run = state->value;
+    feed->state = FEED_UNFIT;
+    if (is_another_copy(feed))
+        return;
+    for (uint32_t i = 0; (c.lane = queue_lane(replica->queue, i)); i++) {
+        for (c.first = c.end; c.end < feed->answer.count && note_at(feed, c.end)->lane == i;)
+            c.end++;
+        c.common = find_common(&c);
+        c.first_hole = NO_HOLE;
+        compare_runs(&c);
+        /* It must leave the set before it is cut: the cut may take confirmed messages. */
+        if (c.first_hole != NO_HOLE && feed->is_needed)
+            return;
+        start_lane(&c, syncs);
+    }
+    feed->state = FEED_MATCHED;
+}

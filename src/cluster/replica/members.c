@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The leader keeps the group true: members that have caught up are in sync, those that stall are not. */
+#include "cluster/replica/replica_internal.h"
+
+/* Rule 15: a member that answers nothing for so long is not in sync any more. */
+#define STALL_MS 4000U
+/* So long commits wait for a member that is about to join. */
+#define JOIN_STALL_MS 1000U
+
+/* ---- feeds ---- */
+
+struct feed *members_feed(const struct leader *leader, uint32_t node)
+{
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        if (leader->feeds[i]->peer->node == node)
+            return leader->feeds[i];
+    return NULL;
+}
+
+/* Rule 12: while a proposal is open, the members of both sets are. */
+static bool is_needed(const struct replica *replica, uint32_t node)
+{
+    bool is_in = group_copy_of(&replica->group, node) != 0;
+    bool will_be = replica->proposed ? group_copy_of(replica->proposed, node) != 0 : is_in;
+
+    if (is_in == will_be)
+        return is_in;
+    return will_be ? OBEYS(replica, RULE_JOINNEED) : OBEYS(replica, RULE_SHRWAIT);
+}
+
+static void follow_member(struct leader *leader, uint32_t node)
+{
+    struct feed *feed = members_feed(leader, node);
+    bool was_needed = feed && feed->is_needed;
+
+    if (!feed)
+        feed = leader->feeds[leader->feed_count++] = feed_new(leader->replica, node);
+    feed->is_needed = is_needed(leader->replica, node);
+    if (was_needed && !feed->is_needed)
+        feed_reset(feed);
+}
+
+void members_follow_group(struct leader *leader)
+{
+    const struct replica *replica = leader->replica;
+
+    for (uint32_t i = leader->feed_count; i-- > 0;) {
+        if (group_find(&replica->group, leader->feeds[i]->peer->node))
+            continue;
+        feed_free(leader->feeds[i]);
+        leader->feeds[i] = leader->feeds[--leader->feed_count];
+    }
+    for (uint32_t i = 0; i < replica->group.count; i++)
+        if (replica->group.members[i].node != replica->host->node)
+            follow_member(leader, replica->group.members[i].node);
+    leader->must_plan = true;
+}
+
+/* ---- who comes and who goes ---- */
+
+/* Under load a member would never have all that is committed, if commits did not wait for it. */
+bool members_awaits(const struct feed *feed)
+{
+    return feed->has_caught_up && feed->acked_round > 0 && feed_is_fresh(feed) &&
+           feed_stalled_ms(feed) < JOIN_STALL_MS && OBEYS(feed->replica, RULE_CAUGHT);
+}
+
+/* Rules 14 and 21. */
+static bool may_join(const struct leader *leader, const struct feed *feed)
+{
+    const struct replica *replica = leader->replica;
+
+    return !feed->is_needed && feed_is_fresh(feed) && feed_stalled_ms(feed) < JOIN_STALL_MS &&
+           !feed_misses_messages(feed) &&
+           (feed->acked_round >= leader->committed || !OBEYS(replica, RULE_CAUGHT)) &&
+           (feed->acked_round >= leader->first_round || !OBEYS(replica, RULE_INHERIT)) &&
+           (leader_is_alone(leader) || !OBEYS(replica, RULE_JOINOLD));
+}
+
+static bool must_go(const struct feed *feed)
+{
+    struct replica_host *host = feed->replica->host;
+    const struct replica_peer *peer = feed->peer;
+    uint64_t heard_ms = MAX(MAX(peer->echo_ms, peer->since_ms), feed->progress_ms);
+
+    return feed->is_needed &&
+           (feed->state == FEED_UNFIT || replica_host_misses(host, peer->node) ||
+            feed_stalled_ms(feed) >= STALL_MS || host_now(host) >= heard_ms + STALL_MS);
+}
+
+/* An unfit copy goes even if too few are left: it could lead with less than was confirmed. */
+static void change_set(struct leader *leader, struct replica_group *next)
+{
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        const struct feed *feed = leader->feeds[i];
+        if (may_join(leader, feed))
+            group_set_copy(next, feed->peer->node, feed->copy);
+        else if (feed->state == FEED_UNFIT)
+            group_set_copy(next, feed->peer->node, 0);
+    }
+    for (uint32_t i = 0; i < leader->feed_count; i++)
+        if (must_go(leader->feeds[i]))
+            replica_evict(leader->replica, next, leader->feeds[i]->peer->node);
+}
+
+/* Not before rule 20 is met: that waits for the members, and the earlier leader must still be one. */
+static void change_list(struct leader *leader, struct replica_group *next)
+{
+    struct replica *replica = leader->replica;
+    const struct replica_policy *policy = &replica->policy;
+
+    if (!leader_is_alone(leader)) {
+        replica_look_in(replica, LOOK_MS);
+        return;
+    }
+    replica_drop_forgotten(replica, next);
+    replica->host->events->plan(replica, next);
+    next->allows_unsynced =
+        policy->promotes_on_failure && (!replica->host->is_leaving || policy->promotes_on_shutdown);
+    leader->must_plan = false;
+}
+
+static bool has_news(struct leader *leader)
+{
+    bool has_some = leader->must_plan;
+
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        const struct feed *feed = leader->feeds[i];
+        has_some |= may_join(leader, feed) || must_go(feed);
+        /* Time alone may change the answer for these. */
+        if (feed->is_needed ? feed->state != FEED_MATCHED : feed->has_caught_up)
+            replica_look_in(leader->replica, LOOK_MS);
+    }
+    return has_some;
+}
+
+void members_look(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+    struct replica_group next;
+
+    if (LIKELY(!has_news(leader)))
+        return;
+    next = replica->group;
+    next.claim = (struct group_claim){0};
+    change_set(leader, &next);
+    if (leader->must_plan)
+        change_list(leader, &next);
+    next.is_moving = leader->handover != HANDOVER_NONE;
+    if (next.revision == 0 || !group_equals(&next, &replica->group))
+        replica_propose(replica, &next);
+}

@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Files of cluster/replica/: queues with copies on several nodes; the lists are explained in the root meson.build.
+
+sources += files('control.c', 'election.c', 'feed.c', 'follower.c', 'handover.c', 'host.c', 'leader.c', 'marks.c', 'match.c',
+  'members.c', 'replica.c', 'replicated_queue.c')

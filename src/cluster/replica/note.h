@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Notes: what the copies of a queue say to each other. */
+#ifndef TOKKI_CLUSTER_REPLICA_NOTE_H
+#define TOKKI_CLUSTER_REPLICA_NOTE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Notes from one node to another keep their order, and get lost only when their link ends. [first, end) are sequences of `lane`
+ * (core/queue/spans.h). The numbers are part of the protocol between nodes. */
+enum note_kind {
+    /* From the leader. */
+    NOTE_BEAT = 1, /* for all queues. value: the sender's clock */
+    NOTE_HELLO,    /* I lead; what do you have? value: the revision of my group */
+    NOTE_CUT,      /* forget everything from `first` on */
+    NOTE_ADD,      /* the message (value, first), which comes with the note */
+    NOTE_DROP,     /* [first, end) are gone */
+    NOTE_RETURN,   /* they came back for the `value`th time */
+    NOTE_HOLD,     /* they wait for `value` more milliseconds */
+    NOTE_MARK,     /* messages before `first` may be delivered */
+    NOTE_SEAL,     /* you have all of round `value`, and `first` bytes so far: sync and answer */
+    /* From a follower. */
+    NOTE_ECHO,    /* the answer to BEAT, with its value */
+    NOTE_SPAN,    /* the answer to HELLO: [first, end) have the term `value` ... */
+    NOTE_HAS,     /* ... I have the messages [first, end) ... */
+    NOTE_STATE,   /* ... that was all. first: my copy's id, value: my run, flags */
+    NOTE_ACK,     /* the answer to SEAL, with its numbers */
+    NOTE_REFUSED, /* I follow `epoch`, which is newer than yours */
+    NOTE_KINDS,
+};
+
+enum note_flag {
+    /* Of NOTE_STATE. */
+    NOTE_IS_NEWCOMER =
+        1 << 0, /* the copy has not been whole since it was made, or since its node started */
+    NOTE_MAY_HAVE_LOST = 1 << 1, /* a message that it lacks need not be settled: see match.c */
+    /* Of NOTE_SEAL. */
+    NOTE_IS_WHOLE = 1 << 2, /* you were sent all messages that I have */
+};
+
+struct replica_note {
+    uint8_t kind; /* enum note_kind */
+    uint8_t flags;
+    uint16_t lane;
+    uint32_t epoch;
+    uint32_t feed;  /* rises with each HELLO: notes that belong to an older one are ignored */
+    uint64_t queue; /* its incarnation */
+    uint64_t first;
+    uint64_t end;
+    uint64_t value;
+};
+
+static inline bool note_is_from_leader(const struct replica_note *note)
+{
+    return note->kind < NOTE_ECHO;
+}
+
+#endif

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The life of a replica: it learns of groups and epochs, and leads or follows as they say. */
+#include "base/mem.h"
+#include "cluster/replica/replica_internal.h"
+
+/* A proposal whose outcome is open is sent again after this time. */
+#define PROPOSE_AGAIN_MS 5000U
+
+/* ---- what all roles use ---- */
+
+void replica_look_in(struct replica *replica, uint64_t ms)
+{
+    uint64_t due_ms = host_now(replica->host) + ms;
+
+    if (!timer_is_running(&replica->timer) || replica->timer.due_ms > due_ms)
+        timer_start(&replica->host->queues->shard->timers, &replica->timer, due_ms);
+}
+
+void replica_send(struct replica *replica, uint32_t node, struct replica_note note)
+{
+    note.queue = replica->queue->ref.incarnation;
+    note.epoch = replica->epoch;
+    replica->host->events->send(replica->host, node, &note, NULL);
+}
+
+bool replica_name_copy(struct replica *replica)
+{
+    if (replica->queue->copy_id != 0)
+        return false;
+    replica->queue->copy_id = OBEYS(replica, RULE_STOREID) ? host_random(replica->host) | 1 : 1;
+    return true;
+}
+
+lsn_t replica_sync_log(struct replica *replica)
+{
+    struct stage *stage = replica->host->queues->stage;
+    return replica->queue->settings.durable && stage_keeps(stage) ? stage_all(stage) : 0;
+}
+
+/* ---- proposals ---- */
+
+void replica_drop_forgotten(struct replica *replica, struct replica_group *next)
+{
+    struct replica_host *host = replica->host;
+
+    for (uint32_t i = next->count; i-- > 0;)
+        if (next->members[i].node != host->node &&
+            !host->events->has_node(host, next->members[i].node))
+            group_remove(next, next->members[i].node);
+}
+
+void replica_evict(const struct replica *replica, struct replica_group *next, uint32_t node)
+{
+    if (!replica_is_quorum(replica) || group_in_sync_count(next) > group_majority(next) ||
+        !OBEYS(replica, RULE_QMAJ))
+        group_set_copy(next, node, 0);
+}
+
+static void send_proposal(struct replica *replica)
+{
+    replica->proposed_ms = host_now(replica->host);
+    replica_look_in(replica, PROPOSE_AGAIN_MS);
+    replica->host->events->propose(replica, replica->proposed);
+}
+
+/* Rule 12: one at a time, and it counts before it is sent. */
+void replica_propose(struct replica *replica, const struct replica_group *next)
+{
+    BUG_ON(replica->proposed != NULL, "two proposals for queue %.*s",
+           STR_ARG(replica->queue->name));
+    replica->proposed = mem_alloc(sizeof *next);
+    *replica->proposed = *next;
+    replica->proposed->revision = replica->group.revision + 1;
+    if (replica->leader)
+        members_follow_group(replica->leader);
+    send_proposal(replica);
+}
+
+static void forget_proposal(struct replica *replica)
+{
+    mem_free(replica->proposed);
+    replica->proposed = NULL;
+}
+
+/* Rule 13: silence proves nothing. A proposal is open until the revision has moved. */
+static void watch_proposal(struct replica *replica)
+{
+    uint64_t waited_ms = host_now(replica->host) - replica->proposed_ms;
+
+    if (waited_ms < PROPOSE_AGAIN_MS) {
+        replica_look_in(replica, PROPOSE_AGAIN_MS - waited_ms);
+    } else if (OBEYS(replica, RULE_UNKNOWN) || !replica->leader) {
+        send_proposal(replica);
+    } else {
+        forget_proposal(replica);
+        members_follow_group(replica->leader);
+    }
+}
+
+/* ---- epochs ---- */
+
+void replica_accept_epoch(struct replica *replica, uint32_t epoch)
+{
+    const struct replica_peer *old = replica->following.peer;
+
+    if (epoch <= replica->epoch)
+        return;
+    replica->epoch = epoch;
+    replica->following.peer = NULL;
+    replica->following.feed = 0;
+    replica->election.due_ms = 0;
+    if (replica->leader)
+        leader_end(replica->leader);
+    if (!old)
+        return;
+    replica->quiet_until_ms = MAX(replica->quiet_until_ms, old->answered_ms + QUIET_MS);
+    replica_send(replica, old->node, (struct replica_note){.kind = NOTE_REFUSED});
+}
+
+/* Rule 17. */
+static bool names_this_run(const struct replica *replica, const struct replica_group *group)
+{
+    return group->leader == replica->host->node &&
+           (group->leader_run == replica->host->run || !OBEYS(replica, RULE_INC));
+}
+
+static void take_lead(struct replica *replica, bool was_claimed)
+{
+    struct replica_host *host = replica->host;
+
+    host->elections++;
+    host->unsynced_elections += was_claimed;
+    if (was_claimed)
+        log_error("a copy that was not in sync leads the queue now: messages that only other "
+                  "copies had are lost",
+                  QUEUE_FORMAT " epoch=%u", QUEUE_ARG(replica), replica->epoch);
+    else
+        log_info("this node leads the queue now", QUEUE_FORMAT " epoch=%u", QUEUE_ARG(replica),
+                 replica->epoch);
+    if (replica->group.was_handed_over)
+        replica->quiet_until_ms = 0;
+    leader_begin(replica);
+}
+
+void replica_set_group(struct replica *replica, const struct replica_group *group)
+{
+    bool is_new_epoch = group->epoch > replica->epoch;
+    bool was_claimed = replica->proposed && replica->group.claim.is_made &&
+                       !group->was_handed_over &&
+                       group_copy_of(&replica->group, replica->host->node) == 0;
+
+    if (group->revision <= replica->group.revision || replica->queue->state == QUEUE_DELETING)
+        return;
+    replica->group = *group;
+    replica->group_ms = host_now(replica->host);
+    forget_proposal(replica);
+    replica_accept_epoch(replica, group->epoch);
+    if (replica->leader && !names_this_run(replica, group))
+        leader_end(replica->leader); /* an earlier run of this node has founded the group */
+    if (replica->leader)
+        members_follow_group(replica->leader);
+    else if (is_new_epoch && names_this_run(replica, group) && !replica->host->is_stopped)
+        take_lead(replica, was_claimed);
+    replica_mark_dirty(replica);
+}
+
+void replica_set_policy(struct replica *replica, const struct replica_policy *policy)
+{
+    replica->policy = *policy;
+    if (replica->leader)
+        replica->leader->must_plan = true;
+    replica_mark_dirty(replica);
+}
+
+void replica_look(struct replica *replica)
+{
+    if (replica->host->is_stopped || replica->queue->state == QUEUE_DELETING)
+        return;
+    if (replica->proposed)
+        watch_proposal(replica);
+    if (replica->leader)
+        leader_look(replica->leader);
+    else if (!group_find(&replica->group, replica->host->node))
+        follower_discard(replica);
+    else
+        election_look(replica);
+}
+
+/* ---- life ---- */
+
+static void on_timer(struct timer *timer)
+{
+    replica_mark_dirty(CONTAINER_OF(timer, struct replica, timer));
+}
+
+static struct replica *replica_new(struct replica_host *host, struct queue *queue,
+                                   const struct replica_policy *policy)
+{
+    struct replica *replica = mem_alloc(sizeof *replica);
+
+    *replica = (struct replica){
+        .copy.events = &replicated_queue_events, .queue = queue, .host = host, .policy = *policy};
+    list_init(&replica->dirty);
+    timer_init(&replica->timer, on_timer);
+    queue_copy_attach(queue, &replica->copy);
+    queue->ops = &replicated_queue_ops;
+    host_add(host, replica);
+    return replica;
+}
+
+/* Rule 2: it knows the group's epoch before it hears any leader. Rule 20: it has forgotten whom it answered before the start. */
+struct replica *replica_open(struct replica_host *host, struct queue *queue,
+                             const struct replica_policy *policy, const struct replica_group *group)
+{
+    struct replica *replica = replica_new(host, queue, policy);
+
+    replica->is_newcomer = true;
+    replica->quiet_until_ms = host->started_ms + QUIET_MS;
+    queue_copy_follow(queue);
+    replica_set_group(replica, group);
+    if (!OBEYS(replica, RULE_READ1ST))
+        replica->epoch = 0;
+    return replica;
+}
+
+struct replica *replica_found(struct replica_host *host, struct queue *queue,
+                              const struct replica_policy *policy, bool is_new)
+{
+    struct replica *replica = replica_new(host, queue, policy);
+
+    (void)replica_name_copy(replica);
+    replica->epoch = 1;
+    replica->group =
+        (struct replica_group){.epoch = 1, .leader = host->node, .leader_run = host->run};
+    (void)group_add(&replica->group, host->node, false);
+    group_set_copy(&replica->group, host->node, queue->copy_id);
+    leader_begin(replica);
+    replica->leader->is_new = is_new;
+    return replica;
+}
+
+void replica_free(struct replica *replica)
+{
+    if (replica->leader)
+        leader_free(replica->leader);
+    timer_stop(&replica->host->queues->shard->timers, &replica->timer);
+    list_remove(&replica->link);
+    list_remove(&replica->dirty);
+    replica->queue->copy = NULL;
+    mem_free(replica->proposed);
+    mem_free(replica);
+}

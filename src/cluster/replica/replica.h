@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Replica: one node's part in a replicated queue. */
+#ifndef TOKKI_CLUSTER_REPLICA_REPLICA_H
+#define TOKKI_CLUSTER_REPLICA_REPLICA_H
+
+#include "cluster/replica/host.h"
+
+/* So long clients wait for a queue that has no leader, or cannot commit. Then they are refused. Longer than the slowest failover:
+ * 5 s until a link is given up, and 5 s for a claim. */
+#define REPLICA_PATIENCE_MS 15000U
+
+/* What policies say about the copies of a queue. */
+struct replica_policy {
+    bool syncs_by_itself;      /* a new copy gets the messages that were there before it */
+    bool promotes_on_failure;  /* a copy that is not in sync may lead after a crash ... */
+    bool promotes_on_shutdown; /* ... and after an orderly stop, too */
+    uint32_t sync_batch;       /* messages that such a copy is sent before it must answer */
+};
+
+/* Owner: its queue. Thread: the queue's shard. Freed by: queue_free. Others may read all fields, and set none but `place`. */
+struct replica {
+    struct queue_copy copy;
+    struct queue *queue;
+    struct replica_host *host;
+    struct list link;   /* on host->all */
+    struct list dirty;  /* on host->dirty */
+    struct timer timer; /* makes it dirty */
+    struct replica_policy policy;
+
+    struct replica_group group;     /* the newest known; revision 0: the leader is founding it */
+    uint64_t group_ms;              /* when that came */
+    uint64_t place;                 /* the host's owner's, for is_known_everywhere */
+    struct replica_group *proposed; /* heap: asked for, and the outcome is open; or NULL */
+    uint64_t proposed_ms;           /* when that was last sent */
+
+    uint32_t epoch;          /* the highest that it has accepted */
+    uint64_t quiet_until_ms; /* an earlier leader may deliver until then (rule 20) */
+    uint64_t round;          /* the last that it has sealed as a leader */
+    uint32_t last_feed;
+    bool is_newcomer;      /* NOTE_IS_NEWCOMER */
+    bool has_followed;     /* since its node started */
+    struct leader *leader; /* NULL: it follows */
+    struct {
+        struct replica_peer *peer; /* NULL: nobody has said HELLO in this epoch */
+        uint32_t feed;
+        uint64_t revision; /* of that HELLO */
+    } following;
+    struct {
+        uint64_t due_ms; /* when it asks to lead; 0: there is a leader */
+        uint32_t tries;  /* since the queue last worked */
+    } election;
+};
+
+/* NULL: the queue is not replicated. */
+static inline struct replica *replica_of(const struct queue *queue)
+{
+    return queue->copy ? CONTAINER_OF(queue->copy, struct replica, copy) : NULL;
+}
+
+/* `queue` is this node's copy of a queue with this group. */
+struct replica *replica_open(struct replica_host *host, struct queue *queue,
+                             const struct replica_policy *policy,
+                             const struct replica_group *group);
+/* `queue` lived alone so far, and leads a new group from now on. `is_new`: it was just declared, and serves only when its other
+ * copies are there. */
+struct replica *replica_found(struct replica_host *host, struct queue *queue,
+                              const struct replica_policy *policy, bool is_new);
+
+/* What the cluster has agreed on. An older or equal revision is ignored; revisions may be left out. */
+void replica_set_group(struct replica *replica, const struct replica_group *group);
+void replica_set_policy(struct replica *replica, const struct replica_policy *policy);
+
+/* ---- what operators ask of a leader (control.c). All only begin it: the group shows the outcome ---- */
+
+enum replica_answer {
+    REPLICA_BEGUN,
+    REPLICA_BUSY, /* it does not lead, or another change is under way: try again */
+    REPLICA_IS_MEMBER,
+    REPLICA_NO_MEMBER,
+    REPLICA_IS_FULL,
+    REPLICA_NOT_IN_SYNC, /* that node is not, or no other one is */
+    REPLICA_IS_LEADER,   /* hand over first */
+    REPLICA_NO_MAJORITY, /* too few copies in sync would be left */
+};
+
+enum replica_answer replica_add_member(struct replica *replica, uint32_t node);
+enum replica_answer replica_remove_member(struct replica *replica, uint32_t node);
+/* Let `node` lead. Publishers wait meanwhile, and consumers go on there. */
+enum replica_answer replica_hand_over(struct replica *replica, uint32_t node);
+/* The same, to any member that can. */
+enum replica_answer replica_hand_over_to_any(struct replica *replica);
+/* sync_queue, or with false cancel_sync_queue. */
+enum replica_answer replica_sync(struct replica *replica, bool is_wanted);
+
+/* What a leader knows of a member, also of itself. */
+struct member_progress {
+    bool is_online;
+    bool is_syncing;    /* it is being sent older messages */
+    uint64_t sent;      /* rounds: the last that it was sent whole ... */
+    uint64_t synced;    /* ... that it has on its disk ... */
+    uint64_t committed; /* ... and of these, that all have */
+};
+struct member_progress replica_progress(const struct replica *replica, uint32_t node);
+
+#endif

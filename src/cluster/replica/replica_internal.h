@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of cluster/replica share. */
+#ifndef TOKKI_CLUSTER_REPLICA_REPLICA_INTERNAL_H
+#define TOKKI_CLUSTER_REPLICA_REPLICA_INTERNAL_H
+
+#include "base/log.h"
+#include "cluster/replica/replica.h"
+
+/* These times are safe while each clock runs within 20 % of true time. */
+#define BEAT_MS 250U
+#define FRESH_MS 1000U /* rule 19 */
+#define QUIET_MS 2000U /* rule 20 */
+#define PROOF_MS 3000U /* rule 25 */
+#define CLAIM_MS 5000U /* rule 27 */
+/* A replica that waits for some time to pass looks again so often. */
+#define LOOK_MS 250U
+
+#define QUEUE_FORMAT "queue='%.*s' vhost='%.*s'"
+#define QUEUE_ARG(replica) STR_ARG((replica)->queue->name), STR_ARG((replica)->queue->vhost)
+
+/*          link is up, HELLO            STATE fits
+ *     DOWN -----------------> ASKED ----------------> MATCHED
+ *                               '-------------------> UNFIT: counts as in sync, and is not
+ *
+ * Back to DOWN by feed_reset: the link has ended, an unfit member was taken out, or sync_queue. */
+enum feed_state { FEED_DOWN, FEED_ASKED, FEED_MATCHED, FEED_UNFIT };
+
+/* All are positions of the leader's lane. */
+struct feed_lane {
+    uint64_t next;          /* live messages before it were sent ... */
+    uint64_t missing_below; /* ... but for some before this one */
+    uint64_t goal;          /* the lane's tail when `goal_round` was the newest */
+    uint64_t mark;          /* of the last NOTE_MARK */
+};
+
+/* What a leader sends to one other member. It reads the queue itself, so a member that is a million messages behind is served
+ * like one that is up to date. Owner: the leader. Freed by: feed_free. */
+struct feed {
+    struct replica *replica;
+    struct replica_peer *peer;
+    enum feed_state state;
+    uint32_t id;
+    bool is_needed;     /* rule 10: nothing commits without it */
+    bool has_caught_up; /* at some moment it had been sent everything */
+    bool may_sync;      /* it gets older messages, whatever the policy says */
+    bool is_cancelled;  /* it does not, whatever the policy says */
+    uint32_t requests;  /* for the message at `next`, which is on the disk */
+    struct ring answer; /* of struct replica_note: SPAN and HAS, until STATE comes */
+    uint64_t copy;      /* from STATE */
+    uint64_t run;
+    uint64_t goal_round; /* being sent */
+    uint64_t sent_round;
+    uint64_t acked_round;
+    uint64_t sent_bytes;
+    uint64_t acked_bytes;
+    uint64_t progress_ms; /* when it last acknowledged, or owed nothing */
+    struct list waiting;  /* on peer->waiting */
+    struct feed_lane lanes[];
+};
+
+/* How far deliveries of a lane are announced (marks.c). */
+struct lane_pace {
+    uint64_t mark;
+    uint64_t window_ms; /* since then ... */
+    uint64_t from;      /* ... deliveries went on from this position */
+    uint64_t before;    /* so far they went in the window before */
+};
+
+/* A sealed round that is not committed. A round has one of these for each lane whose mark it raises, or just one. */
+struct open_round {
+    uint64_t round;
+    lsn_t lsn;
+    uint64_t sealed_ms;
+    uint32_t lane;
+    uint64_t mark; /* 0: none */
+};
+
+/* handover.c draws them. */
+enum handover_step { HANDOVER_NONE, HANDOVER_DRAINING, HANDOVER_CLOSED };
+
+/* Owner: the replica, for one epoch. Freed by: leader_end. */
+struct leader {
+    struct replica *replica;
+    uint64_t first_round; /* stands for all that it has inherited */
+    lsn_t first_lsn;
+    uint64_t committed;
+    uint64_t committed_ms;
+    struct ring rounds; /* of struct open_round */
+    bool is_changed;    /* something waits for the next round */
+    bool is_new;        /* replica_found */
+    bool has_served;
+    bool was_refused; /* the queue has asked whether it serves, and it did not */
+    bool is_stuck;    /* nothing was committed for REPLICA_PATIENCE_MS: publishes are refused */
+    bool must_plan;
+    uint64_t published_ms;
+    uint64_t transaction;     /* the last that has joined the next round */
+    struct lane *dropped_in;  /* NULL: `dropped` was sent */
+    struct lane_edit dropped; /* acks come one by one, and leave as one note */
+    struct list syncing;      /* on host->syncing */
+    struct list stale;        /* on host->stale */
+    enum handover_step handover;
+    uint32_t successor;
+    uint64_t handover_ms;
+    uint32_t feed_count;
+    struct feed *feeds[GROUP_MEMBERS_MAX];
+    struct lane_pace paces[];
+};
+
+static inline uint64_t host_now(const struct replica_host *host)
+{
+    return host->queues->shard->now_ms;
+}
+
+static inline bool replica_is_quorum(const struct replica *replica)
+{
+    return replica->queue->ref.is_quorum;
+}
+
+static inline uint32_t replica_lane_count(const struct replica *replica)
+{
+    return replica->queue->lane_count + (replica->queue->delayed != NULL);
+}
+
+static inline void replica_mark_dirty(struct replica *replica)
+{
+    if (!list_is_linked(&replica->dirty))
+        list_push_back(&replica->host->dirty, &replica->dirty);
+}
+
+/* ---- host.c ---- */
+
+struct replica_peer *host_peer(struct replica_host *host, uint32_t node);
+void host_add(struct replica_host *host, struct replica *replica);
+uint64_t host_random(struct replica_host *host);
+bool host_is_durable(const struct replica_host *host, lsn_t lsn);
+/* Send `ack` when the log has `lsn`. */
+void host_send_when_durable(struct replica_host *host, uint32_t node,
+                            const struct replica_note *ack, lsn_t lsn);
+/* Is there a proof younger than PROOF_MS? Asks for the next one in time. */
+bool host_has_proof(struct replica_host *host);
+
+/* ---- replica.c ---- */
+
+void replica_look(struct replica *replica);
+void replica_look_in(struct replica *replica, uint64_t ms);
+void replica_send(struct replica *replica, uint32_t node, struct replica_note note);
+/* Ask for `next` in place of the present group. There must be no other open proposal. */
+void replica_propose(struct replica *replica, const struct replica_group *next);
+/* Leave the present epoch, as its leader or follower, if `epoch` is newer. */
+void replica_accept_epoch(struct replica *replica, uint32_t epoch);
+/* Give the copy an id if it has none. The log gets it with the next span. False: it had one. */
+bool replica_name_copy(struct replica *replica);
+/* Have all that the copy has staged synced. Returns what to wait for. */
+lsn_t replica_sync_log(struct replica *replica);
+/* Take the nodes out of `next` that the cluster has forgotten. */
+void replica_drop_forgotten(struct replica *replica, struct replica_group *next);
+/* Take a member out of the set in sync, unless rule 24 forbids it. */
+void replica_evict(const struct replica *replica, struct replica_group *next, uint32_t node);
+void replica_free(struct replica *replica);
+
+/* ---- follower.c, election.c ---- */
+
+/* Returns true when it has taken the reference of `message`. */
+bool follower_receive(struct replica *replica, struct replica_peer *peer,
+                      const struct replica_note *note, struct message *message);
+/* The node is no member any more: give the disk back. */
+void follower_discard(struct replica *replica);
+void election_look(struct replica *replica);
+
+/* ---- leader.c, marks.c, members.c, handover.c ---- */
+
+void leader_begin(struct replica *replica);
+/* The queue follows from now on. */
+void leader_end(struct leader *leader);
+void leader_free(struct leader *leader);
+void leader_look(struct leader *leader);
+/* Rule 20: can no earlier leader deliver any more? */
+bool leader_is_alone(const struct leader *leader);
+bool leader_serves(struct leader *leader);
+void leader_edited(struct leader *leader, struct lane *lane, const struct lane_edit *edit);
+/* Returns the lane's new mark; 0 when the old one will do. */
+uint64_t marks_advance(struct lane *lane, struct lane_pace *pace);
+/* NULL: that node is no other member. */
+struct feed *members_feed(const struct leader *leader, uint32_t node);
+/* The group or the proposal has changed: have a feed for each other member, and know which are needed. */
+void members_follow_group(struct leader *leader);
+/* Propose another group, if the present one is not as it should be. */
+void members_look(struct leader *leader);
+/* Does it hold up commits, so that it can join? */
+bool members_awaits(const struct feed *feed);
+void handover_look(struct leader *leader);
+
+/* ---- feed.c, match.c ---- */
+
+struct feed *feed_new(struct replica *replica, uint32_t node);
+void feed_free(struct feed *feed);
+void feed_reset(struct feed *feed);
+/* Greet, or send what is new. */
+void feed_look(struct feed *feed);
+void feed_receive(struct feed *feed, const struct replica_note *note);
+void feed_send(struct feed *feed, struct replica_note note);
+void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lane_edit *edit);
+/* Tell how often the live message at `position` came back, and until when it waits. */
+void feed_send_waiting(struct feed *feed, const struct lane *lane, uint64_t position);
+/* It does not get the messages that the lane has now. */
+void feed_pass_over(struct feed *feed, const struct lane *lane);
+/* Does the leader still have a message that was passed over? */
+bool feed_misses_messages(const struct feed *feed);
+/* For how long has it owed an answer without giving any? */
+uint64_t feed_stalled_ms(const struct feed *feed);
+/* Rule 19. */
+bool feed_is_fresh(const struct feed *feed);
+/* STATE has come: find out what the member lacks and what it has too much. */
+void match_copies(struct feed *feed, const struct replica_note *state);
+
+/* ---- replicated_queue.c ---- */
+
+extern const struct queue_ops replicated_queue_ops;
+extern const struct queue_copy_events replicated_queue_events;
+
+#endif

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The queue type of all copies: a classic queue whose replies wait for the leader's rounds. */
+#include "cluster/replica/replica_internal.h"
+
+/* Somebody waits for what the queue has just done. Returns the round that has it. */
+static lsn_t join_round(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+    uint64_t transaction = replica->host->queues->stage->transaction;
+
+    leader->is_changed = true;
+    replica_mark_dirty(replica);
+    if (UNLIKELY(transaction != 0) && transaction != leader->transaction) {
+        leader->transaction = transaction;
+        replica->host->events->joined_transaction(replica, replica->round + 1);
+    }
+    return replica->round + 1;
+}
+
+static COLD struct enqueue_result refuse_message(struct replica *replica,
+                                                 const struct message *message)
+{
+    struct queue_host *queues = replica->host->queues;
+
+    message_unref(queues->shard, &queues->descriptors, message);
+    if (queues->stage->transaction != 0)
+        replica->host->events->joined_transaction(replica, 0);
+    return (struct enqueue_result){.is_refused = true};
+}
+
+static HOT struct enqueue_result replicated_enqueue(struct queue *queue,
+                                                    const struct message *message)
+{
+    struct replica *replica = replica_of(queue);
+    struct leader *leader = replica->leader;
+    struct enqueue_result result;
+
+    if (UNLIKELY(!leader || leader->is_stuck || leader->handover == HANDOVER_CLOSED))
+        return refuse_message(replica, message);
+    result = classic_queue_ops.enqueue(queue, message);
+    result.lsn = join_round(leader); /* a refused one may stay as a dead letter */
+    leader->published_ms = host_now(replica->host);
+    return result.is_refused ? (struct enqueue_result){.is_refused = true} : result;
+}
+
+static lsn_t replicated_settle(struct queue *queue, uint64_t first, uint64_t count,
+                               enum queue_settle_how how)
+{
+    struct replica *replica = replica_of(queue);
+
+    queue_copy_settle(queue, first, count, how);
+    if (LIKELY(queue->host->stage->transaction == 0) || queue->state == QUEUE_DELETING)
+        return 0;
+    if (replica->leader)
+        return join_round(replica->leader);
+    replica->host->events->joined_transaction(replica, 0);
+    return 0;
+}
+
+/* Afterwards a consumer may wait for a mark; and an answer of the disk may be for a feed. */
+static void replicated_dispatch(struct queue *queue)
+{
+    if (queue->state != QUEUE_LIVE)
+        return;
+    classic_queue_ops.dispatch(queue);
+    replica_mark_dirty(replica_of(queue));
+}
+
+static enum queue_got replicated_get(struct queue *queue, bool no_ack, struct message *message,
+                                     uint64_t *position)
+{
+    replica_mark_dirty(replica_of(queue));
+    return classic_queue_ops.get(queue, no_ack, message, position);
+}
+
+static uint64_t replicated_purge(struct queue *queue, lsn_t *lsn)
+{
+    uint64_t purged = classic_queue_ops.purge(queue, lsn);
+
+    *lsn = join_round(replica_of(queue)->leader);
+    return purged;
+}
+
+static struct queue_counts replicated_count(const struct queue *queue)
+{
+    return classic_queue_ops.count(queue);
+}
+
+static uint64_t replicated_length_of(const struct queue *queue, uint8_t priority)
+{
+    return classic_queue_ops.length_of(queue, priority);
+}
+
+static void replicated_clear(struct queue *queue)
+{
+    replica_free(replica_of(queue));
+    classic_queue_ops.clear(queue);
+}
+
+/* Only who has asked queue_serves may get and purge. No queue is made as this type: it becomes one. */
+const struct queue_ops replicated_queue_ops = {
+    .name = "replicated",
+    .enqueue = replicated_enqueue,
+    .settle = replicated_settle,
+    .dispatch = replicated_dispatch,
+    .get = replicated_get,
+    .purge = replicated_purge,
+    .count = replicated_count,
+    .length_of = replicated_length_of,
+    .clear = replicated_clear,
+};
+
+/* ---- what the classic queue asks and tells ---- */
+
+static bool on_serves(struct queue *queue)
+{
+    struct leader *leader = replica_of(queue)->leader;
+    return leader && leader_serves(leader);
+}
+
+static void on_edited(struct lane *lane, const struct lane_edit *edit)
+{
+    struct leader *leader = replica_of(lane->queue)->leader;
+
+    if (leader)
+        leader_edited(leader, lane, edit);
+}
+
+static bool on_reads(const struct lane *lane, uint64_t number)
+{
+    const struct leader *leader = replica_of(lane->queue)->leader;
+
+    for (uint32_t i = 0; leader && i < leader->feed_count; i++)
+        if (leader->feeds[i]->requests > 0 &&
+            leader->feeds[i]->lanes[lane->number].next / ENTRIES_PER_CHUNK == number)
+            return true;
+    return false;
+}
+
+const struct queue_copy_events replicated_queue_events = {
+    .serves = on_serves,
+    .edited = on_edited,
+    .reads = on_reads,
+};

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The safety rules that a simulation can switch off, to show that it notices. README.md explains each. */
+#ifndef TOKKI_CLUSTER_REPLICA_RULES_H
+#define TOKKI_CLUSTER_REPLICA_RULES_H
+
+enum replica_rule {
+    RULE_NONE,
+    RULE_READ1ST,
+    RULE_REFUSE,
+    RULE_STOREID,
+    RULE_CUTASK,
+    RULE_MATCHED,
+    RULE_SYNCACK,
+    RULE_SYNCOWN,
+    RULE_CUTEPOCH,
+    RULE_JOINNEED,
+    RULE_SHRWAIT,
+    RULE_UNKNOWN,
+    RULE_CAUGHT,
+    RULE_INHERIT,
+    RULE_INC,
+    RULE_FRESH,
+    RULE_WAITOLD,
+    RULE_JOINOLD,
+    RULE_WHOLE,
+    RULE_QMAJ,
+    RULE_TOUCH,
+    RULE_TOUCHALL,
+    RULE_KEYTOO,
+    RULE_UNCLALL,
+    RULE_UNCLWAIT,
+    RULE_GROWSENT,
+    RULE_HOLES,
+    REPLICA_RULES,
+};
+
+/* Only test builds can break a rule. */
+#ifdef TOKKI_FAULTS
+#define OBEYS(replica, rule) ((replica)->host->broken_rule != (rule))
+#else
+#define OBEYS(replica, rule) ((void)(replica), true)
+#endif
+
+#endif
