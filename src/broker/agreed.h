@@ -47,6 +47,9 @@ MUST_CHECK int agreed_found(struct agreed *agreed, struct node *node);
 /* The node with this home is gone for good: propose to delete its queues. Thread: none of a shard. */
 MUST_CHECK int agreed_forget_home(struct node *node, uint32_t home);
 
+/* Propose a command that nobody waits for. It is applied here as if another node had proposed it. Thread: any. */
+void agreed_tell(struct agreed *agreed, struct catalog_command *command);
+
 /* ---- on the catalog shard ---- */
 
 /* As catalog_propose. */

@@ -12,6 +12,7 @@
 #include "broker/operation_setting.h"
 #include "broker/operation_vhost.h"
 #include "broker/peers.h"
+#include "broker/replicas.h"
 #include "broker/slots.h"
 #include "cluster/proposal.h"
 #include "core/catalog/command_codec.h"
@@ -25,20 +26,34 @@
 
 /* ---- proposals ---- */
 
-static void propose(struct agreed *agreed, const struct catalog_command *command,
-                    struct own_proposal proposal)
+/* Returns the entry's number. */
+static uint64_t add_entry(struct agreed *agreed, const struct catalog_command *command)
 {
+    uint64_t number;
     size_t size = proposal_size(command);
     struct writer w = writer_of(mem_alloc(size), size);
 
     proposal_encode(command, &w);
     BUG_ON(w.failed, "a command of kind %u cannot be proposed", command->kind);
     agreed->agreement->may_pack = agreed->node->peers.lowest_version >= PACKING_VERSION;
-    proposal.number = agreement_add(agreed->agreement, str_of(w.start, size));
+    number = agreement_add(agreed->agreement, str_of(w.start, size));
+    mem_free(w.start);
+    return number;
+}
+
+void agreed_tell(struct agreed *agreed, struct catalog_command *command)
+{
+    command->version = CATALOG_COMMAND_VERSION;
+    (void)add_entry(agreed, command);
+}
+
+static void propose(struct agreed *agreed, const struct catalog_command *command,
+                    struct own_proposal proposal)
+{
+    proposal.number = add_entry(agreed, command);
     proposal.kind = command->kind;
     proposal.vhost = command->vhost_incarnation;
     *RING_PUSH(&agreed->proposals, struct own_proposal) = proposal;
-    mem_free(w.start);
 }
 
 /* One entry names so many queues; the operation goes on with the last. */
@@ -94,6 +109,8 @@ static void apply_others(struct broker_shard *here, struct catalog_command *comm
         setting_change_by_others(here, command);
         break;
     case CATALOG_QUEUE_GROUP:
+        (void)replicas_apply_group(here, command);
+        break;
     case CATALOG_VHOST_ADD:
     case CATALOG_EXCHANGE_DECLARE:
     case CATALOG_EXCHANGE_DELETE:
@@ -114,7 +131,7 @@ static void apply_own(struct broker_shard *here, struct agreed *agreed,
 
     if (agreed->proposals.count > 0)
         own = *RING_AT(&agreed->proposals, struct own_proposal, 0);
-    if (own.number > entry->number) { /* it has timed out, and was agreed after all */
+    if (own.number > entry->number) { /* agreed_tell, or it has timed out */
         apply_others(here, command);
         return;
     }
@@ -166,8 +183,6 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
         apply_own(here, agreed, entry, &command);
     else
         apply_others(here, &command);
-    if (is_own && entry->number % SAVE_EVERY == 0)
-        save_state(here, agreed);
 }
 
 void agreed_follow(struct broker_shard *here)
@@ -189,6 +204,8 @@ void agreed_follow(struct broker_shard *here)
         struct waiting_entry *first = agreed->taken;
         agreed->taken = first->next;
         apply_entry(here, agreed, &first->entry);
+        if (first->entry.author == agreed->author && first->entry.number % SAVE_EVERY == 0)
+            save_state(here, agreed);
         mem_free(first);
     }
     agreed_answer_all(here);

@@ -24,7 +24,6 @@
 #define LACKS(name) .feature = (name)
 #define FIELD(name) .has_field = true, .field = offsetof(struct queue_effective, name)
 
-#define CLUSTER "clusters"
 #define STREAMS "streams"
 #define FEDERATION "federation"
 
@@ -108,18 +107,16 @@ const struct argument_rule queue_rules[] = {
     /* Only in policies. */
     {POLICY("alternate-exchange", TYPE_ALL, "alternate exchange name"), TEXT},
     {POLICY("target-group-size", TYPE_QUORUM, "qq target count value"), OPERATOR,
-     NUMBER(1, INT64_MAX), LACKS(CLUSTER)},
-    {POLICY("ha-mode", TYPE_CLASSIC, "ha-mode value"), OPERATOR, WORD("all exactly nodes"),
-     LACKS(CLUSTER)},
-    {POLICY("ha-params", TYPE_CLASSIC, "ha-params value"), OPERATOR, LACKS(CLUSTER)},
-    {POLICY("ha-sync-mode", TYPE_CLASSIC, "ha-sync-mode value"), OPERATOR, WORD("manual automatic"),
-     LACKS(CLUSTER)},
-    {POLICY("ha-sync-batch-size", TYPE_ALL, "ha-sync-batch-size value"), NUMBER(1, INT64_MAX),
-     LACKS(CLUSTER)},
+     NUMBER(1, INT64_MAX)},
+    {POLICY("ha-mode", TYPE_CLASSIC, "ha-mode value"), OPERATOR, WORD("all exactly nodes")},
+    {POLICY("ha-params", TYPE_CLASSIC, "ha-params value"), OPERATOR},
+    {POLICY("ha-sync-mode", TYPE_CLASSIC, "ha-sync-mode value"), OPERATOR,
+     WORD("manual automatic")},
+    {POLICY("ha-sync-batch-size", TYPE_ALL, "ha-sync-batch-size value"), NUMBER(1, INT64_MAX)},
     {POLICY("ha-promote-on-shutdown", TYPE_CLASSIC, "ha-promote-on-shutdown value"),
-     WORD("always when-synced"), LACKS(CLUSTER)},
+     WORD("always when-synced")},
     {POLICY("ha-promote-on-failure", TYPE_CLASSIC, "ha-promote-on-failure value"),
-     WORD("always when-synced"), LACKS(CLUSTER)},
+     WORD("always when-synced")},
     {POLICY("federation-upstream", TYPE_ALL, "federation upstream name"), TEXT, LACKS(FEDERATION)},
     {POLICY("federation-upstream-set", TYPE_ALL, "federation upstream set name"), TEXT,
      LACKS(FEDERATION)},

@@ -7,6 +7,7 @@
 #include "broker/far.h"
 #include "broker/mail.h"
 #include "broker/names.h"
+#include "broker/operation_consume.h"
 #include "broker/peers.h"
 #include "broker/places.h"
 #include "core/queue/consumer.h"
@@ -40,10 +41,7 @@ static HOT void deliver_local(struct consumer *consumer, struct message *message
 
 static void cancelled_local(struct consumer *consumer)
 {
-    struct subscription *subscription = consumer->owner.context;
-    subscription->local = NULL;
-    subscription->session->events->cancelled(subscription);
-    session_free_subscription(subscription);
+    consumer_lost(consumer->owner.context);
 }
 
 static void ask_local(struct consumer *consumer)
@@ -128,8 +126,7 @@ void receive_cancel(struct broker_shard *here, uint32_t slot, uint32_t generatio
     /* The client has cancelled it at the same time: that operation ends it. */
     if (!subscription || subscription->is_cancelling)
         return;
-    subscription->session->events->cancelled(subscription);
-    session_free_subscription(subscription);
+    consumer_lost(subscription);
 }
 
 void session_answered(struct session *session, uint64_t first, uint64_t count, bool is_refused)

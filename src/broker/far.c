@@ -11,23 +11,13 @@ void far_ask(struct operation *operation, struct broker_shard *here,
     here->far->ops->ask(here, operation, question, answered);
 }
 
-static void tell_links(struct node *node, struct queue_ref queue, bool is_there)
+void far_home_changed(struct node *node, struct queue_ref queue, enum home_state state)
 {
     struct broker_shard *writer = node->brokers[CATALOG_SHARD];
 
     /* Before the shards run, the links look themselves; and who is in no cluster has none (far_homes_begin). */
     if (node->tells_homes && shard_current == writer->shard)
-        mail_home_changed(writer, node_link_shard(node), &queue, is_there);
-}
-
-void far_home_added(struct node *node, struct queue_ref queue)
-{
-    tell_links(node, queue, true);
-}
-
-void far_home_removed(struct node *node, struct queue_ref queue)
-{
-    tell_links(node, queue, false);
+        mail_home_changed(writer, node_link_shard(node), &queue, state);
 }
 
 void far_homes_begin(struct node *node)
@@ -37,7 +27,7 @@ void far_homes_begin(struct node *node)
         for (uint32_t slot = 0; slot < atomic_load(&node->slots[shard].used); slot++) {
             const struct queue *queue = queue_table_get(node->brokers[shard]->queues.table, slot);
             if (queue)
-                far_home_added(node, queue->ref);
+                far_home_changed(node, queue->ref, HOME_HERE);
         }
 }
 

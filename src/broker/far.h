@@ -66,6 +66,11 @@ struct far_answer {
 typedef void far_answered(struct operation *operation, struct broker_shard *here,
                           const struct far_answer *answer);
 
+/* What this node has of a queue. */
+enum home_state { HOME_GONE, HOME_HERE, HOME_FOLLOWS /* a copy that another node leads */ };
+
+struct note_batch;
+
 /* What the protocol between nodes does; all set, called on the link shard. */
 struct far_ops {
     /* Takes the message's reference. The session gets its answer as from any other shard; `seq` 0: it wants none. */
@@ -82,7 +87,10 @@ struct far_ops {
     void (*ask)(struct broker_shard *here, struct operation *operation,
                 const struct far_question *question, far_answered *answered);
     /* A queue of this node came, or is gone: other nodes name it by its incarnation. */
-    void (*home_changed)(struct broker_shard *here, const struct queue_ref *queue, bool is_there);
+    void (*home_changed)(struct broker_shard *here, const struct queue_ref *queue,
+                         enum home_state state);
+    /* Notes of replicated queues (replicas.h). Takes the batch. */
+    void (*send_notes)(struct broker_shard *here, struct note_batch *batch);
     void (*turn)(struct broker_shard *here); /* once a turn, before mail and output leave */
     void (*stop)(struct broker_shard *here); /* the node stops: serve no other node any more */
     void (*free)(struct broker_shard *here); /* no thread runs any more */
@@ -98,8 +106,7 @@ void far_ask(struct operation *operation, struct broker_shard *here,
              const struct far_question *question, far_answered *answered);
 
 /* Thread: the catalog's writer. */
-void far_home_added(struct node *node, struct queue_ref queue);
-void far_home_removed(struct node *node, struct queue_ref queue);
+void far_home_changed(struct node *node, struct queue_ref queue, enum home_state state);
 
 /* The node has begun a cluster: tell of all its queues. Likewise. */
 void far_homes_begin(struct node *node);

@@ -107,7 +107,7 @@ struct transaction_mail {
 
 struct home_mail {
     struct mail_header header;
-    bool is_there;
+    enum home_state state;
     struct queue_ref queue;
 };
 
@@ -141,10 +141,9 @@ void broker_move(struct broker_shard *from, uint16_t to, void *moving,
 
 /* ---- publishes and confirms ---- */
 
-void mail_publish(struct session *from, struct queue_ref queue, struct message *message,
-                  uint64_t seq)
+void mail_publish(struct broker_shard *broker, const struct session_ref *from,
+                  struct queue_ref queue, struct message *message, uint64_t seq)
 {
-    struct broker_shard *broker = from->broker;
     struct publish_mail *mail;
 
     message_export(broker->shard, &broker->queues.descriptors, message);
@@ -153,8 +152,8 @@ void mail_publish(struct session *from, struct queue_ref queue, struct message *
     mail->queue_slot = queue.slot;
     mail->incarnation = queue.incarnation;
     mail->message = *message;
-    mail->session_slot = from->ref.slot;
-    mail->session_generation = from->ref.generation;
+    mail->session_slot = from->slot;
+    mail->session_generation = from->generation;
     mail->seq = seq;
 }
 
@@ -356,17 +355,17 @@ static void on_reply(struct broker_shard *broker, const struct reply_mail *mail)
 }
 
 void mail_home_changed(struct broker_shard *from, uint16_t to, const struct queue_ref *queue,
-                       bool is_there)
+                       enum home_state state)
 {
     struct home_mail *mail = put(from, to, MAIL_HOME_CHANGED);
     mail->queue = *queue;
-    mail->is_there = is_there;
+    mail->state = state;
 }
 
 static void on_home_changed(struct broker_shard *broker, const struct home_mail *mail)
 {
     if (far_is_here(broker))
-        broker->far->ops->home_changed(broker, &mail->queue, mail->is_there);
+        broker->far->ops->home_changed(broker, &mail->queue, mail->state);
 }
 
 void mail_receive(struct shard *shard, uint16_t from, const void *entry)

@@ -3,13 +3,14 @@
 #ifndef TOKKI_BROKER_MAIL_H
 #define TOKKI_BROKER_MAIL_H
 
+#include "broker/far.h"
 #include "broker/session.h"
 
 /* Senders. Each fills one mailbox entry; none fails or blocks. */
 void mail_operation(struct broker_shard *from, uint16_t to, struct operation *operation);
 /* A message for a queue of another shard; takes its reference. `seq` 0: no confirm asked. */
-void mail_publish(struct session *from, struct queue_ref queue, struct message *message,
-                  uint64_t seq);
+void mail_publish(struct broker_shard *broker, const struct session_ref *from,
+                  struct queue_ref queue, struct message *message, uint64_t seq);
 /* A delivery to a consumer of another shard. */
 void mail_deliver(struct broker_shard *from, const struct consumer_owner *owner,
                   struct message *message, uint64_t position);
@@ -35,7 +36,7 @@ void mail_flush_confirms(struct broker_shard *from);
 void mail_confirm(struct broker_shard *from, const struct confirm_run *run);
 /* For the link shard: a queue of this node came, or is gone (far.h). */
 void mail_home_changed(struct broker_shard *from, uint16_t to, const struct queue_ref *queue,
-                       bool is_there);
+                       enum home_state state);
 /* What follows on this way belongs to `transaction`; 0: to none again. */
 void mail_transaction(struct broker_shard *from, uint16_t to, uint64_t transaction);
 

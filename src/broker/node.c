@@ -13,6 +13,7 @@
 #include "broker/durable.h"
 #include "broker/entry.h"
 #include "broker/exchange_memory.h"
+#include "broker/failover.h"
 #include "broker/far.h"
 #include "broker/mail.h"
 #include "broker/names.h"
@@ -22,6 +23,7 @@
 #include "broker/places.h"
 #include "broker/queue_names.h"
 #include "broker/recent_events.h"
+#include "broker/replicas.h"
 #include "broker/rights_watch.h"
 #include "broker/spill.h"
 #include "core/queue/relocate.h"
@@ -176,6 +178,7 @@ static void on_conclude(struct shard *shard)
     commit_catalog(broker);
     own_messages_publish(broker);
     broker_dispatch(broker);
+    replicas_turn(broker);
     queue_host_relocate(&broker->queues);
     page_out(broker);
     mail_flush_confirms(broker);
@@ -199,8 +202,9 @@ static bool has_work(struct shard *shard)
     struct broker_shard *broker = broker_of(shard);
     return !list_is_empty(&broker->queues.dirty) || !list_is_empty(&broker->confirming) ||
            !list_is_empty(&broker->sharing) || broker->after_commit || broker->catalog_changed ||
-           dead_letters_are_due(broker) || memories_are_due(broker) ||
-           own_messages_are_due(broker) || (shard->id == CATALOG_SHARD && agreed_is_due(broker));
+           dead_letters_are_due(broker) || memories_are_due(broker) || replicas_have_work(broker) ||
+           broker->failover.is_due || own_messages_are_due(broker) ||
+           (shard->id == CATALOG_SHARD && agreed_is_due(broker));
 }
 
 static void on_stop(struct shard *shard)
@@ -216,6 +220,7 @@ static void on_stop(struct shard *shard)
         struct connection *connection = CONTAINER_OF(link, struct connection, link);
         connection->events->stop(connection);
     }
+    replicas_stop(broker);
 }
 
 /* A shard stops when no shard has a connection left: until then another may need its answers. */
@@ -464,6 +469,8 @@ static struct broker_shard *broker_shard_new(struct node *node, struct shard *sh
     queue_host_init(&broker->queues, shard, &broker->stage, &host_events);
     broker->queues.commits = &broker->commits;
     sampler_init(broker);
+    broker->replicas = replicas_new(broker);
+    failover_init(broker);
     if (node->spill) {
         broker->spill.wall_offset_ms = broker->stage.wall_offset_ms;
         broker->spill.stream = log_stream(node->spill, shard->id);
@@ -509,6 +516,7 @@ int node_new(const struct node_settings *settings, struct node **out)
     pthread_mutex_init(&node->listeners_mutex, NULL);
     set_first_limits(node);
     node->token_secret = random[0];
+    node->run = token_generate();
     node->agreed = settings->agreed;
     node->home = settings->home;
     atomic_store(&node->peers.history, settings->history);
@@ -581,6 +589,7 @@ int node_start(struct node *node)
 
 int node_stop(struct node *node)
 {
+    replicas_hand_over_all(node, true);
     shard_set_stop(node->shards);
     spill_stop(node);
     if (!node->log)
@@ -614,6 +623,7 @@ static void free_broker(struct node *node, uint16_t shard)
 
     if (broker->stage.stream)
         queue_host_drop_loads(&broker->queues);
+    replicas_free(broker->replicas);
     queue_host_fini(&broker->queues);
     sampler_fini(broker);
     durable_fini(broker);

@@ -32,6 +32,7 @@ struct limits_version;
 struct operation;
 struct own_messages;
 struct queue_names;
+struct replicas;
 struct requester;
 struct rights_watch;
 struct session;
@@ -94,6 +95,7 @@ struct peers {
     _Atomic uint32_t lowest_version;
     _Atomic uint32_t count;
     uint32_t homes[PEERS_MAX];
+    _Atomic bool has_old_node; /* one of them knows no replicated queues: the link shard says so */
     _Atomic bool is_up[PEERS_MAX]; /* this node can use its queues: the link shard says so */
     _Atomic uint64_t seen
         [PEERS_MAX]; /* the newest place of the agreement that its clients see; UINT64_MAX: it is away */
@@ -132,6 +134,7 @@ struct node {
     _Atomic uint32_t port_count;               /* only rises, when the new port is complete */
     pthread_mutex_t listeners_mutex;           /* held while listeners open or close */
     _Atomic uint32_t suspensions;              /* enum suspension bits (administration.h) */
+    uint64_t run;                              /* random: tells this start from all others */
     uint64_t token_secret;                     /* makes direct reply-to addresses hard to guess */
     struct slot_allocator slots[SHARDS_MAX];   /* the writer's */
     _Atomic uint32_t queue_counts[SHARDS_MAX]; /* queues placed per shard */
@@ -240,6 +243,15 @@ struct open_transactions {
     uint32_t capacity;
 };
 
+/* What waits for the leader of a replicated queue (failover.h). */
+struct failover {
+    struct list errands;
+    struct list held; /* publishes, by vhost */
+    uint64_t held_bytes;
+    struct timer timer;
+    bool is_due;
+};
+
 /* Owner: the node. Thread: its shard. Freed by: node_free. */
 struct broker_shard {
     struct shard *shard;
@@ -275,11 +287,13 @@ struct broker_shard {
     struct dead_letters *dead_letters;  /* dead_letter.h; NULL: there were none */
     struct exchange_memories *memories; /* exchange_memory.h; NULL: there were none */
     struct far *far;                    /* far.h; NULL but on the link shard */
-    bool told_behind;                   /* this shard's bit in node->shards_behind */
-    struct own_messages *own_messages;  /* own_message.h; likewise */
-    struct queue_names *queue_names;    /* queue_names.h; likewise */
-    struct operation *after_commit;     /* the catalog shard's: steps that follow the commit */
-    const struct requester *proposer; /* likewise: who asked for the command that is applied now */
+    struct replicas *replicas;          /* replicas.h */
+    struct failover failover;
+    bool told_behind;                  /* this shard's bit in node->shards_behind */
+    struct own_messages *own_messages; /* own_message.h; likewise */
+    struct queue_names *queue_names;   /* queue_names.h; likewise */
+    struct operation *after_commit;    /* the catalog shard's: steps that follow the commit */
+    const struct requester *proposer;  /* likewise: who asked for the command that is applied now */
     bool follows_others; /* likewise: the command comes from another node, which tells of it */
     bool catalog_changed;
     bool is_reading; /* this shard is online as a reader of the catalog */

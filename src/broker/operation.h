@@ -42,11 +42,13 @@ struct operation {
     struct refusal refusal; /* code 0: it has worked */
 
     /* On the way (operation.c). */
-    uint16_t origin;     /* the shard that asked */
-    uint64_t place;      /* of its change in the cluster's agreement; 0: nobody else need have it */
-    uint16_t lsn_shard;  /* the reply waits until this shard's stream ... */
-    lsn_t lsn;           /* ... is durable up to here; 0: it waits for nothing */
-    operation_step step; /* what runs next */
+    uint16_t origin;    /* the shard that asked */
+    uint64_t place;     /* of its change in the cluster's agreement; 0: nobody else need have it */
+    uint16_t lsn_shard; /* the reply waits until this shard's stream ... */
+    lsn_t lsn;          /* ... is durable up to here; 0: it waits for nothing */
+    uint64_t
+        patient_until_ms;   /* so long it waits for a leader (failover.h); 0: it has not had to */
+    operation_step step;    /* what runs next */
     struct operation *next; /* on a waiting list */
     char *text;             /* where operation_keep puts the next string */
     /* Of a deletion that waits for a majority: end the operation now, and return a copy that waits in its place. */

@@ -4,6 +4,7 @@
 #include "broker/operation_barrier.h"
 
 #include "broker/far.h"
+#include "broker/replicas.h"
 #include "broker/transaction.h"
 
 static void barrier_step(struct operation *operation, struct broker_shard *here);
@@ -38,6 +39,8 @@ static void barrier_step(struct operation *operation, struct broker_shard *here)
     uint16_t next;
 
     if (waits_for_earlier(barrier, here))
+        return;
+    if (replicas_hold_barrier(here, operation, barrier->transaction, barrier_step))
         return;
     if (far_is_here(here) && here->shard->id != operation->origin) {
         const struct far_question question = {.kind = FAR_BARRIER,

@@ -4,9 +4,11 @@
 
 #include "broker/deliver.h"
 #include "broker/event.h"
+#include "broker/failover.h"
 #include "broker/far.h"
 #include "broker/places.h"
 #include "core/queue/consumer.h"
+#include "core/table.h"
 
 /* ---- consume ---- */
 
@@ -35,28 +37,73 @@ static struct consumer_settings settings_for(const struct consume *consume, bool
     };
 }
 
+static void consume_add(struct operation *operation, struct broker_shard *here);
+static void cancel_begin(struct operation *operation, struct broker_shard *here);
+
+static void join_queue(const struct consume *consume)
+{
+    struct subscription *subscription = consume->subscription;
+
+    subscription->queue = consume->queue;
+    subscription->consumer = consume->consumer;
+    consume->session->touched |= 1ULL << consume->queue.shard;
+    places_join(subscription);
+}
+
+/* It has found the queue's next leader, or has given up. */
+static void finish_move(const struct consume *consume, struct broker_shard *here)
+{
+    struct subscription *subscription = consume->subscription;
+    bool has_failed = consume->operation.refusal.code != 0;
+
+    subscription->is_moving = false;
+    if (!has_failed)
+        join_queue(consume);
+    if (subscription->cancel) {
+        cancel_begin(subscription->cancel, here);
+    } else if (has_failed) {
+        consume->session->events->cancelled(subscription);
+        session_free_subscription(subscription);
+    }
+}
+
 static void consume_finish(struct operation *operation, struct broker_shard *here)
 {
     struct consume *consume = CONTAINER_OF(operation, struct consume, operation);
     struct subscription *subscription = consume->subscription;
 
-    if (operation->refusal.code != 0) {
+    if (subscription->is_moving) {
+        finish_move(consume, here);
+    } else if (operation->refusal.code != 0) {
         session_free_subscription(subscription);
         consume->subscription = NULL;
     } else {
-        subscription->queue = consume->queue;
-        subscription->consumer = consume->consumer;
-        places_join(subscription);
+        join_queue(consume);
         event_consumer_created(subscription, consume->exclusive);
     }
     operation_return(operation, here);
+}
+
+static struct queue_errand consume_errand(struct consume *consume)
+{
+    return (struct queue_errand){.operation = &consume->operation,
+                                 .vhost = consume->vhost,
+                                 .name = consume->queue_name,
+                                 .queue = &consume->queue,
+                                 .step = consume_add,
+                                 .give_up = consume_finish,
+                                 .takes_any_leader = true,
+                                 .is_withdrawn = &consume->subscription->is_cancelling};
 }
 
 static void consuming_far(struct operation *operation, struct broker_shard *here,
                           const struct far_answer *answer)
 {
     struct consume *consume = CONTAINER_OF(operation, struct consume, operation);
+    const struct queue_errand errand = consume_errand(consume);
 
+    if (failover_retries_far(here, answer, &errand))
+        return;
     if (answer->is_gone)
         refuse_no_queue(&operation->refusal, consume->queue_name, consume->vhost);
     consume->consumer = answer->consumer;
@@ -91,7 +138,10 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     bool is_local = here->shard->id == operation->origin;
     struct consumer_settings settings = settings_for(consume, is_local);
     struct consumer *consumer;
+    const struct queue_errand errand = consume_errand(consume);
 
+    if (failover_defers(here, queue, &errand))
+        return;
     if (!queue && far_is_here(here)) {
         consume_far(consume, here, &settings);
         return;
@@ -136,10 +186,59 @@ void consume_start(struct broker_shard *here, const struct consume *request)
     consume->subscription =
         session_add_subscription(session, consume->tag, consume->queue_name, consume->no_ack);
     consume->subscription->prefetch = consume->prefetch;
+    consume->subscription->priority = consume->priority;
+    consume->subscription->is_exclusive = consume->exclusive;
     if (request->arguments.len > 0)
         consume->subscription->arguments = str_dup(request->arguments);
     session->touched |= 1ULL << consume->queue.shard;
     operation_send(operation, here, consume->queue.shard, consume_add);
+}
+
+/* ---- the queue has another leader ---- */
+
+static bool wants_to_be_told(const struct subscription *subscription)
+{
+    struct table_value value;
+
+    return !subscription->queue.is_quorum &&
+           table_find(subscription->arguments, STR("x-cancel-on-ha-failover"), &value) &&
+           value.tag == 't' && value.boolean;
+}
+
+/* False: the queue is not replicated, or gone. Strings are the subscription's, which outlives the operation. */
+static bool begin_move(struct subscription *subscription)
+{
+    struct session *session = subscription->session;
+    const struct consume request = {
+        .session = session,
+        .vhost = session->vhost,
+        .queue_name = subscription->queue_name,
+        .tag = subscription->tag,
+        .no_ack = subscription->no_ack,
+        .exclusive = subscription->is_exclusive,
+        .priority = subscription->priority,
+        .prefetch = subscription->prefetch,
+        .subscription = subscription,
+        .queue = subscription->queue,
+    };
+    struct consume *consume = operation_new(session->broker, &request, sizeof request, 0);
+    const struct queue_errand errand = consume_errand(consume);
+
+    subscription->is_moving = failover_retries(session->broker, &errand);
+    if (subscription->is_moving)
+        places_leave(subscription);
+    else
+        operation_return(&consume->operation, session->broker);
+    return subscription->is_moving;
+}
+
+void consumer_lost(struct subscription *subscription)
+{
+    subscription->local = NULL;
+    if (subscription->session->vhost && !wants_to_be_told(subscription) && begin_move(subscription))
+        return;
+    subscription->session->events->cancelled(subscription);
+    session_free_subscription(subscription);
 }
 
 /* ---- cancel ---- */
@@ -181,6 +280,19 @@ static void cancel_remove(struct operation *operation, struct broker_shard *here
     operation_send(operation, here, operation->origin, cancel_finish);
 }
 
+/* Direct reply-to has no consumer, nor has a move that has failed. */
+static void cancel_begin(struct operation *operation, struct broker_shard *here)
+{
+    struct subscription *subscription =
+        CONTAINER_OF(operation, struct cancel, operation)->subscription;
+
+    subscription->local = NULL;
+    if (subscription->consumer.generation == 0)
+        cancel_finish(operation, here);
+    else
+        operation_send(operation, here, subscription->queue.shard, cancel_remove);
+}
+
 void cancel_start(struct broker_shard *here, const struct cancel *request)
 {
     struct cancel *cancel = operation_new(here, request, sizeof *request, request->tag.len);
@@ -188,11 +300,10 @@ void cancel_start(struct broker_shard *here, const struct cancel *request)
 
     operation_keep(&cancel->operation, &cancel->tag);
     subscription->is_cancelling = true;
-    subscription->local = NULL;
-    if (subscription->is_reply)
-        cancel_finish(&cancel->operation, here);
+    if (subscription->is_moving)
+        subscription->cancel = &cancel->operation;
     else
-        operation_send(&cancel->operation, here, subscription->queue.shard, cancel_remove);
+        cancel_begin(&cancel->operation, here);
 }
 
 /* ---- get ---- */
@@ -232,11 +343,26 @@ static void take_message(struct get *get, struct broker_shard *here, struct queu
         message_export(here->shard, &here->queues.descriptors, &get->message);
 }
 
+static void get_look(struct operation *operation, struct broker_shard *here);
+
+static struct queue_errand get_errand(struct get *get)
+{
+    return (struct queue_errand){.operation = &get->operation,
+                                 .vhost = get->vhost,
+                                 .name = get->queue_name,
+                                 .queue = &get->queue,
+                                 .step = get_look,
+                                 .give_up = get_finish};
+}
+
 static void got_far(struct operation *operation, struct broker_shard *here,
                     const struct far_answer *answer)
 {
     struct get *get = CONTAINER_OF(operation, struct get, operation);
+    const struct queue_errand errand = get_errand(get);
 
+    if (failover_retries_far(here, answer, &errand))
+        return;
     if (answer->is_gone)
         refuse_no_queue(&operation->refusal, get->queue_name, get->vhost);
     get->found = answer->found;
@@ -254,7 +380,10 @@ static void get_look(struct operation *operation, struct broker_shard *here)
     struct get *get = CONTAINER_OF(operation, struct get, operation);
     struct queue *queue = queue_find(&here->queues, get->queue);
     enum queue_got got;
+    const struct queue_errand errand = get_errand(get);
 
+    if (failover_defers(here, queue, &errand))
+        return;
     if (!queue && far_is_here(here)) {
         far_ask(operation, here,
                 &(struct far_question){.kind = FAR_GET,

@@ -64,6 +64,10 @@ void get_start(struct broker_shard *here, const struct get *request);
 void reply_address_check_start(struct broker_shard *here,
                                const struct reply_address_check *request);
 
+/* The queue has ended the subscription's consumer, or the link to its node has ended. The subscription goes on at a replicated
+ * queue's next leader; else its protocol is told, and it is freed. */
+void consumer_lost(struct subscription *subscription);
+
 /* Those that wait for a message of the queue to be read back look again. Thread: its shard. */
 void queue_get_again(struct queue *queue);
 

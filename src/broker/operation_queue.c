@@ -10,16 +10,19 @@
 #include "broker/divided.h"
 #include "broker/durable.h"
 #include "broker/entry.h"
+#include "broker/failover.h"
 #include "broker/far.h"
 #include "broker/locator.h"
 #include "broker/peers.h"
 #include "broker/propose.h"
+#include "broker/replicas.h"
 #include "broker/room.h"
 #include "broker/slots.h"
 
 /* ---- declare ---- */
 
 static void declare_look_up(struct operation *operation, struct broker_shard *here);
+static void declare_count(struct operation *operation, struct broker_shard *here);
 
 /* From the beginning, on the shard that asked: what was there has changed. */
 static void declare_again(struct operation *operation, struct broker_shard *here)
@@ -93,12 +96,37 @@ static void declare_follow_policies(struct queue_declare *declare, struct broker
             queue_effective_of(declare->arguments, match.definition, match.operator_definition);
 }
 
+static void declare_make_queue(struct queue_declare *declare, struct broker_shard *here)
+{
+    struct queue_host *host = &here->node->brokers[declare->placement]->queues;
+    struct queue *queue;
+
+    declare_follow_policies(declare, here);
+    queue =
+        queue_new(host, declare->queue, declare->vhost->name, declare->name, &declare->settings);
+    if (declare->awaits_copies) {
+        queue->state = QUEUE_FOLLOWING; /* until its shard has given it a replica */
+        replicas_update_later(here, declare->queue);
+    }
+    queue_table_set(host->table, declare->slot, queue);
+    far_home_changed(here->node, declare->queue, HOME_HERE);
+    sampler_count(here, COUNTER_QUEUE_DECLARED);
+    sampler_count(here, COUNTER_QUEUE_CREATED);
+}
+
+/* A replicated queue tells its counts only when it serves. So it survives its node by the time the client hears of it. */
+static void declare_await_copies(struct operation *operation, struct broker_shard *here)
+{
+    operation_send(operation, here,
+                   CONTAINER_OF(operation, struct queue_declare, operation)->queue.shard,
+                   declare_count);
+}
+
 /* On the catalog shard: a new queue is complete before the commit shows it to anybody. */
 static void declare_applied(struct operation *operation, struct broker_shard *here,
                             const struct catalog_result *result)
 {
     struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
-    struct queue_host *host;
     bool is_here = declare->home == here->node->home;
 
     if (result->status != CATALOG_DONE && is_here)
@@ -112,20 +140,19 @@ static void declare_applied(struct operation *operation, struct broker_shard *he
         operation_return(operation, here);
         return;
     }
-    if (result->status != CATALOG_DONE || !is_here) { /* refused, or for its home to make */
+    if (result->status != CATALOG_DONE) {
         operation_return(operation, here);
         return;
     }
-    host = &here->node->brokers[declare->placement]->queues;
     declare->queue = result->queue->ref;
-    declare_follow_policies(declare, here);
-    queue_table_set(
-        host->table, declare->slot,
-        queue_new(host, declare->queue, declare->vhost->name, declare->name, &declare->settings));
-    far_home_added(here->node, declare->queue);
-    sampler_count(here, COUNTER_QUEUE_DECLARED);
-    sampler_count(here, COUNTER_QUEUE_CREATED);
-    if (declare->exclusive || declare->settings.effective.expires_ms != QUEUE_NO_TTL)
+    declare->awaits_copies =
+        replicas_are_wanted(here, catalog_working_view(declare->vhost), result->queue);
+    if (is_here)
+        declare_make_queue(declare, here);
+    if (declare->awaits_copies && operation->done)
+        operation_after_commit(operation, here, declare_await_copies);
+    else if (is_here &&
+             (declare->exclusive || declare->settings.effective.expires_ms != QUEUE_NO_TTL))
         operation_send(operation, here, declare->placement, declare_attach);
     else
         operation_return(operation, here);
@@ -180,13 +207,6 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
 
 /* ---- declared by another node of the cluster ---- */
 
-/* A full shard must not make this node's catalog differ from the others'. */
-static void take_some_slot(struct node *node, struct catalog_queue_declare *command)
-{
-    command->shard = node_place_queue(node, command->name); /* the least loaded one */
-    BUG_ON(slot_take(node, command->shard, &command->slot) != 0, "no shard takes another queue");
-}
-
 void queue_declare_by_others(struct broker_shard *here, struct catalog_command *command)
 {
     struct node *node = here->node;
@@ -208,7 +228,7 @@ void queue_declare_by_others(struct broker_shard *here, struct catalog_command *
         catalog_apply(node->catalog, command, &result);
         return;
     }
-    take_some_slot(node, wanted);
+    slot_take_any(node, wanted->name, &wanted->shard, &wanted->slot);
     catalog_apply(node->catalog, command, &result);
     if (result.status != CATALOG_DONE) {
         slot_give(node, wanted->shard, wanted->slot);
@@ -226,11 +246,24 @@ void queue_declare_by_others(struct broker_shard *here, struct catalog_command *
 
 /* ---- again ---- */
 
+static struct queue_errand declare_errand(struct queue_declare *declare)
+{
+    return (struct queue_errand){.operation = &declare->operation,
+                                 .vhost = declare->vhost,
+                                 .name = declare->name,
+                                 .queue = &declare->queue,
+                                 .step = declare_count,
+                                 .give_up = operation_return};
+}
+
 static void declare_counted_far(struct operation *operation, struct broker_shard *here,
                                 const struct far_answer *answer)
 {
     struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
+    const struct queue_errand errand = declare_errand(declare);
 
+    if (failover_retries_far(here, answer, &errand))
+        return;
     if (answer->is_gone) {
         declare_again(operation, here);
         return;
@@ -245,7 +278,10 @@ static void declare_count(struct operation *operation, struct broker_shard *here
 {
     struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
     struct queue *queue = queue_find(&here->queues, declare->queue);
+    const struct queue_errand errand = declare_errand(declare);
 
+    if (failover_defers(here, queue, &errand))
+        return;
     if (!queue && far_is_here(here)) {
         far_ask(operation, here,
                 &(struct far_question){.kind = FAR_COUNT,
@@ -280,7 +316,7 @@ static void declare_count(struct operation *operation, struct broker_shard *here
         queue); /* what the client has published before is delivered, or too much */
     declare->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
     declare->consumer_count = queue->consumer_count;
-    if (!declare->passive)
+    if (!declare->passive && !declare->awaits_copies)
         sampler_count(here, COUNTER_QUEUE_DECLARED);
     operation_return(operation, here);
 }
@@ -450,11 +486,26 @@ void queue_declare_start(struct broker_shard *here, const struct queue_declare *
 
 /* ---- purge ---- */
 
+static void purge_drop(struct operation *operation, struct broker_shard *here);
+
+static struct queue_errand purge_errand(struct queue_purge *purge)
+{
+    return (struct queue_errand){.operation = &purge->operation,
+                                 .vhost = purge->vhost,
+                                 .name = purge->name,
+                                 .queue = &purge->queue,
+                                 .step = purge_drop,
+                                 .give_up = operation_return};
+}
+
 static void purged_far(struct operation *operation, struct broker_shard *here,
                        const struct far_answer *answer)
 {
     struct queue_purge *purge = CONTAINER_OF(operation, struct queue_purge, operation);
+    const struct queue_errand errand = purge_errand(purge);
 
+    if (failover_retries_far(here, answer, &errand))
+        return;
     purge->message_count = answer->messages;
     if (answer->is_gone)
         refuse_no_queue(&operation->refusal, purge->name, purge->vhost);
@@ -468,7 +519,10 @@ static void purge_drop(struct operation *operation, struct broker_shard *here)
     struct queue *queue = queue_find(&here->queues, purge->queue);
     uint64_t purged;
     lsn_t lsn = 0;
+    const struct queue_errand errand = purge_errand(purge);
 
+    if (failover_defers(here, queue, &errand))
+        return;
     if (queue && queue->state == QUEUE_LIVE) {
         purged = queue_purge(queue, &lsn);
         purge->message_count = (uint32_t)MIN(purged, (uint64_t)UINT32_MAX);

@@ -25,6 +25,7 @@ struct queue_declare {
     uint32_t home;      /* a new queue's node ... */
     uint16_t placement; /* ... shard ... */
     uint32_t slot;      /* ... and place in its table */
+    bool awaits_copies; /* it has made a replicated queue */
     struct queue_ref queue;
 };
 

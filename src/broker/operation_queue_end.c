@@ -12,12 +12,15 @@
 #include "broker/delayed.h"
 #include "broker/divided.h"
 #include "broker/durable.h"
+#include "broker/failover.h"
 #include "broker/far.h"
 #include "broker/operation_consume.h"
 #include "broker/operation_queue.h"
+#include "broker/peers.h"
 #include "broker/propose.h"
 #include "broker/slots.h"
 #include "core/catalog/command_codec.h"
+#include "core/catalog/replicated.h"
 #include "core/queue/consumer.h"
 
 /* Its connection may end now, and those who wait for it look again. */
@@ -140,10 +143,59 @@ static const char *find_objection(const struct queue_delete *delete, const struc
     return NULL;
 }
 
+static void delete_decide(struct operation *operation, struct broker_shard *here);
+
+/* On the shard of this node's copy. */
+static void delete_at_copy(struct operation *operation, struct broker_shard *here)
+{
+    struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
+    struct queue *queue = queue_find(&here->queues, delete->queue);
+
+    if (!queue || queue->state != QUEUE_FOLLOWING)
+        delete_decide(operation, here);
+    else if (agreed_check(here->node, &operation->refusal) != 0)
+        operation_return(operation, here);
+    else
+        delete_decided(delete, here, queue);
+}
+
+/* A replicated queue that finds no leader can still be deleted, but nobody can say whether it is empty or unused. */
+static void delete_leaderless(struct operation *operation, struct broker_shard *here)
+{
+    struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
+    const struct replicated_queue *queue =
+        view_find_replicated(broker_view(here, delete->vhost), delete->queue.incarnation);
+
+    if (!queue || delete->if_empty || delete->if_unused || far_is_here(here) ||
+        here->shard->stopping) {
+        operation_return(operation, here);
+        return;
+    }
+    operation->refusal.code = REFUSAL_NONE;
+    delete->queue = queue->placement.copy;
+    operation_send(operation, here, delete->queue.shard, delete_at_copy);
+}
+
+static struct queue_errand delete_errand(struct queue_delete *delete)
+{
+    return (struct queue_errand){.operation = &delete->operation,
+                                 .vhost = delete->vhost,
+                                 .name = delete->name,
+                                 .queue = &delete->queue,
+                                 .step = delete_decide,
+                                 .give_up = delete_leaderless,
+                                 .takes_any_leader = !delete->if_empty && !delete->if_unused};
+}
+
 static void deleted_far(struct operation *operation, struct broker_shard *here,
                         const struct far_answer *answer)
 {
-    CONTAINER_OF(operation, struct queue_delete, operation)->message_count = answer->messages;
+    struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
+    const struct queue_errand errand = delete_errand(delete);
+
+    if (failover_retries_far(here, answer, &errand))
+        return;
+    delete->message_count = answer->messages;
     operation_return(operation, here);
 }
 
@@ -166,7 +218,10 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
     struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
     struct queue *queue = queue_find(&here->queues, delete->queue);
     const char *objection;
+    const struct queue_errand errand = delete_errand(delete);
 
+    if (failover_defers(here, queue, &errand))
+        return;
     if (!queue && far_is_here(here)) {
         delete_far(delete, here);
         return;
@@ -248,7 +303,7 @@ void queue_delete_idle(struct queue *queue)
         return;
     }
     request.vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
-    if (request.vhost && queue->state == QUEUE_LIVE)
+    if (request.vhost && queue->state != QUEUE_DELETING)
         delete_decided(delete_new(here, &request), here, queue);
 }
 
@@ -265,14 +320,14 @@ void queues_delete_of_vhost(struct broker_shard *here, struct vhost *vhost, uint
     for (uint32_t slot = 0; slot < slots; slot++) {
         struct queue *queue = queue_table_get(here->queues.table, slot);
         struct queue_delete request = {.vhost = vhost};
-        if (!queue || queue->state != QUEUE_LIVE || !is_in(queue, vhost, last))
+        if (!queue || queue->state == QUEUE_DELETING || !is_in(queue, vhost, last))
             continue;
         request.name = queue->name;
         delete_decided(delete_new(here, &request), here, queue);
     }
 }
 
-/* ---- decided by another node of the cluster, for which this one was lost ---- */
+/* ---- decided by another node: this one has a copy, or was lost for the cluster ---- */
 
 /* Step 2 has been done. */
 static void delete_follow(struct operation *operation, struct broker_shard *here)
@@ -301,8 +356,8 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
         const struct queue_record *queue =
             view_find_any_queue(catalog_working_view(vhost), id->name);
         if (queue && queue->ref.incarnation == id->incarnation &&
-            queue_home(queue) == here->node->home)
-            own[count++] = queue->ref;
+            slot_find(here->node, catalog_working_view(vhost), queue, &own[count]))
+            count++;
     }
     catalog_apply(here->node->catalog, command, &result);
     for (size_t i = 0; i < count; i++) {
@@ -346,6 +401,21 @@ static bool is_lost(const struct node *node, const struct queue_record *queue, u
     return queue_home(queue) == home && (home != node->home || queue->ref.slot == LOST_SLOT);
 }
 
+/* Then one of these leads it next. */
+static bool has_other_member(const struct node *node, const struct vhost *vhost,
+                             const struct queue_record *queue, uint32_t home)
+{
+    const struct replicated_queue *replicated =
+        view_find_replicated(catalog_working_view(vhost), queue->ref.incarnation);
+    struct peer_facts facts;
+
+    for (uint32_t i = 0; replicated && i < replicated->group.count; i++)
+        if (replicated->group.members[i].node != home &&
+            peer_find(node, replicated->group.members[i].node, &facts))
+            return true;
+    return false;
+}
+
 static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint32_t home)
 {
     struct lost_delete lost = {.vhost = vhost};
@@ -354,7 +424,7 @@ static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint3
 
     hamt_iter_init(&iter, &catalog_working_view(vhost)->queues);
     while ((queue = (const struct queue_record *)hamt_iter_next(&iter))) {
-        if (!is_lost(here->node, queue, home))
+        if (!is_lost(here->node, queue, home) || has_other_member(here->node, vhost, queue, home))
             continue;
         lost.ids[lost.count++] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
         if (lost.count < ARRAY_LEN(lost.ids))

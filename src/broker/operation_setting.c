@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "broker/entry.h"
 #include "broker/propose.h"
+#include "broker/replicas.h"
 
 #include <stdio.h>
 
@@ -34,10 +35,13 @@ static void follow_policies(struct broker_shard *here, const struct vhost *vhost
     const struct queue_record *record = view_find_queue(view, queue->name);
     struct queue_effective effective;
 
-    if (!record || record->ref.incarnation != queue->ref.incarnation || queue->state != QUEUE_LIVE)
+    if (!record || record->ref.incarnation != queue->ref.incarnation ||
+        queue->state == QUEUE_DELETING)
         return;
     effective = policy_queue_effective(&here->policies, view, queue->name, record->arguments);
     queue_set_effective(queue, &effective);
+    if (here->node->agreed)
+        replicas_update(here, queue);
 }
 
 /* An import may change hundreds of policies at once: their walks share one slice of the turn. */

@@ -59,7 +59,7 @@ static void lend(struct subscription *subscription)
     uint32_t count;
 
     list_remove(&subscription->waiting);
-    if (subscription->is_cancelling || 2 * subscription->lent > share)
+    if (subscription->is_cancelling || share == 0 || 2 * subscription->lent > share)
         return;
     adapt_window(subscription);
     share = share_of_one(subscription);
@@ -276,5 +276,9 @@ void places_leave(struct subscription *subscription)
     places->recalls -= subscription->is_recalled;
     places->remote_count -= is_remote(subscription);
     places->count--;
+    subscription->consumer = (struct consumer_ref){0};
+    subscription->lent = 0;
+    subscription->window = 0; /* nothing is lent to it until it joins again */
+    subscription->is_recalled = false;
     places_look(subscription->session);
 }

@@ -4,10 +4,12 @@
 #include "broker/deliver.h"
 #include "broker/durable.h"
 #include "broker/exchange_memory.h"
+#include "broker/failover.h"
 #include "broker/far.h"
 #include "broker/late_publish.h"
 #include "broker/mail.h"
 #include "broker/message_sizes.h"
+#include "broker/replicas.h"
 
 static void count_confirm(struct session *session, uint32_t remote, uint64_t *seq)
 {
@@ -47,11 +49,28 @@ static COLD struct enqueue_result drop_late(struct broker_shard *broker, const s
     return (struct enqueue_result){.lsn = waits ? LSN_OF_END : 0};
 }
 
+/* The publisher may have seen first that this copy leads. If it does not, it refuses the message. */
+static COLD struct enqueue_result enqueue_at_copy(struct broker_shard *broker, struct queue *queue,
+                                                  const struct message *message)
+{
+    uint64_t transaction = broker->stage.transaction;
+
+    broker->stage.transaction = 0; /* what a new leader writes is no part of it */
+    replicas_update(broker, queue);
+    broker->stage.transaction = transaction;
+    if (queue->copy)
+        return queue_enqueue(queue, message);
+    message_unref(broker->shard, &broker->queues.descriptors, message);
+    return (struct enqueue_result){.is_refused = true};
+}
+
 struct enqueue_result enqueue_here(struct broker_shard *broker, struct queue *queue,
                                    const struct message *message)
 {
     if (LIKELY(queue && queue->state == QUEUE_LIVE))
         return queue_enqueue(queue, message);
+    if (queue && queue->state == QUEUE_FOLLOWING)
+        return enqueue_at_copy(broker, queue, message);
     return drop_late(broker, queue, message);
 }
 
@@ -85,7 +104,7 @@ static COLD bool publish_otherwise(struct session *session, const struct queue_r
     struct broker_shard *broker = session->broker;
     uint64_t seq;
 
-    if (target->slot != MEMORY_SLOT && !far_is_here(broker))
+    if (target->slot < LEADERLESS_SLOT && !far_is_here(broker))
         return false;
     count_confirm(session, 1, &seq);
     return take_otherwise(broker, target, message, &session->ref, seq);
@@ -96,6 +115,8 @@ bool take_otherwise(struct broker_shard *here, const struct queue_ref *target,
 {
     if (target->slot == MEMORY_SLOT)
         memory_take(here, target->incarnation, message, *session, seq);
+    else if (target->slot == LEADERLESS_SLOT)
+        failover_hold(here, target->incarnation, message, *session, seq);
     else if (far_is_here(here))
         here->far->ops->publish(here, target, message, session, seq);
     else
@@ -127,7 +148,7 @@ static HOT void publish_one(struct session *session, struct queue_ref target,
     }
     count_confirm(session, 1, &seq);
     session->touched |= 1ULL << target.shard;
-    mail_publish(session, target, message, seq);
+    mail_publish(session->broker, &session->ref, target, message, seq);
 }
 
 /* The targets of a route that lie here, and those that keep the message. */
@@ -159,7 +180,7 @@ static void publish_far(struct session *session, const struct route_cache *cache
         if (cache->targets[i].shard == session->broker->shard->id)
             continue;
         session->touched |= 1ULL << cache->targets[i].shard;
-        mail_publish(session, cache->targets[i], &copy, seq);
+        mail_publish(session->broker, &session->ref, cache->targets[i], &copy, seq);
     }
 }
 
@@ -197,7 +218,7 @@ static struct enqueue_result publish_near(struct session *session, const struct 
     return all;
 }
 
-/* One of them is the memory of an exchange: each answers for itself. */
+/* One of them is the memory of an exchange, or a queue without a leader: each answers for itself. */
 static COLD void publish_each(struct session *session, const struct route_cache *cache,
                               struct message *message)
 {
@@ -238,7 +259,7 @@ static void publish_many(struct session *session, const struct route_cache *cach
     struct enqueue_result result;
     uint64_t seq;
 
-    if (UNLIKELY(counts.memories > 0)) {
+    if (UNLIKELY(counts.memories > 0 || cache->is_leaderless)) {
         publish_each(session, cache, message);
         return;
     }
@@ -306,6 +327,6 @@ bool session_fills_rings(const struct session *session)
 bool session_is_congested(const struct session *session)
 {
     return UNLIKELY(durable_is_behind(session->broker) || dead_letters_are_behind(session) ||
-                    memories_are_behind(session)) ||
+                    failover_is_behind(session) || memories_are_behind(session)) ||
            session_fills_rings(session);
 }

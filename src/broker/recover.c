@@ -10,6 +10,7 @@
 #include "broker/arguments.h"
 #include "broker/exchange_memory.h"
 #include "broker/peers.h"
+#include "broker/replicas.h"
 #include "broker/slots.h"
 #include "core/recovery/restore.h"
 
@@ -138,6 +139,17 @@ static void apply_declare(struct recover *recover, struct catalog_command *comma
     recover->rc = make_queue(recover, command->vhost, declare, result.queue->ref);
 }
 
+/* The copy of the last leader was made with the queue. */
+static void apply_group(struct recover *recover, const struct catalog_command *command)
+{
+    struct queue *copy = replicas_apply_group(recover->node->brokers[CATALOG_SHARD], command);
+
+    if (!copy)
+        return;
+    shard_current = copy->host->shard;
+    recover->rc = restore_queue(copy, &recover->recovery, recover->node->log, recover->error);
+}
+
 /* What was decided before is applied, not proposed. */
 static void apply_emitted(void *context, const struct catalog_command *command)
 {
@@ -149,6 +161,8 @@ static void apply_emitted(void *context, const struct catalog_command *command)
         return;
     if (command->kind == CATALOG_QUEUE_DECLARE)
         apply_declare(recover, &copy);
+    else if (command->kind == CATALOG_QUEUE_GROUP)
+        apply_group(recover, command);
     else
         catalog_apply(recover->node->catalog, command, &result);
 }

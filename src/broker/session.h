@@ -48,14 +48,18 @@ struct subscription {
     struct str arguments;   /* likewise: heap, a table; without data when it is empty */
     bool no_ack;
     bool is_cancelling;
-    bool is_reply;       /* direct reply-to: no queue behind it */
-    bool is_recalled;    /* what was lent is asked back */
-    uint32_t lent;       /* deliveries that its queue, on another shard, may still send ... */
-    uint32_t window;     /* ... and how many these may be */
-    uint32_t pauses;     /* places.pauses when that was set */
-    struct list waiting; /* on session->places.waiting */
-    struct list peers;   /* a ring of the session's subscriptions to the same queue */
-    void *context;       /* the protocol's */
+    bool is_exclusive;
+    int32_t priority;
+    bool is_moving;           /* it has no consumer, and looks for its queue's next leader ... */
+    struct operation *cancel; /* ... and this waits for the outcome; or NULL */
+    bool is_reply;            /* direct reply-to: no queue behind it */
+    bool is_recalled;         /* what was lent is asked back */
+    uint32_t lent;            /* deliveries that its queue, on another shard, may still send ... */
+    uint32_t window;          /* ... and how many these may be */
+    uint32_t pauses;          /* places.pauses when that was set */
+    struct list waiting;      /* on session->places.waiting */
+    struct list peers;        /* a ring of the session's subscriptions to the same queue */
+    void *context;            /* the protocol's */
 };
 
 /* How many deliveries a session takes, and who waits for one (places.h). */
@@ -76,8 +80,9 @@ struct places {
  * vhost, so a change of them is a new version of its view. */
 struct route_cache {
     bool is_valid;
-    uint32_t serial;   /* another one with each new route: what was derived from one knows it */
-    bool is_for_later; /* to the queue in which its exchange keeps it (delayed.h) */
+    uint32_t serial;    /* another one with each new route: what was derived from one knows it */
+    bool is_for_later;  /* to the queue in which its exchange keeps it (delayed.h) */
+    bool is_leaderless; /* one of its queues is (failover.h) */
     bool is_checked_by_version; /* exchanges behind exchanges: any commit may change it */
     uint64_t version;           /* of the vhost view that last confirmed it */
     uint64_t generation;        /* of the exchange; of the default one: the queue's incarnation */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/access.h"
 #include "broker/delayed.h"
+#include "broker/failover.h"
 #include "broker/session.h"
 #include "core/table.h"
 
@@ -17,7 +18,8 @@ static struct str cached_key(const struct route_cache *cache)
 static bool default_is_current(const struct route_cache *cache, const struct vhost_view *view)
 {
     const struct queue_record *queue = view_find_queue(view, cached_key(cache));
-    return (queue ? queue->ref.incarnation : 0) == cache->generation;
+    return queue ? cache->count == 1 && queue_ref_equals(queue->ref, cache->targets[0])
+                 : cache->generation == 0;
 }
 
 static bool exchange_is_current(const struct route_cache *cache, const struct vhost_view *view)
@@ -87,6 +89,7 @@ static struct route_cache *prepare_cache(struct session *session,
     cache->serial++;
     cache->is_checked_by_version = false;
     cache->is_for_later = false;
+    cache->is_leaderless = false;
     cache->count = 0;
     cache->exchange_len = (uint8_t)publication->exchange.len;
     cache->key_len = (uint8_t)publication->routing_key.len;
@@ -95,6 +98,20 @@ static struct route_cache *prepare_cache(struct session *session,
     if (publication->routing_key.len)
         memcpy(cache->names + 256, publication->routing_key.data, publication->routing_key.len);
     return cache;
+}
+
+/* Publishes to a leaderless queue wait on this shard, and go first when it has a leader again. */
+static void mind_failovers(struct broker_shard *here, struct route_cache *cache)
+{
+    cache->is_leaderless = false;
+    for (uint32_t i = 0; i < cache->count; i++) {
+        if (cache->targets[i].slot != LEADERLESS_SLOT)
+            continue;
+        cache->targets[i].shard = here->shard->id;
+        cache->is_leaderless = true;
+    }
+    if (UNLIKELY(here->failover.held_bytes > 0))
+        failover_release(here);
 }
 
 static void set_targets(struct route_cache *cache, const struct queue_ref *targets, uint32_t count)
@@ -230,6 +247,8 @@ static int compute(struct session *session, const struct publication *publicatio
         find_queues(session, view, exchange, publication, out, refusal) != 0)
         return ERR_REFUSED;
     set_targets(cache, out->queues, out->count);
+    if (UNLIKELY(view->replicated.count > 0))
+        mind_failovers(broker, cache);
     cache->memories |= out->memories;
     cache->is_valid = !out->depends_on_message && !publication->has_copies && !session->trace &&
                       !is_unasked(session);
@@ -281,5 +300,6 @@ void session_publish_to(struct session *session, const struct queue_ref *targets
 
     cache->is_valid = false;
     set_targets(cache, targets, count);
+    mind_failovers(session->broker, cache);
     session_publish(session, message);
 }

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/far.h"
+#include "core/catalog/replicated.h"
 
 uint32_t slot_limit(const struct node *node)
 {
@@ -25,6 +26,22 @@ int slot_take(struct node *node, uint16_t shard, uint32_t *slot)
     return 0;
 }
 
+void slot_take_any(struct node *node, struct str name, uint16_t *shard, uint32_t *slot)
+{
+    *shard = node_place_queue(node, name); /* the least loaded one */
+    BUG_ON(slot_take(node, *shard, slot) != 0, "no shard takes another queue");
+}
+
+bool slot_find(const struct node *node, const struct vhost_view *view,
+               const struct queue_record *queue, struct queue_ref *out)
+{
+    const struct replicated_queue *replicated = view_find_replicated(view, queue->ref.incarnation);
+
+    *out = replicated && replicated->placement.copy.incarnation != 0 ? replicated->placement.copy
+                                                                     : queue->ref;
+    return out->shard != node_link_shard(node) && out->slot != LOST_SLOT;
+}
+
 void slot_give(struct node *node, uint16_t shard, uint32_t slot)
 {
     struct slot_allocator *slots = &node->slots[shard];
@@ -32,7 +49,7 @@ void slot_give(struct node *node, uint16_t shard, uint32_t slot)
     const struct queue *queue = queue_table_get(table, slot);
 
     if (queue)
-        far_home_removed(node, queue->ref);
+        far_home_changed(node, queue->ref, HOME_GONE);
     queue_table_set(table, slot, NULL);
     if (slots->free_count == slots->free_capacity) {
         slots->free_capacity = MAX(slots->free_capacity * 2, 64U);

@@ -121,7 +121,7 @@ bool replica_host_is_handing_over(const struct replica_host *host)
     LIST_FOR_EACH (link, &host->all) {
         const struct replica *replica = CONTAINER_OF(link, struct replica, link);
         const struct leader *leader = replica->queue->state == QUEUE_LIVE ? replica->leader : NULL;
-        if (leader && (leader->handover != HANDOVER_NONE || leader->must_plan))
+        if (leader && (leader->handover != HANDOVER_NONE || leader->must_plan || replica->proposed))
             return true;
     }
     return false;

@@ -239,6 +239,11 @@ struct replica *replica_found(struct replica_host *host, struct queue *queue,
     return replica;
 }
 
+bool replica_is_new(const struct replica *replica)
+{
+    return replica->leader && replica->leader->is_new;
+}
+
 void replica_free(struct replica *replica)
 {
     if (replica->leader)

@@ -65,6 +65,8 @@ struct replica *replica_open(struct replica_host *host, struct queue *queue,
  * copies are there. */
 struct replica *replica_found(struct replica_host *host, struct queue *queue,
                               const struct replica_policy *policy, bool is_new);
+/* Does it still wait for them? */
+bool replica_is_new(const struct replica *replica);
 
 /* What the cluster has agreed on. An older or equal revision is ignored; revisions may be left out. */
 void replica_set_group(struct replica *replica, const struct replica_group *group);

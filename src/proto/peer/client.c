@@ -14,6 +14,7 @@
 
 /* After a failure it is tried again so soon, and each time later. */
 #define PAUSE_MS_MIN 100U
+#define PAUSE_MS_FIRST 4U /* after a link that was up: a failover waits for the answer */
 #define PAUSE_MS_MAX 2000U
 
 /* ---- consumers ---- */
@@ -141,6 +142,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
 
     if (LIKELY(type == PEER_DELIVER))
         return on_deliver(client, in);
+    if (type == PEER_REPLICA)
+        return replication_on_answer(client, in);
     if (type == PEER_ANSWER)
         return question_on_answer(client, in);
     return on_note(client, type, in);
@@ -163,13 +166,17 @@ static void set_up(struct peer_client *client, bool is_up)
 static void note_lowest_version(struct peer_links *links)
 {
     uint32_t lowest = PEER_VERSION_HIGHEST;
+    bool has_old_node = false;
     struct peer_facts facts;
 
     LIST_FOR_EACH (link, &links->clients) {
         const struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
-        if (peer_find(links->node, client->home, &facts))
-            lowest = MIN(lowest, client->version);
+        if (!peer_find(links->node, client->home, &facts))
+            continue;
+        lowest = MIN(lowest, client->version);
+        has_old_node |= client->version != 0 && client->version < REPLICATION_VERSION;
     }
+    atomic_store(&links->node->peers.has_old_node, has_old_node);
     atomic_store(&links->node->peers.lowest_version, lowest);
 }
 
@@ -192,6 +199,7 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     note_lowest_version(client->links);
     client->is_cut_off = false;
     set_up(client, true);
+    replication_set_reach(client, REACH_UP);
     usage_report_all(&client->links->node->usage, client->links->here->shard);
     return LINK_TAKEN;
 }
@@ -213,7 +221,9 @@ static void on_lost(struct peer_link *link)
 
     /* The host of a node that stops or crashes closes the connection. Only silence may be a partition. */
     client->is_cut_off = (client->is_up || client->is_cut_off) && link_is_silent(link);
+    replication_set_reach(client, client->is_up ? REACH_UNSURE : REACH_DOWN);
     if (client->is_up) {
+        client->pause_ms = PAUSE_MS_FIRST;
         set_up(client, false);
         outstanding_refuse(&client->outstanding, tell_publisher, client);
         questions_refuse(client);
@@ -239,6 +249,8 @@ static void on_dialled(void *context, int fd)
     client->dial = NULL;
     if (fd == -ECONNREFUSED)
         client->is_cut_off = false;
+    if (fd < 0)
+        replication_set_reach(client, fd == -ECONNREFUSED ? REACH_GONE : REACH_DOWN);
     if (fd >= 0)
         transport = tls_transport_to_peer(client->links->tls, true);
     if (fd < 0 || !transport ||
@@ -272,8 +284,11 @@ struct peer_client *client_by_home(struct peer_links *links, uint32_t home)
 
 struct peer_client *client_by_number(struct peer_links *links, uint32_t number)
 {
-    struct peer_client **client = &links->by_number[number];
+    struct peer_client **client;
 
+    if (UNLIKELY(number == LEADERLESS_SLOT))
+        return NULL;
+    client = &links->by_number[number];
     if (LIKELY(*client != NULL))
         return *client;
     *client = client_by_home(links, peer_home(links->node, number));

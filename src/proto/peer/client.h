@@ -42,6 +42,11 @@ struct peer_client {
      * of this one's. */
     uint64_t base;
     uint64_t last; /* the highest position so far */
+    /* replication.c: */
+    enum peer_reach reach;
+    uint64_t link_number; /* rises whenever `reach` changes */
+    uint64_t beat_ms;     /* of the last beat */
+    uint64_t *shelf;      /* heap, or NULL: the body at each place of the other end's */
 };
 
 /* By the number of the home of a queue (queue_ref.slot); NULL: there is no such node. */

@@ -30,13 +30,6 @@ static COLD void refuse_publish(struct peer_links *links, const struct session_r
         transaction_fails(links, here->stage.transaction);
 }
 
-static uint64_t time_left(const struct message *message, uint64_t now_ms)
-{
-    if (LIKELY(message->expires_ms == 0))
-        return 0;
-    return message->expires_ms > now_ms ? message->expires_ms - now_ms : 1;
-}
-
 HOT void far_publish(struct broker_shard *here, const struct queue_ref *queue,
                      struct message *message, const struct session_ref *session, uint64_t seq)
 {
@@ -61,7 +54,7 @@ HOT void far_publish(struct broker_shard *here, const struct queue_ref *queue,
     }
     store_u64(head, queue->incarnation);
     link_send_message(&client->wire, type, str_of(head, sizeof head), message,
-                      time_left(message, here->shard->now_ms));
+                      peer_time_left(message, here->shard->now_ms));
     message_unref(here->shard, &here->queues.descriptors, message);
 }
 

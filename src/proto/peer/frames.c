@@ -197,3 +197,40 @@ int peer_answer_read(struct cursor *in, struct peer_answer *out)
         return peer_message_read(in, &out->message);
     return cursor_is_done(in) ? 0 : ERR_CORRUPT;
 }
+
+/* ---- notes of replicated queues ---- */
+
+void peer_replica_write(struct writer *w, const struct replica_note *note,
+                        const struct peer_shelving *shelving)
+{
+    peer_frame_begin(w, PEER_REPLICA, PEER_REPLICA_BYTES);
+    writer_u8(w, note->kind);
+    writer_u8(w, note->flags);
+    writer_u16(w, note->lane);
+    writer_u32(w, note->epoch);
+    writer_u32(w, note->feed);
+    writer_u64(w, note->queue);
+    writer_u64(w, note->first);
+    writer_u64(w, note->end);
+    writer_u64(w, note->value);
+    writer_u8(w, (uint8_t)shelving->how);
+    writer_u16(w, shelving->place);
+}
+
+int peer_replica_read(struct cursor *in, struct replica_note *out, struct peer_shelving *shelving)
+{
+    out->kind = cursor_u8(in);
+    out->flags = cursor_u8(in);
+    out->lane = cursor_u16(in);
+    out->epoch = cursor_u32(in);
+    out->feed = cursor_u32(in);
+    out->queue = cursor_u64(in);
+    out->first = cursor_u64(in);
+    out->end = cursor_u64(in);
+    out->value = cursor_u64(in);
+    shelving->how = cursor_u8(in);
+    shelving->place = cursor_u16(in);
+    return in->failed || out->kind == 0 || out->kind >= NOTE_KINDS || shelving->how > SHELF_TAKE
+               ? ERR_CORRUPT
+               : 0;
+}

@@ -4,6 +4,7 @@
 #define TOKKI_PROTO_PEER_FRAMES_H
 
 #include "base/cursor.h"
+#include "cluster/replica/note.h"
 #include "core/message.h"
 #include "core/refusal.h"
 
@@ -34,6 +35,8 @@
  *     QUESTION  ->  struct peer_question
  *     ANSWER    <-  struct peer_answer
  *     USAGE     ->  kind:8 connections:32 channels:32 name      struct usage_report; since version 2
+ *     REPLICA   <-> kind:8 flags:8 lane:16 epoch:32 feed:32 queue:64 first:64 end:64 value:64 shelving:8 place:16 [message]
+ *                   struct replica_note; since version 3. Of a NOTE_ADD, `flags` and `end` are the message's flags and time left
  *
  *     message   flags:8 names-length:16 body-size:32 [time left:64, ms] image    (core/message.h)
  *
@@ -58,11 +61,12 @@ enum peer_frame {
     PEER_REPLY,
     PEER_QUESTION,
     PEER_ANSWER,
+    PEER_REPLICA,
     PEER_USAGE = 32,
 };
 
 #define PEER_VERSION_LOWEST 1U
-#define PEER_VERSION_HIGHEST 2U
+#define PEER_VERSION_HIGHEST 3U
 
 #define PEER_FRAME_HEADER 5U
 /* Of a frame, without its length. The receiver must have room for it (io/input.h). */
@@ -145,6 +149,15 @@ struct peer_answer {
     struct peer_message message;
 };
 
+/* What the receiver of a NOTE_ADD does with a place on its shelf (replication.c). */
+struct peer_shelving {
+    enum { SHELF_UNUSED, SHELF_PUT, SHELF_TAKE /* no message follows */ } how;
+    uint16_t place;
+};
+
+#define PEER_REPLICA_BYTES 47U
+#define PEER_REPLICA_FLAGS (MESSAGE_PERSISTENT | MESSAGE_REDELIVERED)
+
 /* ---- writing ---- */
 
 /* The length and type of a frame whose payload has `size` bytes. */
@@ -162,6 +175,18 @@ void peer_question_write(struct writer *w, const struct peer_question *question)
 void peer_answer_write(struct writer *w, const struct peer_answer *answer, size_t message_bytes);
 #define PEER_ANSWER_MAX (PEER_FRAME_HEADER + 35U + REFUSAL_TEXT_MAX)
 
+/* As if no message followed. */
+void peer_replica_write(struct writer *w, const struct replica_note *note,
+                        const struct peer_shelving *shelving);
+
+/* peer_message.left_ms */
+static inline uint64_t peer_time_left(const struct message *message, uint64_t now_ms)
+{
+    if (LIKELY(message->expires_ms == 0))
+        return 0;
+    return message->expires_ms > now_ms ? message->expires_ms - now_ms : 1;
+}
+
 /* What stands before the image. `left_ms` as in peer_message. */
 static inline size_t peer_message_head_size(uint64_t left_ms)
 {
@@ -173,6 +198,8 @@ void peer_message_head_write(struct writer *w, const struct message *message, ui
 
 MUST_CHECK int peer_note_read(struct cursor *in, struct peer_note *out);
 MUST_CHECK int peer_hello_read(struct cursor *in, struct peer_hello *out);
+MUST_CHECK int peer_replica_read(struct cursor *in, struct replica_note *out,
+                                 struct peer_shelving *shelving);
 /* All that is left of `in`. */
 MUST_CHECK int peer_message_read(struct cursor *in, struct peer_message *out);
 MUST_CHECK int peer_question_read(struct cursor *in, struct peer_question *out);

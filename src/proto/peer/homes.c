@@ -77,13 +77,15 @@ void homes_remove(struct homes *homes, uint64_t incarnation)
     }
 }
 
-void homes_read(struct homes *homes, const struct node *node)
+void homes_read(struct homes *homes, struct homes *followers, const struct node *node)
 {
     for (uint16_t shard = 0; shard < node->settings.shards; shard++) {
         for (uint32_t slot = 0; slot < atomic_load(&node->slots[shard].used); slot++) {
             const struct queue *queue = queue_table_get(node->brokers[shard]->queues.table, slot);
             if (queue)
                 homes_put(homes, &queue->ref);
+            if (queue && queue->state == QUEUE_FOLLOWING)
+                homes_put(followers, &queue->ref);
         }
     }
 }

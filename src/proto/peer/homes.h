@@ -17,7 +17,7 @@ void homes_remove(struct homes *homes, uint64_t incarnation);
 /* NULL: it is not there. Valid until the next change. */
 const struct queue_ref *homes_find(const struct homes *homes, uint64_t incarnation);
 /* All queues that a node has before its shards run. */
-void homes_read(struct homes *homes, const struct node *node);
+void homes_read(struct homes *homes, struct homes *followers, const struct node *node);
 void homes_fini(struct homes *homes);
 
 #endif

@@ -9,6 +9,7 @@
 #include "proto/peer/homes.h"
 #include "proto/peer/link.h"
 #include "proto/peer/peers.h"
+#include "proto/peer/replication.h"
 
 struct peer_client;
 struct peer_server;
@@ -38,8 +39,10 @@ struct peer_links {
 
     /* The server's side: queues of this node. */
     struct homes homes;
-    uint64_t known_place; /* `homes` has all that the catalog had at this place */
-    bool is_asking;       /* for more */
+    struct homes followers;               /* of these: copies that another node leads */
+    struct note_batch *notes[SHARDS_MAX]; /* for the copies on each shard; NULL: none */
+    uint64_t known_place;                 /* `homes` has all that the catalog had at this place */
+    bool is_asking;                       /* for more */
 };
 
 static inline struct peer_links *links_of(const struct broker_shard *here)

@@ -2,7 +2,7 @@
 # Files of proto/peer/: links between the nodes of a cluster; the lists are explained in the root meson.build.
 
 sources += files('client.c', 'client_queues.c', 'dial.c', 'frames.c', 'handshake.c', 'homes.c', 'link.c', 'link_message.c',
-  'outstanding.c', 'peers.c', 'questions.c', 'server.c', 'server_questions.c',
+  'outstanding.c', 'peers.c', 'questions.c', 'replication.c', 'server.c', 'server_questions.c',
   'usage_reports.c')
 
 unit_tests += {

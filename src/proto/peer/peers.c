@@ -105,12 +105,19 @@ bool links_know(struct peer_links *links, uint64_t place)
     return false;
 }
 
-static void home_changed(struct broker_shard *here, const struct queue_ref *queue, bool is_there)
+static void home_changed(struct broker_shard *here, const struct queue_ref *queue,
+                         enum home_state state)
 {
-    if (is_there)
-        homes_put(&links_of(here)->homes, queue);
-    else
-        homes_remove(&links_of(here)->homes, queue->incarnation);
+    struct peer_links *links = links_of(here);
+
+    homes_remove(&links->homes, queue->incarnation);
+    homes_remove(&links->followers, queue->incarnation);
+    if (state != HOME_GONE)
+        homes_put(&links->homes, queue);
+    if (state == HOME_FOLLOWS)
+        homes_put(&links->followers, queue);
+    LIST_FOR_EACH (link, &links->servers)
+        CONTAINER_OF(link, struct peer_server, link)->last = (struct queue_ref){0};
 }
 
 /* ---- the turn ---- */
@@ -124,6 +131,7 @@ static void take_turn(struct broker_shard *here)
     if (!list_is_empty(&links->waiting))
         questions_go_on(links);
     usage_reports_send(links);
+    replication_flush(links);
     clients_tell_seen(links);
     links_look_at_output(links);
 }
@@ -159,6 +167,7 @@ static void free_peers(struct broker_shard *here)
     handles_fini(&links->consumers);
     handles_fini(&links->questions);
     homes_fini(&links->homes);
+    homes_fini(&links->followers);
     mem_free(links->failed_transactions);
     tls_context_free(links->tls);
     here->far = NULL;
@@ -173,6 +182,7 @@ static const struct far_ops peer_ops = {
     .reply = far_reply,
     .ask = question_ask,
     .home_changed = home_changed,
+    .send_notes = replication_send,
     .turn = take_turn,
     .stop = stop,
     .free = free_peers,
@@ -209,7 +219,7 @@ void peers_start(struct node *node, const struct cookie *cookie)
     list_init(&links->handshakes);
     list_init(&links->waiting);
     if (node->tells_homes)
-        homes_read(&links->homes, node);
+        homes_read(&links->homes, &links->followers, node);
     timer_init(&links->timer, on_timer);
     timer_start(&here->shard->timers, &links->timer, here->shard->now_ms + 1);
     here->far = &links->far;

@@ -74,7 +74,7 @@ static const struct session_events session_events = {
 
 /* ---- frames ---- */
 
-/* Fills `out`; incarnation 0: it is gone. False: it may only be unknown yet. */
+/* Fills `out`; incarnation 0: it is gone. False: this node may not know yet that it has the queue, or leads it. */
 static inline bool find_queue(struct peer_server *server, uint64_t incarnation,
                               struct queue_ref *out)
 {
@@ -86,9 +86,10 @@ static inline bool find_queue(struct peer_server *server, uint64_t incarnation,
     }
     found = homes_find(&server->links->homes, incarnation);
     *out = found ? *found : (struct queue_ref){0};
-    if (found)
-        server->last = *found;
-    return found || links_know(server->links, server->place);
+    if (!found || homes_find(&server->links->followers, incarnation))
+        return links_know(server->links, server->place);
+    server->last = *found;
+    return true;
 }
 
 static HOT enum link_progress on_publish(struct peer_server *server, struct cursor *in,
@@ -171,6 +172,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
 
     if (type == PEER_PUBLISH || type == PEER_PUBLISH_SAFELY)
         return on_publish(server, in, type == PEER_PUBLISH_SAFELY);
+    if (type == PEER_REPLICA)
+        return replication_on_order(server, in);
     if (type == PEER_QUESTION)
         return server_on_question(server, in);
     if (type == PEER_REPLY)
@@ -214,6 +217,7 @@ static void on_lost(struct peer_link *link)
     struct peer_server *server = CONTAINER_OF(link, struct peer_server, wire);
 
     server->is_ending = true;
+    replication_clear_shelf(server);
     usage_forget(&server->node->usage, link);
     handshake_end(&server->handshake);
     if (link->is_greeted) /* a stranger must not pass for the node with home 0 */
@@ -233,6 +237,16 @@ void server_ended(struct call *call)
 
 /* ---- the beginning ---- */
 
+/* That node has given them up, though this one may not have noticed. */
+static void close_older_links(struct peer_server *server)
+{
+    LIST_FOR_EACH_SAFE (link, &server->links->servers) {
+        struct peer_server *other = CONTAINER_OF(link, struct peer_server, link);
+        if (other != server && other->wire.is_greeted && other->home == server->home)
+            link_close(&other->wire, "the node has made a new one");
+    }
+}
+
 static enum link_progress on_greeted(struct peer_link *link, const struct peer_hello *hello)
 {
     struct peer_server *server = CONTAINER_OF(link, struct peer_server, wire);
@@ -240,6 +254,7 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     log_info("node uses the queues of this one", "node='%.*s'", STR_ARG(hello->name));
     handshake_end(&server->handshake);
     server->home = hello->home;
+    close_older_links(server);
     client_hurry(server->links, hello->home);
     return LINK_TAKEN;
 }

@@ -31,6 +31,9 @@ struct peer_server {
     uint32_t home;         /* of the other node */
     char name[PEER_NAME_MAX];
     struct deferred deferred;
+    /* replication.c: */
+    uint64_t echoes[SHARDS_MAX]; /* the last beat that each shard has answered */
+    struct message *shelf;       /* heap, or NULL */
 };
 
 /* The call's step. */

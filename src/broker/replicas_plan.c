@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which nodes should have a copy of a queue: RabbitMQ's ha-* policies, and the size of a quorum queue's group. */
+#include "base/mem.h"
+#include "broker/peers.h"
+#include "broker/replicas_internal.h"
+#include "core/table.h"
+
+#define INITIAL_GROUP_SIZE 3
+#define SYNC_BATCH 4096
+
+/* ---- what policies say ---- */
+
+/* Policy and operator policy together, as a table. Freed by: free_definition. */
+static struct str find_definition(struct broker_shard *here, const struct vhost_view *view,
+                                  struct str name, bool is_quorum)
+{
+    struct policy_match match;
+    struct writer w;
+    size_t size;
+
+    if (!policy_find(&here->policies, view, queue_type_of(is_quorum), name, &match))
+        return (struct str){0};
+    size = match.definition.len + match.operator_definition.len;
+    w = writer_of(mem_alloc(size + 1), size);
+    policy_write_effective(&match, &w);
+    return str_of(w.start, writer_len(&w));
+}
+
+static void free_definition(struct str definition)
+{
+    mem_free((void *)(uintptr_t)definition.data);
+}
+
+static bool says(struct str definition, struct str key, struct str word)
+{
+    struct str value;
+    return table_find_longstr(definition, key, &value) && str_equals(value, word);
+}
+
+static uint32_t number_or(struct str table, struct str key, uint32_t otherwise)
+{
+    int64_t number;
+    return table_find_integer(table, key, &number) && number > 0
+               ? (uint32_t)MIN(number, (int64_t)UINT32_MAX)
+               : otherwise;
+}
+
+struct replica_policy replicas_policy(struct broker_shard *here, const struct vhost_view *view,
+                                      const struct queue *queue)
+{
+    struct replica_policy policy = {.syncs_by_itself = true, .sync_batch = SYNC_BATCH};
+    struct str definition;
+
+    if (queue->ref.is_quorum)
+        return policy;
+    definition = find_definition(here, view, queue->name, false);
+    policy.syncs_by_itself = says(definition, STR("ha-sync-mode"), STR("automatic"));
+    policy.promotes_on_failure =
+        !says(definition, STR("ha-promote-on-failure"), STR("when-synced"));
+    policy.promotes_on_shutdown = says(definition, STR("ha-promote-on-shutdown"), STR("always"));
+    policy.sync_batch = number_or(definition, STR("ha-sync-batch-size"), SYNC_BATCH);
+    free_definition(definition);
+    return policy;
+}
+
+/* ---- nodes ---- */
+
+struct candidates {
+    uint32_t count;
+    uint32_t nodes[PEERS_MAX + 1];
+};
+
+/* The other nodes that can have a copy. */
+static void find_candidates(const struct node *node, struct candidates *out)
+{
+    struct peer_facts facts;
+    struct hamt_iter iter;
+
+    out->count = 0;
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts) && out->count < ARRAY_LEN(out->nodes))
+        if (facts.home != node->home && !facts.is_witness)
+            out->nodes[out->count++] = facts.home;
+}
+
+bool replicas_may_begin(const struct node *node)
+{
+    struct candidates candidates;
+
+    find_candidates(node, &candidates);
+    return candidates.count + !node->settings.is_witness > 1 &&
+           !atomic_load(&node->peers.has_old_node);
+}
+
+bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *view,
+                         const struct queue_record *queue)
+{
+    struct str definition;
+    struct str mode;
+    bool is_mirrored;
+
+    if (!here->node->agreed || queue->exclusive || queue->is_hidden)
+        return false;
+    if (queue->ref.is_quorum)
+        return replicas_may_begin(here->node);
+    definition = find_definition(here, view, queue->name, false);
+    is_mirrored = table_find_longstr(definition, STR("ha-mode"), &mode);
+    free_definition(definition);
+    return is_mirrored && replicas_may_begin(here->node);
+}
+
+/* ---- plans ---- */
+
+struct plan {
+    struct replica *replica;
+    struct replica_group *next;
+    const struct node *node;
+    struct candidates candidates;
+};
+
+enum node_fitness { NODE_IS_READY, NODE_IS_DRAINED, NODE_IS_DOWN };
+
+static enum node_fitness fitness(const struct plan *plan, uint32_t node)
+{
+    struct replica_host *host = plan->replica->host;
+
+    if (replica_host_misses(host, node))
+        return NODE_IS_DOWN;
+    return host->events->is_drained(host, node) ? NODE_IS_DRAINED : NODE_IS_READY;
+}
+
+/* The fittest first. Each queue begins at another node, so that copies spread. */
+static void grow_to(struct plan *plan, uint32_t size, enum node_fitness worst, bool is_joining)
+{
+    const struct candidates *candidates = &plan->candidates;
+    uint64_t start = plan->replica->queue->ref.incarnation;
+
+    for (enum node_fitness wanted = NODE_IS_READY; wanted <= worst; wanted++)
+        for (uint32_t i = 0; i < candidates->count && plan->next->count < size; i++) {
+            uint32_t node = candidates->nodes[(start + i) % candidates->count];
+            if (fitness(plan, node) == wanted)
+                (void)group_add(plan->next, node, is_joining);
+        }
+}
+
+enum member_state { MEMBER_IS_DOWN, MEMBER_IS_BEHIND, MEMBER_IS_IN_SYNC };
+
+static enum member_state state_of(const struct plan *plan, const struct group_member *member)
+{
+    if (fitness(plan, member->node) == NODE_IS_DOWN)
+        return MEMBER_IS_DOWN;
+    return member->copy != 0 ? MEMBER_IS_IN_SYNC : MEMBER_IS_BEHIND;
+}
+
+/* The youngest first. */
+static void shrink_to(struct plan *plan, uint32_t size, enum member_state state)
+{
+    struct replica_group *next = plan->next;
+
+    for (uint32_t i = next->count; i-- > 0 && next->count > size;)
+        if (next->members[i].node != next->leader && state_of(plan, &next->members[i]) == state)
+            group_remove(next, next->members[i].node);
+}
+
+/* Another node takes the place of one that is down. That one keeps its copy until the new one is in sync. */
+static void plan_exactly(struct plan *plan, uint32_t size)
+{
+    uint32_t down = 0;
+
+    size = MIN(size, GROUP_MEMBERS_MAX);
+    for (uint32_t i = 0; i < plan->next->count; i++)
+        down += state_of(plan, &plan->next->members[i]) == MEMBER_IS_DOWN;
+    grow_to(plan, size + down, NODE_IS_DRAINED, false);
+    shrink_to(plan, size + down, MEMBER_IS_BEHIND);
+    shrink_to(plan, size + down, MEMBER_IS_IN_SYNC);
+    if (group_in_sync_count(plan->next) >= size)
+        shrink_to(plan, size, MEMBER_IS_DOWN);
+}
+
+static bool is_listed(const struct plan *plan, struct str names, uint32_t node)
+{
+    struct table_value name;
+    struct peer_facts facts;
+    struct table_iter iter;
+
+    if (!peer_find(plan->node, node, &facts))
+        return false;
+    table_iter_init(&iter, names);
+    while (array_next(&iter, &name))
+        if (name.tag == 'S' && str_equals(name.bytes, facts.name))
+            return true;
+    return false;
+}
+
+/* A leader that is not listed stays until a listed node is in sync. */
+static void plan_nodes(struct plan *plan, struct str names)
+{
+    bool must_move = !is_listed(plan, names, plan->next->leader);
+
+    for (uint32_t i = 0; i < plan->candidates.count; i++) {
+        uint32_t node = plan->candidates.nodes[i];
+        if (!is_listed(plan, names, node))
+            group_remove(plan->next, node);
+        else if (fitness(plan, node) != NODE_IS_DOWN && !group_add(plan->next, node, false) &&
+                 must_move)
+            must_move = replica_hand_over(plan->replica, node) != REPLICA_BEGUN;
+    }
+}
+
+static void plan_mirrors(struct plan *plan, struct str definition)
+{
+    struct table_value names;
+
+    if (says(definition, STR("ha-mode"), STR("all")))
+        grow_to(plan, GROUP_MEMBERS_MAX, NODE_IS_DRAINED, false);
+    else if (says(definition, STR("ha-mode"), STR("nodes")) &&
+             table_find(definition, STR("ha-params"), &names) && names.tag == 'A')
+        plan_nodes(plan, names.bytes);
+    else
+        plan_exactly(plan, number_or(definition, STR("ha-params"), 1));
+}
+
+/* The first members count for the majority at once, also those that are down. */
+static void plan_quorum(struct plan *plan, struct str arguments, struct str definition)
+{
+    if (plan->next->revision == 0 && replica_is_new(plan->replica))
+        grow_to(plan, number_or(arguments, STR("x-quorum-initial-group-size"), INITIAL_GROUP_SIZE),
+                NODE_IS_DOWN, false);
+    grow_to(plan,
+            MAX(number_or(definition, STR("target-group-size"), 1),
+                number_or(arguments, STR("x-quorum-target-group-size"), 1)),
+            NODE_IS_READY, true);
+}
+
+void replicas_plan(struct replica *replica, struct replica_group *next)
+{
+    struct broker_shard *here = replicas_of(replica->host)->here;
+    const struct queue *queue = replica->queue;
+    const struct vhost_view *view = replicas_view(here, queue);
+    const struct queue_record *record = view ? view_find_queue(view, queue->name) : NULL;
+    struct plan plan = {.replica = replica, .next = next, .node = here->node};
+    struct str definition;
+
+    if (!record)
+        return;
+    find_candidates(here->node, &plan.candidates);
+    definition = find_definition(here, view, queue->name, queue->ref.is_quorum);
+    if (queue->ref.is_quorum)
+        plan_quorum(&plan, record->arguments, definition);
+    else
+        plan_mirrors(&plan, definition);
+    free_definition(definition);
+}
