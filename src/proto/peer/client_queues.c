@@ -65,13 +65,20 @@ void far_settle(struct broker_shard *here, const struct ledger_run *run, enum qu
     struct peer_client *client = client_by_number(links_of(here), run->queue.slot);
     uint64_t first = run->position;
     uint64_t end = run->position + run->count;
+    uint64_t transaction = here->stage.transaction;
+    enum peer_frame type = PEER_SETTLE;
 
-    if (!client || !client->is_up)
-        return; /* they went back to their queue with the link that they came on */
-    first = MAX(first, client->base + 1);
+    /* The others went back to their queue with the link that they came on. */
+    first = client && client->is_up ? MAX(first, client->base + 1) : end;
+    if (UNLIKELY(transaction != 0) && first != run->position)
+        transaction_fails(links_of(here), transaction);
     if (first >= end)
         return;
-    link_send_note(&client->wire, PEER_SETTLE,
+    if (UNLIKELY(transaction != 0) && client->version >= REPLICATION_VERSION) {
+        outstanding_add(&client->outstanding, &(struct outstanding_publish){.seq = transaction});
+        type = PEER_SETTLE_SAFELY;
+    }
+    link_send_note(&client->wire, type,
                    &(struct peer_note){.how = (uint8_t)how,
                                        .count = (uint32_t)(end - first),
                                        .number = first - client->base});

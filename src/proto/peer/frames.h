@@ -27,6 +27,7 @@
  *       RETURN    <-  consumer, count: the answer to RECALL
  *       CANCELLED <-  consumer: its queue is gone
  *       SETTLE    ->  how: enum queue_settle_how, number: the first tag, count: so many follow each other
+ *       SETTLE_SAFELY ->  the same, counted and confirmed like a PUBLISH_SAFELY; since version 3
  *     PIECE     <-> of the image:8 bytes            of the message that follows, when it is large
  *     PUBLISH   ->  queue's incarnation:64 message
  *     PUBLISH_SAFELY ->  the same, to be confirmed
@@ -62,6 +63,7 @@ enum peer_frame {
     PEER_QUESTION,
     PEER_ANSWER,
     PEER_REPLICA,
+    PEER_SETTLE_SAFELY,
     PEER_USAGE = 32,
 };
 

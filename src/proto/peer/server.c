@@ -5,9 +5,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/dead_letter.h"
+#include "broker/deliver.h"
 #include "broker/exchange_memory.h"
 #include "broker/mail.h"
 #include "broker/places.h"
+#include "broker/transaction.h"
 #include "io/tls.h"
 #include "proto/peer/client.h"
 #include "proto/peer/usage_reports.h"
@@ -122,6 +124,35 @@ static enum link_progress on_settle(struct peer_server *server, const struct pee
     return LINK_TAKEN;
 }
 
+static void on_settled_safely(struct operation *operation, struct broker_shard *here)
+{
+    struct session *session = CONTAINER_OF(operation, struct barrier, operation)->session;
+    uint64_t *seq = operation->context;
+
+    (void)here;
+    session_answered(session, *seq, 1, operation->refusal.code != REFUSAL_NONE);
+    mem_free(seq);
+    server_question_done(server_of(session));
+}
+
+/* Of a client's transaction. It becomes a transaction here, which ends when the log and all copies have it. */
+static enum link_progress on_settle_safely(struct peer_server *server, const struct peer_note *note)
+{
+    struct session *session = &server->session;
+    uint64_t *seq = mem_alloc(sizeof *seq);
+    struct barrier barrier = {.operation = {.done = on_settled_safely, .context = seq},
+                              .session = session};
+    enum link_progress progress;
+
+    *seq = confirms_add(&session->confirms, 1);
+    server->questions++;
+    transaction_begin(session);
+    progress = on_settle(server, note);
+    transaction_end(session, &barrier);
+    barrier_start(session->broker, &barrier);
+    return progress;
+}
+
 static enum link_progress on_reply(struct peer_server *server, struct cursor *in)
 {
     struct broker_shard *here = server->links->here;
@@ -150,6 +181,8 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         return LINK_BROKEN;
     if (type == PEER_SETTLE)
         return on_settle(server, &note);
+    if (type == PEER_SETTLE_SAFELY)
+        return on_settle_safely(server, &note);
     if (type == PEER_PLACE)
         server->place = note.number;
     if (type == PEER_SEEN)
