@@ -29,6 +29,8 @@ struct consumer_row {
     uint64_t incarnation; /* the queue's */
     struct session_trend session_trend;
     struct consumer_trend trend;
+    bool
+        is_far; /* the queue is on another node: `trend` and `is_exclusive` are not known, nor whose turn it is */
     bool no_ack;
     bool is_exclusive;
     bool is_active;        /* else it waits for its turn ... */

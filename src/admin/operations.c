@@ -2,6 +2,7 @@
 /* Paths are those of RabbitMQ's HTTP API where it has them. */
 #include "admin/operations.h"
 
+#include "admin/queue_views.h"
 #include <stdio.h>
 
 #define ROW(verb, where, function, who, ...)                                                       \
@@ -81,6 +82,7 @@ static const struct operation operations[] = {
     ROW("POST", "/api/cluster/admit", admit_cluster_node, FOR_TOOLS),
     ROW("POST", "/api/cluster/dismiss", dismiss_cluster_node, FOR_TOOLS),
     ROW("GET", "/api/cluster/sums", get_own_sums, FOR_TOOLS),
+    ROW("GET", "/api/cluster/consumers", get_own_consumers_of_queue, FOR_TOOLS),
     ROW("GET", "/api/cluster/totals", get_own_totals, FOR_TOOLS),
     ROW("GET", "/api/cluster/listeners", get_own_listeners, FOR_TOOLS),
     ROW("GET", "/api/cluster-name", get_cluster_name, FOR_MANAGEMENT,
@@ -370,11 +372,12 @@ static const struct operation operations[] = {
     ROW("DELETE", "/api/bindings/*/e/*/e/*/*", delete_binding_exchange_exchange, FOR_MANAGEMENT,
         .help = "unbind", .vhost = 1, .is_parallel = true),
 
-    ROW("GET", "/api/queues", get_queues, FOR_MANAGEMENT,
+    ROW("GET", "/api/queues", get_queues, FOR_MANAGEMENT, .gathered = queue_views_choose_marked,
         .help = "queues, with messages, rates, and why they grow", .is_shared = true,
         .reach = REACH_ROWS),
     ROW("GET", "/api/queues/*", get_queues_of_vhost, FOR_MANAGEMENT,
-        .help = "those of one virtual host", .vhost = 1, .is_shared = true, .reach = REACH_ROWS),
+        .gathered = queue_views_choose_marked, .help = "those of one virtual host", .vhost = 1,
+        .is_shared = true, .reach = REACH_ROWS),
     ROW("GET", "/api/queues/*/*", get_queue, FOR_MANAGEMENT,
         .help = "one queue, with its consumers", .vhost = 1, .reach = REACH_HOME),
     ROW("PUT", "/api/queues/*/*", put_queue, FOR_MANAGEMENT,

@@ -137,7 +137,7 @@ operation_handler get_topic_permissions, get_topic_permissions_of_vhost,
 operation_handler get_channels, get_channel, get_channels_of_vhost, get_channels_of_connection;
 
 /* consumers.c */
-operation_handler get_consumers, get_consumers_of_vhost;
+operation_handler get_consumers, get_consumers_of_vhost, get_own_consumers_of_queue;
 
 /* connections.c */
 operation_handler get_connections, get_connection, get_connections_of_user,

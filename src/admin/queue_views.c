@@ -2,7 +2,10 @@
 /* A queue may be in several views. */
 #include "admin/queue_views.h"
 
+#include "admin/page.h"
 #include "admin/reasons.h"
+
+#define MARK "in_views"
 
 static const char *const names[QUEUE_VIEWS] = {
     [VIEW_ALL] = "all",
@@ -27,21 +30,30 @@ bool queue_views_read(struct queue_views *self, struct request *request)
     return false;
 }
 
-bool queue_views_take(struct queue_views *self, const struct queue_trend *trend,
-                      const struct queue_counts *counts, uint32_t consumers)
+/* A bit for each view that the queue is in. */
+static unsigned views_of(const struct queue_trend *trend, const struct queue_counts *counts,
+                         uint32_t consumers)
 {
     bool grows = queue_grows(trend, counts, consumers);
     bool waits = consumers == 0 && counts->ready > 0;
-    const bool is_in[QUEUE_VIEWS] = {
-        [VIEW_ALL] = true,
-        [VIEW_GROWING] = grows,
-        [VIEW_NO_CONSUMERS] = waits,
-        [VIEW_ATTENTION] = grows || (waits && trend->abandoned_s != 0),
-    };
+    bool needs_attention = grows || (waits && trend->abandoned_s != 0);
 
+    return (grows ? 1U << VIEW_GROWING : 0) | (waits ? 1U << VIEW_NO_CONSUMERS : 0) |
+           (needs_attention ? 1U << VIEW_ATTENTION : 0);
+}
+
+static bool take(struct queue_views *self, uint64_t views)
+{
+    views |= 1U << VIEW_ALL;
     for (uint32_t i = 0; i < QUEUE_VIEWS; i++)
-        self->counts[i] += is_in[i];
-    return is_in[self->chosen];
+        self->counts[i] += views >> i & 1;
+    return views >> self->chosen & 1;
+}
+
+bool queue_views_take(struct queue_views *self, const struct queue_trend *trend,
+                      const struct queue_counts *counts, uint32_t consumers)
+{
+    return take(self, views_of(trend, counts, consumers));
 }
 
 void queue_views_add(const struct queue_views *self, json_t *page)
@@ -54,4 +66,31 @@ void queue_views_add(const struct queue_views *self, json_t *page)
     for (uint32_t i = 0; i < QUEUE_VIEWS; i++)
         json_object_set_new(views, names[i], json_integer((json_int_t)self->counts[i]));
     json_object_set_new(page, "views", views);
+}
+
+void queue_views_mark(json_t *row, const struct queue_trend *trend,
+                      const struct queue_counts *counts, uint32_t consumers)
+{
+    json_object_set_new(row, MARK, json_integer(views_of(trend, counts, consumers)));
+}
+
+void queue_views_choose_marked(struct request *request)
+{
+    json_t *all = request->answer;
+    struct queue_views views;
+
+    if (!queue_views_read(&views, request) || !views.is_wanted)
+        return;
+    request->answer = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *row = json_array_get(all, i);
+        if (take(&views, json_count(row, MARK)))
+            json_array_append(request->answer, row);
+        json_object_del(row, MARK);
+    }
+    json_decref(all);
+    page_finish(request);
+    request->is_paged = true;
+    if (request->status == 200 && json_is_object(request->answer))
+        queue_views_add(&views, request->answer);
 }

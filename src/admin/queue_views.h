@@ -28,4 +28,9 @@ bool queue_views_take(struct queue_views *self, const struct queue_trend *trend,
 /* Add the member "views": {"all": 12480, "growing": 14, ...}, if the request names a view. */
 void queue_views_add(const struct queue_views *self, json_t *page);
 
+/* In a cluster each node marks its rows with their views. The node that was asked chooses, counts and makes the page. */
+void queue_views_mark(json_t *row, const struct queue_trend *trend,
+                      const struct queue_counts *counts, uint32_t consumers);
+void queue_views_choose_marked(struct request *request);
+
 #endif

@@ -282,14 +282,12 @@ json_t *reach_collect(const struct request *request, const char *path)
     return rows;
 }
 
-static void gather(const struct operation *operation, struct request *request)
+static void gather(struct request *request)
 {
     char path[PATH_MAX_BYTES];
 
     if (write_path(request, request->caller.is_local ? "tool" : "monitor", "", path))
         add_rows_of_others(request, path, request->answer);
-    if (operation->gathered)
-        operation->gathered(request);
     request->answer = sort_rows(request->answer);
 }
 
@@ -313,7 +311,7 @@ void reach_finish(const struct operation *operation, struct request *request)
     if (!request->node || !request->node->agreed || request->is_part)
         return;
     if (operation->reach == REACH_ROWS && request->status == 200 && json_is_array(request->answer))
-        gather(operation, request);
+        gather(request);
     else if (operation->reach == REACH_ANY && request->status == 404)
         (void)take_answer(request, send_on(operation, request, NULL));
     else if (operation->reach == REACH_ALL && request->status < 300)

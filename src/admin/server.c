@@ -55,6 +55,8 @@ static void make_answer(void *context, struct request *request)
         request->is_part = false;
     reach_finish(operation, request);
     admission_filter(operation, request);
+    if (gathers && operation->gathered && request->status == 200)
+        operation->gathered(request);
     relayed_user_ask(request);
     if (!request->caller.is_local || request->wants_values)
         page_finish(request);

@@ -77,6 +77,22 @@ def figures_are_the_clusters():
 
 
 @check
+def consumers_and_views_of_queues_elsewhere():
+    tenant = new_tenant("mill")
+    here, there = (connect(port=node.port, **tenant).channel() for node in (a, b))
+    there.publish("", there.queue("waits"))
+    eq(there.count("waits"), 1)
+    here.consume(there.queue("served", exclusive=False), "far_tag")
+    for node in a, b:
+        user = Api(node.http_port()).as_user("mill", "inside")
+        assert "far_tag" in node.ctl("list_consumers", "-p", "mill")
+        for rows in user.get("/consumers"), user.get("/queues/mill/served")["consumer_details"]:
+            eq([(row["queue"]["name"], row["consumer_tag"], row["active"]) for row in rows], [("served", "far_tag", True)])
+        page = user.get("/queues?page=1&view=no-consumers&columns=name")
+        eq((page["items"], page["views"]["all"], page["views"]["no-consumers"]), ([{"name": "waits"}], 2, 1))
+
+
+@check
 def limits_count_all_nodes():
     for name, path, text in [
         ("one", "/vhost-limits/one/max-connections", "connection limit (1) is reached"),

@@ -8,6 +8,7 @@ import { t } from "../lib/text.js";
 import { Bar, Chip, ClientLink, Section } from "./basics.jsx";
 
 const Obstacle = ({ consumer }) => {
+  if (consumer.messages_unacknowledged === undefined) return "–"; // its queue is on another node
   const obstacle = tellObstacle(consumer);
   if (!obstacle) return <span class="quiet">{t("nothing")}</span>;
   const since = consumer.held_back_since && t("since {time}", { time: time(consumer.held_back_since) });
@@ -17,6 +18,7 @@ const Obstacle = ({ consumer }) => {
 
 const Prefetch = ({ consumer: { ack_required: acks, prefetch_count: limit, messages_unacknowledged: unacked } }) => {
   if (!acks) return <span class="quiet">{t("no acks needed")}</span>;
+  if (unacked === undefined) return "–";
   if (!limit) return <span>{number(unacked)} <span class="quiet">{t("no limit")}</span></span>;
   return <span><Bar name="fillbar" part={unacked / limit} kind={unacked >= limit ? "full" : ""} />{t("{n} of {all}", { n: unacked, all: limit })}</span>;
 };

@@ -6,12 +6,33 @@
 #include "admin/live.h"
 #include "admin/operations.h"
 #include "admin/pairs.h"
+#include "admin/reach.h"
 #include "admin/reasons.h"
 #include "admin/row.h"
+#include "broker/arguments.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- on the shards ---- */
+
+/* No shard of this node gives the queue's half. */
+static void add_far_queue(struct listing *listing, struct consumer_row *row,
+                          const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
+    const struct queue_record *queue =
+        view_find_queue(broker_view(session->broker, session->vhost), subscription->queue_name);
+    struct queue_settings settings = {0};
+
+    if (queue)
+        arguments_apply(queue->arguments, &settings);
+    row->is_far = true;
+    row->queue = listing_keep(listing, subscription->queue_name);
+    row->incarnation = subscription->queue.incarnation;
+    row->is_one_at_a_time = settings.single_active_consumer;
+    row->is_active = !row->is_one_at_a_time;
+}
 
 static void add_half(struct listing *listing, const struct session *session,
                      const struct subscription *subscription,
@@ -34,6 +55,8 @@ static void add_half(struct listing *listing, const struct session *session,
     row->no_ack = subscription->no_ack;
     row->prefetch = subscription->prefetch;
     session_trend_read(session, &row->session_trend);
+    if (subscription->queue.shard == node_link_shard(session->broker->node))
+        add_far_queue(listing, row, subscription);
 }
 
 static void add_subscriptions(struct listing *listing, const struct session *session)
@@ -87,8 +110,12 @@ static size_t join(struct consumer_row *rows, size_t count)
 
     if (count > 0)
         qsort(rows, count, sizeof *rows, compare_keys);
-    for (size_t i = 0; i + 1 < count; i++) {
-        if (memcmp(&rows[i].key, &rows[i + 1].key, sizeof rows->key) != 0)
+    for (size_t i = 0; i < count; i++) {
+        if (rows[i].is_far) {
+            rows[joined++] = rows[i];
+            continue;
+        }
+        if (i + 1 == count || memcmp(&rows[i].key, &rows[i + 1].key, sizeof rows->key) != 0)
             continue; /* it has just come, or goes */
         rows[i].queue = rows[i + 1].queue;
         rows[i].incarnation = rows[i + 1].incarnation;
@@ -121,6 +148,20 @@ json_t *consumer_queue(const struct consumer_row *row)
                      json_of_text(row->vhost));
 }
 
+static void add_activity(const struct request *request, json_t *json,
+                         const struct consumer_row *row)
+{
+    const char *turn = row->is_active ? "single_active" : "waiting";
+
+    if (row->is_far && row->is_one_at_a_time) {
+        row_add(request, json, "active", json_null());
+        row_add(request, json, "activity_status", json_null());
+        return;
+    }
+    row_add_flag(request, json, "active", row->is_active);
+    row_add_word(request, json, "activity_status", row->is_one_at_a_time ? turn : "up");
+}
+
 static json_t *describe(const struct request *request, const struct consumer_row *row)
 {
     char pid[PID_TEXT_MAX];
@@ -137,14 +178,12 @@ static json_t *describe(const struct request *request, const struct consumer_row
             channel_details(request, &row->ends, row->client, row->user, row->channel));
     row_add_text(request, json, "consumer_tag", row->tag);
     row_add_flag(request, json, "ack_required", !row->no_ack);
-    row_add_flag(request, json, "exclusive", row->is_exclusive);
+    row_add(request, json, "exclusive",
+            row->is_far ? json_null() : json_boolean(row->is_exclusive));
     row_add_number(request, json, "prefetch_count", row->prefetch);
-    row_add_flag(request, json, "active", row->is_active);
-    row_add_word(request, json, "activity_status",
-                 !row->is_one_at_a_time ? "up"
-                 : row->is_active       ? "single_active"
-                                        : "waiting");
-    row_add_consumer_reasons(request, json, &row->trend, &row->session_trend);
+    add_activity(request, json, row);
+    if (!row->is_far)
+        row_add_consumer_reasons(request, json, &row->trend, &row->session_trend);
     request_add_arguments(request, json, row->arguments);
     return json;
 }
@@ -160,6 +199,19 @@ static size_t choose(struct consumer_row *rows, size_t count, uint64_t incarnati
         if (incarnation ? rows[i].incarnation == incarnation : rows[i].channel == channel)
             rows[chosen++] = rows[i];
     return chosen;
+}
+
+static void add_those_of_other_nodes(const struct request *request, uint64_t incarnation,
+                                     json_t *details)
+{
+    char path[64];
+    json_t *others;
+
+    (void)snprintf(path, sizeof path, "/api/cluster/consumers?queue=%llu",
+                   (unsigned long long)incarnation);
+    others = reach_collect(request, path);
+    json_array_extend(details, others);
+    json_decref(others);
 }
 
 bool row_add_consumers(struct request *request, json_t *row, const struct connection_filter *filter,
@@ -180,13 +232,17 @@ bool row_add_consumers(struct request *request, json_t *row, const struct connec
     details = json_array();
     for (size_t i = 0; i < count; i++)
         json_array_append_new(details, describe(&whole, &rows[i]));
+    if (incarnation)
+        add_those_of_other_nodes(request, incarnation, details);
     json_object_set_new(row, "consumer_details", details);
     is_done = row_add_deliveries(request, row, rows, count, incarnation != 0);
     listing_free(listing);
     return is_done;
 }
 
-static void answer_consumers(struct request *request, const struct connection_filter *filter)
+/* `incarnation` 0: of all queues. */
+static void answer_consumers(struct request *request, const struct connection_filter *filter,
+                             uint64_t incarnation)
 {
     struct listing *listing = consumers_list(request, filter);
     const struct consumer_row *rows;
@@ -197,14 +253,15 @@ static void answer_consumers(struct request *request, const struct connection_fi
     rows = listing->rows;
     array = json_array();
     for (size_t i = 0; i < listing->count; i++)
-        json_array_append_new(array, describe(request, &rows[i]));
+        if (incarnation == 0 || rows[i].incarnation == incarnation)
+            json_array_append_new(array, describe(request, &rows[i]));
     listing_free(listing);
     request_answer(request, array);
 }
 
 void get_consumers(struct request *request)
 {
-    answer_consumers(request, &(struct connection_filter){0});
+    answer_consumers(request, &(struct connection_filter){0}, 0);
 }
 
 void get_consumers_of_vhost(struct request *request)
@@ -212,5 +269,13 @@ void get_consumers_of_vhost(struct request *request)
     struct connection_filter filter = {0};
 
     if (live_in_vhost(request, request->names[0], &filter))
-        answer_consumers(request, &filter);
+        answer_consumers(request, &filter, 0);
+}
+
+void get_own_consumers_of_queue(struct request *request)
+{
+    const char *queue = request_argument(request, "queue");
+
+    answer_consumers(request, &(struct connection_filter){0},
+                     queue ? strtoull(queue, NULL, 10) : 0);
 }

@@ -299,6 +299,8 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     statistics_add(&all->statistics, row->counted);
     row_add_queue_stats(request, json, &all->statistics);
     row_add_queue_reasons(request, json, &row->trend, &row->counts, row->consumers);
+    if (request->is_part && all->views.is_wanted)
+        queue_views_mark(json, &row->trend, &row->counts, row->consumers);
     if (all->is_measured)
         describe_measure(request, json, &row->measure);
     if (!request->caller.is_local)
