@@ -248,13 +248,20 @@ static void send_news(struct feed *feed)
 
 /* ---- life ---- */
 
+/* A node that does not know the queue yet ignores a HELLO. So it is sent again when a later BEAT was answered. */
 static void greet(struct feed *feed)
 {
     struct replica *replica = feed->replica;
 
-    feed->state = FEED_ASKED;
-    feed->id = ++replica->last_feed;
-    feed->progress_ms = host_now(replica->host);
+    replica_look_in(replica, LOOK_MS);
+    if (feed->state == FEED_DOWN) {
+        feed->state = FEED_ASKED;
+        feed->id = ++replica->last_feed;
+        feed->progress_ms = host_now(replica->host);
+    } else if (feed->peer->echo_ms <= feed->greeted_ms) {
+        return;
+    }
+    feed->greeted_ms = host_now(replica->host);
     feed_send(feed, (struct replica_note){.kind = NOTE_HELLO, .value = replica->group.revision});
 }
 
@@ -270,7 +277,7 @@ void feed_look(struct feed *feed)
         feed_reset(feed);
     if (feed->state == FEED_MATCHED)
         send_news(feed);
-    else if (feed->state == FEED_DOWN && feed->peer->reach == REACH_UP)
+    else if (feed->state < FEED_MATCHED && feed->peer->reach == REACH_UP)
         greet(feed);
 }
 
