@@ -3,7 +3,6 @@
 #include "core/recovery/restore.h"
 
 #include "base/bug.h"
-#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/queue/lane.h"
@@ -169,17 +168,19 @@ static int restore_page(struct restoring *restoring, const struct recovered_page
 /* Clocks are cut to milliseconds, in this life and in the last: with so much more no message is early. */
 #define CUT_MS 2U
 
-/* After lane_restore_end. For the others the time came while the node was down. */
+/* After lane_restore_end. For the others the time came while the node was down.
+ * A copy may still hold a message that its leader has delivered since: only the mark says so. */
 static void restore_holds(struct lane *lane, const struct recovered_queue *model)
 {
-    uint64_t now_ms = clock_mono_ms();
+    uint64_t now_ms = lane->host->shard->now_ms;
 
     for (size_t i = 0; i < model->hold_count; i++) {
         const struct recovered_hold *hold = &model->holds[i];
         uint64_t until_ms = stage_mono_ms(lane->host->stage, hold->until_ms) + CUT_MS;
+        bool is_marked = model->spans.count > 0 && hold->position < model->delivered;
         if (until_ms > now_ms)
             lane_restore_hold(lane, hold->position, MIN(until_ms, now_ms + HOLD_MAX_MS),
-                              hold->was_delivered);
+                              hold->was_delivered || is_marked);
     }
 }
 
