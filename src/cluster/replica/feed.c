@@ -36,19 +36,36 @@ void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lan
                                               .value = edit->value - past_ms});
 }
 
-void feed_send_waiting(struct feed *feed, const struct lane *lane, uint64_t position)
+/* 0: the message is not held. */
+static uint64_t held_until(const struct lane *lane, uint64_t position)
 {
-    uint32_t returns = return_counts_get(lane->entries.returns, position);
     const struct holds *holds = entries_holds(&lane->entries, position);
     uint32_t i = (uint32_t)(position % ENTRIES_PER_CHUNK);
 
-    if (returns > 0)
+    return holds && bits_has(&holds->held, i) ? holds_until(holds, i) : 0;
+}
+
+void feed_send_returns(struct feed *feed, const struct lane *lane, uint64_t position)
+{
+    uint32_t returns = return_counts_get(lane->entries.returns, position);
+    uint64_t until_ms = held_until(lane, position);
+
+    if (returns == 0)
+        return;
+    feed_send_edit(feed, lane, &(struct lane_edit){LANE_RETURNED, position, position + 1, returns});
+    if (until_ms != 0)
         feed_send_edit(feed, lane,
-                       &(struct lane_edit){LANE_RETURNED, position, position + 1, returns});
-    if (holds && bits_has(&holds->held, i))
-        feed_send_edit(
-            feed, lane,
-            &(struct lane_edit){LANE_HELD, position, position + 1, holds_until(holds, i)});
+                       &(struct lane_edit){LANE_HELD, position, position + 1, until_ms});
+}
+
+/* The delay goes before its message. Else a link that ends between the two would leave a message that is delivered early. */
+static void send_delay(struct feed *feed, const struct lane *lane, uint64_t position)
+{
+    uint64_t until_ms = held_until(lane, position);
+    uint64_t now_ms = host_now(feed->replica->host);
+
+    if (until_ms > now_ms)
+        feed_send(feed, (struct replica_note){.kind = NOTE_HOLD, .value = until_ms - now_ms});
 }
 
 static void send_message(struct feed *feed, const struct lane *lane, uint64_t position,
@@ -65,13 +82,15 @@ static void send_message(struct feed *feed, const struct lane *lane, uint64_t po
                                       .value = span->term};
     uint64_t bytes = queue_out_bytes(message) + MESSAGE_OVERHEAD;
 
+    if (UNLIKELY(lane->held > 0))
+        send_delay(feed, lane, position);
     replica->host->events->send(replica->host, feed->peer->node, &note, message);
     feed->lanes[lane->number].next = position + 1;
     feed->sent_bytes += bytes;
     feed->peer->in_flight += bytes;
     feed->requests = 0;
-    if (UNLIKELY(lane->entries.returns || lane->held > 0))
-        feed_send_waiting(feed, lane, position);
+    if (UNLIKELY(lane->entries.returns != NULL))
+        feed_send_returns(feed, lane, position);
 }
 
 /* ---- the window ---- */

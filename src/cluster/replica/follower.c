@@ -74,6 +74,7 @@ static void on_hello(struct replica *replica, struct replica_peer *peer,
     replica->following.peer = peer;
     replica->following.feed = note->feed;
     replica->following.revision = note->value;
+    replica->following.due_ms = 0;
     replica_mark_dirty(replica);
     if (replica_name_copy(replica))
         lane_copy_begin_span(lane, 0, 0, lane->entries.tail);
@@ -111,6 +112,16 @@ static void on_edit(struct lane *lane, enum lane_edit_kind kind, const struct re
                                              lane_copy_position(lane, note->end), value});
 }
 
+static void on_hold(struct replica *replica, struct lane *lane, const struct replica_note *note)
+{
+    uint64_t until_ms = host_now(replica->host) + MIN(note->value, HOLD_MAX_MS);
+
+    if (note->first == note->end)
+        replica->following.due_ms = until_ms;
+    else
+        on_edit(lane, LANE_HELD, note, until_ms);
+}
+
 /* It answers no more, so the leader takes it out of the set in sync and asks again. */
 static COLD void give_up_feed(struct replica *replica)
 {
@@ -125,7 +136,8 @@ static bool on_add(struct replica *replica, struct lane *lane, const struct repl
         give_up_feed(replica);
         return false;
     }
-    lane_copy_add(lane, note->value, note->first, message);
+    lane_copy_add(lane, note->value, note->first, message, replica->following.due_ms);
+    replica->following.due_ms = 0;
     return true;
 }
 
@@ -142,7 +154,7 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
         on_edit(lane, LANE_RETURNED, note, note->value);
         break;
     case NOTE_HOLD:
-        on_edit(lane, LANE_HELD, note, host_now(replica->host) + MIN(note->value, HOLD_MAX_MS));
+        on_hold(replica, lane, note);
         break;
     case NOTE_MARK:
         lane_copy_flag(lane, lane_copy_position(lane, note->first));

@@ -57,9 +57,10 @@ static uint64_t find_common(const struct comparison *c)
 
 /* ---- before it ---- */
 
+/* No earlier leader has settled a message of this term. A crash between a delay and its message leaves such a hole. */
 static void on_hole(struct comparison *c, uint64_t first, uint64_t end)
 {
-    if (c->takes_holes)
+    if (c->takes_holes && first < spans_last(&c->lane->spans)->first)
         lane_copy_edit(c->lane,
                        &(struct lane_edit){LANE_DROPPED, lane_copy_position(c->lane, first),
                                            lane_copy_position(c->lane, end), 0});
@@ -123,7 +124,7 @@ static void send_returns(struct feed *feed, const struct lane *lane)
         for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++) {
             uint64_t position = chunk->number * ENTRIES_PER_CHUNK + i;
             if (chunk->returns[i] > 0 && entries_next_live(entries, position) == position)
-                feed_send_waiting(feed, lane, position);
+                feed_send_returns(feed, lane, position);
         }
 }
 

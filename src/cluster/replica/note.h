@@ -16,7 +16,7 @@ enum note_kind {
     NOTE_ADD,      /* the message (value, first), which comes with the note */
     NOTE_DROP,     /* [first, end) are gone */
     NOTE_RETURN,   /* they came back for the `value`th time */
-    NOTE_HOLD,     /* they wait for `value` more milliseconds */
+    NOTE_HOLD,     /* they wait for `value` more milliseconds; first == end: the next ADD does */
     NOTE_MARK,     /* messages before `first` may be delivered */
     NOTE_SEAL,     /* you have all of round `value`, and `first` bytes so far: sync and answer */
     /* From a follower. */

@@ -201,8 +201,8 @@ void feed_look(struct feed *feed);
 void feed_receive(struct feed *feed, const struct replica_note *note);
 void feed_send(struct feed *feed, struct replica_note note);
 void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lane_edit *edit);
-/* Tell how often the live message at `position` came back, and until when it waits. */
-void feed_send_waiting(struct feed *feed, const struct lane *lane, uint64_t position);
+/* If the live message at `position` came back, tell how often, and until when it waits. */
+void feed_send_returns(struct feed *feed, const struct lane *lane, uint64_t position);
 /* It does not get the messages that the lane has now. */
 void feed_pass_over(struct feed *feed, const struct lane *lane);
 /* Does the leader still have a message that was passed over? */

@@ -83,9 +83,9 @@ static inline uint64_t lane_copy_position(const struct lane *lane, uint64_t sequ
 void lane_copy_begin_span(struct lane *lane, uint64_t term, uint64_t first, uint64_t position);
 /* Drop the messages from `sequence` on, and forget that they were there. */
 void lane_copy_cut(struct lane *lane, uint64_t sequence);
-/* Append a message; takes its reference. `sequence` is at least lane_copy_end. */
+/* Append a message; takes its reference. `sequence` is at least lane_copy_end. It is held until `until_ms`, unless that is 0. */
 void lane_copy_add(struct lane *lane, uint64_t term, uint64_t sequence,
-                   const struct message *message);
+                   const struct message *message, uint64_t until_ms);
 void lane_copy_edit(struct lane *lane, const struct lane_edit *edit);
 /* The log learns that messages before `position` may have been delivered. */
 void lane_copy_mark(struct lane *lane, uint64_t position);

@@ -114,8 +114,20 @@ void lane_copy_cut(struct lane *lane, uint64_t sequence)
         tidy_spans(lane); /* a crash may have ended the last cut half way */
 }
 
+/* The record of the time comes before that of the message, as on the leader. */
+static void append_held(struct lane *lane, const struct message *message, uint64_t until_ms)
+{
+    struct held_run run = {lane->entries.tail, until_ms, 1,
+                           (message->flags & MESSAGE_REDELIVERED) != 0};
+
+    if (is_kept(lane, message))
+        flush_held(lane, &run);
+    lane_append_copied(lane, message);
+    lane_restore_hold(lane, run.first, until_ms, run.was_delivered);
+}
+
 void lane_copy_add(struct lane *lane, uint64_t term, uint64_t sequence,
-                   const struct message *message)
+                   const struct message *message, uint64_t until_ms)
 {
     uint64_t gap = sequence - lane_copy_end(lane);
 
@@ -126,7 +138,10 @@ void lane_copy_add(struct lane *lane, uint64_t term, uint64_t sequence,
         entries_skip_to(&lane->entries, &lane->host->store, lane->entries.tail + gap);
         lane->has_gaps = true;
     }
-    lane_append_copied(lane, message);
+    if (UNLIKELY(until_ms != 0))
+        append_held(lane, message, until_ms);
+    else
+        lane_append_copied(lane, message);
 }
 
 /* ---- messages that came back, or wait ---- */
