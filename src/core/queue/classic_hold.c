@@ -113,7 +113,7 @@ void flush_held(struct lane *lane, struct held_run *run)
 {
     struct queue_identity identity = identity_of(lane);
 
-    if (run->count > 0)
+    if (run->count > 0 && lane_has_log(lane))
         stage_hold(lane->host->stage, &identity, run);
     lane_tell_edit(lane, LANE_HELD, run->first, run->count, run->until_ms);
     run->count = 0;
@@ -124,7 +124,7 @@ void lane_hold_returned(struct lane *lane, struct held_run *run, uint64_t positi
     uint64_t until_ms = lane->host->shard->now_ms + 1 + wait_ms(lane, position);
 
     lane_hold(lane, position, until_ms);
-    if (!is_kept)
+    if (!is_kept && !lane->queue->copy)
         return;
     if (run->count > 0 && run->count < RECORD_RETURN_MAX && run->until_ms == until_ms &&
         run->first + run->count == position) {

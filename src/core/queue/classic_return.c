@@ -18,7 +18,7 @@ void flush_returned(struct lane *lane, struct returned_run *run)
 {
     struct queue_identity identity = identity_of(lane);
 
-    if (run->count > 0)
+    if (run->count > 0 && lane_has_log(lane))
         stage_return(lane->host->stage, &identity, run->first, run->count, run->returns);
     lane_tell_edit(lane, LANE_RETURNED, run->first, run->count, run->returns);
     run->count = 0;
@@ -48,7 +48,7 @@ static bool count_return(struct lane *lane, struct returned_run *run, uint64_t p
     if (returns > lane->queue->settings.effective.delivery_limit)
         return false;
     entries_set_returns(&lane->entries, &lane->host->store, position, returns);
-    if (is_kept)
+    if (is_kept || lane->queue->copy)
         note_returned(lane, run, position, returns);
     return true;
 }

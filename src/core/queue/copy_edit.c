@@ -151,8 +151,7 @@ static void set_returns(struct lane *lane, uint64_t position, uint32_t returns)
     struct returned_run run = {position, 1, returns};
 
     entries_set_returns(&lane->entries, &lane->host->store, position, returns);
-    if (lane_has_log(lane))
-        flush_returned(lane, &run);
+    flush_returned(lane, &run);
 }
 
 /* A message that this copy delivered when it led is in `returned`, and would be there twice after its time. It stays ready:
@@ -165,8 +164,7 @@ static void hold(struct lane *lane, uint64_t position, uint64_t until_ms)
         return;
     release_held(lane, position, position + 1);
     lane_restore_hold(lane, position, until_ms, run.was_delivered);
-    if (lane_has_log(lane))
-        flush_held(lane, &run);
+    flush_held(lane, &run);
 }
 
 void lane_copy_edit(struct lane *lane, const struct lane_edit *edit)
