@@ -16,6 +16,12 @@ static bool is_in_sync(const struct replica *replica)
     return copy != 0 && (copy == replica->queue->copy_id || !OBEYS(replica, RULE_STOREID));
 }
 
+/* After --recover it may lack anything. As a leader it would take that from the whole copies, too. */
+static bool has_safer_copy(const struct replica *replica, const struct replica_group *next)
+{
+    return replica->host->was_damaged && replica->is_newcomer && group_in_sync_count(next) > 1;
+}
+
 static bool is_leader_away(struct replica *replica)
 {
     const struct replica_group *group = &replica->group;
@@ -157,6 +163,15 @@ static void lead_unsynced(struct replica *replica, struct replica_group *next)
     propose_to_lead(replica, next);
 }
 
+/* A claim that stands for much longer than it must was given up: its node has restarted, for example. */
+static bool yields_to(struct replica *replica, const struct group_claim *own,
+                      const struct group_claim *other)
+{
+    return other->is_made && !is_better(own, other) &&
+           !replica_host_misses(replica->host, other->node) &&
+           host_now(replica->host) < replica->group_ms + 2ULL * CLAIM_MS;
+}
+
 /* A leader that lives takes the claim away. That moves the revision, so the second proposal fails. */
 static void claim(struct replica *replica, struct replica_group *next)
 {
@@ -168,15 +183,14 @@ static void claim(struct replica *replica, struct replica_group *next)
             lead_unsynced(replica, next);
         return;
     }
-    if (next->claim.is_made && !is_better(&own, &next->claim) &&
-        !replica_host_misses(host, next->claim.node))
+    if (yields_to(replica, &own, &next->claim))
         return;
     next->claim = own;
     if (is_due(replica))
         replica_propose(replica, next);
 }
 
-/* The group names a copy that a restart or a new disk has taken. Others must not wait for it. */
+/* The group names a copy that a restart, damage or a new disk has taken. Others must not wait for it. */
 static void admit_loss(struct replica *replica, struct replica_group *next)
 {
     group_set_copy(next, replica->host->node, 0);
@@ -203,7 +217,7 @@ void election_look(struct replica *replica)
     /* A minority could commit nothing, and would only depose a leader that can. */
     if (replica_is_quorum(replica) && count_present(replica, &next, false) < group_majority(&next))
         return;
-    if (is_in_sync(replica))
+    if (is_in_sync(replica) && !has_safer_copy(replica, &next))
         stand(replica, &next);
     else if (group_copy_of(&next, replica->host->node) != 0)
         admit_loss(replica, &next);

@@ -82,14 +82,17 @@ static void forget_proposal(struct replica *replica)
     replica->proposed = NULL;
 }
 
-/* Rule 13: silence proves nothing. A proposal is open until the revision has moved. */
+/* Rule 13: silence proves nothing. A leader's proposal is open until the revision has moved.
+ * A follower decides anew: its leader may be back, and a claim would lose messages for nothing. */
 static void watch_proposal(struct replica *replica)
 {
     uint64_t waited_ms = host_now(replica->host) - replica->proposed_ms;
 
     if (waited_ms < PROPOSE_AGAIN_MS) {
         replica_look_in(replica, PROPOSE_AGAIN_MS - waited_ms);
-    } else if (OBEYS(replica, RULE_UNKNOWN) || !replica->leader) {
+    } else if (!replica->leader) {
+        forget_proposal(replica);
+    } else if (OBEYS(replica, RULE_UNKNOWN)) {
         send_proposal(replica);
     } else {
         forget_proposal(replica);
@@ -145,9 +148,9 @@ static void take_lead(struct replica *replica, bool was_claimed)
 void replica_set_group(struct replica *replica, const struct replica_group *group)
 {
     bool is_new_epoch = group->epoch > replica->epoch;
-    bool was_claimed = replica->proposed && replica->group.claim.is_made &&
-                       !group->was_handed_over &&
-                       group_copy_of(&replica->group, replica->host->node) == 0;
+    bool was_claimed =
+        replica->group.claim.is_made && replica->group.claim.node == replica->host->node &&
+        !group->was_handed_over && group_copy_of(&replica->group, replica->host->node) == 0;
 
     if (group->revision <= replica->group.revision || replica->queue->state == QUEUE_DELETING)
         return;
