@@ -14,7 +14,7 @@ enum replica_answer replica_add_member(struct replica *replica, uint32_t node)
 {
     struct replica_group next = replica->group;
 
-    if (is_busy(replica))
+    if (is_busy(replica) && (replica->leader || OBEYS(replica, RULE_GROWOWN)))
         return REPLICA_BUSY;
     if (!group_add(&next, node, true))
         return group_find(&next, node) ? REPLICA_IS_MEMBER : REPLICA_IS_FULL;

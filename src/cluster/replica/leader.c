@@ -74,7 +74,7 @@ static bool may_deliver(struct leader *leader)
 
     if (leader->handover != HANDOVER_NONE)
         return false;
-    if (leader->committed < leader->first_round && OBEYS(replica, RULE_WHOLE)) /* rule 22 */
+    if (leader->committed < leader->first_round) /* rule 22 */
         return false;
     for (uint32_t i = 0; i < leader->feed_count && OBEYS(replica, RULE_FRESH); i++)
         if (leader->feeds[i]->is_needed && !feed_is_fresh(leader->feeds[i])) /* rule 19 */

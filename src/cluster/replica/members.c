@@ -109,7 +109,7 @@ static void change_list(struct leader *leader, struct replica_group *next)
     struct replica *replica = leader->replica;
     const struct replica_policy *policy = &replica->policy;
 
-    if (!leader_is_alone(leader)) {
+    if (!leader_is_alone(leader) && OBEYS(replica, RULE_JOINOLD)) {
         replica_look_in(replica, LOOK_MS);
         return;
     }

@@ -43,6 +43,17 @@ static HOT struct enqueue_result replicated_enqueue(struct queue *queue,
     return result.is_refused ? (struct enqueue_result){.is_refused = true} : result;
 }
 
+/* Rule 23. A delivery may be from an earlier time as the leader. If the copy was cut since, the message may be back at another
+ * position, where its settle does not find it. */
+static bool was_cut_off(const struct replica *replica, uint64_t position)
+{
+    const struct lane *lane = queue_lane(replica->queue, (uint32_t)(position >> LANE_SHIFT));
+    const struct span *span = lane ? spans_at(&lane->spans, position & LANE_REST) : NULL;
+
+    return (!span || span_sequence(span, position & LANE_REST) >= span->end) &&
+           OBEYS(replica, RULE_NAMED);
+}
+
 static lsn_t replicated_settle(struct queue *queue, uint64_t first, uint64_t count,
                                enum queue_settle_how how)
 {
@@ -51,7 +62,7 @@ static lsn_t replicated_settle(struct queue *queue, uint64_t first, uint64_t cou
     queue_copy_settle(queue, first, count, how);
     if (LIKELY(queue->host->stage->transaction == 0) || queue->state == QUEUE_DELETING)
         return 0;
-    if (replica->leader)
+    if (replica->leader && !was_cut_off(replica, first) && !was_cut_off(replica, first + count - 1))
         return join_round(replica->leader);
     replica->host->events->joined_transaction(replica, 0);
     return 0;

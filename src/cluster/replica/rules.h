@@ -22,13 +22,14 @@ enum replica_rule {
     RULE_FRESH,
     RULE_WAITOLD,
     RULE_JOINOLD,
-    RULE_WHOLE,
+    RULE_NAMED,
     RULE_QMAJ,
     RULE_TOUCH,
     RULE_TOUCHALL,
     RULE_KEYTOO,
     RULE_UNCLALL,
     RULE_UNCLWAIT,
+    RULE_GROWOWN,
     RULE_GROWSENT,
     RULE_HOLES,
     REPLICA_RULES,
@@ -36,9 +37,10 @@ enum replica_rule {
 
 /* Only test builds can break a rule. */
 #ifdef TOKKI_FAULTS
-#define OBEYS(replica, rule) ((replica)->host->broken_rule != (rule))
+#define CAN_BREAK_RULES true
 #else
-#define OBEYS(replica, rule) ((void)(replica), true)
+#define CAN_BREAK_RULES false
 #endif
+#define OBEYS(replica, rule) (!CAN_BREAK_RULES || (replica)->host->broken_rule != (rule))
 
 #endif
