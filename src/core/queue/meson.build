@@ -55,6 +55,7 @@ unit_tests += {
   'core-queue-paging_window': files('paging_window_test.c'),
   'core-queue-pick': files('pick_test.c'),
   'core-queue-set_aside': files('set_aside_test.c'),
+  'core-queue-spans': files('spans_test.c'),
   'core-queue-relocate': files('relocate_test.c'),
   'core-queue-returns': files('returns_test.c'),
 }
