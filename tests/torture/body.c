@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Messages whose bytes follow from their number: small, larger than a record, and in many blocks. */
-#include "torture.h"
+#include "shared.h"
 
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "core/content.h"
 #include "core/record.h"
+#include "storage/chance.h"
+#include "storage/format.h"
 
 #include <string.h>
 
@@ -122,12 +124,12 @@ static uint32_t write_image(uint8_t *at, uint32_t number)
     return (uint32_t)writer_len(&w);
 }
 
-static void make_chain(struct sim_shard *at, struct message *message, uint32_t number)
+static void make_chain(struct queue_host *host, struct message *message, uint32_t number)
 {
     struct message_shared *shared;
     uint64_t done = 0;
 
-    message_share(message, &at->host.descriptors);
+    message_share(message, &host->descriptors);
     shared = message->shared;
     shared->body_bytes = chain_bytes(number);
     shared->chunk_count = chunk_count(number);
@@ -135,26 +137,25 @@ static void make_chain(struct sim_shard *at, struct message *message, uint32_t n
     for (uint32_t i = 0; i < shared->chunk_count; i++) {
         struct message_chunk *chunk = &shared->chunks[i];
         chunk->length = chunk_bytes(number, i);
-        chunk->block = block_new(at->shard, chunk->length);
+        chunk->block = block_new(host->shard, chunk->length);
         for (uint32_t j = 0; j < chunk->length; j++)
             chunk->block->data[j] = octet(number, done + j);
         done += chunk->length;
     }
 }
 
-struct message body_make(struct sim *sim, struct sim_shard *at, uint32_t number, bool is_persistent)
+struct message body_make(struct queue_host *host, uint32_t number, bool is_persistent)
 {
     struct message message = {.names_len = NAMES_LEN};
     uint32_t body = chunk_count(number) > 0 ? 0 : inline_bytes(number);
 
-    (void)sim;
-    message.block = block_new(at->shard, FRAME_AT + MESSAGE_FRAME_OVERHEAD + body + 4);
+    message.block = block_new(host->shard, FRAME_AT + MESSAGE_FRAME_OVERHEAD + body + 4);
     message.length = write_image(message.block->data, number);
     message.body_bytes = body_bytes(number);
     message.flags = is_persistent ? MESSAGE_PERSISTENT : 0;
     if (chunk_count(number) > 0) {
         message.flags |= MESSAGE_CHAINED;
-        make_chain(at, &message, number);
+        make_chain(host, &message, number);
     } else {
         message.flags |= MESSAGE_ONE_FRAME;
     }

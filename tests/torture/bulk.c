@@ -54,7 +54,7 @@ static void publish_burst(struct sim *sim, const struct burst *burst)
         struct message message;
         shard_current = sim->shards[shard].shard;
         message =
-            body_make(sim, &sim->shards[shard], number, !hits(sim, burst->transient_of_60, 60));
+            body_make(&sim->shards[shard].host, number, !hits(sim, burst->transient_of_60, 60));
         message.expires_ms = expiry_of(sim, burst);
         publish_to(sim, shard, &queue, 1, message, number, 0);
     }
@@ -220,7 +220,7 @@ static void fan_out(struct sim *sim)
         if (count == 0)
             return;
         shard_current = sim->shards[shard].shard;
-        publish_to(sim, shard, to, count, body_make(sim, &sim->shards[shard], number, true), number,
+        publish_to(sim, shard, to, count, body_make(&sim->shards[shard].host, number, true), number,
                    0);
     }
     operation_end_turns(sim);

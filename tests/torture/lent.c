@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A disk lent to a log: the log frees what it was given, the history goes on with the disk behind it; and
  * it can be as if the process were killed at some call, with what was written before in the page cache. */
-#include "torture.h"
+#include "shared.h"
 
 #include "base/mem.h"
 

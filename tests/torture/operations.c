@@ -190,7 +190,7 @@ void publish_random(struct sim *sim, uint16_t shard, uint64_t transaction)
     }
     if (count == 0)
         return;
-    message = body_make(sim, &sim->shards[shard], number, !hits(sim, 1, 8));
+    message = body_make(&sim->shards[shard].host, number, !hits(sim, 1, 8));
     if (hits(sim, 1, 8))
         message.expires_ms = sim->now_ms + roll(sim, hits(sim, 1, 2) ? 200 : 4000);
     publish_to(sim, shard, to, count, message, number, transaction);

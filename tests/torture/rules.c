@@ -174,7 +174,7 @@ void on_dead_letter(struct queue *queue, struct message *message, uint64_t posit
         .incarnation = queue->ref.incarnation, .position = position, .from = from->name};
     if (to->queue && to->count < sim->messages_max) {
         struct message copy =
-            body_make(sim, at, live.number, (message->flags & MESSAGE_PERSISTENT) != 0);
+            body_make(&at->host, live.number, (message->flags & MESSAGE_PERSISTENT) != 0);
         publish_to(sim, at->shard->id, &to, 1, copy, live.number, 0);
     }
     letter->last_mail = sim->last_mail;

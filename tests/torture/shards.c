@@ -2,8 +2,6 @@
 /* Shards of the simulated node: what they stage, and the queues on them. */
 #include "torture.h"
 
-#include "base/bug.h"
-#include "base/err.h"
 #include "base/mem.h"
 #include "base/reclaim.h"
 #include "storage/log_internal.h"
@@ -81,24 +79,6 @@ void journal(void *context, const struct catalog_command *command)
 
 /* ---- shards ---- */
 
-static void ignore(struct shard *shard)
-{
-    (void)shard;
-}
-
-static void ignore_mail(struct shard *shard, uint16_t from, const void *entry)
-{
-    (void)shard;
-    (void)from;
-    (void)entry;
-}
-
-static bool no(struct shard *shard)
-{
-    (void)shard;
-    return false;
-}
-
 static void ignore_idle(struct queue *queue)
 {
     (void)queue;
@@ -106,21 +86,16 @@ static void ignore_idle(struct queue *queue)
 
 void open_shards(struct sim *sim)
 {
-    static const struct shard_hooks hooks = {ignore, ignore, ignore_mail, ignore, ignore,
-                                             no,     ignore, ignore,      no};
     static const struct queue_host_events events = {.idle = ignore_idle,
                                                     .loaded = on_loaded,
                                                     .set_aside = on_set_aside,
                                                     .dead_letter = on_dead_letter};
-    int rc = shard_set_new(sim->shard_count, 0, &hooks, &sim->set);
 
-    BUG_ON(rc != 0, "shards: %s", err_text(rc));
+    sim->set = still_shards_new(sim->shard_count, sim->now_ms);
     for (uint16_t i = 0; i < sim->shard_count; i++) {
         struct sim_shard *at = &sim->shards[i];
         at->sim = sim;
         at->shard = sim->set->shards[i];
-        at->shard->now_ms = sim->now_ms;
-        timer_wheel_init(&at->shard->timers, sim->now_ms);
         at->stage = (struct stage){.wall_offset_ms = SIM_WALL_OFFSET};
         at->stage.stream = log_stream(sim->log, i);
         at->slots = 0;
@@ -327,38 +302,18 @@ void queue_end(struct sim *sim, uint8_t name)
     *at = (struct sim_queue){0};
 }
 
-static uint64_t block_bytes(const struct sim *sim)
-{
-    uint64_t bytes = 0;
-
-    for (uint16_t i = 0; i < sim->shard_count; i++)
-        bytes += sim->set->shards[i]->blocks.bytes_in_use;
-    return bytes;
-}
-
 void close_shards(struct sim *sim)
 {
-    uint64_t bytes;
-
     for (uint8_t name = 0; name < SIM_QUEUES; name++)
         if (sim->queues[name].queue)
             queue_end(sim, name);
     catalog_free(sim->catalog);
     reclaim_free(sim->reclaim);
     for (uint16_t i = 0; i < sim->shard_count; i++) {
-        forget_loads(sim, i);
-        CHECK(sim, sim->shards[i].host.messages == 0, "messages are left in no queue");
-        CHECK(sim, queue_host_bytes(&sim->shards[i].host) == 0, "%llu octets are left of queues",
-              (unsigned long long)queue_host_bytes(&sim->shards[i].host));
-        timer_stop(&sim->shards[i].shard->timers, &sim->shards[i].host.relocate_timer);
-        queue_host_fini(&sim->shards[i].host);
+        still_host_fini(sim, &sim->shards[i].host);
         mem_free(sim->shards[i].staged.all);
         sim->shards[i].staged = (struct events){0};
     }
-    shard_set_drain_mail(sim->set);
-    bytes = block_bytes(sim);
-    CHECK(sim, bytes == 0, "%llu octets of messages are never freed", (unsigned long long)bytes);
-    shard_set_free(sim->set);
-    shard_current = NULL;
+    still_shards_free(sim, sim->set);
     sim->set = NULL;
 }

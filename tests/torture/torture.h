@@ -3,6 +3,8 @@
 #ifndef TOKKI_TORTURE_H
 #define TOKKI_TORTURE_H
 
+#include "shared.h"
+
 #include "core/catalog/catalog.h"
 #include "core/queue/lane.h"
 #include "core/queue/consumer.h"
@@ -12,8 +14,6 @@
 
 #define SIM_SHARDS_MAX 3
 #define SIM_QUEUES 6
-/* Lanes of a queue with priorities. */
-#define SIM_LANES 4
 #define SIM_EXCHANGES 3
 #define SIM_KEYS 3
 #define SIM_TRANSACTIONS 4
@@ -157,8 +157,6 @@ void model_settle(struct model *model, const struct found *found);
 
 /* --- The node. --------------------------------------------------------------------------------------- */
 
-struct sim;
-
 /* A message in a queue at run time. */
 struct live_message {
     uint64_t position;
@@ -261,12 +259,6 @@ struct sim_checkpoint {
     uint64_t last_transaction;
 };
 
-/* When the process is killed. */
-struct life_span {
-    uint64_t calls_left; /* that change the disk; 0: no end is planned */
-    bool is_over;
-};
-
 /* The log of what need not survive: another one in each life. */
 struct sim_spill {
     struct disk *disk;     /* of the history: each life empties it */
@@ -339,36 +331,6 @@ struct sim {
     bool wants_checkpoint;
     struct event *catalog_event; /* of the command that is applied */
 };
-
-/* Ends the program: this history is not as it must be. */
-__attribute__((noreturn, format(printf, 2, 3))) void torture_fail(const struct sim *sim,
-                                                                  const char *format, ...);
-#define CHECK(sim, condition, ...)                                                                 \
-    do {                                                                                           \
-        if (!(condition))                                                                          \
-            torture_fail(sim, __VA_ARGS__);                                                        \
-    } while (0)
-
-/* body.c: messages whose bytes follow from their number; those with these bits are small, or of a size that fills
- * segments */
-#define NUMBER_SMALL (1U << 31)
-#define NUMBER_MIDDLE (1U << 30)
-#define NUMBER_BITS (NUMBER_SMALL | NUMBER_MIDDLE)
-struct message body_make(struct sim *sim, struct sim_shard *at, uint32_t number,
-                         bool is_persistent);
-void body_check(const struct sim *sim, const struct message *message, uint32_t number);
-/* The number in its first octets. */
-uint32_t body_number(const struct sim *sim, const struct message *message);
-uint32_t body_bytes(uint32_t number);
-/* Its priority, which may be above that of all lanes. */
-uint8_t body_priority(uint32_t number);
-/* Octets of its records in a log, about. */
-uint64_t body_log_bytes(uint32_t number);
-/* Octets of it in records of at least `record`. */
-uint64_t body_large_bytes(uint32_t number, uint64_t record);
-
-/* lent.c: `disk`, which outlives this one, and `span`. */
-struct disk *disk_lend(struct disk *disk, struct life_span *span);
 
 /* shards.c */
 void open_shards(struct sim *sim);
@@ -465,8 +427,6 @@ void fetched(struct sim *sim);
 /* The host's events. */
 void on_loaded(struct queue *queue);
 void on_set_aside(struct queue *queue, uint32_t count, uint64_t id, int rc);
-/* Nothing is waited for any more, since the log has ended. */
-void forget_loads(struct sim *sim, uint16_t shard);
 
 /* bulk.c: many messages at once. */
 /* A queue that they come to, or that is read to its end. */
@@ -550,7 +510,6 @@ void checkpoint_forget(struct sim *sim);
 /* history.c */
 /* The log's threads. False: the life ends. */
 bool write_some(struct sim *sim);
-void history_run(uint64_t seed, bool is_verbose);
 __attribute__((format(printf, 2, 3))) void say(const struct sim *sim, const char *format, ...);
 /* What all histories so far have seen. */
 struct torture_counts {
