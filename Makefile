@@ -61,10 +61,11 @@ test: ## everything CI runs but lint's builds: unit and wire tests under sanitiz
 test-upgrade: build ## a rolling upgrade of a loaded cluster from the previous commit, or FROM=commit; needs root
 	tools/test-upgrade $(BUILD)/release/tokkimq $(FROM)
 
-torture: ## 30 minutes of seeded histories on a disk that forgets; HISTORIES=n, or ARGS='--seed N --verbose' repeats one
+torture: ## 10,000 seeded histories of replicated queues, then 30 minutes on a disk that forgets; HISTORIES=n, or ARGS='--seed N --verbose' repeats one
 	@tools/install-deps build
 	@$(CONFIGURE) $(BUILD)/release -Dtests=disabled
-	@$(COMPILE) $(BUILD)/release torture
+	@$(COMPILE) $(BUILD)/release torture replication
+	$(if $(ARGS),,$(BUILD)/release/replication --histories $(or $(HISTORIES),10000))
 	$(BUILD)/release/torture $(or $(ARGS),$(if $(HISTORIES),--histories $(HISTORIES),--seconds $(TORTURE_SECONDS)))
 	$(if $(ARGS)$(HISTORIES),,@$(MAKE) --no-print-directory torture-cluster)
 

@@ -139,7 +139,8 @@ foreach folder : [
 endforeach
 subdir('ui')
 torture_sources = files()
-foreach folder : ['tests/fuzz', 'tests/torture', 'tests/simulator', 'bench']
+replication_sources = files()
+foreach folder : ['tests/fuzz', 'tests/torture', 'tests/simulator', 'tests/replication', 'bench']
   if fs.is_file(folder / 'meson.build')
     subdir(folder)
   endif
@@ -223,6 +224,8 @@ else
   executable('cluster-simulator', simulator_sources, include_directories: inc, dependencies: lib_deps,
     link_args: simulator_link_args, build_by_default: false)
   executable('torture', torture_sources, include_directories: inc, dependencies: lib_deps,
+    build_by_default: false)
+  executable('replication', replication_sources, include_directories: inc, dependencies: lib_deps,
     build_by_default: false)
 
   cmocka = dependency('cmocka', required: get_option('tests'))

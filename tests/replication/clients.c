@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Clients use any node that believes it leads, and note all that they are told. */
+#include "sim.h"
+
+#include "base/mem.h"
+
+struct delivery {
+    struct fate *fate;
+    uint64_t position;
+    struct consumer_ref consumer;
+};
+
+struct reply {
+    struct fate *fate;
+    uint64_t round;
+    bool is_settle; /* else a publish */
+};
+
+static void say_of(const struct sim_copy *copy, const char *what, const struct fate *fate)
+{
+    say(copy->node->sim, "q%u n%u %s m%u", copy->of->id, copy->node->id, what,
+        fate->number & ~NUMBER_BITS);
+}
+
+/* ---- replies ---- */
+
+static void await(struct sim_copy *copy, struct fate *fate, uint64_t round, bool is_settle)
+{
+    *RING_PUSH(&copy->replies, struct reply) = (struct reply){fate, round, is_settle};
+}
+
+static void on_committed(struct queue *queue, uint64_t round, bool has_failed)
+{
+    struct sim_copy *copy = copy_of(queue);
+
+    if (!has_failed)
+        check_commit(copy);
+    for (; copy->replies.count > 0; ring_pop(&copy->replies)) {
+        const struct reply *reply = RING_AT(&copy->replies, struct reply, 0);
+        if (reply->round > round)
+            break;
+        say_of(copy,
+               has_failed         ? "refuses"
+               : reply->is_settle ? "confirms the end of"
+                                  : "confirms",
+               reply->fate);
+        if (!has_failed)
+            check_confirm(copy, reply->fate, reply->is_settle);
+    }
+    if (one_in(copy->node->sim, 8))
+        check_copies(copy->node->sim, copy->of);
+}
+
+/* ---- publishing ---- */
+
+static void choose_times(struct sim *sim, struct fate *fate, struct message *message)
+{
+    uint64_t ms = one_in(sim, 8) ? 0 : roll(sim, 10000);
+    uint64_t earliest_ms = sim->now_ms + ms * 4 / 5;
+
+    message->expires_ms = shard_current->now_ms + ms;
+    if (ms > 0 && one_in(sim, 2)) {
+        message->flags |= MESSAGE_DELAYED;
+        fate->due_ms = earliest_ms;
+    } else {
+        fate->expires_ms = earliest_ms;
+    }
+}
+
+static const struct lane *lane_for(struct queue *queue, const struct message *message,
+                                   uint32_t number)
+{
+    if ((message->flags & MESSAGE_DELAYED) && queue->lane_count == 1)
+        return classic_delay_lane(classic_of(queue));
+    return queue_lane(queue, MIN((uint32_t)body_priority(number), queue->lane_count - 1));
+}
+
+static void enqueue(struct sim_copy *copy, struct fate *fate, const struct message *message)
+{
+    const struct lane *lane = lane_for(copy->queue, message, fate->number);
+    uint64_t position = lane->entries.tail;
+    struct enqueue_result result = queue_enqueue(copy->queue, message);
+
+    if (lane->entries.tail > position)
+        check_name(copy, lane, position, fate);
+    /* With a time to live of 0 it may be delivered at once. No log has it then, as in any queue. */
+    fate->may_go |= fate->deliveries > 0;
+    if (!result.is_refused && copy->queue->copy)
+        await(copy, fate, result.lsn, false);
+}
+
+void client_publish(struct sim_copy *copy, uint32_t size)
+{
+    struct sim *sim = copy->node->sim;
+    struct sim_queue *of = copy->of;
+    bool is_persistent = !of->has_transients || !one_in(sim, 3);
+    struct fate *fate = &of->fates[++of->count];
+    struct message message = body_make(&copy->node->queues, of->count | size, is_persistent);
+
+    BUG_ON(of->count == MESSAGES_MAX, "too many messages");
+    *fate = (struct fate){.number = of->count | size,
+                          .published_ms = sim->now_ms,
+                          .is_kept = is_persistent && of->settings.durable};
+    if (of->has_times && one_in(sim, 4))
+        choose_times(sim, fate, &message);
+    say_of(copy, fate->is_kept ? "takes" : "takes transient", fate);
+    enqueue(copy, fate, &message);
+}
+
+/* ---- consuming ---- */
+
+static void take(struct sim_copy *copy, const struct message *message, struct delivery delivery,
+                 bool no_ack)
+{
+    delivery.fate = fate_of(copy, message);
+    say_of(copy, no_ack ? "delivers and drops" : "delivers", delivery.fate);
+    check_delivery(copy, delivery.fate, message->flags & MESSAGE_REDELIVERED);
+    if (no_ack)
+        delivery.fate->may_go = true;
+    else
+        *RING_PUSH(&copy->deliveries, struct delivery) = delivery;
+}
+
+static void on_deliver(struct consumer *consumer, struct message *message, uint64_t position)
+{
+    take(consumer->owner.context, message,
+         (struct delivery){.position = position, .consumer = consumer->ref}, consumer->no_ack);
+}
+
+static void on_cancelled(struct consumer *consumer)
+{
+    ((struct sim_copy *)consumer->owner.context)->consumer = NULL;
+}
+
+void client_consume(struct sim_copy *copy, uint32_t prefetch, bool no_ack)
+{
+    static const struct consumer_events events = {.deliver = on_deliver, .cancelled = on_cancelled};
+    static const uint8_t gate = 0;
+    const struct consumer_settings settings = {.events = &events,
+                                               .owner.context = copy,
+                                               .gate = &gate,
+                                               .window = CONSUMER_NO_WINDOW,
+                                               .prefetch = prefetch,
+                                               .no_ack = no_ack};
+
+    if (!copy->consumer && copy_leads(copy))
+        CHECK(copy->node->sim, consumer_add(copy->queue, &settings, &copy->consumer) == 0,
+              "a consumer is refused");
+}
+
+void client_cancel(struct sim_copy *copy)
+{
+    if (copy->consumer)
+        consumer_cancel(copy->consumer);
+    copy->consumer = NULL;
+}
+
+void client_get(struct sim_copy *copy, bool no_ack)
+{
+    struct delivery delivery = {0};
+    struct message message;
+
+    if (!queue_serves(copy->queue) ||
+        queue_get(copy->queue, no_ack, &message, &delivery.position) != QUEUE_GOT_MESSAGE)
+        return;
+    take(copy, &message, delivery, no_ack);
+    message_unref(shard_current, &copy->node->queues.descriptors, &message);
+}
+
+/* ---- settling ---- */
+
+static struct delivery take_oldest(struct ring *deliveries)
+{
+    struct delivery delivery = *RING_AT(deliveries, struct delivery, 0);
+
+    ring_pop(deliveries);
+    return delivery;
+}
+
+static bool ends_message(const struct queue_effective *rules, const struct fate *fate,
+                         enum queue_settle_how how)
+{
+    if (how == QUEUE_SETTLE_ACK || how == QUEUE_SETTLE_DEAD)
+        return true;
+    return !rules->dead_letter_exchange.data &&
+           (how == QUEUE_SETTLE_REJECT || fate->deliveries > rules->delivery_limit);
+}
+
+static void settle(struct sim_copy *copy, struct delivery delivery, enum queue_settle_how how)
+{
+    bool ends = copy_leads(copy) && ends_message(&copy->of->settings.effective, delivery.fate, how);
+    uint64_t round = queue_settle(copy->queue, delivery.position, 1, how,
+                                  consumer_find(&copy->node->queues, delivery.consumer));
+
+    say_of(copy, ends ? "settles" : "gets back", delivery.fate);
+    delivery.fate->may_go |= ends;
+    if (round != 0)
+        await(copy, delivery.fate, round, true);
+}
+
+void client_settle(struct sim_copy *copy, uint64_t count, enum queue_settle_how how)
+{
+    while (count-- > 0 && copy->deliveries.count > 0)
+        settle(copy, take_oldest(&copy->deliveries), how);
+}
+
+void client_commit(struct sim_copy *copy, uint64_t count)
+{
+    struct stage *stage = &copy->node->stage;
+    uint64_t transaction = ++copy->node->sim->last_transaction;
+
+    stage->transaction = transaction;
+    stage->in_transaction = false;
+    client_settle(copy, count, QUEUE_SETTLE_ACK);
+    stage->transaction = 0;
+    if (!stage->in_transaction)
+        return;
+    (void)stage_submit(stage, true);
+    (void)stage_commit(stage, transaction);
+}
+
+void client_put_off(struct sim_copy *copy)
+{
+    if (copy->deliveries.count > 0) {
+        struct delivery delivery = take_oldest(&copy->deliveries);
+        *RING_PUSH(&copy->deliveries, struct delivery) = delivery;
+    }
+}
+
+void client_purge(struct sim_copy *copy)
+{
+    struct content before;
+    struct content after;
+    lsn_t round;
+
+    if (!queue_serves(copy->queue))
+        return;
+    copy_read(copy, &before);
+    (void)queue_purge(copy->queue, &round);
+    copy_read(copy, &after);
+    for (uint32_t i = 1; i <= copy->of->count; i++) {
+        if (before.has[i] == after.has[i])
+            continue;
+        say_of(copy, "purges", &copy->of->fates[i]);
+        copy->of->fates[i].may_go = true;
+        await(copy, &copy->of->fates[i], round, true);
+    }
+}
+
+/* ---- dead letters ---- */
+
+static void on_dead_letter(struct queue *queue, struct message *message, uint64_t position,
+                           enum queue_death reason)
+{
+    struct sim_copy *copy = copy_of(queue);
+    struct fate *fate = fate_of(copy, message);
+
+    (void)reason;
+    totals.letters++;
+    say_of(copy, "gives up", fate);
+    *RING_PUSH(&copy->letters, struct delivery) =
+        (struct delivery){.fate = fate, .position = position};
+}
+
+void client_bury_letters(struct sim_copy *copy)
+{
+    while (copy->letters.count > 0)
+        settle(copy, take_oldest(&copy->letters), QUEUE_SETTLE_DEAD);
+}
+
+/* ---- the rest ---- */
+
+static void on_set_aside(struct queue *queue, uint32_t count, uint64_t id, int rc)
+{
+    torture_fail(copy_of(queue)->node->sim,
+                 "q%u n%u cannot read %u messages: record %llx, error %d", queue->ref.slot,
+                 copy_of(queue)->node->id, count, U(id), rc);
+}
+
+/* No queue is deleted when it is idle, and no get waits. */
+const struct queue_host_events client_events = {
+    .set_aside = on_set_aside, .dead_letter = on_dead_letter, .committed = on_committed};
+
+void clients_vanish(struct sim_copy *copy)
+{
+    struct queue_host *host = &copy->node->queues;
+
+    client_cancel(copy);
+    while (copy->deliveries.count > 0) {
+        struct consumer *consumer = consumer_find(host, take_oldest(&copy->deliveries).consumer);
+        if (consumer)
+            consumer_settled(host, consumer, 1);
+    }
+    mem_free(copy->deliveries.items);
+    mem_free(copy->letters.items);
+    mem_free(copy->replies.items);
+}

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A script for each rule: it passes, and without that rule it breaks an invariant. */
+#include "sim.h"
+
+#include "base/log.h"
+
+#include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+struct scenario {
+    const char *name;
+    int rule;
+    const char *breaks; /* the failure without the rule begins so */
+    const char *script;
+};
+
+#define RULE(name) #name, RULE_##name
+
+static const struct scenario scenarios[] = {
+    /* A candidate is taken out of the set while its proposal is on the way. */
+    {RULE(REV), "(a)", "synced 012; mute 1, block 1 0; block 0 1; publish 0; heal 1"},
+    /* The old leader greets a member that has just started. */
+    {RULE(READ1ST), "(a)",
+     "synced 012; deafen 0, mute 0, block 0 12, block 12 0; wait 3000; publish 1; pause 1, kill 2, "
+     "heal 2, mute 2; free 0 2; wait 500"},
+    /* The old leader greets a member of the new one. */
+    {RULE(REFUSE), "(a)",
+     "synced 012; deafen 0, mute 0, block 0 12, block 12 0; wait 3000; publish 1; free 0 2; wait "
+     "500"},
+    /* The only member that runs has a new disk. */
+    {RULE(STOREID), "(a)", "synced 01; publish 0; kill 0, wipe 1, heal 1; wait 3000"},
+    /* A member in sync is greeted again. */
+    {RULE(CUTASK), "(a)", "synced 01; publish 0; reset 0 1"},
+    /* An ACK from before sync_queue comes when the older messages are on the way. */
+    {RULE(MATCHED), "(a)",
+     "synced 0 manual; publish 0; stall 1, add 0 1; hold-answers 0 1, sync 0; free 0 1, hold 0 1; "
+     "heal 1"},
+    /* The follower dies before its disk has the message. */
+    {RULE(SYNCACK), "(a)", "synced 01; stall 1, publish 0; kill 01, heal 1"},
+    /* The leader does. */
+    {RULE(SYNCOWN), "(a)", "synced 01; stall 0, publish 0; kill 01, heal 0"},
+    /* Two leaders have given one sequence to different messages. */
+    {RULE(CUTEPOCH), "(a)",
+     "synced 01; mute 0, block 0 1; publish 0; kill 0; publish 1; heal 0, free 0 1"},
+    /* A member is cut off while it joins. */
+    {RULE(JOINNEED), "(a)",
+     "synced 01; block 0 1; mute 0, free 0 1; wait 300; block 0 1; publish 0; heal 0"},
+    /* The agreement does not answer when a member should leave. */
+    {RULE(SHRWAIT), "(a)", "synced 01; mute 0, block 0 1; publish 0"},
+    /* A proposal wins after a long silence. */
+    {RULE(UNKNOWN), "(a)",
+     "synced 01; block 0 1; mute 0, free 0 1; wait 300; block 0 1; wait 6000; publish 0; heal 0"},
+    /* A member acknowledges a round, and a later one is committed. */
+    {RULE(CAUGHT), "(a)",
+     "synced 01; block 0 1; publish 0; stall 1, free 0 1; wait 100; hold 0 1, publish 0; heal 1"},
+    /* A member comes back before the new leader has committed anything. */
+    {RULE(INHERIT), "(a)",
+     "synced 0123; block 01 2; publish 0; stall 3, publish 0; kill 0; free 1 2; wait 300"},
+    /* The leader restarts without a message that its follower has. */
+    {RULE(INC), "(b)", "synced 01; stall 0, publish 0; mute 1, kill 0, heal 0; publish 0"},
+    /* The old leader hears nothing, and gets a consumer much later. */
+    {RULE(FRESH), "(e)",
+     "synced 01; publish 0, consume 0; cancel 0, requeue 0; deafen 0, hold-answers 0 1, block 1 0; "
+     "wait 3000; consume 1; commit 1; consume 0"},
+    /* It gets one within a second. */
+    {RULE(WAITOLD), "(e)",
+     "synced 01; publish 0, consume 0; cancel 0, requeue 0; deafen 0, hold-answers 0 1, block 1 0; "
+     "consume 1; commit 1; consume 0"},
+    /* The same, and the policy does not want the old leader as a member. */
+    {RULE(JOINOLD), "(e)",
+     "synced 01; publish 0, consume 0; cancel 0, requeue 0; remove 1 0, deafen 0, hold-answers 0 "
+     "1, block 1 0; consume 1; commit 1; consume 0"},
+    /* A consumer acknowledges when the copy was thrown away, filled again and leads again. */
+    {RULE(NAMED), "(e)",
+     "synced 01; publish 0, consume 0; hand-over 0 1; wait 1000; remove 1 0; add 1 0; hand-over 1 "
+     "0; wait 1000; commit 0; consume 0"},
+    /* A mirror lacks a message because it came later. */
+    {RULE(HOLES), "(a)",
+     "synced 0 manual; publish 0; add 0 1; publish 0; kill 0, heal 0; wait 3000"},
+    /* The leader loses both followers, and then dies. */
+    {RULE(QMAJ), "(d)", "quorum 012; block 0 12; publish 0; kill 0"},
+    /* A leader is cut off from everybody, and its mirror claims the queue. */
+    {RULE(TOUCH), "(a)", "always 01; block 0 1; deafen 0, block 1 0; wait 7000; publish 0"},
+    /* The same with two copies in sync. */
+    {RULE(TOUCHALL), "(a)", "always 012; block 01 2; deafen 01, block 2 01; wait 7000; publish 0"},
+    /* The same, and a proof overtakes the groups that were agreed before it. */
+    {RULE(REGTOO), "(a)", "always 01; block 0 1; deafen 0, block 1 0; wait 7000; publish 0"},
+    /* The leader sees the claim, and cannot take it away. */
+    {RULE(KEYTOO), "(a)",
+     "always 01; block 0 1; ignore 0, block 1 0; wait 4000; publish 0; deafen 0; wait 1200; "
+     "publish 0"},
+    /* A copy in sync runs, but is slow to ask for the lead. */
+    {RULE(UNCLALL), "(a)", "always 012; block 01 2; publish 0; mute 1, kill 0; wait 7000"},
+    /* The leader has a young proof when the claim is made. */
+    {RULE(UNCLWAIT), "(a)",
+     "always 01; block 0 1; publish 0; deafen 0, block 1 0; wait 600; publish 0"},
+    /* The leader takes the claim away, and the mirror does not learn of it. */
+    {RULE(GEN), "(a)",
+     "always 01; block 0 1; deafen 0, block 1 0; deafen 1, heal 0; publish 0; wait 6000"},
+    /* A follower is asked to add a member, which then claims the queue. */
+    {RULE(GROWOWN), "(a)",
+     "always 012; deafen 1, remove 0 1; block 02 1; deafen 0, add 2 1; deafen 2, block 1 02, heal "
+     "1; wait 7000; publish 0"},
+    /* The leader adds it, and never hears the outcome. */
+    {RULE(GROWSENT), "(a)",
+     "always 01; deafen 1, remove 0 1; deafen 0, add 0 1; block 0 1, block 1 0, heal 1; wait 7000; "
+     "publish 0"},
+
+    /* The mirror that has made a claim restarts, and another one must replace the claim. */
+    {"left-claim",
+     .script = "always 012; block 0 12; mute 2, kill 0; kill 1, heal 1; wait 1000; heal 2"},
+    /* The leader is back before the agreement has heard that a claim is to win. */
+    {"late-claim", .script = "always 01; block 0 1; publish 0; deafen 0, block 1 0; ignore 1; wait "
+                             "6000; free 1 0, heal 1; wait 6000"},
+    /* A damaged copy starts before the whole one. */
+    {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
+    /* More than a window waits for a slow member and for one that catches up from the disk. */
+    {"window",
+     .script = "quorum 012; kill 2, stall 1, flood 0; heal 1; wait 500; kill 01, heal 012"},
+};
+
+static void run(const struct scenario *scenario, bool breaks_rule, bool is_verbose)
+{
+    struct sim *sim = sim_new(1, is_verbose);
+
+    sim->scenario = scenario->name;
+    if (breaks_rule) {
+        sim->broken_rule = scenario->rule;
+        sim->expected_failure = scenario->breaks;
+    }
+    script_run(sim, scenario->script);
+    ending_run(sim);
+    CHECK(sim, !breaks_rule, "NOTHING BREAKS");
+    sim_free(sim);
+}
+
+/* A failure ends the process, so it gets one of its own. */
+static bool goes_red(const struct scenario *scenario, bool is_verbose)
+{
+    int status = 0;
+    pid_t child;
+
+    fflush(stdout);
+    if ((child = fork()) == 0)
+        run(scenario, true, is_verbose);
+    return child > 0 && waitpid(child, &status, 0) == child && status == 0;
+}
+
+static bool has_scenario(int rule)
+{
+    for (size_t i = 0; i < ARRAY_LEN(scenarios); i++)
+        if (scenarios[i].rule == rule)
+            return true;
+    return false;
+}
+
+int scenarios_run(const char *name)
+{
+    unsigned passed = 0;
+    unsigned failed = 0;
+    unsigned skipped = 0;
+
+    log_set_level((enum log_level)(LOG_ERROR + 1));
+    for (int rule = RULE_NONE + 1; rule < ALL_RULES; rule++)
+        BUG_ON(!has_scenario(rule), "rule %d has no scenario", rule);
+    for (const struct scenario *at = scenarios; at < scenarios + ARRAY_LEN(scenarios); at++) {
+        if (name && strcmp(name, at->name) != 0)
+            continue;
+        run(at, false, name != NULL);
+        if (at->rule != RULE_NONE && !CAN_BREAK_RULES)
+            skipped++;
+        else if (at->rule == RULE_NONE || goes_red(at, name != NULL))
+            passed++;
+        else
+            failed++;
+    }
+    printf("%u passed, %u failed, %u skipped\n", passed, failed, skipped);
+    return failed > 0 || passed + skipped == 0;
+}

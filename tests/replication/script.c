@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plays a script on four nodes and one queue. README.md has the words. */
+#include "sim.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PAUSE_MS 150U
+#define FOUNDING_MS 3000U
+/* With bodies of any size, more than the window of a feed. */
+#define FLOOD 2000U
+
+static bool is(const char *word, const char *other)
+{
+    return strcmp(word, other) == 0;
+}
+
+/* -1: it is none of them. */
+static int find_word(const char *word, const char *const *words)
+{
+    for (int i = 0; words[i]; i++)
+        if (is(word, words[i]))
+            return i;
+    return -1;
+}
+
+static bool found_queue(struct sim *sim, const char *verb, const char *members, const char *option)
+{
+    int mode = find_word(verb, (const char *[]){"quorum", "synced", "always", NULL});
+    struct sim_queue *queue;
+
+    if (mode < 0)
+        return false;
+    queue = sim_add_queue(sim, (enum queue_mode)mode);
+    queue->policy.syncs_by_itself = !is(option, "manual");
+    queue->settings.durable = !is(option, "transient");
+    for (queue->wanted = 0; *members; members++)
+        queue->wanted |= 1U << (*members - '0');
+    sim_wait(sim, FOUNDING_MS);
+    return true;
+}
+
+/* To the next start it looks as if the records of all messages were unreadable. */
+static void damage(struct sim_node *node)
+{
+    struct lane *lane = queue_lane(node->copies[0].queue, 0);
+
+    node->was_damaged = node_enter(node);
+    lane_copy_edit(lane, &(struct lane_edit){LANE_DROPPED, 0, lane->entries.tail, 0});
+}
+
+static bool change_node(struct sim_node *node, const char *verb)
+{
+    int fault = find_word(
+        verb, (const char *[]){"down", "pause", "stall", "deafen", "mute", "ignore", NULL});
+    int end = find_word(verb, (const char *[]){"kill", "unplug", "wipe", "stop", NULL});
+
+    if (end >= 0) {
+        node_end(node, (enum node_end)end);
+        fault = NODE_DOWN;
+    }
+    if (fault >= 0)
+        node->until_ms[fault] = FOR_EVER;
+    else if (is(verb, "heal"))
+        memset(node->until_ms, 0, sizeof node->until_ms);
+    else if (is(verb, "damage"))
+        damage(node);
+    else if (is(verb, "forget"))
+        agreement_forget(node);
+    else
+        return false;
+    return true;
+}
+
+static bool change_link(struct sim_link *link, const char *verb)
+{
+    if (is(verb, "block"))
+        link->blocked_until_ms = FOR_EVER;
+    else if (is(verb, "hold"))
+        link->forth.held_until_ms = FOR_EVER;
+    else if (is(verb, "hold-answers"))
+        link->back.held_until_ms = FOR_EVER;
+    else if (is(verb, "free"))
+        link->blocked_until_ms = link->forth.held_until_ms = link->back.held_until_ms = 0;
+    else if (is(verb, "reset"))
+        link->is_open = false;
+    else
+        return false;
+    return true;
+}
+
+static bool act_as_operator(struct sim_copy *copy, const char *verb, uint32_t other)
+{
+    struct replica *replica = replica_of(copy->queue);
+
+    if (is(verb, "add")) {
+        copy->of->wanted |= 1U << other;
+        (void)replica_add_member(replica, other);
+    } else if (is(verb, "remove")) {
+        copy->of->wanted &= ~(1U << other);
+        (void)replica_remove_member(replica, other);
+    } else if (is(verb, "hand-over")) {
+        (void)replica_hand_over(replica, other);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static bool act_as_client(struct sim_copy *copy, const char *verb)
+{
+    if (is(verb, "publish"))
+        client_publish(copy, NUMBER_SMALL);
+    else if (is(verb, "flood"))
+        for (uint32_t i = 0; i < FLOOD; i++)
+            client_publish(copy, 0);
+    else if (is(verb, "consume"))
+        client_consume(copy, 1, false);
+    else if (is(verb, "cancel"))
+        client_cancel(copy);
+    else if (is(verb, "requeue"))
+        client_settle(copy, 1, QUEUE_SETTLE_REQUEUE);
+    else if (is(verb, "commit"))
+        client_commit(copy, 1);
+    else if (is(verb, "sync"))
+        (void)replica_sync(replica_of(copy->queue), true);
+    else
+        return false;
+    return true;
+}
+
+static bool act(struct sim_node *node, const char *verb, const char *others)
+{
+    struct sim_copy *copy = &node->copies[0];
+    bool has_queue = node_enter(node) && copy->queue;
+
+    if (!*others)
+        return change_node(node, verb) || (has_queue && act_as_client(copy, verb));
+    for (; *others; others++) {
+        uint32_t other = (uint32_t)(*others - '0');
+        if (!change_link(&node->sim->links[node->id][other], verb) &&
+            !(has_queue && act_as_operator(copy, verb, other)))
+            return false;
+    }
+    return true;
+}
+
+static void play(struct sim *sim, const char *step)
+{
+    char verb[16] = "";
+    char nodes[16] = "";
+    char others[16] = "";
+
+    (void)sscanf(step, " %15[a-z-] %15[0-9] %15[0-9a-z]", verb, nodes, others);
+    say(sim, "-- %s %s %s", verb, nodes, others);
+    if (is(verb, "wait"))
+        sim_wait(sim, strtoull(nodes, NULL, 10));
+    else if (!found_queue(sim, verb, nodes, others))
+        for (const char *node = nodes; *node; node++)
+            BUG_ON(!act(&sim->nodes[*node - '0'], verb, others), "cannot play: %s", step);
+}
+
+void script_run(struct sim *sim, const char *script)
+{
+    sim->node_count = 4;
+    sim->is_calm = true;
+    do {
+        play(sim, script);
+        script += strcspn(script, ",;");
+        if (*script != ',')
+            sim_wait(sim, PAUSE_MS);
+    } while (*script++);
+}

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A cluster in one thread: real replicas, queues and logs; simulated links, disks, clocks and agreement. */
+#ifndef TOKKI_TESTS_REPLICATION_SIM_H
+#define TOKKI_TESTS_REPLICATION_SIM_H
+
+#include "../torture/shared.h"
+
+#include "cluster/replica/replica.h"
+#include "core/queue/consumer.h"
+#include "storage/chance.h"
+
+#define NODES_MAX 5U
+#define QUEUES_MAX 3U
+#define MESSAGES_MAX 4096U /* of one queue */
+#define FOR_EVER UINT64_MAX
+
+/* The rules that the agreement keeps. They go on from enum replica_rule. */
+enum { RULE_REV = REPLICA_RULES, RULE_REGTOO, RULE_GEN, ALL_RULES };
+
+/* ---- what clients know ---- */
+
+struct fate {
+    uint32_t number; /* its index, with NUMBER_BITS */
+    uint32_t epoch;  /* of the leader that took it */
+    uint32_t rival;  /* an earlier message with the same lane and sequence; 0: none */
+    uint32_t deliveries;
+    uint64_t published_ms;
+    uint64_t expires_ms; /* the earliest that a fast clock allows; 0: never */
+    uint64_t due_ms;     /* the same of its delay */
+    bool is_kept;        /* it outlives a restart */
+    bool is_founders;    /* it came before the queue had a group */
+    bool is_confirmed;
+    bool may_go;     /* a copy has a reason not to have it */
+    bool is_settled; /* and a client was told so */
+    bool needs_flag;
+};
+
+enum queue_mode { MODE_QUORUM, MODE_SYNCED, MODE_ALWAYS, QUEUE_MODES };
+
+struct sim_queue {
+    uint32_t id;
+    enum queue_mode mode;
+    struct queue_settings settings;
+    struct replica_policy policy;
+    uint32_t home;   /* the node that founds it */
+    uint32_t wanted; /* the nodes of its policy, a bit for each */
+    bool was_alone;  /* it gets its policy when it has messages */
+    bool has_transients;
+    bool has_times; /* some messages expire, some are delayed */
+
+    struct replica_group group; /* as agreed */
+    uint32_t claimed_epoch;     /* the last that began with a claim */
+    bool awaits_winner;         /* what that has kept is known with its first commit */
+    bool had_majority;          /* in sync, at some time */
+    bool is_deleted;
+    bool was_sync_cancelled;
+    uint32_t newest_confirmed;
+    uint32_t count_before_goal; /* ending.c */
+    uint32_t count;
+    struct fate fates[MESSAGES_MAX];               /* from 1 on */
+    uint32_t by_sequence[SIM_LANES][MESSAGES_MAX]; /* the newest of the rivals */
+};
+
+/* Which messages a copy has, by their index. */
+struct content {
+    bool has[MESSAGES_MAX];
+    uint8_t returns[MESSAGES_MAX];
+};
+
+/* ---- nodes ---- */
+
+/* A queue on one node, and its clients there. */
+struct sim_copy {
+    struct sim_node *node;
+    struct sim_queue *of;
+    struct queue *queue; /* NULL: the node does not run, or does not know the queue */
+    struct consumer *consumer;
+    struct ring deliveries; /* clients.c: not settled yet */
+    struct ring letters;    /* dead letters that are not safe yet */
+    struct ring replies;    /* that wait for a commit */
+};
+
+enum node_fault {
+    NODE_DOWN,
+    NODE_PAUSED,
+    NODE_STALLED, /* its disk */
+    NODE_DEAF,    /* it does not follow the agreement */
+    NODE_MUTE,    /* its proposals wait */
+    NODE_IGNORED, /* its proposals of groups are lost */
+    NODE_FAULTS,
+};
+
+enum node_end { END_KILL, END_POWER_CUT, END_WIPE, END_STOP };
+
+struct sim_node {
+    struct sim *sim;
+    uint32_t id;
+    uint64_t until_ms[NODE_FAULTS];
+    uint64_t clock_percent;
+    struct disk *disk;
+    struct life_span span;
+    bool is_silent; /* the machine is off: nothing refuses connections */
+    bool was_wiped;
+    bool was_damaged; /* it starts with --recover */
+    bool is_forgotten;
+
+    /* Of the present run. */
+    struct log *log; /* NULL: there is none */
+    uint64_t started_ms;
+    uint64_t stop_ms; /* it is leaving, and stops then at the latest */
+    uint64_t write_ms;
+    struct shard_set *set;
+    struct stage stage;
+    struct queue_host queues;
+    struct replica_host replicas;
+    struct sim_copy copies[QUEUES_MAX];
+    uint32_t applied;   /* entries of the agreement */
+    uint32_t forgotten; /* nodes, a bit for each */
+    struct {
+        bool is_wanted;
+        bool is_writing;
+        struct log_checkpoint *open;
+        struct log_gather gather;
+        struct queue_walk walk;
+    } checkpoint;
+};
+
+/* ---- between nodes ---- */
+
+struct wire {
+    struct ring packets;
+    uint64_t held_until_ms;
+};
+
+/* The connection that one node has made to another. */
+struct sim_link {
+    struct wire forth;
+    struct wire back;
+    bool is_open;
+    enum peer_reach reach; /* what its maker was told */
+    uint64_t heard_ms;
+    uint64_t dial_ms;
+    uint64_t blocked_until_ms;
+};
+
+/* Owner: who runs the history. Freed by: sim_free. */
+struct sim {
+    uint64_t seed;
+    const char *scenario; /* NULL: chance decides */
+    int broken_rule;
+    const char *expected_failure; /* with that */
+    bool is_verbose;
+    bool is_calm; /* nothing is late or lost by chance */
+    struct chance chance;
+    uint64_t now_ms; /* true time */
+    uint64_t slowness_ms;
+    uint64_t last_transaction;
+    uint32_t node_count;
+    uint32_t queue_count;
+    struct sim_node nodes[NODES_MAX];
+    struct sim_link links[NODES_MAX][NODES_MAX];
+    struct sim_queue queues[QUEUES_MAX];
+    struct ring proposals; /* agreement.c */
+    struct ring agreed;
+};
+
+struct totals {
+    uint64_t seconds, starts, checkpoints, groups, elections, handovers, claims;
+    uint64_t confirms, deliveries, redeliveries, settles, letters, loads;
+};
+extern struct totals totals;
+
+static inline uint64_t roll(struct sim *sim, uint64_t sides)
+{
+    return chance_below(&sim->chance, sides);
+}
+
+static inline bool one_in(struct sim *sim, uint64_t sides)
+{
+    return roll(sim, sides) == 0;
+}
+
+static inline bool node_is(const struct sim_node *node, enum node_fault fault)
+{
+    return node->sim->now_ms < node->until_ms[fault];
+}
+
+static inline struct sim_copy *copy_of(const struct queue *queue)
+{
+    return &CONTAINER_OF(queue->host, struct sim_node, queues)->copies[queue->ref.slot];
+}
+
+static inline struct sim_node *node_of(struct replica_host *host)
+{
+    return CONTAINER_OF(host, struct sim_node, replicas);
+}
+
+static inline bool copy_leads(const struct sim_copy *copy)
+{
+    return copy->queue && copy->queue->state == QUEUE_LIVE;
+}
+
+/* sim.c */
+struct sim *sim_new(uint64_t seed, bool is_verbose);
+void sim_free(struct sim *sim);
+struct sim_queue *sim_add_queue(struct sim *sim, enum queue_mode mode);
+/* Some milliseconds pass, and each node has a turn. */
+void sim_step(struct sim *sim);
+void sim_wait(struct sim *sim, uint64_t ms);
+/* When does something arrive that is sent now? */
+uint64_t sim_soon(struct sim *sim);
+__attribute__((format(printf, 2, 3))) void say(const struct sim *sim, const char *format, ...);
+void say_group(const struct sim *sim, const char *what, uint32_t queue,
+               const struct replica_group *group);
+
+/* node.c */
+/* Before any call into its code. False: it does not run now. */
+bool node_enter(struct sim_node *node);
+void node_turn(struct sim_node *node);
+void node_end(struct sim_node *node, enum node_end how);
+/* It hands its queues over, and then stops. */
+void node_leave(struct sim_node *node);
+
+/* copies.c */
+struct recovery;
+void copies_open(struct sim_node *node, const struct recovery *recovery);
+void copy_set_group(struct sim_copy *copy, const struct replica_group *group);
+void copy_close(struct sim_copy *copy);
+
+/* network.c */
+void network_send(struct replica_host *host, uint32_t to, const struct replica_note *note,
+                  struct message *message);
+/* The node reads its links, and makes new ones. */
+void network_turn(struct sim_node *node);
+void network_drop_node(struct sim_node *node);
+
+/* agreement.c */
+void agreement_propose(struct replica *replica, const struct replica_group *group);
+void agreement_ask_proof(struct replica_host *host);
+void agreement_forget(struct sim_node *node);
+void agreement_step(struct sim *sim);
+void agreement_follow(struct sim_node *node);
+
+/* clients.c: after node_enter. */
+extern const struct queue_host_events client_events;
+/* `size`: NUMBER_BITS. */
+void client_publish(struct sim_copy *copy, uint32_t size);
+void client_get(struct sim_copy *copy, bool no_ack);
+void client_consume(struct sim_copy *copy, uint32_t prefetch, bool no_ack);
+void client_cancel(struct sim_copy *copy);
+/* Of the oldest `count` deliveries. */
+void client_settle(struct sim_copy *copy, uint64_t count, enum queue_settle_how how);
+/* Acknowledge them in a transaction. */
+void client_commit(struct sim_copy *copy, uint64_t count);
+/* The oldest delivery is settled last. */
+void client_put_off(struct sim_copy *copy);
+void client_bury_letters(struct sim_copy *copy);
+void client_purge(struct sim_copy *copy);
+void clients_vanish(struct sim_copy *copy);
+
+/* checks.c */
+struct fate *fate_of(const struct sim_copy *copy, const struct message *message);
+void check_name(const struct sim_copy *copy, const struct lane *lane, uint64_t position,
+                struct fate *fate);
+void copy_read(const struct sim_copy *copy, struct content *out);
+/* Does it run, with the copy that the agreed group names? */
+bool copy_is_in_sync(const struct sim_copy *copy);
+void check_copies(struct sim *sim, struct sim_queue *queue);
+void check_commit(const struct sim_copy *copy);
+void check_confirm(const struct sim_copy *copy, struct fate *fate, bool is_settle);
+void check_delivery(const struct sim_copy *copy, struct fate *fate, bool is_flagged);
+void check_proposal(const struct sim_copy *copy, const struct replica_group *next);
+/* Does `next` give the lead to a copy that is not in sync? */
+bool wins_by_claim(const struct replica_group *group, const struct replica_group *next);
+
+/* ending.c: all faults end, and the cluster must recover. */
+void ending_run(struct sim *sim);
+
+/* script.c, scenarios.c */
+void script_run(struct sim *sim, const char *script);
+/* `name` NULL: all. Returns the exit code. */
+int scenarios_run(const char *name);
+
+#endif
