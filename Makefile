@@ -72,7 +72,7 @@ torture: ## 10,000 seeded histories of replicated queues, then 30 minutes on a d
 torture-cluster: build ## the last part of torture: CLUSTERS=10000 simulated ones, then FAULT_SECONDS=600 of faults on real nodes, as root
 	@$(COMPILE) $(BUILD)/release cluster-simulator
 	$(BUILD)/release/cluster-simulator $$(date +%s)00000 $(or $(CLUSTERS),10000)
-	TOKKI_FAULT_SECONDS=$(or $(FAULT_SECONDS),600) TOKKI_TEST_PATIENCE=30 tests/run --bin $(BUILD)/release/tokkimq --suite cluster --slow 1000 -v 02-life 30-faults
+	TOKKI_FAULT_ROUNDS=100 TOKKI_FAULT_SECONDS=$(or $(FAULT_SECONDS),600) TOKKI_TEST_PATIENCE=30 tests/run --bin $(BUILD)/release/tokkimq --suite cluster --slow 1000 -v 02-life 30-faults 56-replicas
 
 asan: ## build/asan: debug with AddressSanitizer and UBSan
 	@$(CONFIGURE) --kind asan $(BUILD)/asan

@@ -110,6 +110,26 @@ def imported(run):
         return per_declare(run, time.monotonic() - began, before)
 
 
+def failover(count):
+    """From kill -9 of the leaders' node until each queue serves a client of another node again."""
+
+    def load(run):
+        connection = run.connect()
+        connection.channel()
+        send_at_once(connection, declarations(count, arguments=QUORUM))
+        connection.end()
+        survivor = connect(port=run.cluster.ports[1], vhost=run.vhost)
+        channels = len([survivor.channel(number) for number in range(1, 101)])
+        questions = declarations(count, channels, QUORUM)
+        time.sleep(2)  # a node that has just started waits for earlier leaders
+        began = time.monotonic()
+        with run.cluster.without_first():
+            send_at_once(survivor, questions)
+            return {"seconds": time.monotonic() - began}
+
+    return load
+
+
 def row(name, title, load, *metrics, **more):
     return Row(name, title, [], list(metrics), load=load, **more)
 
@@ -133,4 +153,8 @@ ROWS = [
         Metric("latency_us.p99", "us", 10e3), Metric("confirm_latency_us.p99", "us", 10e3)),
     row("quorum-1000", "1,000 quorum queues: 1 KiB, one outstanding for each, acks",
         messages(f"{SAFELY} -X 1000 -Y 1000 -c 1 -q 100", 1000, QUORUM, 0), rate(60e3), cpu(), runs_once=True),
+    row("failover", "kill -9 of a quorum queue's leader, until it serves again", failover(1), Metric("seconds", "s", 0.1),
+        has_rabbit=False),
+    row("failover-10000", "the same with 10,000 queues", failover(10000), Metric("seconds", "s", 10), has_rabbit=False,
+        runs_once=True),
 ]

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three nodes of TokkiMQ or of RabbitMQ on this machine. `stack` is an ExitStack, which stops and removes them."""
+import contextlib
 import os
 import secrets
 import subprocess
@@ -27,6 +28,15 @@ class TokkiCluster:
         for node in nodes[1:]:
             node.join(nodes[0])
         self.ports, self.pids, self.ctl = [node.port for node in nodes], [node.pid for node in nodes], nodes[0].ctl
+        self.first = nodes[0]
+
+    @contextlib.contextmanager
+    def without_first(self):
+        """kill -9 of node A, which starts again afterwards."""
+        self.first.kill()
+        yield
+        self.first.start()
+        self.pids[0] = self.first.pid
 
 
 class RabbitNode:

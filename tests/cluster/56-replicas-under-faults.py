@@ -7,7 +7,7 @@ import subprocess
 from harness import *
 from history import Clients, Delivery, History
 from hosts import Network
-from replicated import QUORUM, empty, mirror
+from replicated import QUORUM, empty, fill, mirror
 
 network = Network()
 os.environ["TOKKI_LOSSY_DISK"] = "1"  # test builds lose with kill -9 what a power cut would
@@ -71,6 +71,23 @@ def the_checker_finds_each_kind_of_fault():
     history.attempted, history.confirmed, history.settled = {1, 2, 3}, {1, 2, 3}, {3: 5}
     history.deliveries = [Delivery(2, False, 0), Delivery(2, False, 0), Delivery(3, True, 6), Delivery(4, False, 0)]
     eq(list(history.verdict().values()), [[1], [4], [2], [3]])
+
+
+def bytes_received(host):
+    lines = open(f"/proc/{host.pid}/net/dev").readlines()[2:]
+    return sum(int(line.split(":")[1].split()[0]) for line in lines if not line.strip().startswith("lo:"))
+
+
+@check
+def a_body_for_several_queues_travels_once_to_each_node():
+    with hosts[0].visit() as channel:
+        for i in range(8):
+            channel.bind(channel.queue(f"fan{i}", durable=True, exclusive=False, arguments=QUORUM), "amq.fanout")
+    before = bytes_received(hosts[1])
+    for _ in range(10):
+        fill(hosts[0], "", [bytes(200_000)], exchange="amq.fanout")
+    # A beat between two shards' notes makes the body travel again.
+    assert bytes_received(hosts[1]) - before < 3 * 10 * 200_000
 
 
 @check
