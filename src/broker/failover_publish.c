@@ -7,7 +7,7 @@
 #include "broker/replicas.h"
 #include "core/queue/load.h"
 
-/* Of one shard. Beyond it, who publishes to such a queue is not read. */
+/* When a shard holds more, it stops reading from clients that publish to a leaderless queue. */
 #define HELD_BYTES_MAX (4U * 1024U * 1024U)
 #define HELD_OVERHEAD 256U
 
@@ -18,7 +18,8 @@ struct held_publish {
     uint64_t seq;
 };
 
-/* One pass looks at one view, so of two publishes to a queue the later never leaves alone. Owner: failover.held. */
+/* The held publishes of one vhost. Each pass uses one view, so publishes to a queue keep their order.
+ * Owner: failover.held. */
 struct held_vhost {
     struct list link;
     const struct vhost *vhost;
@@ -31,12 +32,17 @@ static uint64_t bytes_of(const struct held_publish *publish)
     return queue_out_bytes(&publish->message) + HELD_OVERHEAD;
 }
 
+/* NULL: it has ended. */
+static struct session *session_of(struct broker_shard *here, const struct held_publish *publish)
+{
+    return session_find(here, publish->session.slot, publish->session.generation);
+}
+
 /* ---- letting go ---- */
 
 static void answer(struct broker_shard *here, const struct held_publish *publish, bool is_refused)
 {
-    struct session *session =
-        session_find(here, publish->session.slot, publish->session.generation);
+    struct session *session = session_of(here, publish);
 
     if (session && publish->seq != 0)
         session_answered(session, publish->seq, 1, is_refused);
@@ -51,10 +57,13 @@ static void drop(struct broker_shard *here, const struct held_publish *publish, 
 static void send_to(struct broker_shard *here, struct held_publish *publish,
                     struct queue_ref leader)
 {
+    struct session *session = session_of(here, publish);
     struct enqueue_result result;
     struct queue *queue;
 
     if (leader.shard != here->shard->id) {
+        if (session)
+            session->touched |= 1ULL << leader.shard;
         mail_publish(here, &publish->session, leader, &publish->message, publish->seq);
         return;
     }
@@ -167,6 +176,8 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
         pass(here, held, view);
     if (let_go(here, view, &publish))
         return;
+    /* Another queue may log the chunks of a large body, and the log may free them while this publish waits. */
+    message_separate(here->shard, &here->queues.descriptors, &publish.message);
     here->failover.held_bytes += bytes_of(&publish);
     *RING_PUSH(&held->publishes, struct held_publish) = publish;
 }
