@@ -401,19 +401,30 @@ static bool is_lost(const struct node *node, const struct queue_record *queue, u
     return queue_home(queue) == home && (home != node->home || queue->ref.slot == LOST_SLOT);
 }
 
-/* Then one of these leads it next. */
-static bool has_other_member(const struct node *node, const struct vhost *vhost,
-                             const struct queue_record *queue, uint32_t home)
+/* Is `home` a member, and were all others forgotten before? It need not be the leader. */
+static bool is_last_member(const struct node *node, const struct replica_group *group,
+                           uint32_t home)
 {
-    const struct replicated_queue *replicated =
-        view_find_replicated(catalog_working_view(vhost), queue->ref.incarnation);
     struct peer_facts facts;
 
-    for (uint32_t i = 0; replicated && i < replicated->group.count; i++)
-        if (replicated->group.members[i].node != home &&
-            peer_find(node, replicated->group.members[i].node, &facts))
-            return true;
-    return false;
+    for (uint32_t i = 0; i < group->count; i++)
+        if (group->members[i].node != home && peer_find(node, group->members[i].node, &facts))
+            return false;
+    return group_find(group, home) != NULL;
+}
+
+/* The deletion comes back as if another node had proposed it, and so it frees this node's copy, too. */
+static void forget_replicated(struct node *node, const struct vhost *vhost,
+                              const struct replicated_queue *queue, uint32_t home)
+{
+    struct catalog_queue_id id = {queue->name, queue->incarnation};
+    struct catalog_command command = {.kind = CATALOG_QUEUES_DELETE,
+                                      .vhost = vhost->name,
+                                      .vhost_incarnation = vhost->incarnation};
+
+    command.queues_delete = (struct catalog_queues_delete){&id, 1};
+    if (home != node->home && is_last_member(node, &queue->group, home))
+        agreed_tell(node->agreed, &command);
 }
 
 static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint32_t home)
@@ -424,7 +435,11 @@ static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint3
 
     hamt_iter_init(&iter, &catalog_working_view(vhost)->queues);
     while ((queue = (const struct queue_record *)hamt_iter_next(&iter))) {
-        if (!is_lost(here->node, queue, home) || has_other_member(here->node, vhost, queue, home))
+        const struct replicated_queue *replicated =
+            view_find_replicated(catalog_working_view(vhost), queue->ref.incarnation);
+        if (replicated)
+            forget_replicated(here->node, vhost, replicated, home);
+        if (replicated || !is_lost(here->node, queue, home))
             continue;
         lost.ids[lost.count++] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
         if (lost.count < ARRAY_LEN(lost.ids))
