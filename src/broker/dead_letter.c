@@ -118,11 +118,13 @@ static void on_again(struct timer *timer)
     dead_resume(&CONTAINER_OF(timer, struct dead_letters, again)->put_off);
 }
 
+/* A node that stops refuses all letters that wait for other nodes. Their originals must stay for the next start. */
 static void on_refused(struct dead_letters *letters, struct origin *origin)
 {
-    struct queue *queue = queue_find(&letters->session.broker->queues, origin->queue);
+    struct broker_shard *here = letters->session.broker;
+    struct queue *queue = queue_find(&here->queues, origin->queue);
 
-    if (!queue || !must_arrive(queue))
+    if (!queue || !(must_arrive(queue) || atomic_load(&here->shard->stop_requested)))
         return;
     origin->is_settled = true;
     try_later(letters, queue, origin);

@@ -26,6 +26,28 @@ def publish_during(node, queues, action):
 
 
 @check
+def a_stop_keeps_dead_letters_that_wait_for_a_leader():
+    a.declare("target")
+    fill(a, "target", [b"old"])  # so no mirror is in sync, and none takes over
+    mirror(a, "target")
+    c.declare("source", {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"})
+    fill(c, "source", [b"letter"])
+    a.declare("later", QUORUM)  # when its group is agreed, that of the target is, too
+    with c.visit() as channel:
+        channel.rpc("queue.delete", queue="later")
+        tag = channel.get("source", no_ack=False).delivery_tag
+        a.halt()
+        c.await_log("link to a node is down")
+        channel.quiet("source")
+        channel.send("basic.reject", delivery_tag=tag, requeue=False)
+        channel.quiet("source")
+    c.halt()
+    a.start()
+    c.start()
+    eq(bodies(empty(c, "source")), [b"letter"])
+
+
+@check
 def publishers_notice_nothing():
     mirror(a, "ha", sync_mode="automatic")
     a.declare("quorum", QUORUM)
@@ -45,6 +67,16 @@ def a_copy_catches_up_with_a_backlog_that_is_on_the_disk():
     c.halt()
     b.start()
     assert bodies(empty(a, "quorum")) == backlog + [b"last"]
+
+
+@check
+def a_queue_goes_when_its_last_member_is_forgotten():
+    c.start()
+    c.declare("alone", {**QUORUM, "x-quorum-initial-group-size": 1})
+    c.halt()
+    a.ctl("forget_cluster_node", c.name)
+    until(lambda: "alone" not in b.ctl("list_bindings"), "the queue is deleted")
+    fill(a, "quorum", [b"others stay"])
     for node in (a, b):
         node.stop()
 
