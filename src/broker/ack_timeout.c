@@ -3,9 +3,19 @@
 #include "broker/ack_timeout.h"
 
 #include "broker/session.h"
+#include "core/catalog/replicated.h"
 
 /* A policy may set a shorter timeout for queues that are consumed already. */
 #define LOOK_MS_MAX 60000U
+
+/* A replicated queue's own timeout is known to its copy on this node, whichever node leads. */
+static struct queue_ref find_local_copy(const struct session *session, struct queue_ref queue)
+{
+    const struct replicated_queue *replicated =
+        view_find_replicated(broker_view(session->broker, session->vhost), queue.incarnation);
+
+    return replicated ? replicated->placement.copy : queue;
+}
 
 /* As in RabbitMQ the queue of the oldest delivery counts, and its own timeout before the node's. */
 static uint64_t timeout_of(const struct broker_shard *here, struct queue_ref queue)
@@ -42,7 +52,7 @@ static void look_at(struct session *session)
     if (session->is_closing || !session->events->timed_out || session->ledger.total == 0)
         return;
     oldest = ledger_lowest(&session->ledger);
-    timeout_ms = timeout_of(here, oldest.queue);
+    timeout_ms = timeout_of(here, find_local_copy(session, oldest.queue));
     if (timeout_ms == SHARED_NUMBER_NONE)
         return;
     if (is_late(session, oldest.tag, now_ms, timeout_ms))

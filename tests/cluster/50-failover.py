@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Mirrored and quorum queues survive kill -9 of their leader, with all that clients were told.
 # timeout: 120
+import re
+
 from harness import *
 from replicated import *
 
@@ -94,6 +96,14 @@ def the_old_leader_catches_up_and_makes_a_majority():
     b.kill()
     eq(bodies(empty(a, "plain")), numbers(300, 600))
     b.start()
+
+
+@check
+def a_queues_own_ack_timeout_holds_on_every_node():
+    a.declare("impatient", {**QUORUM, "x-consumer-timeout": 300})
+    fill(a, "impatient", [b"x"])
+    for node in (a, c):
+        consumer(node, "impatient", 1).closed(406, re.compile("Timeout value used: 300 ms"), None)
 
 
 @check
