@@ -23,7 +23,8 @@ struct take_call {
     struct taken_messages taken;
     uint64_t capacity;
     uint64_t bytes;
-    struct queue_ref queue;
+    struct queue_ref queue; /* where the last message came from */
+    uint64_t given_back;    /* so many of `taken` */
     struct message message; /* is being copied; its block is NULL when none is */
     uint32_t next_part;     /* of its body */
     bool is_getting;        /* get_start has not returned */
@@ -92,6 +93,18 @@ static void add_message(struct take_call *ask, const struct get *get)
 
 static void go_on(struct call *call, struct shard *shard);
 
+static void give_back(struct take_call *ask, struct broker_shard *here)
+{
+    enum queue_settle_how how =
+        ask->taking.how == TAKE_AND_REJECT ? QUEUE_SETTLE_REJECT : QUEUE_SETTLE_REQUEUE;
+    struct ledger_run run = {.queue = ask->queue, .count = 1};
+
+    while (ask->taking.how != TAKE_AND_REMOVE && ask->given_back < ask->taken.count) {
+        run.position = ask->taken.list[ask->given_back++].position;
+        settle_run(here, &run, how);
+    }
+}
+
 static void on_got(struct operation *operation, struct broker_shard *here)
 {
     struct take_call *ask = operation->context;
@@ -99,6 +112,9 @@ static void on_got(struct operation *operation, struct broker_shard *here)
 
     ask->is_waiting = false;
     ask->refusal = operation->refusal;
+    /* At another leader the earlier positions would name other messages. */
+    if (!queue_ref_equals(ask->queue, get->queue))
+        give_back(ask, here);
     if (operation->refusal.code != 0 || !get->found)
         ask->is_over = true;
     else
@@ -121,18 +137,6 @@ static bool take_next(struct take_call *ask, struct broker_shard *here, struct v
                         .no_ack = ask->taking.how == TAKE_AND_REMOVE});
     ask->is_getting = false;
     return !ask->is_waiting;
-}
-
-static void give_back(const struct take_call *ask, struct broker_shard *here)
-{
-    enum queue_settle_how how =
-        ask->taking.how == TAKE_AND_REJECT ? QUEUE_SETTLE_REJECT : QUEUE_SETTLE_REQUEUE;
-
-    for (uint64_t i = 0; ask->taking.how != TAKE_AND_REMOVE && i < ask->taken.count; i++)
-        settle_run(here,
-                   &(struct ledger_run){
-                       .position = ask->taken.list[i].position, .queue = ask->queue, .count = 1},
-                   how);
 }
 
 /* The queue may be deleted while messages are taken: what was taken counts. */
