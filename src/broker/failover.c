@@ -66,7 +66,7 @@ static void wait_on(struct broker_shard *here, uint16_t shard, const struct queu
         broker_move(here, shard, waiting, begin_waiting);
 }
 
-/* Then that node looks for the leader itself. */
+/* Did the request come over a link? Then the node that sent it looks for the leader itself. */
 static bool is_for_another_node(const struct broker_shard *here, const struct queue_errand *errand)
 {
     return errand->operation->origin == node_link_shard(here->node);
@@ -105,14 +105,16 @@ bool failover_defers(struct broker_shard *here, struct queue *queue,
         return false;
     if (queue->state == QUEUE_LIVE && (errand->takes_any_leader || queue_serves(queue)))
         return false;
-    if (queue->state == QUEUE_LIVE)
+    if (queue->state == QUEUE_LIVE) {
+        queue_touch(queue); /* x-expires must not delete a queue that a client waits for */
         wait_on(here, here->shard->id, errand);
-    else if (!failover_retries(here, errand))
+    } else if (!failover_retries(here, errand)) {
         give_up(here, errand);
+    }
     return true;
 }
 
-/* False: it goes on waiting. Of a queue that is gone the step knows what to say. */
+/* False: it goes on waiting. If the queue was deleted, the step runs here and finds no queue: the old leader may be down. */
 static bool go_on(struct broker_shard *here, const struct queue_errand *errand)
 {
     const struct replicated_queue *queue = find_queue(here, errand);
@@ -128,6 +130,8 @@ static bool go_on(struct broker_shard *here, const struct queue_errand *errand)
         return false;
     if (looks_up)
         *errand->queue = queue->placement.leader;
+    else if (!queue && errand->queue->shard == node_link_shard(here->node))
+        *errand->queue = (struct queue_ref){.shard = here->shard->id, .slot = LEADERLESS_SLOT};
     failover_release(here);
     operation_send(errand->operation, here, errand->queue->shard, errand->step);
     return true;

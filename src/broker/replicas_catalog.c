@@ -123,7 +123,7 @@ void replicas_update_later(struct broker_shard *writer, struct queue_ref copy)
                            update_committed);
 }
 
-/* At a start its shard must not serve from it before it knows who leads. */
+/* After a start a copy must not serve until it has won an election. */
 static void recover_as_follower(struct node *node, struct queue_ref copy)
 {
     queue_find(&node->brokers[copy.shard]->queues, copy)->state = QUEUE_FOLLOWING;
@@ -171,7 +171,7 @@ void replicas_propose(struct replica *replica, const struct replica_group *group
         agreed_tell(agreed, &command);
 }
 
-/* It comes back by way of the catalog shard, and so behind the updates for all groups that were agreed before it. */
+/* A request for a proof (rule 26). The catalog shard answers it, so the asking shard has seen all earlier groups by then. */
 struct proof {
     uint16_t shard;
     uint64_t asked_ms;

@@ -197,7 +197,8 @@ void question_ask(struct broker_shard *here, struct operation *operation,
     }
     client = asked->kind == FAR_REPLY_ADDRESS ? client_by_home(links, asked->home)
                                               : client_by_number(links, asked->queue.slot);
-    if (!client || !client->is_up ||
+    /* Another node's question is never passed on. Its queue has just moved, and that node asks the new leader itself. */
+    if (!client || !client->is_up || operation->origin == here->shard->id ||
         (asked->kind == FAR_CANCEL && !far_consumer_find(links, asked->consumer))) {
         answer_alone(links, client, operation, asked, answered);
         return;

@@ -270,7 +270,7 @@ void server_ended(struct call *call)
 
 /* ---- the beginning ---- */
 
-/* That node has given them up, though this one may not have noticed. */
+/* A node that opens a new link has given up its older ones, though they may still look open here. */
 static void close_older_links(struct peer_server *server)
 {
     LIST_FOR_EACH_SAFE (link, &server->links->servers) {
