@@ -3,12 +3,15 @@
 
 # What turns the words of configuration files into settings.
 settings_sources = files(
+  '../../src/main/cluster_settings.c',
   '../../src/main/default_policies.c',
   '../../src/main/log_settings.c',
+  '../../src/main/partition_rules.c',
   '../../src/main/server_properties.c',
   '../../src/main/settings.c',
   '../../src/main/settings_keys.c',
   '../../src/main/settings_list.c',
+  '../../src/main/tls_options.c',
   '../../src/main/user_settings.c',
   '../../src/main/value_rules.c',
   '../../src/main/vhost_defaults.c',
@@ -18,6 +21,7 @@ fuzzers += {
   'catalog_commands': files('catalog_commands/fuzz_catalog_commands.c'),
   'conf': files('conf/fuzz_conf.c') + settings_sources,
   'definitions': files('definitions/fuzz_definitions.c'),
+  'epmd': files('epmd/fuzz_epmd.c'),
   'frames': files('frames/fuzz_frames.c'),
   'links': files('links/fuzz_links.c'),
   'methods': files('methods/fuzz_methods.c'),
