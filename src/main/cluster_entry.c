@@ -21,6 +21,10 @@ static int disagree(const struct cluster_life *life, const char *other, struct l
 {
     lines_add(errors, "Node %s thinks it's clustered with node %s, but %s disagrees",
               life_name(life), other, other);
+    lines_add(errors,
+              "this node was forgotten, or replaced by a blank node of the same name, or the other "
+              "node is in another cluster now; its messages are still in %s",
+              life_directory(life));
     return ERR_NOT_FOUND;
 }
 

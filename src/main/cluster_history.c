@@ -28,15 +28,25 @@ void history_cookie(const struct cluster_life *life, const struct roll *roll, st
         cookie_derive(life->cookie, roll->cluster, out);
 }
 
-static void hear(const struct roll *ours, uint32_t home, const char *who, const json_t *answer,
-                 struct hearing *heard)
+/* Homes are random, but the first node of every cluster has 0: there only the name tells a newer history from a foreign cluster. */
+static bool lists_us(const struct roll *theirs, const struct roll *ours,
+                     const struct roll_node *own)
+{
+    const struct roll_node *found = roll_find_home(theirs, own->home);
+
+    return found && (own->home != 0 || theirs->cluster == ours->cluster ||
+                     strcmp(found->name, own->name) == 0);
+}
+
+static void hear(const struct roll *ours, const struct roll_node *own, const char *who,
+                 const json_t *answer, struct hearing *heard)
 {
     bool runs = json_is_true(json_object_get(answer, "running"));
     struct roll theirs;
 
     roll_read(answer, &theirs);
     if (theirs.cluster == ours->cluster || theirs.generation > ours->generation) {
-        bool knows_us = roll_find_home(&theirs, home) != NULL;
+        bool knows_us = lists_us(&theirs, ours, own);
         heard->does_any_run |= runs;
         if (runs && !knows_us)
             snprintf(heard->forgotten_by, sizeof heard->forgotten_by, "%s", who);
@@ -56,7 +66,7 @@ void history_ask(struct cluster_life *life, const struct roll *roll, struct hear
 {
     const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
     struct neighbour_reply *replies = mem_alloc_zero((roll->count + 1) * sizeof *replies);
-    uint32_t home = roll_find(roll, life_name(life))->home;
+    const struct roll_node *own = roll_find(roll, life_name(life));
     uint32_t count;
     struct neighbour *others = cluster_life_others(life, roll, &count);
 
@@ -64,7 +74,7 @@ void history_ask(struct cluster_life *life, const struct roll *roll, struct hear
     if (life->neighbours)
         neighbours_ask(life->neighbours, others, count, &request, replies);
     for (uint32_t i = 0; i < count; i++) {
-        hear(roll, home, others[i].name, replies[i].body, out);
+        hear(roll, own, others[i].name, replies[i].body, out);
         json_decref(replies[i].body);
     }
     mem_free(others);

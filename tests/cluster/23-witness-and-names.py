@@ -96,4 +96,20 @@ def queues_of_a_forgotten_node_can_be_declared_again():
     eq(a.halt(), [])
 
 
+@check
+def the_first_node_does_not_follow_a_foreign_cluster():
+    """It once took itself for that cluster's first node under a new name, and dropped its queues."""
+    first, moved, foreign = Node("d"), Node("e"), Node("f")
+    moved.join(first)
+    eq(first.halt(), [])
+    for command in "stop_app", "force_reset", "start_app":
+        moved.ctl(command)
+    foreign.join(moved)
+    eq(foreign.halt() + moved.halt(), [])
+    moved.ctl("--data-dir", moved.data, "force_boot")  # its history now counts as the newer one
+    moved.start()
+    assert "disagrees" in first.refused()
+    eq(moved.halt(), [])
+
+
 main()
