@@ -59,50 +59,64 @@ static int remove_peer(const struct errand *errand, const char *name)
     return rc;
 }
 
-static bool does_run(const struct errand *errand, const struct roll_node *peer)
+/* Who answers for `peer` at this port of its host? */
+static enum sighting look_at(const struct errand *errand, const struct roll_node *peer,
+                             uint16_t port)
 {
-    const struct neighbour neighbour = {peer->name, peer->host, peer->port};
+    const struct neighbour neighbour = {peer->name, peer->host, port};
     const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
     struct neighbour_reply reply;
-    bool runs;
+    enum sighting seen;
 
     neighbour_ask(errand->life->neighbours, &neighbour, &request, &reply);
-    runs = json_is_true(json_object_get(reply.body, "running"));
+    seen = sighting_of(peer->name, reply.body);
     json_decref(reply.body);
-    return runs;
+    return seen;
 }
 
-/* By home: a node that was given up may have joined anew since. */
-static bool are_all_given_up(const struct errand *errand)
+static bool does_run(const struct errand *errand, const struct roll_node *peer)
 {
-    uint32_t left = 0;
-    struct roll roll;
-
-    cluster_life_roll(errand->life, &roll);
-    for (uint32_t i = 0; i < roll.count; i++)
-        left += roll_find_home(&errand->life->given_up, roll.nodes[i].home) == NULL;
-    roll_fini(&roll);
-    return left == 1; /* this node */
+    enum sighting seen = look_at(errand, peer, peer->port);
+    return seen == SIGHTING_MEMBER || seen == SIGHTING_SINGLE;
 }
 
-/* Those that crashed had the majority. It ends when all others are forgotten: then nobody can have another opinion. */
-static int give_up(const struct errand *errand, const struct roll_node *peer)
+/* Silence proves nothing: the node may be stopped or cut off while a second one uses its name. So the name has to lead to a blank
+ * node, at `port`, and the old one must be gone. */
+static bool has_lost_disk(const struct errand *errand, const struct roll_node *peer, uint16_t port)
+{
+    enum sighting seen = look_at(errand, peer, peer->port);
+
+    if (seen == SIGHTING_SILENT && port != peer->port)
+        seen = look_at(errand, peer, port);
+    return (seen == SIGHTING_BLANK || seen == SIGHTING_BLANK_WITNESS) &&
+           !peer_is_heard(errand->node, peer->home);
+}
+
+/* Is each of `others` but `peer` forgotten by the operator, or blank right now? A blank one is not remembered, since it may come
+ * back with its disk. By home: a forgotten one may have joined anew. */
+static bool are_all_gone(const struct errand *errand, const struct roll *others,
+                         const struct roll_node *peer)
+{
+    for (uint32_t i = 0; i < others->count; i++) {
+        const struct roll_node *each = &others->nodes[i];
+        if (each->home != peer->home && !roll_find_home(&errand->life->given_up, each->home) &&
+            !has_lost_disk(errand, each, each->port))
+            return false;
+    }
+    return true;
+}
+
+static int go_on_without(const struct errand *errand, const struct roll *others)
 {
     struct cluster_life *life = errand->life;
     uint64_t end_ms = clock_mono_ms() + ALONE_MS;
     char error[MEMBER_ERROR_MAX];
     int rc = 0;
 
-    roll_add(&life->given_up, peer);
-    if (!are_all_given_up(errand))
-        return errand_decline(
-            errand, ERR_REFUSED,
-            "the nodes that are left are no majority. Start more of them; or forget all "
-            "others, too, when they are gone for good, and this one goes on alone");
     if (history_go_alone(life, errand->node, error) != 0)
         return errand_decline(errand, ERR_REFUSED, "%s", error);
-    for (uint32_t i = 0; i < life->given_up.count && rc == 0; i++)
-        while ((rc = life_delete_node(errand->node, &life->given_up.nodes[i])) != 0 &&
+    for (uint32_t i = 0; i < others->count && (rc == 0 || rc == ERR_NOT_FOUND); i++)
+        while ((rc = life_delete_node(errand->node, &others->nodes[i])) != 0 &&
                rc != ERR_NOT_FOUND && clock_mono_ms() < end_ms)
             usleep(RETRY_US); /* until the catalog, too, has found the new majority */
     roll_fini(&life->given_up);
@@ -110,18 +124,48 @@ static int give_up(const struct errand *errand, const struct roll_node *peer)
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* A node that has lost its disk comes as a new one. What it had is gone, and so is its vote, which the majority may have needed. */
-static int remove_former_self(const struct errand *errand, const struct roll_node *former)
+/* No majority can remove `peer`. This node goes on alone if all others are gone, too: then nobody can have another opinion. */
+static int give_up(const struct errand *errand, const struct roll_node *peer, bool is_by_operator)
 {
+    struct roll others;
+    int rc;
+
+    if (!errand->life->membership)
+        return errand_decline(errand, ERR_REFUSED, "the external etcd does not answer");
+    if (is_by_operator)
+        roll_add(&errand->life->given_up, peer);
+    cluster_life_roll(errand->life, &others);
+    roll_remove(&others, errand_own_name(errand));
+    if (are_all_gone(errand, &others, peer))
+        rc = go_on_without(errand, &others);
+    else
+        rc = errand_decline(
+            errand, ERR_REFUSED,
+            "the nodes that are left are no majority. Start more of them; or forget all "
+            "others, too, when they are gone for good, and this one goes on alone");
+    roll_fini(&others);
+    return rc;
+}
+
+/* A node that has lost its disk comes as a new one. What it had is gone, and so is its vote, which the majority may have needed. */
+static int remove_former_self(const struct errand *errand, const struct roll_node *former,
+                              uint16_t new_port)
+{
+    bool is_by_operator = !json_is_true(json_object_get(errand->order, "by_discovery"));
     int rc;
 
     if (strcmp(former->name, errand_own_name(errand)) == 0 || does_run(errand, former))
         return errand_decline(errand, ERR_REFUSED, "a node named %s runs in the cluster already",
                               former->name);
-    log_warn("a node comes back without its data: the queues that only it had are deleted",
-             "name=%s", former->name);
+    if (!is_by_operator && !has_lost_disk(errand, former, new_port))
+        return errand_decline(errand, ERR_REFUSED,
+                              "the cluster has another node named %s, which may still have its "
+                              "data; if it is gone for good, use forget_cluster_node",
+                              former->name);
+    log_warn_rarely("a node comes back without its data and asks to replace itself", "name=%s",
+                    former->name);
     rc = remove_peer(errand, former->name);
-    return rc == ERR_AGAIN ? give_up(errand, former) : rc;
+    return rc == ERR_AGAIN ? give_up(errand, former, is_by_operator) : rc;
 }
 
 int task_admit(const struct errand *errand)
@@ -153,7 +197,7 @@ int task_admit(const struct errand *errand)
     if (find_peer(errand->node, name, &before)) {
         if (!json_is_true(json_object_get(errand->order, "is_new")))
             facts.home = before.home;
-        else if ((rc = remove_former_self(errand, &before)) != 0)
+        else if ((rc = remove_former_self(errand, &before, facts.port)) != 0)
             return rc;
     }
     rc = cluster_life_put(errand->node, &facts);
@@ -205,7 +249,7 @@ int task_forget(const struct errand *errand)
     if (rc == ERR_NOT_FOUND)
         return errand_decline(errand, ERR_REFUSED, "The node selected is not in the cluster.");
     if (rc == ERR_AGAIN)
-        rc = give_up(errand, &peer);
+        rc = give_up(errand, &peer, true);
     if (rc == 0)
         log_info("a node was forgotten", "name=%s", name);
     return rc;

@@ -28,7 +28,7 @@ struct search {
     uint32_t refusals;
 };
 
-static enum sighting sighting_of(const char *name, const json_t *answer)
+enum sighting sighting_of(const char *name, const json_t *answer)
 {
     const char *who = json_string_value(json_object_get(answer, "node"));
     json_int_t seeking = json_integer_value(json_object_get(answer, "seeking"));

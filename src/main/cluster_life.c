@@ -193,6 +193,8 @@ int life_delete_node(struct node *node, const struct roll_node *gone)
 
     if (rc != 0)
         return rc;
+    log_warn("removing a node from the cluster: the queues that only it had are deleted", "name=%s",
+             gone->name);
     return setting_delete(node, NULL, STR(""), SETTING_CLUSTER_NODE, str_from_c(gone->name),
                           STR(""));
 }

@@ -4,6 +4,7 @@
 #define TOKKI_MAIN_CLUSTER_LIFE_INTERNAL_H
 
 #include "cluster/agreement_etcd.h"
+#include "cluster/discovery/next_step.h"
 #include "main/cluster_life.h"
 
 /* RabbitMQ waits for its tables in rounds of this length. */
@@ -33,6 +34,8 @@ MUST_CHECK int life_delete_node(struct node *node, const struct roll_node *gone)
 
 /* Has force_boot been called? It counts once. */
 bool life_take_force(const struct cluster_life *life);
+/* What the answer to GET /api/cluster/roll (NULL: none) says of the node `name`. */
+enum sighting sighting_of(const char *name, const json_t *answer);
 /* Returns when the node has a roll, or is to start alone. */
 MUST_CHECK int life_discover(struct cluster_life *life, bool (*goes_on)(void *context),
                              struct lines *errors);

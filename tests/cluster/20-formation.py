@@ -45,6 +45,18 @@ def the_first_of_the_list_loses_its_disk():
 
 
 @check
+def a_second_node_with_the_same_name_replaces_nobody():
+    b.ctl("stop_app")
+    twin = listed("abc")[1]
+    twin.start(wait=False)
+    twin.await_log("may still have its data")
+    twin.kill()
+    b.ctl("start_app")
+    await_cluster([a, b, c])
+    eq(b.queues(), ["on-a", "on-b"])
+
+
+@check
 def the_majority_loses_its_disks():
     b.publish("on-b", b"still kept")
     a.wipe()

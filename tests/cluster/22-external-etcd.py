@@ -146,7 +146,14 @@ def etcd_loses_its_data():
     a.start()
     b.start()
     eq((b.queues(), b.take("first")), (["first", "second"], b"without etcd"))
-    eq(a.halt() + b.halt(), [])
+
+
+@check
+def without_etcd_no_node_goes_on_alone():
+    eq(b.halt(), [])
+    etcd.kill()
+    assert a.tool("forget_cluster_node", b.name)[0] != 0
+    eq(a.halt(), [])
 
 
 main()
