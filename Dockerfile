@@ -10,9 +10,11 @@ FROM scratch AS package
 COPY --from=build /source/build/package /
 
 FROM debian:bookworm-slim
+# etcd runs only in a cluster, where the node starts it. It comes second, so that its user does not change the ID of "rabbitmq".
 RUN --mount=type=bind,from=package,target=/package \
     apt-get update && \
     apt-get install -y --no-install-recommends /package/*_$(dpkg --print-architecture).deb && \
+    apt-get install -y --no-install-recommends etcd-server && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt /usr/share/doc/* /usr/share/man/*
 COPY packaging/container.conf /etc/rabbitmq/conf.d/10-defaults.conf
 # Derived images name RabbitMQ's entry point, which has nothing to do here: rabbitmq-server itself leaves root.
