@@ -159,23 +159,31 @@ static struct held_vhost *find_held(struct broker_shard *here, uint64_t queue)
     return held;
 }
 
+/* The queue may have got a leader since the publish was routed. */
+static bool goes_at_once(struct broker_shard *here, struct held_vhost *held,
+                         struct held_publish *publish)
+{
+    const struct vhost_view *view = catalog_view(held->vhost);
+
+    if (view->version != held->version)
+        pass(here, held, view);
+    return let_go(here, view, publish);
+}
+
 void failover_hold(struct broker_shard *here, uint64_t queue, struct message *message,
                    struct session_ref session, uint64_t seq)
 {
     struct held_publish publish = {*message, queue, session, seq};
     struct held_vhost *held = find_held(here, queue);
-    const struct vhost_view *view = held ? catalog_view(held->vhost) : NULL;
 
-    if (held && here->stage.transaction != 0)
-        replicas_join_transaction(here, NULL, 0); /* its other parts cannot wait */
-    if (!held || here->stage.transaction != 0) {
-        drop(here, &publish, held != NULL);
+    if (!held) {
+        drop(here, &publish, false);
         return;
     }
-    if (view->version != held->version)
-        pass(here, held, view);
-    if (let_go(here, view, &publish))
+    if (here->stage.transaction == 0 && goes_at_once(here, held, &publish))
         return;
+    if (here->stage.transaction != 0 && seq == 0)
+        publish.seq = replicas_await_publish(here, &publish.session);
     /* Another queue may log the chunks of a large body, and the log may free them while this publish waits. */
     message_separate(here->shard, &here->queues.descriptors, &publish.message);
     here->failover.held_bytes += bytes_of(&publish);

@@ -74,8 +74,10 @@ bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *vie
 
 /* ---- transactions (replicas_transaction.c) ---- */
 
-/* The transaction that works here has changed `queue` in this round. 0: it has failed, and `queue` may be NULL. */
+/* The transaction that works here has changed `queue` in this round. 0: it has failed. */
 void replicas_join_transaction(struct broker_shard *here, struct queue *queue, uint64_t round);
+/* A publish of it waits for a leader. The transaction ends when `*session` has an answer for the returned number. */
+uint64_t replicas_await_publish(struct broker_shard *here, struct session_ref *session);
 /* True: the barrier waits for copies of this shard's queues, and goes on with `step`. If they fail, it gets a refusal. */
 bool replicas_hold_barrier(struct broker_shard *here, struct operation *barrier,
                            uint64_t transaction, operation_step step);

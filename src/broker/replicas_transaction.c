@@ -8,9 +8,12 @@
 struct replicated_part {
     struct list link;
     uint64_t transaction;
-    uint32_t open; /* rounds that are not committed */
+    uint32_t open; /* rounds that are not committed; 1 more while `holder` waits */
     bool has_failed;
     struct operation *barrier; /* NULL: it has not come yet */
+    bool has_holder;
+    struct session holder; /* gets the confirms of its publishes that wait for a leader */
+    struct deferred released;
 };
 
 static struct replicated_part *find_part(struct broker_shard *here, uint64_t transaction)
@@ -23,25 +26,76 @@ static struct replicated_part *find_part(struct broker_shard *here, uint64_t tra
     return NULL;
 }
 
-static void on_committed(struct operation *operation, struct broker_shard *here)
+/* Of the transaction that works here now. */
+static struct replicated_part *current_part(struct broker_shard *here)
 {
-    struct replicated_part *part = operation->context;
+    struct replicated_part *part = find_part(here, here->stage.transaction);
 
-    part->has_failed |= operation->refusal.code != REFUSAL_NONE;
+    if (part)
+        return part;
+    part = mem_alloc_zero(sizeof *part);
+    part->transaction = here->stage.transaction;
+    list_push_back(&here->replicas->transactions, &part->link);
+    return part;
+}
+
+static void close_one(struct replicated_part *part, struct broker_shard *here, bool has_failed)
+{
+    part->has_failed |= has_failed;
     if (--part->open == 0 && part->barrier)
         part->barrier->step(part->barrier, here);
 }
 
+/* ---- publishes that wait for a leader ---- */
+
+static void on_released(struct deferred *work, struct shard *shard)
+{
+    struct replicated_part *part = CONTAINER_OF(work, struct replicated_part, released);
+    bool has_failed = part->holder.confirms.refused > 0;
+
+    session_end(&part->holder);
+    close_one(part, broker_of(shard), has_failed);
+}
+
+/* A session cannot end while it is told its confirms. */
+static void on_confirm(struct session *session, uint64_t tag, enum confirm_answer answer)
+{
+    struct replicated_part *part = CONTAINER_OF(session, struct replicated_part, holder);
+
+    (void)tag;
+    (void)answer;
+    if (session->confirms.pending > 0 || session->is_closing)
+        return;
+    session->is_closing = true;
+    shard_defer(session->broker->shard, &part->released, on_released);
+}
+
+uint64_t replicas_await_publish(struct broker_shard *here, struct session_ref *session)
+{
+    static const struct session_events events = {.confirm = on_confirm};
+    struct replicated_part *part = current_part(here);
+
+    if (!part->has_holder) {
+        session_open(&part->holder, here, NULL, NULL, NULL, &events);
+        part->has_holder = true;
+        part->open++;
+    }
+    *session = part->holder.ref;
+    return confirms_add(&part->holder.confirms, 1);
+}
+
+/* ---- rounds ---- */
+
+static void on_committed(struct operation *operation, struct broker_shard *here)
+{
+    close_one(operation->context, here, operation->refusal.code != REFUSAL_NONE);
+}
+
 void replicas_join_transaction(struct broker_shard *here, struct queue *queue, uint64_t round)
 {
-    struct replicated_part *part = find_part(here, here->stage.transaction);
+    struct replicated_part *part = current_part(here);
     struct operation wait = {.done = on_committed};
 
-    if (!part) {
-        part = mem_alloc_zero(sizeof *part);
-        part->transaction = here->stage.transaction;
-        list_push_back(&here->replicas->transactions, &part->link);
-    }
     part->has_failed |= round == 0;
     if (round == 0)
         return;

@@ -15,13 +15,19 @@ def publish_during(node, queues, action):
     worker = threading.Thread(target=action)
     with node.visit() as channel:
         channel.rpc("confirm.select")
+        in_transactions = channel.c.channel(2)
+        in_transactions.rpc("tx.select")
         worker.start()
         for count in itertools.count(1):
             for queue in queues:
                 channel.publish("", queue, b"%d" % (count - 1), PERSISTENT)
-            worker.join(0.005)
+            in_transactions.publish("", "tx", b"%d" % (count - 1))
+            in_transactions.send("tx.commit")
+            worker.join(0.02)
             if not worker.is_alive():
                 channel.confirms(count * len(queues))
+                for _ in range(count):
+                    in_transactions.wait("tx.commit-ok")
                 return count
 
 
@@ -51,9 +57,10 @@ def a_stop_keeps_dead_letters_that_wait_for_a_leader():
 def publishers_notice_nothing():
     mirror(a, "ha", sync_mode="automatic")
     a.declare("quorum", QUORUM)
+    a.declare("tx", QUORUM)
     a.declare("ha")
     count = publish_during(b, ["quorum", "ha"], a.halt)
-    for queue in ("quorum", "ha"):
+    for queue in ("quorum", "ha", "tx"):
         eq(bodies(empty(c, queue)), numbers(0, count))
 
 
