@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/delayed.h"
 #include "broker/letter_form.h"
+#include "broker/replicas.h"
 #include "broker/session.h"
 #include "core/image.h"
 #include "core/queue/dead.h"
@@ -118,13 +119,15 @@ static void on_again(struct timer *timer)
     dead_resume(&CONTAINER_OF(timer, struct dead_letters, again)->put_off);
 }
 
-/* A node that stops refuses all letters that wait for other nodes. Their originals must stay for the next start. */
+/* A node that stops refuses all letters that wait for other nodes. Their originals must stay for the next start. After a
+ * failover the target's next leader takes them. */
 static void on_refused(struct dead_letters *letters, struct origin *origin)
 {
     struct broker_shard *here = letters->session.broker;
     struct queue *queue = queue_find(&here->queues, origin->queue);
 
-    if (!queue || !(must_arrive(queue) || atomic_load(&here->shard->stop_requested)))
+    if (!queue || !(must_arrive(queue) || replicas_are_failing_over(here) ||
+                    atomic_load(&here->shard->stop_requested)))
         return;
     origin->is_settled = true;
     try_later(letters, queue, origin);

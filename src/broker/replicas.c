@@ -9,6 +9,8 @@
 
 /* Of a walk through all queues, in one turn. */
 #define QUEUES_PER_TURN 256U
+/* The nacks of a failover all come within this time: later publishes wait for the next leader. */
+#define NACKS_MS 1000U
 
 /* ---- following the catalog ---- */
 
@@ -136,6 +138,8 @@ static void on_joined_transaction(struct replica *replica, uint64_t round)
 
 static void on_resumed(struct replica *replica)
 {
+    if (!replica->leader)
+        replicas_of(replica->host)->lost_ms = replica->host->queues->shard->now_ms;
     failover_wake(replicas_of(replica->host)->here);
 }
 
@@ -183,6 +187,11 @@ bool replicas_have_work(const struct broker_shard *here)
     const struct replicas *replicas = here->replicas;
     return replicas->nodes_generation != 0 &&
            (replica_host_has_work(&replicas->host) || replicas->has_notes || replicas->is_walking);
+}
+
+bool replicas_are_failing_over(const struct broker_shard *here)
+{
+    return here->replicas->lost_ms != 0 && here->shard->now_ms < here->replicas->lost_ms + NACKS_MS;
 }
 
 /* ---- life ---- */

@@ -50,6 +50,9 @@ void replicas_update(struct broker_shard *here, struct queue *queue);
  * old for it. */
 struct replica *replicas_found(struct broker_shard *here, struct queue *queue);
 
+/* Could a nack that comes now be due to a failover? Then the same publish may succeed in a moment. */
+bool replicas_are_failing_over(const struct broker_shard *here);
+
 /* ---- from the link shard (replicas_mail.c) ---- */
 
 /* Takes the batch. */

@@ -115,6 +115,8 @@ static void receive_reach(struct broker_shard *here, void *moving)
 
     replicas_flush(here->replicas); /* these notes were meant for the old link */
     outbox->link = news->link;
+    if (news->reach == REACH_UNSURE)
+        here->replicas->lost_ms = here->shard->now_ms;
     outbox->is_up = news->reach == REACH_UP;
     replica_host_set_reach(replicas_host(here), news->node, news->reach);
     if (news->reach == REACH_UP)
