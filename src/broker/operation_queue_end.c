@@ -19,6 +19,7 @@
 #include "broker/peers.h"
 #include "broker/propose.h"
 #include "broker/slots.h"
+#include "cluster/replica/replica.h"
 #include "core/catalog/command_codec.h"
 #include "core/catalog/replicated.h"
 #include "core/queue/consumer.h"
@@ -124,6 +125,11 @@ static void delete_decided(struct queue_delete *delete, struct broker_shard *her
     operation_send(&delete->operation, here, CATALOG_SHARD, delete_propose);
 }
 
+static bool ends_by_group(struct queue *queue)
+{
+    return queue->copy && replica_end(replica_of(queue));
+}
+
 /* It is gone, but what somebody else did may not be durable yet. */
 static void delete_none(struct operation *operation, struct broker_shard *here)
 {
@@ -218,7 +224,7 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
     struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
     struct queue *queue = queue_find(&here->queues, delete->queue);
     const char *objection;
-    const struct queue_errand errand = delete_errand(delete);
+    struct queue_errand errand = delete_errand(delete);
 
     if (failover_defers(here, queue, &errand))
         return;
@@ -228,6 +234,8 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
     }
     /* When somebody else deletes it, this is answered as if it had not been there. */
     if (!queue) {
+        if (operation->patient_until_ms != 0) /* all nodes must know by the time of the answer */
+            operation->place = atomic_load(&here->node->catalog_place);
         delete_none(operation, here);
         return;
     }
@@ -247,7 +255,10 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         return;
     }
     delete->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
-    delete_decided(delete, here, queue);
+    /* A leader that ends its queue does not serve, so this waits until the queue is gone. */
+    errand.takes_any_leader = false;
+    if (!ends_by_group(queue) || !failover_defers(here, queue, &errand))
+        delete_decided(delete, here, queue);
 }
 
 static struct queue_delete *delete_new(struct broker_shard *here,
@@ -303,7 +314,7 @@ void queue_delete_idle(struct queue *queue)
         return;
     }
     request.vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
-    if (request.vhost && queue->state != QUEUE_DELETING)
+    if (request.vhost && queue->state != QUEUE_DELETING && !ends_by_group(queue))
         delete_decided(delete_new(here, &request), here, queue);
 }
 

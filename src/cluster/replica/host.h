@@ -53,7 +53,7 @@ struct replica_events {
     void (*joined_transaction)(struct replica *replica, uint64_t round);
     /* It serves again, or has stopped to lead: requests that wait for it can go on. */
     void (*resumed)(struct replica *replica);
-    /* The last copy of a queue that is not durable is gone: delete the queue. */
+    /* Delete the queue: its group says so, or it is not durable and its last copy is gone. */
     void (*abandoned)(struct replica *replica);
 };
 

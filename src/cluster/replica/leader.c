@@ -72,7 +72,7 @@ static bool may_deliver(struct leader *leader)
 {
     const struct replica *replica = leader->replica;
 
-    if (leader->handover != HANDOVER_NONE)
+    if (leader->handover != HANDOVER_NONE || leader->wants_end)
         return false;
     if (leader->committed < leader->first_round) /* rule 22 */
         return false;
@@ -338,9 +338,8 @@ void leader_end(struct leader *leader)
     struct replica *replica = leader->replica;
 
     leader_free(leader);
-    if (replica->queue->state == QUEUE_DELETING)
-        return;
-    queue_copy_follow(replica->queue);
+    if (replica->queue->state != QUEUE_DELETING)
+        queue_copy_follow(replica->queue);
     replica_mark_dirty(replica);
     replica->host->events->resumed(replica);
     tell_clients(replica->queue, ++replica->round, true);

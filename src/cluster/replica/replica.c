@@ -158,11 +158,11 @@ void replica_set_group(struct replica *replica, const struct replica_group *grou
     replica->group_ms = host_now(replica->host);
     forget_proposal(replica);
     replica_accept_epoch(replica, group->epoch);
-    if (replica->leader && !names_this_run(replica, group))
+    if (replica->leader && !names_this_run(replica, &replica->group))
         leader_end(replica->leader); /* an earlier run of this node has founded the group */
     if (replica->leader)
         members_follow_group(replica->leader);
-    else if (is_new_epoch && names_this_run(replica, group) && !replica->host->is_stopped)
+    else if (is_new_epoch && names_this_run(replica, &replica->group) && !replica->host->is_stopped)
         take_lead(replica, was_claimed);
     replica_mark_dirty(replica);
 }
@@ -181,7 +181,9 @@ void replica_look(struct replica *replica)
         return;
     if (replica->proposed)
         watch_proposal(replica);
-    if (replica->leader)
+    if (replica->leader && replica->group.is_ending)
+        replica->host->events->abandoned(replica);
+    else if (replica->leader)
         leader_look(replica->leader);
     else if (!group_find(&replica->group, replica->host->node))
         follower_discard(replica);
@@ -245,6 +247,16 @@ struct replica *replica_found(struct replica_host *host, struct queue *queue,
 bool replica_is_new(const struct replica *replica)
 {
     return replica->leader && replica->leader->is_new;
+}
+
+bool replica_end(struct replica *replica)
+{
+    if (!replica->leader || replica->group.is_ending)
+        return false;
+    replica->leader->wants_end = true;
+    replica->leader->must_plan = true;
+    replica_mark_dirty(replica);
+    return true;
 }
 
 void replica_free(struct replica *replica)

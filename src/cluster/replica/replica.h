@@ -73,6 +73,10 @@ bool replica_is_new(const struct replica *replica);
 void replica_set_group(struct replica *replica, const struct replica_group *group);
 void replica_set_policy(struct replica *replica, const struct replica_policy *policy);
 
+/* The queue is to be deleted. True: its leader writes that into the group first, and `abandoned` follows. Else a leader that is
+ * cut off could, much later, delete what its successor has confirmed. */
+bool replica_end(struct replica *replica);
+
 /* ---- what operators ask of a leader (control.c). All only begin it: the group shows the outcome ---- */
 
 enum replica_answer {

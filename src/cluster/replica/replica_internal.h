@@ -92,6 +92,7 @@ struct leader {
     bool has_served;
     bool was_refused; /* the queue has asked whether it serves, and it did not */
     bool is_stuck;    /* nothing was committed for REPLICA_PATIENCE_MS: publishes are refused */
+    bool wants_end;   /* replica_end */
     bool must_plan;
     uint64_t published_ms;
     uint64_t transaction;     /* the last that has joined the next round */

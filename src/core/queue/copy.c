@@ -49,8 +49,6 @@ void queue_copy_follow(struct queue *queue)
     consumer_cancel_all(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         lane_copy_flag(lane, lane->deliver_below);
-    if (queue->getters)
-        queue->host->events->loaded(queue);
 }
 
 /* A timer that comes too early finds nothing due, and starts again for the right time. */
