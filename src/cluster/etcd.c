@@ -170,7 +170,9 @@ static int post(struct etcd *etcd, const char *call, struct str body, json_t **a
     struct http_reply reply = {.most = ANSWER_MAX};
     char url[URL_MAX];
     const struct http_request request = {
-        .url = url, .post = body, .header = json_string_value(etcd->authorization)};
+        .url = url,
+        .post = body,
+        .headers = (const char *[]){json_string_value(etcd->authorization), NULL}};
     int rc;
 
     describe(etcd, call, url);
@@ -343,7 +345,7 @@ int etcd_watch(struct etcd *etcd, const struct etcd_watch *watch)
     const struct http_request request = {
         .url = url,
         .post = str_from_c(body),
-        .header = json_string_value(etcd->authorization),
+        .headers = (const char *[]){json_string_value(etcd->authorization), NULL},
         .is_endless = true,
         .arrived = on_bytes,
         .goes_on = on_second,

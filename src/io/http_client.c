@@ -95,7 +95,6 @@ struct exchange {
     const struct http_client *client;
     const struct http_request *request;
     struct http_reply *reply;
-    struct curl_slist header;
 };
 
 static size_t on_body(char *data, size_t size, size_t count, void *context)
@@ -227,7 +226,6 @@ static void describe(CURL *handle, struct exchange *exchange)
     curl->set(handle, CURLOPT_UNIX_SOCKET_PATH, request->socket);
     curl->set(handle, CURLOPT_TIMEOUT_MS, request->is_endless ? 0L : total_ms);
     curl->set(handle, CURLOPT_CUSTOMREQUEST, request->method);
-    curl->set(handle, CURLOPT_HTTPHEADER, request->header ? &exchange->header : NULL);
     curl->set(handle, CURLOPT_WRITEDATA, exchange);
     curl->set(handle, CURLOPT_XFERINFODATA, exchange);
     if (request->post.data) {
@@ -238,18 +236,35 @@ static void describe(CURL *handle, struct exchange *exchange)
     }
 }
 
+/* libcurl only reads the list, so it can point to the caller's lines. For mem_free. */
+static struct curl_slist *list_headers(const char *const *lines)
+{
+    struct curl_slist *list;
+    size_t count = 0;
+
+    while (lines && lines[count])
+        count++;
+    list = count > 0 ? mem_alloc(count * sizeof *list) : NULL;
+    for (size_t i = 0; i < count; i++)
+        list[i] =
+            (struct curl_slist){(char *)(uintptr_t)lines[i], i + 1 < count ? &list[i + 1] : NULL};
+    return list;
+}
+
 int http_client_send(struct http_client *client, const struct http_request *request,
                      struct http_reply *reply)
 {
     const struct curl_functions *curl = &client->curl;
-    struct exchange exchange = {
-        client, request, reply, {.data = (char *)(uintptr_t)request->header}};
+    struct exchange exchange = {client, request, reply};
     CURL *handle = take_handle(client);
     CURLcode code = CURLE_FAILED_INIT;
 
     if (handle) {
+        struct curl_slist *headers = list_headers(request->headers);
         describe(handle, &exchange);
+        curl->set(handle, CURLOPT_HTTPHEADER, headers);
         code = curl->perform(handle);
+        mem_free(headers);
         curl->get(handle, CURLINFO_RESPONSE_CODE, &reply->status);
         give_handle(client, handle);
     }

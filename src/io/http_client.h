@@ -50,12 +50,12 @@ struct http_reply {
 /* What is 0 or NULL is as usual. Borrowed for the call. */
 struct http_request {
     const char *url;
-    const char *socket; /* a Unix socket; the URL's host does not count then */
-    const char *method; /* NULL: as `post` says */
-    struct str post;    /* `data` NULL: GET */
-    const char *header; /* one more: "Name: value" */
-    uint32_t total_ms;  /* 0: the client's */
-    bool is_endless;    /* the answer may go on for ever: the client's total_ms is not for it */
+    const char *socket;         /* a Unix socket; the URL's host does not count then */
+    const char *method;         /* NULL: as `post` says */
+    struct str post;            /* `data` NULL: GET */
+    const char *const *headers; /* "Name: value", up to the first NULL */
+    uint32_t total_ms;          /* 0: the client's */
+    bool is_endless; /* the answer may go on for ever: the client's total_ms is not for it */
     /* Gets the answer as it comes, instead of `reply->body`. False: that is enough, which is an error, too. */
     bool (*arrived)(void *context, struct str bytes);
     /* Asked about once a second while the request waits. False: give up. */

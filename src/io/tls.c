@@ -237,8 +237,8 @@ static long shake_hands(struct tls_transport *self)
     uint64_t begin_ns;
     int rc;
 
-    /* The socket tells again of what it has. */
-    if (shard->handshakes_ns > HANDSHAKES_NS)
+    /* The socket tells again of what it has, but nothing would remind a client of its hello. */
+    if (shard->handshakes_ns > HANDSHAKES_NS && !(self->is_client && SSL_in_before(self->ssl)))
         return ERR_AGAIN;
     begin_ns = clock_mono_ns();
     rc = self->is_client ? SSL_connect(self->ssl) : SSL_accept(self->ssl);
@@ -368,6 +368,17 @@ struct transport *tls_transport_to_peer(struct tls_context *context, bool is_cli
 {
     SSL *ssl = tls_connection_new(context);
     return ssl ? transport_new(context, ssl, is_client) : NULL;
+}
+
+struct transport *tls_transport_to_server(struct tls_context *context, const char *name)
+{
+    SSL *ssl = tls_connection_new(context);
+
+    if (name && X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) != 1) {
+        BUG_ON(SSL_set1_host(ssl, name) != 1, "OpenSSL takes no host name");
+        (void)SSL_set_tlsext_host_name(ssl, (void *)(uintptr_t)name);
+    }
+    return transport_new(context, ssl, true);
 }
 
 bool tls_is_ready(const struct stream *stream)

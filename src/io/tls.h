@@ -37,6 +37,8 @@ struct tls_settings {
     bool server_chooses;          /* the cipher, by our order */
     bool resumes_sessions;        /* without a full handshake */
     bool checks_revocation;       /* with revoked_file */
+    bool is_client;               /* we connect, and need no certificate */
+    bool checks_server; /* then: by authorities_file, or else by the system's authorities */
 };
 
 /* Certificates and rules of ports, loaded. Any thread. Freed by: tls_context_free, after all transports. */
@@ -60,6 +62,9 @@ MUST_CHECK bool tls_ask_for(struct ssl_ctx_st *ssl, const char *protocol);
 
 /* For a client that has just connected. */
 struct transport *tls_transport_new(struct tls_context *context);
+/* With a context that `is_client`; the stream is read once at the start. The server's certificate must have `name`, a host
+ * or an IP address; NULL: any. */
+struct transport *tls_transport_to_server(struct tls_context *context, const char *name);
 /* Between nodes, with a context of tls_context_new_late: the end that was called, or the client's, which begins: its stream is
  * read once at the start. NULL: `equip` has failed. */
 struct transport *tls_transport_to_peer(struct tls_context *context, bool is_client);

@@ -65,6 +65,8 @@ static int use_certificate(SSL_CTX *ssl, const struct tls_settings *settings, ch
 {
     const char *key = settings->key_file ? settings->key_file : settings->certificate_file;
 
+    if (!settings->certificate_file && settings->is_client)
+        return 0;
     if (!settings->certificate_file) {
         (void)snprintf(error, TLS_ERROR_MAX, "no certificate is set (certfile)");
         return ERR_USAGE;
@@ -154,6 +156,18 @@ static int use_authorities(SSL_CTX *ssl, const struct tls_settings *settings, ch
     return 0;
 }
 
+/* The system's directory is read as far as it is needed; its bundle would take tens of milliseconds. */
+static int check_server(SSL_CTX *ssl, const struct tls_settings *settings, char *error)
+{
+    const char *name = settings->authorities_file;
+
+    if ((name ? SSL_CTX_load_verify_file(ssl, name) : SSL_CTX_set_default_verify_dir(ssl)) != 1)
+        return complain(error, "cannot use the authorities", name ? name : "of the system");
+    SSL_CTX_set_verify_depth(ssl, (int)settings->depth);
+    SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+    return 0;
+}
+
 static int use_revocations(SSL_CTX *ssl, const struct tls_settings *settings, char *error)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(ssl);
@@ -192,7 +206,7 @@ static void use_usual(SSL_CTX *ssl, bool resumes_sessions)
 
 static int load(const struct tls_settings *settings, SSL_CTX **out, char *error)
 {
-    SSL_CTX *ssl = SSL_CTX_new(TLS_server_method());
+    SSL_CTX *ssl = SSL_CTX_new(settings->is_client ? TLS_client_method() : TLS_server_method());
     int rc;
 
     BUG_ON(!ssl, "OpenSSL makes no context");
@@ -205,7 +219,8 @@ static int load(const struct tls_settings *settings, SSL_CTX **out, char *error)
     if (rc == 0)
         rc = use_parameters(ssl, settings->parameters_file, error);
     if (rc == 0)
-        rc = use_authorities(ssl, settings, error);
+        rc = settings->checks_server ? check_server(ssl, settings, error)
+                                     : use_authorities(ssl, settings, error);
     if (rc == 0)
         rc = use_revocations(ssl, settings, error);
     if (rc == 0)
@@ -348,7 +363,8 @@ void tls_tell_failure(const SSL *ssl, char out[TLS_ERROR_MAX])
     if (verified == X509_V_OK)
         (void)snprintf(out, TLS_ERROR_MAX, "TLS failed: %.300s", reason);
     else
-        (void)snprintf(out, TLS_ERROR_MAX, "TLS failed: the client's certificate: %s",
+        (void)snprintf(out, TLS_ERROR_MAX, "TLS failed: the %s's certificate: %s",
+                       SSL_is_server(ssl) ? "client" : "server",
                        X509_verify_cert_error_string(verified));
 }
 

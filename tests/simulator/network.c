@@ -5,7 +5,7 @@
 #include "simulator.h"
 
 #include "base/mem.h"
-#include "proto/peer/dial.h"
+#include "io/dial.h"
 #include "proto/peer/peers.h"
 
 #include <errno.h>
@@ -84,12 +84,13 @@ void network_reset(struct machine *machine)
 
 /* ---- dials ---- */
 
-struct dial *__wrap_dial_start(struct shard *here, struct str host, uint16_t port, dial_done *done,
-                               void *context)
+struct dial *__wrap_dial_start(struct shard *here, struct str host, uint16_t port,
+                               uint32_t timeout_ms, dial_done *done, void *context)
 {
     struct machine *machines = current_world->machines;
     struct dial *dial = mem_alloc(sizeof *dial);
 
+    (void)timeout_ms;
     (void)host;
     *dial = (struct dial){.from = &machines[broker_of(here)->node->home],
                           .to = &machines[port],

@@ -22,9 +22,11 @@ static int ask(struct discovery_call *call, struct str path, const char *body, j
                    .data,
         .method = answer ? "GET" : "PUT",
         .post = str_from_c(body),
-        .header = consul->token
-                      ? arena_print(&call->texts, "X-Consul-Token: %s", consul->token).data
-                      : NULL,
+        .headers =
+            (const char *[]){
+                consul->token ? arena_print(&call->texts, "X-Consul-Token: %s", consul->token).data
+                              : NULL,
+                NULL},
     };
     struct http_reply reply = {.most = ANSWER_MAX};
     struct http_client *client;

@@ -8,9 +8,11 @@
 #include "broker/alarm.h"
 #include "broker/mail.h"
 #include "io/tls.h"
-#include "proto/peer/dial.h"
+#include "io/dial.h"
 
 #include <errno.h>
+
+#define CONNECT_MS 2000U
 
 /* After a failure it is tried again so soon, and each time later. */
 #define PAUSE_MS_MIN 100U
@@ -265,7 +267,7 @@ static void dial(struct peer_client *client, const struct peer_facts *facts)
     if (link_is_open(&client->wire) || client->dial || client->links->is_stopping ||
         here->now_ms < client->dial_ms)
         return;
-    client->dial = dial_start(here, facts->host, facts->port, on_dialled, client);
+    client->dial = dial_start(here, facts->host, facts->port, CONNECT_MS, on_dialled, client);
     if (!client->dial)
         try_again(client);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The thread is never waited for: a name server that does not answer must not hold up the end of the node. */
-#include "proto/peer/dial.h"
+#include "io/dial.h"
 
 #include "base/mem.h"
 #include "io/shard.h"
@@ -14,7 +14,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CONNECT_S 2
 #define HOST_MAX 256U
 
 /* Owner: the thread, its call and who has dialled together. Freed by: the last of them that lets go. */
@@ -26,6 +25,7 @@ struct dial {
     dial_done *done;
     void *context;
     int fd;
+    uint32_t timeout_ms;
     char host[HOST_MAX];
     char port[8];
 };
@@ -42,9 +42,10 @@ static void let_go(struct dial *dial)
 
 /* ---- the thread ---- */
 
-static int connect_to(const struct addrinfo *address)
+static int connect_to(const struct addrinfo *address, uint32_t timeout_ms)
 {
-    const struct timeval limit = {.tv_sec = CONNECT_S};
+    const struct timeval limit = {.tv_sec = timeout_ms / 1000,
+                                  .tv_usec = timeout_ms % 1000 * 1000L};
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     int rc = fd == -1 ? -errno : 0;
 
@@ -69,7 +70,7 @@ static int find_and_connect(const struct dial *dial)
     if (getaddrinfo(dial->host, dial->port, &wanted, &all) != 0)
         return fd;
     for (const struct addrinfo *one = all; one && fd < 0; one = one->ai_next)
-        fd = connect_to(one);
+        fd = connect_to(one, dial->timeout_ms);
     freeaddrinfo(all);
     return fd;
 }
@@ -113,8 +114,8 @@ static void *run(void *context)
 
 /* ---- who dials ---- */
 
-struct dial *dial_start(struct shard *here, struct str host, uint16_t port, dial_done *done,
-                        void *context)
+struct dial *dial_start(struct shard *here, struct str host, uint16_t port, uint32_t timeout_ms,
+                        dial_done *done, void *context)
 {
     struct dial *dial = mem_alloc_zero(sizeof *dial);
     pthread_attr_t detached;
@@ -122,6 +123,7 @@ struct dial *dial_start(struct shard *here, struct str host, uint16_t port, dial
     int rc;
 
     *dial = (struct dial){.shard = here, .holders = 2, .done = done, .context = context, .fd = -1};
+    dial->timeout_ms = timeout_ms;
     dial->call.ended = on_ended;
     pthread_mutex_init(&dial->mutex, NULL);
     (void)snprintf(dial->host, sizeof dial->host, "%.*s", STR_ARG(host));
