@@ -19,7 +19,6 @@ perf_sources += files(
   'report.c',
   'server.c',
   'topology.c',
-  'uri.c',
   'worker.c',
 )
 
@@ -28,5 +27,4 @@ unit_tests += {
   'main-perf-confirms': files('confirms_test.c'),
   'main-perf-histogram': files('histogram_test.c'),
   'main-perf-options': files('options_test.c'),
-  'main-perf-uri': files('uri_test.c'),
 }

@@ -41,14 +41,25 @@ static int parse_number(const char *text, uint64_t *out)
     return errno || *end ? ERR_USAGE : 0;
 }
 
+static int read_uri(struct uri *uri, const char *value, struct failure *why)
+{
+    char mistake[URI_ERROR_MAX];
+
+    if (uri_parse(str_from_c(value), uri, mistake) != 0)
+        return failure_set(why, ERR_USAGE, "%s", mistake);
+    if (uri->is_tls)
+        return failure_set(why, ERR_USAGE, "amqps:// needs TLS, which tokki-perf does not speak");
+    return 0;
+}
+
 static int parse_consumer_uri(struct options *o, const char *value, struct failure *why)
 {
-    return uri_parse(value, &o->consumer_uri, why);
+    return read_uri(&o->consumer_uri, value, why);
 }
 
 static int parse_uri(struct options *o, const char *value, struct failure *why)
 {
-    return uri_parse(value, &o->uri, why);
+    return read_uri(&o->uri, value, why);
 }
 
 static int parse_json(struct options *o, const char *value, struct failure *why)
@@ -452,7 +463,7 @@ int options_parse(int argc, char **argv, struct options *out, struct failure *wh
                             .size_count = 1,
                             .ack_every = 1,
                             .interval_ns = 1000000000};
-    int rc = uri_parse("amqp://", &out->uri, why);
+    int rc = uri_parse(STR("amqp://"), &out->uri, (char[URI_ERROR_MAX]){0});
     for (int i = 1; i < argc && rc == 0; i++) {
         const char *arg = argv[i], *value = NULL;
         if (arg[0] != '-' || arg[1] == '\0')

@@ -4,7 +4,8 @@
 #define TOKKI_PERF_OPTIONS_H
 
 #include "main/perf/failure.h"
-#include "main/perf/uri.h"
+#include "main/perf/failure.h"
+#include "proto/amqp091/uri.h"
 
 #include "base/str.h"
 

@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parser of amqp:// addresses (RabbitMQ URI specification). */
-#include "main/perf/uri.h"
+#include "proto/amqp091/uri.h"
 
-#include "base/str.h"
+#include "base/err.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 
-#define URI_PART_MAX 255
+#define PORT_PLAIN 5672
+#define PORT_TLS 5671
+
+static int complain(char *why, const char *mistake, const char *part)
+{
+    snprintf(why, URI_ERROR_MAX, "%s in the URI's %s", mistake, part);
+    return ERR_USAGE;
+}
 
 static int hex_value(char c)
 {
@@ -33,16 +40,15 @@ static int byte_decode(struct str part, size_t *i)
 }
 
 /* Decode `part` into `out` (URI_PART_MAX + 1 bytes). */
-static int part_decode(struct str part, char *out, const char *what, struct failure *why)
+static int part_decode(struct str part, char *out, const char *what, char *why)
 {
     size_t n = 0;
     for (size_t i = 0; i < part.len; n++) {
         const int byte = byte_decode(part, &i);
         if (byte < 0)
-            return failure_set(why, ERR_USAGE, "bad %%-escape in the URI's %s", what);
+            return complain(why, "bad %-escape", what);
         if (n == URI_PART_MAX)
-            return failure_set(why, ERR_USAGE, "the URI's %s is above %d bytes", what,
-                               URI_PART_MAX);
+            return complain(why, "more than 255 bytes", what);
         out[n] = (char)byte;
     }
     out[n] = '\0';
@@ -60,7 +66,7 @@ static struct str take_until(struct str *rest, char separator, bool *found)
     return part;
 }
 
-static int port_parse(struct str text, uint16_t *port, struct failure *why)
+static int port_parse(struct str text, uint16_t *port, char *why)
 {
     uint32_t n = 0;
     for (size_t i = 0; i < text.len; i++) {
@@ -72,10 +78,10 @@ static int port_parse(struct str text, uint16_t *port, struct failure *why)
             return 0;
         }
     }
-    return failure_set(why, ERR_USAGE, "bad port '%.*s' in the URI", STR_ARG(text));
+    return complain(why, "bad number", "port");
 }
 
-static int user_parse(struct str info, struct uri *out, struct failure *why)
+static int user_parse(struct str info, struct uri *out, char *why)
 {
     bool has_password;
     const struct str user = take_until(&info, ':', &has_password);
@@ -85,7 +91,7 @@ static int user_parse(struct str info, struct uri *out, struct failure *why)
     return rc;
 }
 
-static int host_parse(struct str text, struct uri *out, struct failure *why)
+static int host_parse(struct str text, struct uri *out, char *why)
 {
     bool has_port, is_closed = true;
     struct str host;
@@ -93,7 +99,7 @@ static int host_parse(struct str text, struct uri *out, struct failure *why)
         text = str_of(text.data + 1, text.len - 1);
         host = take_until(&text, ']', &is_closed);
         if (!is_closed || (text.len && text.data[0] != ':'))
-            return failure_set(why, ERR_USAGE, "bad IPv6 address in the URI");
+            return complain(why, "bad IPv6 address", "host");
         has_port = text.len > 0;
         if (has_port)
             text = str_of(text.data + 1, text.len - 1);
@@ -105,27 +111,39 @@ static int host_parse(struct str text, struct uri *out, struct failure *why)
     return host.len ? part_decode(host, out->host, "host", why) : 0;
 }
 
-int uri_parse(const char *text, struct uri *out, struct failure *why)
+int uri_parse(struct str text, struct uri *out, char why[URI_ERROR_MAX])
 {
-    *out = (struct uri){"guest", "guest", "localhost", "/", URI_PORT_DEFAULT};
-    struct str rest = str_from_c(text);
-    if (str_starts_with(rest, STR("amqps://")))
-        return failure_set(why, ERR_USAGE, "amqps:// needs TLS, which tokki-perf does not speak");
-    if (!str_starts_with(rest, STR("amqp://")))
-        return failure_set(why, ERR_USAGE, "the URI '%s' does not start with amqp://", text);
-    rest = str_of(rest.data + 7, rest.len - 7);
+    bool is_tls = str_starts_with(text, STR("amqps://"));
+    size_t scheme_len = strlen(is_tls ? "amqps://" : "amqp://");
+    bool has_query, has_vhost;
 
-    bool has_vhost, has_user;
+    *out = (struct uri){.user = "guest",
+                        .password = "guest",
+                        .host = "localhost",
+                        .vhost = "/",
+                        .port = is_tls ? PORT_TLS : PORT_PLAIN,
+                        .is_tls = is_tls};
+    if (!is_tls && !str_starts_with(text, STR("amqp://")))
+        return complain(why, "neither amqp:// nor amqps://", "scheme");
+    out->query = str_of(text.data + scheme_len, text.len - scheme_len);
+    struct str rest = take_until(&out->query, '?', &has_query);
     struct str authority = take_until(&rest, '/', &has_vhost);
-    if (has_vhost && rest.len && memchr(rest.data, '/', rest.len))
-        return failure_set(why, ERR_USAGE, "a '/' inside the URI's virtual host is written %%2f");
-    const struct str info = take_until(&authority, '@', &has_user);
-    int rc = 0;
-    if (has_user)
-        rc = user_parse(info, out, why);
-    if (rc == 0)
-        rc = host_parse(has_user ? authority : info, out, why);
-    if (rc == 0 && has_vhost)
-        rc = part_decode(rest, out->vhost, "virtual host", why);
-    return rc;
+    if (rest.len && memchr(rest.data, '/', rest.len))
+        return complain(why, "a '/' is written %2f", "virtual host");
+    const struct str info = take_until(&authority, '@', &out->has_user);
+    const struct str address = out->has_user ? authority : info;
+    out->has_address = address.len > 0;
+    if ((out->has_user && user_parse(info, out, why) != 0) || host_parse(address, out, why) != 0)
+        return ERR_USAGE;
+    return has_vhost ? part_decode(rest, out->vhost, "virtual host", why) : 0;
+}
+
+int uri_next_parameter(struct str *query, struct str *name, char value[URI_PART_MAX + 1],
+                       char why[URI_ERROR_MAX])
+{
+    bool found;
+    struct str pair = take_until(query, '&', &found);
+
+    *name = take_until(&pair, '=', &found);
+    return part_decode(pair, value, "query", why);
 }

@@ -26,12 +26,13 @@ static void test_good_addresses(void **state)
         {"amqp://u:@h", "u", "", "h", "/", 5672},
         {"amqp://[::1]", "guest", "guest", "::1", "/", 5672},
         {"amqp://u:p@[::1]:7/v", "u", "p", "::1", "v", 7},
+        {"amqps://h?cacertfile=/a/b", "guest", "guest", "h", "/", 5671},
         {"amqp:///v", "guest", "guest", "localhost", "v", 5672},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct uri uri;
-        struct failure why = {0};
-        assert_int_equal(uri_parse(cases[i].text, &uri, &why), 0);
+        char why[URI_ERROR_MAX] = "";
+        assert_int_equal(uri_parse(str_from_c(cases[i].text), &uri, why), 0);
         assert_string_equal(uri.user, cases[i].user);
         assert_string_equal(uri.password, cases[i].password);
         assert_string_equal(uri.host, cases[i].host);
@@ -46,7 +47,6 @@ static void test_bad_addresses(void **state)
         "",
         "localhost",
         "http://h",
-        "amqps://h",
         "amqp://h:0",
         "amqp://h:65536",
         "amqp://h:x",
@@ -62,9 +62,9 @@ static void test_bad_addresses(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct uri uri;
-        struct failure why = {0};
-        assert_int_equal(uri_parse(cases[i], &uri, &why), ERR_USAGE);
-        assert_true(why.text[0] != '\0');
+        char why[URI_ERROR_MAX] = "";
+        assert_int_equal(uri_parse(str_from_c(cases[i]), &uri, why), ERR_USAGE);
+        assert_true(why[0] != '\0');
     }
 }
 
@@ -73,8 +73,8 @@ static void test_too_long_part_is_refused(void **state)
     char text[400] = "amqp://";
     memset(text + 7, 'h', 300);
     struct uri uri;
-    struct failure why = {0};
-    assert_int_equal(uri_parse(text, &uri, &why), ERR_USAGE);
+    char why[URI_ERROR_MAX] = "";
+    assert_int_equal(uri_parse(str_from_c(text), &uri, why), ERR_USAGE);
 }
 
 int main(void)
