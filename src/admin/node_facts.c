@@ -11,6 +11,8 @@ json_t *fact_exchange_types(void)
 
     for (int i = 0; i < EXCHANGE_TYPE_COUNT; i++) {
         const char *name = exchange_type_name((enum exchange_type)i);
+        if (i == EXCHANGE_FEDERATION_UPSTREAM) /* only links declare it */
+            continue;
         json_array_append_new(rows,
                               json_pack("{s:s, s:o, s:b}", "name", name, "description",
                                         json_sprintf("exchanges of type %s", name), "enabled", 1));

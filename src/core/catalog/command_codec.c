@@ -64,7 +64,7 @@ static_assert(EXCHANGE_DIRECT == 0 && EXCHANGE_FANOUT == 1 && EXCHANGE_TOPIC == 
                   EXCHANGE_MODULUS_HASH == 5 && EXCHANGE_RANDOM == 6 &&
                   EXCHANGE_LOCAL_RANDOM == 7 && EXCHANGE_DEDUPLICATION == 8 &&
                   EXCHANGE_RECENT_HISTORY == 9 && EXCHANGE_DELAYED == 10 &&
-                  EXCHANGE_TYPE_COUNT == 11,
+                  EXCHANGE_FEDERATION_UPSTREAM == 11 && EXCHANGE_TYPE_COUNT == 12,
               "exchange types keep their numbers");
 static_assert(DESTINATION_QUEUE == 0 && DESTINATION_EXCHANGE == 1,
               "kinds of destinations keep their numbers");
@@ -87,6 +87,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
     case CATALOG_UNBIND:
         return 1;
     case CATALOG_EXCHANGE_DECLARE:
+        if (command->exchange_declare.type > EXCHANGE_DELAYED)
+            return 5;
         return command->exchange_declare.type > EXCHANGE_HEADERS ? 4 : 1;
     case CATALOG_QUEUE_DECLARE:
         return has_priorities(&command->queue_declare) ? 3 : 1;

@@ -17,8 +17,9 @@ enum exchange_type {
     EXCHANGE_DEDUPLICATION,
     EXCHANGE_RECENT_HISTORY,
     EXCHANGE_DELAYED, /* routes as another type, and keeps messages for later (broker/delayed.h) */
+    EXCHANGE_FEDERATION_UPSTREAM,
 };
-#define EXCHANGE_TYPE_COUNT 11
+#define EXCHANGE_TYPE_COUNT 12
 
 /* One binding. Its identity is (source, destination, routing key, arguments); arguments are kept
  * sorted by name, as RabbitMQ sorts them, so that their order does not matter to an unbind.
@@ -139,6 +140,7 @@ extern const struct exchange_ops random_exchange_ops;
 extern const struct exchange_ops local_random_exchange_ops;
 extern const struct exchange_ops deduplication_exchange_ops;
 extern const struct exchange_ops recent_history_exchange_ops;
+extern const struct exchange_ops federation_upstream_exchange_ops;
 
 /* The type that a client calls `name`. False when there is none. */
 bool exchange_type_find(struct str name, enum exchange_type *type);

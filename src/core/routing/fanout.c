@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fanout exchange: one set of destinations, whatever the routing key; and others that are fanouts with a
- * memory. */
+ * filter or a memory. */
 #include "core/routing/exchange.h"
 
+#include "core/routing/hops.h"
 #include "core/routing/route.h"
 #include "core/table.h"
 
@@ -41,6 +42,39 @@ const struct exchange_ops fanout_exchange_ops = {
     .bind = fanout_bind,
     .unbind = fanout_unbind,
     .route = fanout_route,
+    .clear = fanout_clear,
+};
+
+/* ---- in front of a federation link: what the downstream would drop is not queued ---- */
+
+static void upstream_route(const struct vhost_view *view, const struct exchange *exchange,
+                           const struct route_input *input, struct route_result *out)
+{
+    struct hop_target downstream = {0};
+
+    table_find_integer(exchange->arguments, STR("x-max-hops"), &downstream.max_hops);
+    table_find_longstr(exchange->arguments, STR("x-downstream-name"), &downstream.cluster);
+    table_find_longstr(exchange->arguments, STR("x-downstream-vhost"), &downstream.vhost);
+    if (hops_allow(input->headers, STR(HOPS_OF_MESSAGE), &downstream))
+        fanout_route(view, exchange, input, out);
+}
+
+static int upstream_check(struct str arguments, char *text, size_t cap)
+{
+    if (table_find_integer(arguments, STR("x-max-hops"), &(int64_t){0}))
+        return 0;
+    snprintf(text, cap, "Argument x-max-hops missing");
+    return ERR_USAGE;
+}
+
+const struct exchange_ops federation_upstream_exchange_ops = {
+    .name = "x-federation-upstream",
+    .depends_on_message = true,
+    .ignores_more_keys = true,
+    .check_arguments = upstream_check,
+    .bind = fanout_bind,
+    .unbind = fanout_unbind,
+    .route = upstream_route,
     .clear = fanout_clear,
 };
 
