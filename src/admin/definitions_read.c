@@ -11,8 +11,8 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/arguments.h"
-#include "broker/component.h"
 #include "broker/policy.h"
+#include "links/component.h"
 
 #include <stdio.h>
 
@@ -269,18 +269,17 @@ static void put_component_parameter(struct reader *reader, const struct componen
     struct str vhost;
     struct str name;
     struct str setting;
-    char text[100];
 
     if (reader_take_text(reader, "name", 1, &name) && reader_take_vhost(reader, &vhost) &&
         reader_write_table(reader, whole, &setting)) {
-        if (component_check(component, name, setting, &refusal) == 0) {
-            snprintf(text, sizeof text, "it has no effect yet: this version lacks %s",
-                     component->feature);
-            reader_note(reader, text);
-            reader_put(reader, vhost, SETTING_PARAMETER, component->name, name, setting);
-        } else {
+        int rc = component_check(component, name, setting, &refusal);
+        if (refusal.code == REFUSAL_NOT_IMPLEMENTED)
+            reader_note(reader, refusal.text);
+        if (rc == 0 || refusal.code == REFUSAL_NOT_IMPLEMENTED)
+            reader_put(reader, vhost, SETTING_PARAMETER, str_from_c(component->name), name,
+                       setting);
+        else
             reader_complain(reader, refusal.text);
-        }
     }
     json_decref(whole);
 }

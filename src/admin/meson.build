@@ -4,6 +4,7 @@
 sources += files(
   'api/auth_attempts.c',
   'api/bindings.c',
+  'api/bridges.c',
   'api/browse.c',
   'api/channels.c',
   'api/cluster.c',

@@ -89,6 +89,11 @@ operation_handler get_overview, get_caller, get_own_listeners;
 operation_handler get_nodes, get_node_of_cluster, get_node_memory, get_node_memory_relative;
 operation_handler add_stopped_nodes;
 
+/* bridges.c */
+operation_handler get_shovels, get_shovel, restart_shovel, delete_shovel;
+operation_handler get_federation_links, get_federation_links_down, restart_federation_link,
+    restart_federation_link_by_id;
+
 /* web_page.c */
 operation_handler get_web_page, get_web_file;
 

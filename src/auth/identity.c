@@ -35,6 +35,8 @@ static int ask_rights(const struct identity *identity, const struct question *qu
 
 int auth_may_enter(const struct identity *identity, const struct vhost *vhost)
 {
+    if (identity->is_broker)
+        return 0;
     if (identity->rights)
         return ask_rights(identity,
                           &(struct question){.kind = QUESTION_VHOST, .vhost = vhost->name});
@@ -71,6 +73,8 @@ int auth_may(const struct identity *identity, const struct vhost *vhost, enum pe
     struct grants *own;
     bool may;
 
+    if (identity->is_broker)
+        return 0;
     if (identity->rights)
         return ask_rights(identity, &(struct question){.kind = QUESTION_RESOURCE,
                                                        .vhost = vhost->name,
@@ -89,6 +93,8 @@ int auth_may_topic(const struct identity *identity, const struct vhost *vhost, e
     struct grants *own;
     bool may;
 
+    if (identity->is_broker)
+        return 0;
     if (identity->rights)
         return ask_rights(identity, &(struct question){.kind = QUESTION_TOPIC,
                                                        .vhost = vhost->name,

@@ -151,6 +151,12 @@ static inline size_t writer_len(const struct writer *w)
     return (size_t)(w->pos - w->start);
 }
 
+/* What was written so far. */
+static inline struct str writer_text(const struct writer *w)
+{
+    return str_of(w->start, writer_len(w));
+}
+
 /* Room for `n` bytes which the caller fills at once; NULL (and failed) when there is none. */
 static inline uint8_t *writer_reserve(struct writer *w, size_t n)
 {

@@ -103,3 +103,17 @@ size_t str_distance(struct str a, struct str b)
     }
     return row[b.len];
 }
+
+bool str_has_word(struct str words, struct str word)
+{
+    size_t begin = 0;
+
+    for (size_t i = 0; i <= words.len; i++) {
+        if (i < words.len && words.data[i] != ' ')
+            continue;
+        if (i > begin && str_equals(str_of(words.data + begin, i - begin), word))
+            return true;
+        begin = i + 1;
+    }
+    return false;
+}

@@ -41,6 +41,9 @@ static inline bool str_starts_with(struct str s, struct str prefix)
     return s.len >= prefix.len && (prefix.len == 0 || memcmp(s.data, prefix.data, prefix.len) == 0);
 }
 
+/* Is `word` one of `words`, which have a space between them? */
+bool str_has_word(struct str words, struct str word);
+
 /* Orders by bytes, then by length: <0, 0, >0 as memcmp. */
 int str_compare(struct str a, struct str b);
 

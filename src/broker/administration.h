@@ -58,14 +58,6 @@ MUST_CHECK int parameters_put(struct node *node, const struct identity *by, stru
                               struct str component, struct str name, struct str value,
                               bool *was_there, struct refusal *refusal);
 
-struct component; /* component.h */
-
-/* Of a component that waits for its feature. */
-MUST_CHECK int component_parameters_put(struct node *node, const struct identity *by,
-                                        struct str vhost, const struct component *component,
-                                        struct str name, struct str setting, bool *was_there,
-                                        struct refusal *refusal);
-
 /* ERR_EXISTS: it is there. ERR_REFUSED: there are as many as the node's limit lets in. */
 MUST_CHECK int vhosts_add(struct node *node, const struct identity *by, struct str name);
 /* With all that is in it; its connections are closed. */

@@ -5,7 +5,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/component.h"
 #include "broker/policy.h"
 
 /* ---- how many ---- */
@@ -124,18 +123,6 @@ static int check_limits(struct str limits, struct refusal *refusal)
                           STR_ARG(name), term);
     }
     return 0;
-}
-
-int component_parameters_put(struct node *node, const struct identity *by, struct str vhost,
-                             const struct component *component, struct str name, struct str setting,
-                             bool *was_there, struct refusal *refusal)
-{
-    const struct catalog_setting parameter = {
-        .kind = SETTING_PARAMETER, .name = component->name, .second = name, .value = setting};
-
-    if (component_check(component, name, setting, refusal) != 0)
-        return ERR_REFUSED;
-    return setting_put(node, by, vhost, &parameter, was_there);
 }
 
 int parameters_put(struct node *node, const struct identity *by, struct str vhost,

@@ -25,7 +25,6 @@
 #define FIELD(name) .has_field = true, .field = offsetof(struct queue_effective, name)
 
 #define STREAMS "streams"
-#define FEDERATION "federation"
 
 /* What RabbitMQ checks and compares, in its order; all others are stored only. */
 const struct argument_rule queue_rules[] = {
@@ -117,11 +116,9 @@ const struct argument_rule queue_rules[] = {
      WORD("always when-synced")},
     {POLICY("ha-promote-on-failure", TYPE_CLASSIC, "ha-promote-on-failure value"),
      WORD("always when-synced")},
-    {POLICY("federation-upstream", TYPE_ALL, "federation upstream name"), TEXT, LACKS(FEDERATION)},
-    {POLICY("federation-upstream-set", TYPE_ALL, "federation upstream set name"), TEXT,
-     LACKS(FEDERATION)},
-    {POLICY("federation-upstream-pattern", TYPE_ALL, "federation upstream pattern"), TEXT,
-     LACKS(FEDERATION)},
+    {POLICY("federation-upstream", TYPE_ALL, "federation upstream name"), TEXT},
+    {POLICY("federation-upstream-set", TYPE_ALL, "federation upstream set name"), TEXT},
+    {POLICY("federation-upstream-pattern", TYPE_ALL, "federation upstream pattern"), TEXT},
     {POLICY("shards-per-node", TYPE_ALL, "number of queues")}, /* check_division in policy_keys.c */
     {POLICY("routing-key", TYPE_ALL, "routing key")},
 };

@@ -9,7 +9,7 @@
 
 struct connection_ends connection_ends_of(const struct connection_description *description)
 {
-    struct connection_ends ends = {0};
+    struct connection_ends ends = {.direct_id = description->direct_id};
     socklen_t len = sizeof ends.server;
 
     memcpy(&ends.client, description->peer, sizeof ends.client);
@@ -33,6 +33,12 @@ void connection_names_fill(const struct connection_ends *ends, struct connection
     char client[ADDRESS_TEXT_MAX];
     char server[ADDRESS_TEXT_MAX];
 
+    if (ends->direct_id != 0) {
+        *out = (struct connection_names){0};
+        (void)snprintf(out->name, sizeof out->name, "direct:%llu -> broker",
+                       (unsigned long long)ends->direct_id);
+        return;
+    }
     out->client_port = format_host(&ends->client, out->client, client);
     out->server_port = format_host(&ends->server, out->server, server);
     (void)snprintf(out->name, sizeof out->name, "%s -> %s", client, server);

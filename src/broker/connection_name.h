@@ -12,6 +12,7 @@
 struct connection_ends {
     struct sockaddr_in6 client;
     struct sockaddr_in6 server;
+    uint64_t direct_id; /* as in the description */
 };
 /* For collectors. */
 struct connection_ends connection_ends_of(const struct connection_description *description);

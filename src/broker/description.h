@@ -18,6 +18,7 @@ struct connection_description {
     const char *auth_mechanism; /* NULL: the client has not said how it logs in */
     const struct sockaddr_storage *peer;
     const struct stream *stream;
+    uint64_t direct_id;           /* not 0: it has no socket, and is named by this number */
     struct str client_properties; /* a table */
     struct str
         details; /* a table of columns that only this protocol has; valid until the next describe */

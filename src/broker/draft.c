@@ -55,3 +55,19 @@ void draft_drop(struct draft_parts *parts, struct shard *shard)
     mem_free(parts->list);
     *parts = (struct draft_parts){0};
 }
+
+size_t draft_bytes(const struct message_draft *draft)
+{
+    return draft->exchange.len + draft->routing_key.len + draft->properties.len + draft->body.len;
+}
+
+struct message_draft draft_place(const struct message_draft *draft, char **at)
+{
+    struct message_draft copy;
+
+    copy.exchange = str_place(draft->exchange, at);
+    copy.routing_key = str_place(draft->routing_key, at);
+    copy.properties = str_place(draft->properties, at);
+    copy.body = str_place(draft->body, at);
+    return copy;
+}

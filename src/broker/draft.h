@@ -5,6 +5,11 @@
 
 #include "broker/messages.h"
 
+/* Of its names, properties and body together. */
+size_t draft_bytes(const struct message_draft *draft);
+/* str_place for all of these. */
+struct message_draft draft_place(const struct message_draft *draft, char **at);
+
 /* The body, copied so far. {0}: the beginning. Owner: who makes the message. */
 struct draft_parts {
     struct message_chunk *list; /* heap */

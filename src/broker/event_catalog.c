@@ -222,9 +222,7 @@ static void write_parameter(struct event *event, const struct catalog_command *e
         event_put_text(event, "component", setting->name);
         event_put_text(event, "name", setting->second);
         event_put_text(event, "vhost", effect->vhost);
-        if (table_find(setting->value, STR("value"), &value))
-            event_put_value(event, STR("value"), &value);
-        return;
+        return; /* without the value: shovels and upstreams have passwords */
     }
     event_put_text(event, "vhost", effect->vhost);
     if (effect->kind == CATALOG_SETTING_PUT)

@@ -22,7 +22,6 @@ sources += files(
   'browse.c',
   'browse_read.c',
   'checkpoint.c',
-  'component.c',
   'confirms.c',
   'connection_name.c',
   'counting.c',

@@ -144,8 +144,7 @@ static void start(struct call *call, struct shard *shard)
 static struct publish_call *make_call(const struct identity *by, struct str vhost,
                                       const struct message_draft *draft)
 {
-    size_t len = vhost.len + draft->exchange.len + draft->routing_key.len + draft->properties.len +
-                 draft->body.len;
+    size_t len = vhost.len + draft_bytes(draft);
     struct publish_call *ask = mem_alloc(sizeof *ask + len);
     char *at = ask->text;
 
@@ -155,10 +154,7 @@ static struct publish_call *make_call(const struct identity *by, struct str vhos
     if (by)
         ask->identity = identity_copy(by);
     ask->vhost = str_place(vhost, &at);
-    ask->draft.exchange = str_place(draft->exchange, &at);
-    ask->draft.routing_key = str_place(draft->routing_key, &at);
-    ask->draft.properties = str_place(draft->properties, &at);
-    ask->draft.body = str_place(draft->body, &at);
+    ask->draft = draft_place(draft, &at);
     return ask;
 }
 

@@ -45,6 +45,7 @@ static void commit(struct broker_shard *broker)
     catalog_commit(broker->node->catalog);
     atomic_fetch_add(&broker->node->catalog_commits, 1);
     agreed_committed(broker);
+    node_tell_watcher(broker->node);
 }
 
 const struct vhost_view *broker_view(struct broker_shard *broker, const struct vhost *vhost)

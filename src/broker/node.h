@@ -109,6 +109,12 @@ struct slot_allocator {
     _Atomic uint32_t used; /* slots ever handed out; read by all shards */
 };
 
+/* Who follows the catalog from a layer above (links/bridges.c). */
+struct node_watcher {
+    /* The catalog has a new commit, or a peer came or went. On any shard, so it must be short. */
+    void (*changed)(struct node_watcher *watcher);
+};
+
 /* Owner: main. Thread: immutable once shards run, but for the atomics and the writer's fields.
  * Freed by: node_free. */
 struct node {
@@ -125,6 +131,7 @@ struct node {
     struct agreed *_Atomic agreed; /* set by the catalog shard; NULL: it decides alone */
     uint32_t home;                 /* queue_home of the queues that are here; likewise */
     bool tells_homes;              /* the link shard hears of them (far.h); likewise */
+    struct node_watcher *watcher;  /* or NULL */
     struct login_service *logins;
     struct settings_watcher *settings_watcher; /* operation_setting.h; or NULL */
     struct usage_table usage;
@@ -403,6 +410,12 @@ struct str node_cluster_tags(const struct node *node);
 /* Made with the data directory; likewise. "": an import has brought none. */
 struct str node_cluster_id(const struct node *node);
 #define CLUSTER_NAME_MAX 255U
+
+static inline void node_tell_watcher(const struct node *node)
+{
+    if (node->watcher)
+        node->watcher->changed(node->watcher);
+}
 
 static inline bool node_has_failed(const struct node *node)
 {

@@ -44,8 +44,9 @@ void peer_set_up(struct node *node, uint32_t home, bool is_up)
 {
     uint32_t number;
 
-    if (find_number(node, home, &number))
-        atomic_store(&node->peers.is_up[number], is_up);
+    if (find_number(node, home, &number) &&
+        atomic_exchange(&node->peers.is_up[number], is_up) != is_up)
+        node_tell_watcher(node);
 }
 
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place)

@@ -8,6 +8,7 @@
 #include "broker/agreed.h"
 #include "broker/divided.h"
 #include "broker/recover.h"
+#include "links/bridges.h"
 #include "main/client_ports.h"
 #include "main/cluster_state.h"
 #include "main/control.h"
@@ -189,6 +190,7 @@ static int serve(struct node *node, const struct settings *settings,
     rc = disk_watch_start(node, settings->data_dir, &out->watch);
     control_start(node);
     mqtt_service_init(node, &settings->mqtt);
+    bridges_attach(node, settings->static_shovels);
     if (seat->cookie)
         peers_start(node, seat->cookie);
     if (rc == 0)
@@ -248,10 +250,12 @@ int served_node_start(const struct settings *settings, struct str name,
     definitions_file_fini(&definitions);
     if (rc == 0) {
         out->node = node;
+        bridges_start(node);
         return 0;
     }
     agreed_close(seat->agreed);
     mqtt_service_fini(node);
+    bridges_detach(node);
     node_free(node);
     *out = (struct served_node){0};
     return rc;
@@ -263,11 +267,13 @@ int served_node_stop(struct served_node *self, const char *directory)
 
     partition_watch_stop(self->partitions);
     disk_watch_stop(self->watch);
+    bridges_stop(self->node);
     rc = node_stop(self->node);
     if (self->node->agreed)
         cluster_state_save(directory, self->node);
     agreed_close(self->node->agreed);
     mqtt_service_fini(self->node);
+    bridges_detach(self->node);
     node_free(self->node);
     *self = (struct served_node){0};
     return rc;

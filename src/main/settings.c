@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/size.h"
+#include "links/static_shovels.h"
 #include "main/cluster_settings.h"
 #include "main/partition_rules.h"
 #include "main/server_properties.h"
@@ -68,7 +69,6 @@ static const struct {
     {"rabbit.default_permissions.1", "default_permissions.configure"},
     {"rabbit.default_permissions.2", "default_permissions.write"},
     {"rabbit.default_permissions.3", "default_permissions.read"},
-    {"rabbitmq_shovel.*", "shovel.$"},
     {"rabbitmq_auth_backend_ldap.vhost_access_query", "auth_ldap.queries.vhost_access"},
     {"rabbitmq_auth_backend_ldap.resource_access_query", "auth_ldap.queries.resource_access"},
     {"rabbitmq_auth_backend_ldap.topic_access_query", "auth_ldap.queries.topic_access"},
@@ -351,6 +351,21 @@ static bool take_loopback(struct settings *settings, const struct config_item *i
     return part[0] >= '0' && part[0] <= '9' && set_loopback(settings, item->value, true);
 }
 
+/* ---- shovels ---- */
+
+static int take_static_shovels(struct settings *settings, struct lines *errors)
+{
+    const struct config_item *item =
+        config_items_find(&settings->items, STR("rabbitmq_shovel.shovels"));
+    struct refusal refusal;
+
+    if (!item || static_shovels_read(&settings->items.arena, item->value, &settings->static_shovels,
+                                     &refusal) == 0)
+        return 0;
+    config_complain(errors, item->file, item->line, "%s", refusal.text);
+    return ERR_USAGE;
+}
+
 /* ---- fields ---- */
 
 static const char *choices_of(const struct setting_key *key, char *text, size_t cap)
@@ -569,6 +584,8 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
     if (partition_rules_check(&settings->items, errors) != 0)
         rc = ERR_USAGE;
     if (vhost_defaults_take(settings, errors) != 0)
+        rc = ERR_USAGE;
+    if (take_static_shovels(settings, errors) != 0)
         rc = ERR_USAGE;
     if (server_properties_take(settings, errors) != 0)
         rc = ERR_USAGE;

@@ -93,6 +93,7 @@ struct settings {
     const char *anonymous_user; /* NULL: guest, if that mechanism is named */
     const char *anonymous_password;
     struct str server_properties;  /* a table */
+    struct str static_shovels;     /* links/static_shovels.h */
     struct auth_settings backends; /* who says who users are */
 
     /* Definitions that are imported at each start: files, or directories of them. NULL: none. */

@@ -531,8 +531,9 @@ const struct setting_key setting_keys[] = {
     TUNING("tracing.username"), /* a trace needs no login */
     TUNING("tracing.password"),
     LATER("amqp1_0.*", "AMQP 1.0"),
-    LATER("shovel.*", "shovels"),
-    LATER("federation.*", "federation"),
+    ITEM("shovel.shovels", rule_any),
+    LATER("shovel.*", "settings for all shovels"),
+    TUNING("federation.*"),
     LATER("trust_store.*", TLS),
     WORKS("event_exchange.vhost", SETTING_TEXT, event_vhost, 0, 255),
     ITEM("event_exchange.protocol", rule_event_protocol),

@@ -45,7 +45,7 @@ static void add_loopback_users(struct text *text, const struct settings *setting
 static bool is_secret(const char *key)
 {
     const char *last = strrchr(key, '.');
-    return last && (strcmp(last, ".password") == 0 || strcmp(last, ".acl_token") == 0);
+    return last && str_has_word(STR(".password .acl_token .shovels"), str_from_c(last));
 }
 
 static const char *word_of(const struct setting_key *key, uint32_t number)

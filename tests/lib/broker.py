@@ -229,6 +229,12 @@ class Oracle:
         output = subprocess.DEVNULL if quiet else None
         return subprocess.call([self.script, *arguments], stdin=subprocess.DEVNULL, stdout=output, stderr=output)
 
+    def enable(self, *plugins):
+        """Until it stops."""
+        write = f'file:write_file(F, "[{",".join(plugins)}].")'
+        term = f"F = rabbit_plugins:enabled_plugins_file(), ok = {write}, {{ok, _, _}} = rabbit_plugins:ensure(F)."
+        assert self.call("ctl", "eval", term, quiet=True) == 0, f"cannot enable {plugins}"
+
     def start(self):
         """Starts it again after halt or kill."""
         if self.call("start", quiet=True) != 0:

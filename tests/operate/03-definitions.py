@@ -125,7 +125,7 @@ def a_mistake_stops_all():
 @check
 def parameters_of_later_features_are_kept():
     """An estate with shovels and federation moves over whole; what has no effect yet is told."""
-    shovel = {"src-uri": "amqp://", "src-queue": "a", "dest-uri": ["amqp://one", "amqp://two"], "dest-queue": "b"}
+    shovel = {"src-uri": "amqp://", "src-queue": "a", "dest-uri": ["amqp://one", "amqp://two"], "dest-protocol": "amqp10"}
     values = {
         "shovel": ("move", shovel),
         "federation-upstream": ("up", {"uri": "amqp://elsewhere", "expires": 3600000}),
@@ -136,8 +136,7 @@ def parameters_of_later_features_are_kept():
     policy = {"name": "fed", "vhost": "/", "pattern": "^fed", "definition": definition}
     with TokkiMQ() as broker:
         _, notes = ctl(broker, "import_definitions", file_of({"parameters": parameters, "policies": [policy]}))
-        assert "parameter 'move' in vhost '/': it has no effect yet: this version lacks shovels" in notes, notes
-        assert "federation-upstream-set (federation)" in notes, notes
+        assert "parameter 'move' in vhost '/': this version has no shovels with the protocol amqp10" in notes, notes
         exported = export(broker)
         eq(sorted(exported["parameters"], key=str), sorted(parameters, key=str))
         eq(exported["policies"][0]["definition"], policy["definition"])

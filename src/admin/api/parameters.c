@@ -2,11 +2,11 @@
 /* Runtime parameters, of a component in a vhost or global. Limits and policies are such, too. */
 #include "admin/operations.h"
 #include "base/err.h"
-#include "base/log.h"
 #include "base/mem.h"
-#include "broker/component.h"
 #include "core/catalog/catalog.h"
 #include "core/table.h"
+#include "links/address.h"
+#include "links/component.h"
 
 /* ---- of components ---- */
 
@@ -60,7 +60,7 @@ static json_t *describe_parameter(struct str vhost, const struct setting *settin
                      json_of_text(setting->second));
 }
 
-/* Those of components that wait for their feature. */
+/* Those of shovels and federation. */
 static void add_others(const struct request *request, const struct str *component,
                        const struct str *vhost, const struct str *name, json_t *all)
 {
@@ -126,17 +126,45 @@ void get_parameter(struct request *request)
                          list(request, &request->names[0], &request->names[1], &request->names[2]));
 }
 
-/* Nothing follows the parameter yet: the answer says so. */
-static void end_put(struct request *request, int rc, bool was_there,
-                    const struct component *component)
+/* A URI without a host needs no password, so a policymaker may name only vhosts that are open to them. Webhooks are
+ * for administrators: they reach whatever the broker's machine reaches. */
+static bool may_use_uri(void *context, struct str uri)
 {
-    request_end_put(request, rc, was_there);
-    if (rc != 0 || !component)
-        return;
-    log_warn("a parameter has no effect yet", "component='%.*s' name='%.*s' missing='%s'",
-             STR_ARG(component->name), STR_ARG(request->names[2]), component->feature);
-    request->status = was_there ? 200 : 201; /* 204 has no body */
-    request->answer = json_pack("{s:s}", "missing", component->feature);
+    const struct request *request = context;
+    char why[URI_ERROR_MAX];
+    const struct vhost *vhost;
+    struct address address;
+    struct reclaim_pin pin;
+    bool may;
+
+    if (request->caller.is_local || (request->caller.tags & TAG_ADMINISTRATOR))
+        return true;
+    if (address_parse(uri, &address, why) != 0)
+        return false;
+    if (!address_is_local(&address))
+        return true;
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, str_from_c(address.uri.vhost));
+    may = vhost && caller_may_enter(&request->caller, vhost);
+    reclaim_unpin(request->node->reclaim, &pin);
+    return may;
+}
+
+static int put_of_component(struct request *request, const struct component *component,
+                            struct str setting, bool *was_there, struct refusal *refusal)
+{
+    const struct str *names = request->names;
+    const struct catalog_setting parameter = {
+        .kind = SETTING_PARAMETER, .name = names[0], .second = names[2], .value = setting};
+
+    if (component_check(component, names[2], setting, refusal) != 0)
+        return ERR_REFUSED;
+    if (!component_uris_pass(setting, may_use_uri, request))
+        return refuse(refusal, REFUSAL_ACCESS_REFUSED,
+                      "user '%s' may not connect to this vhost or URL",
+                      request->caller.identity.name);
+    return setting_put(request->node, caller_identity(&request->caller), names[1], &parameter,
+                       was_there);
 }
 
 /* Limits and policies are tables themselves; other values may be of any type. */
@@ -151,8 +179,7 @@ static int put(struct request *request, const struct component *component, bool 
     struct str setting = str_of(table.start, writer_len(&table));
 
     if (rc == 0 && component)
-        rc = component_parameters_put(request->node, caller_identity(&request->caller), names[1],
-                                      component, names[2], setting, was_there, refusal);
+        rc = put_of_component(request, component, setting, was_there, refusal);
     else if (rc == 0)
         rc = parameters_put(request->node, caller_identity(&request->caller), names[1], names[0],
                             names[2], setting, was_there, refusal);
@@ -192,7 +219,7 @@ void put_parameter(struct request *request)
     if (rc == ERR_REFUSED)
         request_refuse(request, REQUEST_BAD, "%s", refusal.text);
     else
-        end_put(request, rc, was_there, component);
+        request_end_put(request, rc, was_there);
 }
 
 void delete_parameter(struct request *request)

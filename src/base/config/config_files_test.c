@@ -95,15 +95,15 @@ static void nested_terms_are_paths(void **state)
 {
     reads(config_read_terms, "[].", "");
     reads(config_read_terms, "[{rabbit, []}, {kernel, []}].", "");
-    reads(
-        config_read_terms,
-        "[{rabbit, [{tcp_listeners, [5672, {\"::1\", 5673}]},\n"
-        "  {disk_free_limit, {absolute, \"1GB\"}}, {loopback_users, []},\n"
-        "  {ssl_options, [{verify, verify_peer}]}]},\n"
-        " {rabbitmq_shovel, [{shovels, [{s1, [{reconnect_delay, 5}]}]}]}].",
-        "1 rabbit.tcp_listeners.1=5672;1 rabbit.tcp_listeners.2=::1:5673;"
-        "2 rabbit.disk_free_limit.absolute=1GB;2 rabbit.loopback_users=[];"
-        "3 rabbit.ssl_options.verify=verify_peer;4 rabbitmq_shovel.shovels.s1.reconnect_delay=5;");
+    reads(config_read_terms,
+          "[{rabbit, [{tcp_listeners, [5672, {\"::1\", 5673}]},\n"
+          "  {disk_free_limit, {absolute, \"1GB\"}}, {loopback_users, []},\n"
+          "  {ssl_options, [{verify, verify_peer}]}]},\n"
+          " {rabbitmq_shovel, [{shovels, [{s1, [{reconnect_delay, 5}]}]}]}].",
+          "1 rabbit.tcp_listeners.1=5672;1 rabbit.tcp_listeners.2=::1:5673;"
+          "2 rabbit.disk_free_limit.absolute=1GB;2 rabbit.loopback_users=[];"
+          "3 rabbit.ssl_options.verify=verify_peer;4 rabbitmq_shovel.shovels=[{'s1', "
+          "[{'reconnect_delay', 5}]}];");
     refuses(config_read_terms, "{rabbit, []}.", "1: the file is no list of applications");
     refuses(config_read_terms, "[{rabbit,\n [}].", "2: this is no Erlang term");
 }

@@ -119,7 +119,7 @@ static void flatten_tuple(const struct flattener *to, struct str path, const str
 
 static void flatten(const struct flattener *to, struct str path, const struct term *term)
 {
-    if (is_query(path))
+    if (is_query(path) || str_equals(path, STR("rabbitmq_shovel.shovels")))
         add(to, path, write_term(to->arena, term), term->line);
     else if (is_pair(term))
         flatten_pair(to, path, term);

@@ -356,6 +356,7 @@ const struct command_table *const command_tables[] = {
     &other_commands,
     &message_commands,
     &definitions_commands,
+    &link_commands,
     &node_commands,
     &check_commands,
     &cluster_commands,

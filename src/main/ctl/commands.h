@@ -37,6 +37,7 @@ struct command {
     unsigned reason;      /* the argument that tells clients why; 0: none does */
     const char *one_path; /* for --per-connection-delay: where one row of `path`, $1, is closed */
     bool has_password;    /* the second argument is a password, read when it is missing */
+    bool has_uris;        /* its arguments are URIs, which may hold passwords */
     const char *done;     /* printed after success; NULL: nothing */
     const struct command *for_all; /* what it is with --global; NULL: the same */
     /* A listing: the columns shown when no others are named, and those that may be (rows.h). NULL: no listing. */
@@ -57,6 +58,7 @@ extern const struct command_table policy_commands;
 extern const struct command_table message_commands;
 extern const struct command_table live_commands;
 extern const struct command_table definitions_commands;
+extern const struct command_table link_commands;
 extern const struct command_table node_commands;
 extern const struct command_table check_commands;
 extern const struct command_table cluster_commands;

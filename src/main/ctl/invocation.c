@@ -252,6 +252,8 @@ static void keep_words(int argc, char **argv, struct invocation *out)
                                 is_hidden ? "***" : argv[i]);
         if (hidden_from == argc && command && command->has_password)
             hidden_from = i + 1;
+        if (hidden_from == argc && command && command->has_uris)
+            hidden_from = i;
     }
 }
 
@@ -298,7 +300,8 @@ static bool read_options(int argc, char **argv, const char *begin, struct invoca
 static const char *take_argument(char *word, struct invocation *out)
 {
     const struct command *command = command_find(out->command, out->tools);
-    bool is_password = out->count == 1 && command && command->has_password;
+    bool is_password =
+        command && (out->count == 1 ? command->has_password : out->count == 0 && command->has_uris);
 
     return is_password ? take_secret(word, &out->own_password) : word;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands of RabbitMQ's tools that wait for a feature. One that has a row in a table does not count here any more. */
+#include "base/str.h"
 #include "main/ctl/commands.h"
 
 #include <string.h>
@@ -19,8 +20,6 @@ static const struct {
      "restart_stream coordinator_status list_stream_tracking reset_offset"},
     {"streams", TOOL_CTL | TOOL_DIAGNOSTICS,
      "list_stream_connections list_stream_consumers list_stream_publishers"},
-    {"shovels", TOOL_CTL | TOOL_DIAGNOSTICS, "shovel_status restart_shovel delete_shovel"},
-    {"federation", TOOL_CTL | TOOL_DIAGNOSTICS, "federation_status restart_federation_link"},
     {"streams", TOOL_STREAMS | TOOL_QUEUES | TOOL_DIAGNOSTICS, "stream_status"},
     {"TLS", TOOL_DIAGNOSTICS,
      "certificates check_certificate_expiration cipher_suites tls_versions"},
@@ -31,22 +30,11 @@ static const struct {
      "runtime_thread_stats"},
 };
 
-static bool has_word(const char *words, const char *word)
-{
-    size_t len = strlen(word);
-
-    while (strcspn(words, " ") != len || strncmp(words, word, len) != 0) {
-        words += strcspn(words, " ");
-        if (*words++ == '\0')
-            return false;
-    }
-    return true;
-}
-
 const char *command_missing_feature(const char *name, unsigned tools)
 {
     for (size_t i = 0; i < ARRAY_LEN(missing); i++)
-        if ((missing[i].tools & tools) && has_word(missing[i].names, name))
+        if ((missing[i].tools & tools) &&
+            str_has_word(str_from_c(missing[i].names), str_from_c(name)))
             return missing[i].feature;
     return NULL;
 }

@@ -19,7 +19,6 @@ static void print_done(const struct invocation *invocation, const struct command
 {
     const char *keys = json_string_value(json_object_get(answer, "warning"));
     const char *settings = json_string_value(json_object_get(answer, "needs_restart"));
-    const char *missing = json_string_value(json_object_get(answer, "missing"));
 
     print_result(invocation, command);
     if (keys) /* admin/api/policies.c */
@@ -27,9 +26,6 @@ static void print_done(const struct invocation *invocation, const struct command
     if (settings) /* admin/api/node.c */
         fprintf(stderr, "Warning: only a restart brings these settings into effect: %s\n",
                 settings);
-    if (missing) /* admin/api/parameters.c */
-        fprintf(stderr, "Warning: the parameter has no effect yet: this version lacks %s\n",
-                missing);
 }
 
 /* The answer need not hold more than the values that are shown, in the order of the columns. */

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Address: where an end of a bridge is and how to log in there, read from a URI with RabbitMQ's parameters. */
+#ifndef TOKKI_LINKS_ADDRESS_H
+#define TOKKI_LINKS_ADDRESS_H
+
+#include "proto/amqp091/uri.h"
+
+#define ADDRESS_SHOWN_MAX 300U
+
+enum address_mechanism {
+    MECHANISM_PLAIN = 1,
+    MECHANISM_AMQPLAIN = 2,
+    MECHANISM_EXTERNAL = 4,
+    MECHANISM_ANONYMOUS = 8
+};
+
+/* Owner: whoever embeds it; nothing to free. An empty text is not set. */
+struct address {
+    struct uri uri;
+    uint32_t heartbeat_s;
+    uint32_t timeout_ms; /* to connect, and again to log in */
+    uint32_t frame_max;
+    uint32_t channel_max;
+    uint32_t depth;      /* of the server's certificate chain */
+    unsigned mechanisms; /* enum address_mechanism */
+    bool trusts_anyone;  /* verify=verify_none */
+    char ca_file[URI_PART_MAX + 1];
+    char certificate_file[URI_PART_MAX + 1];
+    char key_file[URI_PART_MAX + 1];
+    char key_password[URI_PART_MAX + 1];
+    char server_name[URI_PART_MAX + 1];
+};
+
+/* ERR_USAGE fills `why`, without any part of `text`. */
+MUST_CHECK int address_parse(struct str text, struct address *out, char why[URI_ERROR_MAX]);
+
+/* A URI without a host means this broker. */
+static inline bool address_is_local(const struct address *address)
+{
+    return !address->uri.has_address && !address->uri.is_tls;
+}
+
+/* "PLAIN" */
+const char *address_mechanism_name(enum address_mechanism mechanism);
+
+bool address_is_http(struct str text);
+
+/* The URI without its secrets: user, password, query, and the path of a webhook. */
+void address_show(struct str text, char out[ADDRESS_SHOWN_MAX]);
+
+#endif

@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 120
+# Dynamic shovels: every pair of ends, every key, and what happens when the destination does not take a message.
+import itertools
+
+from harness import *
+from links import *
+
+ours, other = start_ours(), start_other("rabbitmq_shovel_management")
+
+
+def ends():
+    """A local and a remote one: the site that runs the shovel, the site of the end, its URI."""
+    here, there = Site(ours), Site(other)
+    return (here, here, here.local), (Site(ours), there, there.uri)
+
+
+@check
+def bodies_and_properties_arrive_in_order():
+    bodies = ["", *numbers(200), "a" * 131064, "b" * 131065, "0123456" * 300000]
+    props = {"message_id": "m", "headers": {"a": [1, "b"]}, "priority": 3, "delivery_mode": 2}
+    for (here, source, src_uri), (_, target, dest_uri) in itertools.product(ends(), ends()):
+        for mode in ("on-confirm", "on-publish", "no-ack"):
+            source.fill(source.queue("in"), bodies, **props)
+            here.shovel(src_uri=src_uri, src_queue="in", dest_uri=dest_uri, dest_queue="out", ack_mode=mode)
+            messages = target.take("out", len(bodies))
+            assert [m.body.decode() for m in messages] == bodies, (src_uri, dest_uri, mode)
+            eq(messages[-1].props, props)
+            here.status(forwarded=len(bodies), pending=0)
+            here.delete_shovel()
+            until(lambda: source.consumers("in") == 0)
+            eq(source.ch.count("in"), 0)
+
+
+@check
+def exchanges_headers_and_properties():
+    for here, source, uri in ends():
+        here.ch.bind(here.queue("out"), "amq.direct", "a.b")
+        more = {
+            "add_forward_headers": True,
+            "dest_add_timestamp_header": True,
+            "dest_publish_properties": {"app_id": "x"},
+        }
+        here.shovel(
+            src_uri=uri,
+            src_exchange="amq.topic",
+            src_exchange_key="a.*",
+            dest_uri=here.local,
+            dest_exchange="amq.direct",
+            **more
+        )
+        source.fill("a.b", ["1"], "amq.topic", headers={"own": 1, "x-shovelled": [{"shovel-name": "first"}]})
+        props = here.take("out", 1)[0].props
+        hops = props["headers"]["x-shovelled"]
+        eq((props["app_id"], props["headers"]["own"], [hop["shovel-name"] for hop in hops]), ("x", 1, ["s", "first"]))
+        eq((hops[0]["src-uri"], hops[0]["src-exchange"]), (uri.replace("guest:guest@", ""), "amq.topic"))
+        assert props["headers"]["x-shovelled-timestamp"] > 1e9
+        here.delete_shovel()
+        until(lambda: set(source.names("queues")) <= {"out"})
+
+
+@check
+def delete_after():
+    for here, source, uri in ends():
+        source.fill(source.queue("in"), numbers(50))
+        shovel = {"state": None, "src_uri": uri, "src_queue": "in", "dest_uri": here.local, "dest_queue": "out"}
+        for limit, moved in ((0, 0), (7, 7), (7, 14), ("queue-length", 50), ("queue-length", 50)):
+            here.shovel(src_delete_after=limit, **shovel)
+            until(lambda: not here.names("parameters/shovel") and source.ch.count("in") == 50 - moved)
+            eq(here.ch.count("out"), moved)
+        eq(here.bodies("out", 50), numbers(50))
+    here.shovel(src_delete_after_duration=1, **shovel)
+    until(lambda: not here.names("parameters/shovel"))
+
+
+@check
+def a_full_or_deleted_queue_loses_nothing():
+    for here, target, uri in ends():
+        target.queue("out", x_max_length=3, x_overflow="reject-publish")
+        here.fill(here.queue("in"), numbers(6))
+        here.shovel(src_uri=here.local, src_queue="in", dest_uri=uri, dest_queue="out")
+        here.status(forwarded=3, blocked_status="flow")
+        eq(sorted(target.bodies("out", 6)), numbers(6))
+        here.status(forwarded=6)
+        target.ch.rpc("queue.delete", queue="out")
+        here.fill("in", ["late"])
+        here.status(forwarded=7)
+        eq(target.bodies("out", 1), ["late"])
+
+
+@check
+def a_message_that_fails_the_destination_does_not_double_others_for_ever():
+    for here, target, uri in ends():
+        here.ch.bind(here.queue("q"), here.ch.exchange("missing", "fanout"))
+        there = target if target is not here else Site(ours)
+        here.fill(there.queue("q"), numbers(5))
+        here.fill("", ["stuck"], "missing")
+        here.shovel(state=None, src_uri=here.local, src_queue="q", dest_uri=uri.replace(here.vhost, there.vhost))
+        here.status(forwarded=5, reason="no exchange 'missing'")
+        there.ch.exchange("missing")
+        here.fill("q", numbers(5))
+        here.status(forwarded=11, state="running")
+
+
+@check
+def queues_are_declared_unless_predeclared():
+    for here, source, uri in ends():
+        shovel = {"src_uri": uri, "src_queue": "in", "dest_uri": here.local, "dest_queue": "out"}
+        shovel["dest_queue_args"] = {"x-queue-type": "quorum"}
+        assert "NOT_FOUND" in here.shovel(state="terminated", src_predeclared=True, **shovel)["reason"]
+        here.shovel(src_queue_args={"x-max-length": 9}, **shovel)
+        source.queue("in", x_max_length=9), here.queue("out", x_queue_type="quorum")
+        source.ch.rpc("queue.delete", queue="in")
+        until(lambda: "in" in source.names("queues"))
+
+
+@only("tokkimq")
+def an_alarm_blocks_it():
+    for broker in (ours, other):
+        here, there = Site(ours), Site(other)
+        (source, src_uri), (target, dest_uri) = [(there, there.uri), (here, here.local)][:: 1 if broker is ours else -1]
+        source.fill(source.queue("in"), numbers(100))
+        ctl(broker, "set_disk_free_limit", "900000GB")
+        until(lambda: target.api.get("/nodes")[0]["disk_free_alarm"])
+        here.shovel(src_uri=src_uri, src_queue="in", dest_uri=dest_uri, dest_queue="out", src_prefetch_count=5)
+        assert here.status(blocked_status="blocked")["forwarded"] <= 5
+        ctl(broker, "set_disk_free_limit", "1MB")
+        eq(target.bodies("out", 100), numbers(100))
+
+
+@only("rabbitmq3", "rabbitmq4")
+def a_stream_is_read_from_an_offset():
+    here, there = Site(ours), Site(other)
+    there.fill(there.queue("in", x_queue_type="stream"), numbers(10))
+    here.shovel(
+        src_uri=there.uri,
+        src_queue="in",
+        src_consumer_args={"x-stream-offset": 6},
+        dest_uri=here.local,
+        dest_queue="out",
+    )
+    eq(here.bodies("out", 4), numbers(4, 6))
+
+
+@check
+def the_shovel_of_the_other_broker_works_with_ours():
+    here, there = Site(ours), Site(other)
+    there.shovel(src_uri=here.uri, src_queue="in", dest_uri=here.uri, dest_queue="out")
+    here.fill("in", numbers(10))
+    eq(here.bodies("out", 10), numbers(10))
+    there.delete_shovel()
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + other.stop(), [])
+
+
+main()

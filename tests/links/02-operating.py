@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 120
+# Shovels as operators see them: commands, mistakes, rights, secrets, and those of the configuration.
+import json
+import os
+
+from harness import *
+from links import *
+
+ours = start_ours()
+
+
+def plain(site, **more):
+    return {"src_uri": site.local, "src_queue": "in", "dest_uri": site.local, "dest_queue": "out", **more}
+
+
+@check
+def status_restart_and_delete():
+    here = Site(ours)
+    here.shovel(**plain(here, reconnect_delay=0, internal=True))
+    assert f"s\t{here.vhost}\tdynamic\trunning\t" in ctl(ours, "shovel_status")
+    path = f"/vhosts/{here.vhost}/connections"
+    connection = until(lambda: [row for row in here.api.get(path) if row["protocol"] == "Direct 0-9-1"])[0]
+    assert "none" in ctl(ours, "list_channels") and "in\t" in ctl(ours, "list_consumers", "-p", here.vhost)
+    here.api.delete("/connections/" + quote(connection["name"]))
+    here.status(state="terminated", reason="CONNECTION_FORCED")
+    ctl(ours, "restart_shovel", "-p", here.vhost, "s")
+    here.status(state="running")
+    eq(here.api.get(f"/shovels/vhost/{here.vhost}/s")["dest_queue"], "out")
+    assert "internal" in ctl(ours, "delete_shovel", "-p", here.vhost, "s", code=69)
+    ctl(ours, "delete_shovel", "-p", here.vhost, "--force", "s")
+    until(lambda: json.loads(ctl(ours, "shovel_status", "--formatter", "json")) == [])
+    assert "not found" in ctl(ours, "restart_shovel", "s", code=69)
+    here.shovel(**plain(here))
+    here.api.delete(f"/vhosts/{here.vhost}")
+    until(lambda: here.api.get("/shovels") == [])
+
+
+@check
+def mistakes_are_refused():
+    here = Site(ours)
+    for wrong, text in (
+        ({"src_exchange": "x"}, "Cannot specify 'src-exchange' and 'src-queue'"),
+        ({"ack_mode": "never"}, "ack-mode should be one of"),
+        ({"ack_mode": "no-ack", "delete_after": 3}, "Cannot specify 'no-ack'"),
+        ({"src_uri": "amqp://u:sesame/x@h"}, "src-uri: bad number in the URI's port"),
+        ({"src_uri": []}, "a list of URIs"),
+        ({"dest_uri": "amqp://h?heartbeat=x"}, "heartbeat"),
+        ({"dest_protocol": "amqp10"}, "no shovels with the protocol amqp10"),
+        ({"dest_queue": "q" * 256}, "at most 255 bytes"),
+        ({"dest_publish_properties": {"priority": "high"}}, "priority"),
+        ({"src_declarations": "x"}, "static shovels only"),
+        ({"dst_queue": "x"}, 'Unrecognised key "dst-queue"'),
+    ):
+        reason = here.set("shovel", "s", 400, **plain(here, **wrong))["reason"]
+        assert text in reason and "sesame" not in reason, reason
+
+
+@check
+def a_policymaker_reaches_only_open_vhosts():
+    here, closed = Site(ours), Site(ours)
+    here.api.put("/users/maker", {"password": "p", "tags": "policymaker"})
+    here.api.put(f"/permissions/{here.vhost}/maker", {"configure": ".*", "write": ".*", "read": "^$"})
+    maker = here.api.as_user("maker", "p")
+    for component, value, status in (
+        ("shovel", keys(plain(here, src_uri=[here.local, closed.local])), 400),
+        (
+            "shovel",
+            {"src-uri": here.local, "src-queue": "q", "dest-protocol": "http", "dest-uri": "http://127.0.0.1"},
+            400,
+        ),
+        ("federation-upstream", {"uri": closed.local}, 400),
+        ("federation-upstream-set", [{"upstream": "u", "uri": closed.local}], 400),
+        ("shovel", keys(plain(here, src_uri=f"amqp://maker@/{here.vhost}")), 201),
+    ):
+        maker.put(f"/parameters/{component}/{here.vhost}/s", {"value": value}, status)
+    here.status(reason="ACCESS_REFUSED")
+
+
+@check
+def passwords_are_not_told():
+    here = Site(ours)
+    uri = here.uri.replace("guest:guest", "nobody:sesame") + "?password=sesame"
+    assert "ACCESS_REFUSED" in here.shovel(state="terminated", **plain(here, src_uri=uri, reconnect_delay=0))["reason"]
+    until(lambda: f"{here.vhost}: ACCESS_REFUSED".encode() in ours.log())
+    assert "sesame" not in ours.log().decode() + ctl(ours, "shovel_status") + str(here.api.get("/shovels"))
+
+
+STATIC = """[{rabbitmq_shovel, [{shovels, [
+  {new, [{source, [{protocol, amqp091}, {uris, ["amqp://guest:sesame@"]}, {queue, <<>>}, {prefetch_count, 10},
+                   {declarations, [{'exchange.declare', [{exchange, <<"x">>}, {type, <<"fanout">>}, durable]},
+                                   {'queue.declare', [{arguments, [{<<"x-message-ttl">>, long, 600000}]}]},
+                                   {'queue.bind', [{exchange, <<"x">>}, {queue, <<>>}]}]}]},
+         {destination, [{uris, ["amqp://"]}, {declarations, [{'queue.declare', [{queue, <<"between">>}]}]},
+                        {publish_properties, [{delivery_mode, 2}]}, {add_forward_headers, true},
+                        {publish_fields, [{exchange, <<>>}, {routing_key, <<"between">>}]}]},
+         {ack_mode, %s}, {reconnect_delay, 2.5}]},
+  {old, [{sources, [{broker, "amqp://"}]}, {queue, <<"between">>}, {publish_fields, [{routing_key, <<"out">>}]},
+         {destinations, [{brokers, ["amqp://"]}, {declarations, [{'queue.declare', [{queue, <<"out">>}]}]}]}]}]}]}]."""
+
+
+@check
+def static_shovels():
+    path = os.path.join(ours.directory, "advanced.config")
+    with start_ours(starts=False, wrapper=["env", f"RABBITMQ_ADVANCED_CONFIG_FILE={path}"]) as broker:
+        with open(path, "w") as file:
+            file.write(STATIC % "sometimes")
+        assert "ack-mode should be one of" in broker.refused()
+        with open(path, "w") as file:
+            file.write(STATIC % "on_confirm")
+        broker.start()
+        until(lambda: ctl(broker, "shovel_status").count("static\trunning") == 2)
+        channel = connect(port=broker.port).channel()
+        channel.publish("x", "", "1")
+        props = until(lambda: channel.get("out")).props
+        eq((props["delivery_mode"], props["headers"]["x-shovelled"][0]["shovel-type"]), (2, "static"))
+        assert "sesame" not in ctl(broker, "environment") + broker.log().decode()
+        ctl(broker, "restart_shovel", "old")
+        channel.c.end()
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop(), [])
+
+
+main()

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 120
+# The AMQP client of links: TLS, EXTERNAL, lists of URIs, heartbeats, and servers that misbehave.
+import socket
+import struct
+
+import codec
+from broker import free_port
+from certificates import Authority
+from harness import *
+from links import *
+
+authority, tls_port = Authority(), free_port()
+server, client = authority.sign("localhost"), authority.sign("guest")
+with open(authority.path("rabbitmq.conf"), "w") as file:
+    file.write(
+        f"""
+listeners.ssl.default = 127.0.0.1:{tls_port}
+ssl_options.cacertfile = {authority.file}
+ssl_options.certfile = {server[0]}
+ssl_options.keyfile = {server[1]}
+ssl_options.verify = verify_peer
+ssl_options.fail_if_no_peer_cert = false
+ssl_cert_login_from = common_name
+auth_mechanisms.1 = AMQPLAIN
+auth_mechanisms.2 = PLAIN
+auth_mechanisms.3 = EXTERNAL
+"""
+    )
+ours = start_ours(options=["--config", file.name])
+here = Site(ours)
+
+
+def pull(uri, state="running", **more):
+    return here.shovel(state=state, src_uri=uri, src_queue="in", dest_uri=here.local, dest_queue="out", **more)
+
+
+def works(uri):
+    pull(uri)
+    here.fill("in", ["x" * 100000])
+    eq(here.bodies("out", 1), ["x" * 100000])
+    here.delete_shovel()
+
+
+def fails(uri, text):
+    reason = pull(uri, "terminated")["reason"]
+    here.delete_shovel()
+    assert text in reason, reason
+
+
+@check
+def tls_checks_the_server():
+    uri = f"amqps://localhost:{tls_port}/{here.vhost}"
+    trusting = f"{uri}?cacertfile={authority.file}"
+    works(trusting)
+    works(trusting.replace("localhost", "127.0.0.1"))
+    works(uri + "?verify=verify_none")
+    works(trusting.replace("//", "//no:body@") + f"&certfile={client[0]}&keyfile={client[1]}&auth_mechanism=external")
+    fails(uri, "the server's certificate")
+    fails(trusting + "&server_name_indication=another", "hostname mismatch")
+    fails(uri + "?cacertfile=/nowhere", "cannot use the authorities")
+
+
+@check
+def parameters_and_lists():
+    works(here.uri + "?auth_mechanism=amqplain&frame_max=8192&channel_max=1")
+    works([here.uri_at(free_port()), here.uri, here.uri_at(free_port())])
+    fails(here.uri + "?auth_mechanism=anonymous", "offers only")
+    fails(here.uri + "x", "NOT_ALLOWED")
+    fails(here.uri_at(free_port()), "cannot connect")
+
+
+@check
+def a_silent_server_is_noticed():
+    cable = Cable(ours.port)
+    pull(here.uri_at(cable.port) + "?heartbeat=1")
+    cable.flows.clear()
+    here.status(state="terminated")
+    until(lambda: b"missed heartbeats from server" in ours.log() or b"closed the socket" in ours.log())
+    here.delete_shovel()
+    fails(here.uri_at(cable.port) + "?connection_timeout=200", "timeout in the handshake")
+    cable.cut()
+
+
+def frame(kind, payload):
+    return struct.pack(">BHI", kind, 1, len(payload)) + payload + codec.END
+
+
+@check
+def a_bad_server_fails_only_its_shovel():
+    method = codec.method_frame
+    opened = (
+        method(0, "connection.start", mechanisms="PLAIN")
+        + method(0, "connection.tune")
+        + method(0, "connection.open-ok")
+    )
+    running = opened + b"".join(
+        method(1, f"{name}-ok") for name in ("channel.open", "queue.declare", "basic.qos", "basic.consume")
+    )
+    deliver = method(1, "basic.deliver", delivery_tag=1)
+    header = lambda size, flags=0: frame(2, struct.pack(">HHQH", 60, 0, size, flags))
+    for raw, text in (
+        (b"HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak AMQP"),
+        (method(0, "connection.open-ok"), "in the handshake"),
+        (opened + frame(1, b"\0\x3c"), "malformed method"),
+        (opened + method(1, "basic.ack", delivery_tag=9) + method(1, "tx.select-ok"), "unexpected tx.select-ok"),
+        (opened + deliver + header(0), "before the consumer"),
+        (running + frame(3, b"body"), "malformed message"),
+        (running + deliver + deliver, "unexpected basic.deliver"),
+        (running + deliver + header(1 << 60), "malformed message"),
+        (running + deliver + header(5) + frame(3, b"abc") * 2, "malformed message"),
+        (running + deliver + header(0, 0x8000), "malformed content properties"),
+    ):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            uri = here.uri_at(listener.getsockname()[1])
+            here.shovel(state=None, src_uri=uri, src_queue="in", dest_uri=here.local, reconnect_delay=0)
+            listener.settimeout(SLOW)
+            with listener.accept()[0] as peer:
+                peer.sendall(raw)
+                here.status(state="terminated", reason=text)
+        here.delete_shovel()
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop(), [])
+
+
+main()

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 120
+# In a cluster a bridge runs on one node, and on another when that is killed; the link of a queue runs at its home.
+from cluster import Node
+from harness import *
+from links import *
+
+other = start_other()
+first, *rest = [Node(letter) for letter in "abc"]
+for node in rest:
+    node.join(first)
+nodes = {node.name: node for node in (first, *rest)}
+
+
+@check
+def a_queue_is_federated_at_its_home():
+    there, home = Site(other), Site(rest[0])
+    home.queue("q")
+    elsewhere = Site(first, home.vhost)
+    elsewhere.set("federation-upstream", "up", uri=there.uri)
+    (link,) = elsewhere.federate("^q$")
+    eq(link["node"], rest[0].name)
+    first.ctl("restart_federation_link", link["id"])
+    there.fill("q", numbers(10))
+    eq(elsewhere.bodies("q", 10), numbers(10))
+
+
+@check
+def bridges_move_when_their_node_goes():
+    there, here = Site(other), Site(first)
+    for i in range(8):
+        here.ch.exchange(f"x{i}", durable=True)
+    here.set("federation-upstream", "up", uri=there.uri)
+    here.federate("^x", 8)
+    runner = nodes[here.shovel(src_uri=there.uri, src_queue="in", dest_uri=there.uri, dest_queue="out")["node"]]
+    here = Site(next(node for node in nodes.values() if node is not runner), here.vhost)
+    runner.kill()
+    until(lambda: here.status(state="running")["node"] != runner.name)
+    there.fill("in", numbers(10))
+    eq(there.bodies("out", 10), numbers(10))
+    here.links(8)
+    runner.start()
+    here.status(state="running", node=runner.name)
+    here.links(8)
+    until(lambda: there.consumers("in") == 1)
+
+
+@check
+def all_stop_cleanly():
+    eq([complaint for broker in (*nodes.values(), other) for complaint in broker.stop()], [])
+
+
+main()
