@@ -168,4 +168,40 @@ check("definitions go out and come in again", async ({ open, api }) => {
   await api("GET", "queues/%2F/exported");
 });
 
+check("a shovel is added and changed, and its password is not shown", async ({ open, api }) => {
+  const page = await open();
+  await page.goto("/#/shovels");
+  await button(page, "Add shovel").click();
+  for (const [label, text] of [["Name", "mover"], ["Source URI", "amqp://guest:sesame@"], ["Source queue", "from"], ["Destination queue", "to"]]) {
+    await page.getByLabel(label, { exact: true }).fill(text);
+  }
+  await button(page, "Add shovel").click();
+  await button(page, "Change mover").click();
+  await page.getByLabel("Prefetch").fill("7");
+  await page.getByText("running", { exact: true }).waitFor();
+  await picture(page, "shovel");
+  await button(page, "Save").click();
+  await button(page, "Save").waitFor({ state: "detached" });
+  const { value } = await api("GET", "parameters/shovel/%2F/mover");
+  if (value["src-uri"] !== "amqp://guest:sesame@" || value["src-prefetch-count"] !== 7) throw new Error(JSON.stringify(value));
+  if ((await page.content()).includes("sesame")) throw new Error("the password is shown");
+  await button(page, "Remove mover").click();
+  await page.getByText("Removed mover").waitFor();
+});
+
+check("an upstream is added, and its link tells why it is down", async ({ open, api }) => {
+  await api("PUT", "policies/%2F/federate", { pattern: "^amq.match$", definition: { "federation-upstream": "far" } });
+  const page = await open();
+  await page.goto("/#/federation");
+  await button(page, "Add upstream").click();
+  await page.getByLabel("Name", { exact: true }).fill("far");
+  await page.getByLabel("URI").fill("amqp:///missing");
+  await button(page, "Add upstream").click();
+  await page.getByText("vhost missing not found").waitFor();
+  await picture(page, "federation-link");
+  await button(page, "Restart amq.match").click();
+  await page.getByText("Restarted amq.match").waitFor();
+  await api("DELETE", "policies/%2F/federate");
+});
+
 await main();

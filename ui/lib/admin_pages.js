@@ -3,12 +3,15 @@
 import { may } from "./store.js";
 
 const everybody = () => true;
+const seesLinks = () => may.monitor() || may.makePolicies();
 
 export const adminPages = [
   { path: "users", title: "Users", may: may.administer },
   { path: "vhosts", title: "Virtual hosts", may: everybody },
   { path: "policies", title: "Policies", may: everybody },
   { path: "limits", title: "Limits", may: everybody },
+  { path: "shovels", title: "Shovels", may: seesLinks },
+  { path: "federation", title: "Federation", may: seesLinks },
   { path: "parameters", title: "Parameters", may: may.makePolicies },
   { path: "definitions", title: "Definitions", may: may.administer },
   { path: "feature-flags", title: "Feature flags", may: everybody },

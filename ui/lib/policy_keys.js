@@ -34,6 +34,11 @@ const policyKeys = [
     row("shards-per-node", "number", "x-modulus-hash: how many queues are made for it."),
     row("routing-key", "text", "x-modulus-hash: with which key they are bound."),
   ]],
+  ["Federation", [
+    row("federation-upstream", "text", "Messages come from this upstream, too."),
+    row("federation-upstream-set", "text", "From the upstreams of this set. The set all has every one."),
+    row("federation-upstream-pattern", "text", "From the upstreams whose names match."),
+  ]],
   ["More", [
     row("x-message-deduplication", "yes", "Messages that came already are dropped."),
     row("queue-leader-locator", ["client-local", "balanced"], "On which node new queues are placed."),

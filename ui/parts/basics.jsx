@@ -94,7 +94,7 @@ export function NameLink({ href, name }) {
   return <a class="cut" href={href} aria-label={name} title={name}><span>{name.slice(0, -TAIL)}</span>{name.slice(-TAIL)}</a>;
 }
 
-export const address = ({ peer_host: host, peer_port: port }) => `${host}:${port}`;
+export const address = ({ peer_host: host, peer_port: port }) => (port ? `${host}:${port}` : t("this broker"));
 
 // To a connection: what the client calls it says more than where it comes from.
 export const ClientLink = ({ connection, href, end = "" }) => {

@@ -45,16 +45,11 @@ export class EditableList extends Component {
     return (
       <Section title={isNew ? add : t("Change {name}", { name: nameOf(row) })} key={open}>
         <RequestForm takesFocus start={isNew ? start : toForm(row)} needs={needs} check={check} send={save} button={isNew ? add : t("Save")}
-          done={(values, answer) => this.tellSaved(nameOf(values), answer)} onDone={() => { this.close(); refresh(); }} onCancel={this.close}>
+          done={(values) => t("Saved {name}", { name: nameOf(values) })} onDone={() => { this.close(); refresh(); }} onCancel={this.close}>
           {fields(isNew)}
         </RequestForm>
       </Section>
     );
-  }
-
-  // Some are kept for a feature that this version does not have yet.
-  tellSaved(name, answer) {
-    return answer && answer.missing ? t("Saved {name}. It has no effect yet: {missing}", { name, missing: answer.missing }) : t("Saved {name}", { name });
   }
 
   row(row, open) {

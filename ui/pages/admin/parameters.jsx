@@ -3,6 +3,7 @@
 import { h } from "preact";
 import { path, put, remove } from "../../lib/api.js";
 import { live } from "../../lib/live.jsx";
+import { hideSecrets, restoreSecrets } from "../../lib/secrets.js";
 import { t } from "../../lib/text.js";
 import { Entry } from "../../parts/request_form.jsx";
 import { EditableList } from "../../parts/editable_list.jsx";
@@ -14,7 +15,7 @@ const isInternal = (row) => row.name.startsWith("internal_");
 const COMPONENTS = ["shovel", "federation-upstream", "federation-upstream-set"];
 
 const write = (value) => JSON.stringify(value, null, 2);
-const toForm = (row) => ({ ...row, value: typeof row.value === "string" ? JSON.stringify(row.value) : write(row.value) });
+const toForm = (row) => ({ ...row, before: row.value, value: write(hideSecrets(row.value)) });
 const checkValue = ({ value }) => {
   try {
     JSON.parse(value);
@@ -23,10 +24,10 @@ const checkValue = ({ value }) => {
     return { value: t("This is no JSON: {why}", { why: error.message }) };
   }
 };
-const parsed = ({ value, ...row }) => ({ ...row, value: JSON.parse(value) });
+const parsed = ({ value, before, ...row }) => ({ ...row, value: restoreSecrets(JSON.parse(value), before) });
 
 const name = { title: "Name", draw: (row) => row.name };
-const value = { title: "Value", draw: (row) => <code class="long">{JSON.stringify(row.value)}</code> };
+const value = { title: "Value", draw: (row) => <code class="long">{JSON.stringify(hideSecrets(row.value))}</code> };
 const ValueField = () => <Entry name="value" rows="8" class="mono" title={t("Value")} aside="(JSON)" />;
 
 const Runtime = ({ rows, vhosts, refresh }) => {

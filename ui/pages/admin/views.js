@@ -3,11 +3,13 @@
 import { Cluster } from "./cluster.jsx";
 import { Definitions } from "./definitions.jsx";
 import { FeatureFlags } from "./feature_flags.jsx";
+import { Federation } from "./federation.jsx";
 import { framed } from "./frame.jsx";
 import { Limits } from "./limits.jsx";
 import { Parameters } from "./parameters.jsx";
 import { Plugins } from "./plugins.jsx";
 import { OperatorPolicies, Policies } from "./policies.jsx";
+import { Shovels } from "./shovels.jsx";
 import { Traces } from "./traces.jsx";
 import { User } from "./user.jsx";
 import { Users } from "./users.jsx";
@@ -22,6 +24,8 @@ export const admin = {
   Policies: framed("policies", Policies),
   OperatorPolicies: framed("policies", OperatorPolicies),
   Limits: framed("limits", Limits),
+  Shovels: framed("shovels", Shovels),
+  Federation: framed("federation", Federation),
   Parameters: framed("parameters", Parameters),
   Definitions: framed("definitions", Definitions),
   FeatureFlags: framed("feature-flags", FeatureFlags),

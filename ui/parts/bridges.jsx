@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the views of shovels and of federation share: the list of states, and the list of definitions with its form.
+import { h } from "preact";
+import { path, put, remove } from "../lib/api.js";
+import { hideSecrets, restoreSecrets } from "../lib/secrets.js";
+import { may } from "../lib/store.js";
+import { t } from "../lib/text.js";
+import { Chip, Count } from "./basics.jsx";
+import { EditableList } from "./editable_list.jsx";
+import { Entry } from "./request_form.jsx";
+import { act } from "./tray.jsx";
+
+export const ACK_MODE = { key: "ack-mode", title: "Acknowledge", width: "h", choices: ["on-confirm", "on-publish", "no-ack"].map((mode) => [mode, mode]) };
+
+export const sourcesOf = (status, component) => () => ({
+  vhosts: "vhosts?columns=name&sort=name",
+  ...(may.monitor() && { bridges: status }),
+  ...(may.makePolicies() && { parameters: `parameters/${component}` }),
+});
+
+export const Place = ({ uri, name }) => <span>{name} <code class="long quiet">{[].concat(hideSecrets(uri)).join(" ")}</code></span>;
+
+const nameColumn = (nameOf) => ({ title: "Name", draw: (row) => <span>{nameOf(row)} <span class="quiet">{row.vhost}</span></span> });
+
+function State({ row }) {
+  const state = row.blocked_status || row.state || row.status;
+  const reason = row.reason || row.error;
+  return <div><Chip kind={reason ? "need" : state === "running" ? "" : "watch"}>{t(state)}</Chip> <span class="quiet">{reason || row.node}</span></div>;
+}
+
+export function States({ title, empty, rows, columns, restartPath, refresh }) {
+  const nameOf = (row) => row.name || row.exchange || row.queue;
+  const restart = (row) => act(() => remove(restartPath(row)), t("Restarted {name}", { name: nameOf(row) })).then(refresh);
+  const button = (row) => <button class="btn link" aria-label={t("Restart {name}", { name: nameOf(row) })} onClick={() => restart(row)}>{t("Restart")}</button>;
+  return (
+    <EditableList title={title} empty={empty} rows={rows} keyOf={(row) => `${nameOf(row)} ${row.id} ${row.node}`} nameOf={nameOf}
+      columns={[nameColumn(nameOf), { title: "State", draw: (row) => <State row={row} /> }, ...columns,
+        { title: "Forwarded", isNumber: true, draw: (row) => <Count value={row.forwarded} /> },
+        ...(may.makePolicies() ? [{ title: "Restart", isNumber: true, draw: button }] : [])]} />
+  );
+}
+
+// Several URIs stand in one field, with spaces between. Keys without a field are JSON.
+function toForm(keys, { name, vhost, value }) {
+  const more = hideSecrets({ "ack-mode": "on-confirm", ...value });
+  const form = { name, vhost, before: value };
+  for (const { key } of keys) {
+    form[key] = [].concat(more[key]).join(" ");
+    delete more[key];
+  }
+  return { ...form, more: Object.keys(more).length ? JSON.stringify(more, null, 2) : "" };
+}
+
+function fromForm(keys, form) {
+  const value = JSON.parse(form.more || "{}");
+  for (const { key, isNumber } of keys.filter((one) => form[one.key])) {
+    const words = form[key].trim().split(/\s+/);
+    const isList = key.endsWith("uri") && (words.length > 1 || Array.isArray(form.before[key]));
+    value[key] = isList ? words : isNumber ? Number(form[key]) : form[key];
+  }
+  return restoreSecrets(value, form.before);
+}
+
+// keys: {key, title, width, choices, isNumber} for each field.
+export function Definitions({ component, keys, start, vhosts, columns, ...list }) {
+  const where = (row) => path`parameters/${component}/${row.vhost}/${row.name}`;
+  const uris = keys.filter(({ key }) => key.endsWith("uri")).map(({ key }) => [key, t("Type a URI")]);
+  return (
+    <EditableList {...list} empty={t("None.")} hint={t("amqp:// is this broker, amqp:///name one of its virtual hosts.")} canChange={vhosts.length > 0}
+      keyOf={where} nameOf={(row) => row.name} columns={[nameColumn((row) => row.name), ...columns]}
+      start={toForm(keys, { name: "", vhost: (vhosts[0] || {}).name, value: start })} toForm={(row) => toForm(keys, row)}
+      needs={{ name: t("Type a name"), ...Object.fromEntries(uris) }}
+      save={(form) => put(where(form), { value: fromForm(keys, form) })} take={(row) => remove(where(row))}
+      fields={(isNew) => [
+        <Entry name="name" width="h" title={t("Name")} disabled={!isNew} />,
+        <Entry name="vhost" width="h" title={t("Virtual host")} disabled={!isNew} choices={vhosts.map(({ name }) => [name, name])} />,
+        ...keys.map(({ key, title, width, choices }) => <Entry name={key} title={t(title)} width={width} choices={choices} />),
+        <Entry name="more" rows="3" class="mono" title={t("More keys")} aside="(JSON)" />,
+      ]} />
+  );
+}
