@@ -68,6 +68,16 @@ def amqp_cannot_forge_or_break_a_topic():
 
 
 @ours
+def a_forged_state_of_qos_2_is_refused():
+    id = unique()
+    queue = ch.queue(f"mqtt-subscription-{id}qos2", exclusive=False, durable=True)
+    ch.publish("", queue, struct.pack(">BHHQHQ", 1, 0, 1, 0, 1, 7))  # packet id 1 twice
+    until(lambda: ch.rpc("queue.declare", queue=queue, passive=True).message_count == 1)
+    b.lasting(id, reason=0x88).ends()
+    b.client(id).ping()
+
+
+@ours
 def a_full_queue_refuses():
     topic, queue = unique(), ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
     ch.bind(queue, "amq.topic", topic)

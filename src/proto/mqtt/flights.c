@@ -2,6 +2,8 @@
 /* Finding flights and free packet identifiers. */
 #include "proto/mqtt/flights.h"
 
+#include "proto/mqtt/id_set.h"
+
 /* How many ids in a row are free behind `last_id`. */
 static uint16_t count_free_ids(const struct flights *flights)
 {
@@ -71,14 +73,20 @@ void flights_write(const struct flights *flights, struct writer *w)
     }
 }
 
+/* An AMQP client can write to the queue of the state, too. With one id twice, a delivery would be settled twice. */
 void flights_read(struct flights *flights, struct cursor *in)
 {
+    struct id_set seen = {0};
+
     while (!in->failed && cursor_left(in) > 0 && flights->ring.count < 2 * FLIGHTS_MAX) {
         struct flight flight = {.id = cursor_u16(in)};
+        in->failed |= flight.id == 0 || id_set_has(&seen, flight.id);
+        id_set_add(&seen, flight.id);
         flight.token = cursor_u64(in);
         flight.state = flight.token != 0 ? FLIGHT_AWAITS_MESSAGE : FLIGHT_AWAITS_PUBCOMP;
         flights->awaiting_message += flight.token != 0;
         flights->last_id = flight.id;
         *RING_PUSH(&flights->ring, struct flight) = flight;
     }
+    id_set_fini(&seen);
 }
