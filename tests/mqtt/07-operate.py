@@ -82,6 +82,33 @@ def permissions():
 
 
 @check
+def sessions_of_other_users():
+    eve = ("eve", "secret")
+    b.api.put("/users/eve", {"password": "secret", "tags": ""})
+    b.api.put("/topic-permissions/%2F/eve", {"exchange": "amq.topic", "write": "^$", "read": "^public$"})
+    for filter in "private", "$share/g/private":
+        owner = b.lasting().subscribe("public", 0) if filter == "private" else b.lasting()
+        owner.subscribe(filter).disconnect()
+        b.client().publish("private", "kept")
+        b.api.put("/permissions/%2F/eve", dict.fromkeys(ALL, "^$"))
+        b.client(owner.id, login=eve, reason=0x87)
+        b.api.put("/permissions/%2F/eve", ALL)
+        b.lasting(owner.id, login=eve, reason=0x87)
+        b.lasting(owner.id).gets("kept")
+    id = b.lasting().subscribe("public").id
+    assert b.lasting(id, login=eve).connack.present
+    b.api.put("/topic-permissions/%2F/eve", {"exchange": "amq.topic", "write": "^$", "read": "^$"})
+    assert b.lasting(id, login=eve).connack.present  # it is her own now
+
+
+@check
+def only_a_member_can_leave_a_shared_subscription():
+    b.api.put("/queues/%2F/mqtt-subscription-$share%2Fg%2Funbound", {"durable": True})
+    eq(b.client().unsubscribe("$share/g/unbound"), [0x11])
+    assert b.queues_with("g/unbound")
+
+
+@check
 def an_http_backend_is_asked_for_each_kind_of_packet():
     service = LoginService(lambda _, fields: "deny" if fields.get("routing_key") == "secret" else "allow")
     with MqttNode("auth_backends.1 = http\n" + service.settings(), "asking") as asking:
@@ -89,7 +116,7 @@ def an_http_backend_is_asked_for_each_kind_of_packet():
         for qos in range(3):
             c.publish(f"a/{qos}", qos, qos, retain=qos == 1)
         c.gets(0, 1, 2)
-        c = asking.lasting(c.id, login=ANN)
+        c = asking.lasting(c.id, login=("bob", "secret"))
         c.write(c.publish_packet("a/2", qos=2) + c.publish_packet("secret"))  # the second is inside a transaction
         c.ends(0x87)
 

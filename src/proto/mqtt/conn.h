@@ -26,6 +26,7 @@ struct mqtt_request {
     /* CONNECT */
     struct str will; /* packed, heap; the session takes it */
     uint32_t expiry_s;
+    uint32_t checked_bindings; /* an authorization backend is asked about one at a time */
     bool has_session;
 
     /* SUBSCRIBE, UNSUBSCRIBE */

@@ -120,6 +120,48 @@ static int check_queues(struct mqtt_conn *conn, const struct mqtt_connect *conne
     return rc;
 }
 
+static bool resumes_other_user(const struct mqtt_conn *conn, const struct session_record *record)
+{
+    return !conn->clean_start &&
+           !str_equals(record->user, identity_name(&conn->client.base.identity));
+}
+
+/* Who resumes another user's session gets its messages, and so needs the permission for its topics. */
+static int check_bindings(struct mqtt_conn *conn, const struct mqtt_connect *connect)
+{
+    const struct vhost_view *view = broker_view(conn->client.broker, conn->channel.vhost);
+    struct session_record record;
+
+    (void)connect;
+    session_record_read(view, conn->client_id, &record);
+    return resumes_other_user(conn, &record) ? mqtt_bindings_check(conn, record.variant) : 0;
+}
+
+/* The two checks above for shared subscriptions. Their queue is deleted with its last member's session. */
+static int check_shares(struct mqtt_conn *conn, const struct mqtt_connect *connect)
+{
+    const struct vhost_view *view = broker_view(conn->client.broker, conn->channel.vhost);
+    enum permission what = connect->clean_start ? PERMISSION_CONFIGURE : PERMISSION_READ;
+    struct session_record record;
+    struct table_iter iter;
+    struct table_value options;
+    struct mqtt_name name;
+    struct str filter;
+    int rc = 0;
+
+    session_record_read(view, conn->client_id, &record);
+    table_iter_init(&iter, record.shares);
+    while (rc == 0 && table_next(&iter, &filter, &options)) {
+        mqtt_share_queue_name(filter, &name);
+        rc = mqtt_check_queue(conn, what, mqtt_name_str(&name));
+        if (rc == 0 && resumes_other_user(conn, &record) &&
+            mqtt_topic_to_key(mqtt_shared_filter(filter), conn->shard->settings->sparkplug, &name))
+            rc = mqtt_check_topic(conn, PERMISSION_READ, mqtt_name_str(&name),
+                                  &conn->request->refusal);
+    }
+    return rc;
+}
+
 static int claim_session(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
     uint32_t unnamed_s = connect->version == MQTT_5 || connect->clean_start ? 0 : MQTT_NEVER;
@@ -174,7 +216,8 @@ static void begin_service(struct mqtt_conn *conn)
 static int take_steps(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
     static int (*const steps[])(struct mqtt_conn *, const struct mqtt_connect *) = {
-        prepare_will, check_queues, claim_session, resume_session, send_connack};
+        prepare_will,  check_queues,   check_bindings, check_shares,
+        claim_session, resume_session, send_connack};
     struct mqtt_request *request = conn->request ? conn->request : mqtt_request_begin(conn, 0);
 
     for (; request->step < ARRAY_LEN(steps); request->step++) {

@@ -167,6 +167,32 @@ void mqtt_bindings_load(struct mqtt_conn *conn)
             mqtt_filters_add(&conn->filters, binding->routing_key, options_of(binding, kind));
 }
 
+int mqtt_bindings_check(struct mqtt_conn *conn, uint32_t variant)
+{
+    const struct vhost_view *view = broker_view(conn->client.broker, conn->channel.vhost);
+    struct binding_walk walk = {.exchange = conn->shard->exchange};
+    struct mqtt_request *request = conn->request;
+    const struct binding *binding;
+    struct mqtt_name name;
+    uint32_t seen = 0;
+    int rc = 0;
+
+    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+        const struct queue_record *queue =
+            view_find_queue(view, mqtt_queue_name(conn->client_id, variant, kind, &name));
+        if (!queue || !queue->durable)
+            continue;
+        hamt_iter_init(&walk.iter, &queue->bindings_to);
+        while (rc == 0 && (binding = walk_next(&walk))) {
+            if (seen++ < request->checked_bindings)
+                continue;
+            rc = mqtt_check_topic(conn, PERMISSION_READ, binding->routing_key, &request->refusal);
+            request->checked_bindings += rc == 0;
+        }
+    }
+    return rc;
+}
+
 static int start_bind(struct mqtt_conn *conn, struct bind *request)
 {
     request->operation = mqtt_request_operation(conn);

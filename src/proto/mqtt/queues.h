@@ -46,6 +46,8 @@ MUST_CHECK int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t pr
 MUST_CHECK int mqtt_bindings_set(struct mqtt_conn *conn, struct str key,
                                  const struct mqtt_options *options);
 
+/* May the user read the topics of the durable queues of this client id? For use before the session is claimed. */
+MUST_CHECK int mqtt_bindings_check(struct mqtt_conn *conn, uint32_t variant);
 /* Fill conn->filters from the bindings. */
 void mqtt_bindings_load(struct mqtt_conn *conn);
 

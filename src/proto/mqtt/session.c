@@ -23,6 +23,7 @@ static void free_session(const struct edit *edit, struct hamt_item *item)
     (void)edit;
     timer_stop(&shard_of(session)->timers, &session->timer);
     mqtt_count(session->shard, MQTT_SESSIONS, -1);
+    str_free(session->record.user);
     str_free(session->record.will);
     str_free(session->record.shares);
     mem_free(session);

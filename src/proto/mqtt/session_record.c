@@ -7,7 +7,7 @@
 #include "core/table.h"
 
 #define FIELDS_BYTES 160U
-static_assert(FIELDS_BYTES + SESSION_WILL_MAX + SESSION_SHARES_MAX <= SETTING_VALUE_MAX,
+static_assert(FIELDS_BYTES + UINT8_MAX + SESSION_WILL_MAX + SESSION_SHARES_MAX <= SETTING_VALUE_MAX,
               "a record is one setting");
 
 bool session_record_read(const struct vhost_view *view, struct str client_id,
@@ -23,6 +23,7 @@ bool session_record_read(const struct vhost_view *view, struct str client_id,
     out->expiry_s = (uint32_t)table_number(setting->value, STR("expiry"));
     out->variant = (uint32_t)table_number(setting->value, STR("variant"));
     out->ended_ms = table_number(setting->value, STR("ended"));
+    table_find_longstr(setting->value, STR("user"), &out->user);
     table_find_longstr(setting->value, STR("will"), &out->will);
     table_find_longstr(setting->value, STR("shares"), &out->shares);
     return true;
@@ -36,13 +37,15 @@ static void put_number(struct writer *w, struct str name, uint64_t number)
 
 static struct str encode(const struct session_record *record)
 {
-    size_t room = FIELDS_BYTES + record->will.len + record->shares.len;
+    size_t room = FIELDS_BYTES + record->user.len + record->will.len + record->shares.len;
     struct writer w = writer_of(mem_alloc(room), room);
 
     put_number(&w, STR("home"), record->home);
     put_number(&w, STR("expiry"), record->expiry_s);
     put_number(&w, STR("variant"), record->variant);
     put_number(&w, STR("ended"), record->ended_ms);
+    if (record->user.len > 0)
+        table_put_longstr(&w, STR("user"), record->user);
     if (record->will.len > 0)
         table_put_longstr(&w, STR("will"), record->will);
     if (record->shares.len > 0)

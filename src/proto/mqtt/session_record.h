@@ -12,6 +12,7 @@ struct session_record {
     uint32_t variant; /* of its queue names (queues.h) */
 
     uint64_t ended_ms; /* when its connection ended, since 1970; 0: it has one */
+    struct str user;   /* of the last connection */
     struct str will;   /* packed (message.h); empty: none */
     struct str shares; /* table: "$share/group/filter" -> options (filters.h) */
 };

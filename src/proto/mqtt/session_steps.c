@@ -77,11 +77,13 @@ static void adopt(struct mqtt_session *session, const struct session_record *sto
     struct session_record *record = &session->record;
     uint32_t home = session->shard->broker->node->home;
 
+    str_free(record->user);
     str_free(record->will);
     str_free(record->shares);
     *record = stored ? *stored
                      : (struct session_record){.expiry_s =
                                                    session->shard->settings->session_expiry_max_s};
+    record->user = record->user.len > 0 ? str_dup(record->user) : str_of(NULL, 0);
     record->will = record->will.len > 0 ? str_dup(record->will) : str_of(NULL, 0);
     record->shares = record->shares.len > 0 ? str_dup(record->shares) : str_of(NULL, 0);
     session->is_ours = true;
@@ -234,6 +236,8 @@ static void attach_next(struct mqtt_session *session)
         mqtt_choose_queue_names(session);
     mqtt_session_drop_will(session);
     request->has_session = session->exists;
+    str_free(session->record.user);
+    session->record.user = str_dup(identity_name(&conn->client.base.identity));
     session->record.will = request->will;
     request->will = str_of(NULL, 0);
     session->record.expiry_s = request->expiry_s;

@@ -173,8 +173,12 @@ static int cancel_share(struct mqtt_conn *conn, const struct wish *wish)
 
 static int leave_share(struct mqtt_conn *conn, const struct wish *wish)
 {
-    const struct operation operation = mqtt_request_operation(conn);
+    struct operation operation;
 
+    /* Leaving checks no permission and may delete the queue, so it is for members only. */
+    if (!conn->request->was_subscribed)
+        return 0;
+    operation = mqtt_request_operation(conn);
     mqtt_share_leave(conn->session, wish->filter, &operation);
     return 0;
 }
