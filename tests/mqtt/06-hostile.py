@@ -119,6 +119,20 @@ def wild_clients_leave_nothing_behind():
 
 
 @check
+def an_alarm_stops_copies_of_retained_messages():
+    c, payload = b.client(), bytes(300_000)
+    c.publish("heavy", payload, retain=True)
+    b.ctl("set_disk_free_limit", "100000GB")
+    until(lambda: "blocking" in b.ctl("list_connections", "state"), "the alarm is on")
+    c.subscribe("heavy").gets(payload)
+    c.write(packet(SUBSCRIBE, u16(1) + c.props({}) + (binary("heavy") + b"\1") * 20, 2))
+    until(lambda: "blocked" in b.ctl("list_connections", "state"), "it is blocked")
+    assert sum(queue["messages"] for queue in b.queues_with(c.id).values()) <= 5
+    b.ctl("set_disk_free_limit", "1MB")
+    c.gets(*[payload] * 20)
+
+
+@check
 def an_alarm_stops_publishers_only():
     c = b.client()
     b.ctl("set_disk_free_limit", "100000GB")

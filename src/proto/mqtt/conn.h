@@ -62,6 +62,7 @@ struct mqtt_conn {
     bool is_work_due;
     bool has_retained; /* the PUBLISH in work is stored, and not routed yet */
 
+    size_t copied_in_alarm; /* bytes of retained messages */
     struct mqtt_filters filters;
     struct mqtt_aliases received_aliases;
     struct mqtt_aliases sent_aliases;

@@ -12,6 +12,8 @@
 /* Retained messages are copied for so many bytes in a turn; each counts at least RETAINED_COST. */
 #define RETAINED_SLICE_BYTES (256U * 1024U)
 #define RETAINED_COST 512U
+/* During an alarm a connection gets this much of them. Then it is blocked like a publisher. */
+#define RETAINED_ALARM_BYTES (1024U * 1024U)
 /* Of a SUBACK without its properties and reason codes. */
 #define SUBACK_BYTES 12U
 
@@ -113,6 +115,16 @@ static size_t enqueue_one(struct mqtt_conn *conn, const struct wish *wish,
     return packed.len;
 }
 
+/* Each SUBSCRIBE makes new copies, so a subscriber can fill memory and disk, too. */
+static void count_copy(struct mqtt_conn *conn, size_t bytes)
+{
+    bool has_alarm = node_alarms(conn->client.broker->node) != 0;
+
+    conn->copied_in_alarm = has_alarm ? conn->copied_in_alarm + bytes : 0;
+    conn->client.flow.has_published |= conn->copied_in_alarm > RETAINED_ALARM_BYTES;
+    conn->client.flow.may_be_congested = true;
+}
+
 static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
 {
     const struct queue_record *queue =
@@ -124,11 +136,15 @@ static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
     while (queue && request->retained_sent < keys->len) {
         struct cursor in =
             cursor_of(keys->data + request->retained_sent, keys->len - request->retained_sent);
+        size_t cost;
+        if (conn->client.flow.stops & (STOP_ALARM | STOP_CONGESTION))
+            return ERR_AGAIN; /* the packet comes again when the connection is unblocked */
         if (bytes >= RETAINED_SLICE_BYTES)
             return mqtt_yield(conn);
-        bytes += RETAINED_COST + enqueue_one(conn, wish, &queue->ref, cursor_shortstr(&in));
+        cost = RETAINED_COST + enqueue_one(conn, wish, &queue->ref, cursor_shortstr(&in));
         request->retained_sent = keys->len - cursor_left(&in);
-        conn->client.flow.may_be_congested = true;
+        bytes += cost;
+        count_copy(conn, cost);
     }
     mem_free(keys->data);
     *keys = (struct key_list){0};
