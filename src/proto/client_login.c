@@ -65,7 +65,7 @@ void client_forget_login(struct client *client)
         login_forget(client->login);
     if (client->inquiry)
         inquiry_forget(client->inquiry);
-    mem_free((void *)(uintptr_t)client->wanted_vhost.data);
+    str_free(client->wanted_vhost);
     client->login = NULL;
     client->inquiry = NULL;
     client->wanted_vhost = str_of(NULL, 0);

@@ -26,12 +26,6 @@ void stomp_release(struct stomp_conn *conn, size_t bytes)
     conn->client.broker->other_bytes -= bytes;
 }
 
-void stomp_free_text(struct str *text)
-{
-    mem_free((void *)(uintptr_t)text->data);
-    *text = str_of(NULL, 0);
-}
-
 /* ---- operations ---- */
 
 void stomp_operation_done(struct operation *operation, struct broker_shard *here)
@@ -103,7 +97,7 @@ static enum stomp_result dispatch(struct stomp_conn *conn, const struct stomp_fr
 
 static void clear_progress(struct stomp_progress *progress)
 {
-    stomp_free_text(&progress->queue);
+    str_free(progress->queue);
     mem_free(progress->refusal);
     *progress = (struct stomp_progress){0};
 }
@@ -204,9 +198,9 @@ static void on_free(struct client *client)
 
     stomp_release(conn, conn->kept_bytes);
     clear_progress(&conn->progress);
-    stomp_free_text(&conn->login_user);
-    stomp_free_text(&conn->login_vhost);
-    stomp_free_text(&conn->details);
+    str_free(conn->login_user);
+    str_free(conn->login_vhost);
+    str_free(conn->details);
     mem_free(conn->declared.hashes);
     mem_free(conn);
 }

@@ -120,8 +120,6 @@ void stomp_operation_done(struct operation *operation, struct broker_shard *here
 /* Count memory that the client makes us keep, beside messages. A client that has too much is closed. */
 void stomp_keep(struct stomp_conn *conn, size_t bytes);
 void stomp_release(struct stomp_conn *conn, size_t bytes);
-/* Free what str_dup made, if anything. */
-void stomp_free_text(struct str *text);
 
 /* ---- connect.c ---- */
 

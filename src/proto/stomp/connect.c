@@ -167,8 +167,9 @@ void stomp_logged_in(struct client *client, enum client_admission admission, con
         stomp_reject(conn, "Bad CONNECT", "non-loopback access denied");
     else
         stomp_reject(conn, "Bad CONNECT", "Access refused for user '%s'\n", conn->login_user.data);
-    stomp_free_text(&conn->login_user);
-    stomp_free_text(&conn->login_vhost);
+    str_free(conn->login_user);
+    str_free(conn->login_vhost);
+    conn->login_user = conn->login_vhost = str_of(NULL, 0);
 }
 
 void stomp_describe(const struct client *client, struct connection_description *out)

@@ -49,7 +49,7 @@ static void drop_first(struct stomp_conn *conn)
     struct receipt *receipt = receipt_at(conn, 0);
 
     stomp_release(conn, sizeof *receipt + receipt->id.len);
-    stomp_free_text(&receipt->id);
+    str_free(receipt->id);
     ring_pop(&conn->receipts.waiting);
 }
 
@@ -141,7 +141,7 @@ void stomp_end_receipts(struct client *client)
 
     if (conn->last_receipt.data && conn->receipts.waiting.count == 0)
         send_receipt(conn, conn->last_receipt);
-    stomp_free_text(&conn->last_receipt);
+    str_free(conn->last_receipt);
     while (conn->receipts.waiting.count > 0)
         drop_first(conn);
     mem_free(conn->receipts.waiting.items);

@@ -41,11 +41,11 @@ static void free_transaction(struct stomp_conn *conn, struct stomp_transaction *
         if (action->kind == ACTION_SEND)
             message_unref(broker->shard, &broker->queues.descriptors, &action->message);
         stomp_release(conn, sizeof *action + action->receipt.len);
-        stomp_free_text(&action->receipt);
+        str_free(action->receipt);
     }
     list_remove(&transaction->link);
     conn->transaction_count--;
-    stomp_free_text(&transaction->id);
+    str_free(transaction->id);
     mem_free(transaction->actions.items);
     mem_free(transaction);
 }
