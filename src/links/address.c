@@ -122,6 +122,12 @@ void address_show(struct str text, char out[ADDRESS_SHOWN_MAX])
         if (text.data[end] == '@')
             begin = end + 1;
     }
+    /* With an unescaped '/' or '?' in the password, what looks like the host is a part of the login. */
+    if (mark && memchr(text.data + end, '@', text.len - end) &&
+        memchr(text.data + scheme_len, ':', end - scheme_len)) {
+        snprintf(out, ADDRESS_SHOWN_MAX, "%.*s(hidden)", (int)scheme_len, text.data);
+        return;
+    }
     snprintf(out, ADDRESS_SHOWN_MAX, "%.*s%.*s", (int)scheme_len, mark ? text.data : "",
              (int)(end - begin), mark ? text.data + begin : "");
 }

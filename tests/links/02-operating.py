@@ -75,6 +75,8 @@ def a_policymaker_reaches_only_open_vhosts():
     ):
         maker.put(f"/parameters/{component}/{here.vhost}/s", {"value": value}, status)
     here.status(reason="ACCESS_REFUSED")
+    closed.set("federation-upstream", "up", uri="amqp://u:sesame@127.0.0.1")
+    assert "sesame" not in str(maker.get("/parameters") + maker.get("/parameters/federation-upstream"))
 
 
 @check

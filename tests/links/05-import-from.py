@@ -60,6 +60,9 @@ def consumers_first():
     ctl(ours, *IMPORT, "-p", old.vhost, "--no-definitions", "--follow")
     old.fill("q", ["late"])
     eq(new.bodies("q", 2), ["early", "late"])
+    new.api.put("/users/maker", {"password": "p", "tags": "policymaker"})
+    new.api.put(f"/permissions/{new.vhost}/maker", dict.fromkeys(("configure", "write", "read"), ".*"))
+    eq(new.api.as_user("maker", "p").get("/parameters"), [], "the URI has an administrator's password")
     assert "1 shovels deleted" in ctl(ours, "import-from", "--stop")
     until(lambda: old.consumers("q") == 0)
 
@@ -70,6 +73,7 @@ def mistakes():
     for words, code, text in (
         ([uri], 64, "--management"),
         ([uri, *IMPORT[2:]], 69, "401"),
+        ([uri, "--management", "http://nobody:sesame/x@127.0.0.1"], 69, "cannot read"),
         ([uri, "more"], 64, "too many"),
     ):
         said = ctl(ours, "import-from", *words, code=code)

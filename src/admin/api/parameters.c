@@ -60,6 +60,18 @@ static json_t *describe_parameter(struct str vhost, const struct setting *settin
                      json_of_text(setting->second));
 }
 
+static bool is_by_administrator(const struct request *request)
+{
+    return request->caller.is_local || (request->caller.tags & TAG_ADMINISTRATOR);
+}
+
+/* A shovel that a tool owns has the tool's login: import-from puts an administrator's password into every vhost. */
+static bool may_read(const struct request *request, const json_t *row)
+{
+    return is_by_administrator(request) ||
+           !json_object_get(json_object_get(row, "value"), "internal_owner");
+}
+
 /* Those of shovels and federation. */
 static void add_others(const struct request *request, const struct str *component,
                        const struct str *vhost, const struct str *name, json_t *all)
@@ -71,7 +83,8 @@ static void add_others(const struct request *request, const struct str *componen
 
     json_array_foreach(rows, i, row)
     {
-        if (!name || str_equals(json_text(json_object_get(row, "name")), *name))
+        if (may_read(request, row) &&
+            (!name || str_equals(json_text(json_object_get(row, "name")), *name)))
             json_array_append(all, row);
     }
     json_decref(rows);
@@ -137,7 +150,7 @@ static bool may_use_uri(void *context, struct str uri)
     struct reclaim_pin pin;
     bool may;
 
-    if (request->caller.is_local || (request->caller.tags & TAG_ADMINISTRATOR))
+    if (is_by_administrator(request))
         return true;
     if (address_parse(uri, &address, why) != 0)
         return false;

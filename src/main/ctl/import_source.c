@@ -167,9 +167,10 @@ json_t *import_source_shovel(struct import_source *source, const char *vhost, co
 {
     const char *path = import_source_escape(source, vhost);
 
-    return json_pack("{s:o, s:s, s:b, s:b, s:s, s:o, s:s, s:b, s:b}", "src-uri",
+    return json_pack("{s:o, s:s, s:b, s:b, s:s, s:o, s:s, s:b, s:b, s:s}", "src-uri",
                      json_sprintf("%.*s/%s%s", STR_ARG(source->server), path, source->query),
                      "src-queue", queue, "src-predeclared", 1, "src-watch-length", 1,
                      "dest-protocol", "local", "dest-uri", json_sprintf("amqp:///%s", path),
-                     "dest-queue", queue, "dest-predeclared", 1, "dest-keep-address", 1);
+                     "dest-queue", queue, "dest-predeclared", 1, "dest-keep-address", 1,
+                     "internal_owner", "import-from");
 }
