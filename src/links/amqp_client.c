@@ -11,14 +11,16 @@
 #include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #define CLOSE_OK_MS 3000U
+#define PEM_FILE_MAX (4L * 1024 * 1024)
 /* Above any frame_max that we agree on: RabbitMQ sends a content header whole, however large it is. */
 #define PAYLOAD_MAX (512U * 1024U)
 /* Room for a method without a table. */
 #define SHORT_METHOD_BYTES 1024U
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 static void finish(struct deferred *work, struct shard *shard)
 {
@@ -175,19 +177,22 @@ static void on_timer(struct timer *timer)
 
 /* ---- input ---- */
 
+/* Each step is taken once: a server that repeats one and never reads would fill our memory with replies. */
 static void on_handshake(struct amqp_client *client, const struct amqp_method *method,
                          const union amqp_args *args)
 {
-    if (method->id == AMQP_CONNECTION_START) {
+    if (method->id != client->awaited) {
+        amqp_client_fail(client, "unexpected %s in the handshake", method->name);
+    } else if (method->id == AMQP_CONNECTION_START) {
+        client->awaited = AMQP_CONNECTION_TUNE;
         amqp_client_log_in(client, &args->connection_start);
     } else if (method->id == AMQP_CONNECTION_TUNE) {
+        client->awaited = AMQP_CONNECTION_OPEN_OK;
         amqp_client_tune(client, &args->connection_tune);
-    } else if (method->id == AMQP_CONNECTION_OPEN_OK && client->frame_max != 0) {
+    } else {
         client->state = CLIENT_OPEN;
         plan_heartbeat(client);
         client->events->opened(client);
-    } else {
-        amqp_client_fail(client, "unexpected %s in the handshake", method->name);
     }
 }
 
@@ -253,6 +258,7 @@ static void on_readable(struct stream *stream)
 
     if (client->state == CLIENT_SECURING && tls_is_ready(stream)) {
         client->state = CLIENT_GREETING;
+        client->awaited = AMQP_CONNECTION_START;
         stream_write(stream, "AMQP\0\0\x09\x01", 8);
     }
     if (n > 0)
@@ -270,7 +276,7 @@ static void on_sent(struct stream *stream)
         client->events->sent(client);
 }
 
-/* ---- the beginning ---- */
+/* ---- connecting ---- */
 
 /* What the server's certificate must name; NULL: anything. */
 static const char *server_name(const struct address *address)
@@ -307,6 +313,15 @@ static const char *text_or_null(const char *text)
     return text[0] ? text : NULL;
 }
 
+/* The shard reads these files itself, so a pipe, a device or a huge file would stop all its clients. */
+static bool may_block(const char *path)
+{
+    struct stat file;
+
+    return stat(path, &file) == 0 &&
+           (!S_ISREG(file.st_mode) || file.st_size == 0 || file.st_size > PEM_FILE_MAX);
+}
+
 /* For each connection anew, so renewed certificates need no restart. */
 static int load_tls(struct amqp_client *client, char why[TLS_ERROR_MAX])
 {
@@ -321,6 +336,12 @@ static int load_tls(struct amqp_client *client, char why[TLS_ERROR_MAX])
         .depth = address->depth,
     };
 
+    if (may_block(address->ca_file) || may_block(address->certificate_file) ||
+        may_block(address->key_file)) {
+        snprintf(why, TLS_ERROR_MAX,
+                 "cacertfile, certfile and keyfile must be regular files of 1 byte to 4 MiB");
+        return ERR_USAGE;
+    }
     return tls_context_new(&settings, &client->tls, why);
 }
 

@@ -45,6 +45,7 @@ struct amqp_client {
     const struct amqp_client_events *events;
     struct shard *shard;
     enum amqp_client_state state;
+    uint32_t awaited; /* the next method of the handshake */
     struct address address;
     struct str title;        /* heap */
     struct dial *dial;       /* while CLIENT_DIALLING */

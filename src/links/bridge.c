@@ -137,7 +137,7 @@ void bridge_stop(struct bridge *bridge, enum bridge_stop why)
 
 /* ---- failing ---- */
 
-/* 0: never. Chance keeps the bridges that one failure has hit from coming back all at once. */
+/* 0: never. Random jitter keeps the bridges that one failure has hit from coming back all at once. */
 static uint64_t retry_pause_ms(const struct bridge *bridge)
 {
     uint64_t most =
@@ -306,6 +306,8 @@ void bridge_run(void *context, const struct end_reply *reply)
     set_state(bridge, BRIDGE_RUNNING);
     bridge->error[0] = '\0';
     tell(bridge, LOG_INFO, "is running, source ", bridge->source_uri);
+    mover_update_flow(
+        &bridge->mover); /* the destination may have been full before the source had a socket */
     if (bridge->plan.kind->tick)
         bridge_tick_in(bridge, 1);
 }

@@ -16,6 +16,9 @@
 
 #include <stdio.h>
 
+/* Unless frame_max lets clients send more. In a loop of shovels x-shovelled grows with each round. */
+#define PROPERTIES_MAX (256U * 1024U)
+
 struct arrived {
     struct message message;
     uint64_t tag;
@@ -122,7 +125,7 @@ static void local_pause(struct end *end, bool is_paused)
 static void on_cancelled(struct subscription *subscription)
 {
     end_fail(&of_session(subscription->session)->end,
-             "the consumer was cancelled: its queue is gone");
+             "the consumer was cancelled: its queue is gone or out of reach");
 }
 
 static void on_timed_out(struct session *session, uint64_t timeout_ms)
@@ -171,20 +174,32 @@ static int find_route(struct session *session, const struct parcel *parcel,
                : rc;
 }
 
+/* False: the end has failed. */
+static bool check_size(struct local_end *self, const struct message_draft *message)
+{
+    const struct node *node = self->session.broker->node;
+    uint64_t body_max = node_limits(node)->message_max_bytes;
+    uint32_t properties_max = MAX(node_limits(node)->frame_max, PROPERTIES_MAX);
+
+    if (message->body.len > body_max)
+        end_fail(&self->end, "message size %zu is larger than configured max size %llu",
+                 message->body.len, (unsigned long long)body_max);
+    else if (message->properties.len > properties_max)
+        end_fail(&self->end, "the headers of a message have %zu bytes, the limit is %u",
+                 message->properties.len, properties_max);
+    return !self->end.is_closed;
+}
+
 static void local_publish(struct end *end, const struct parcel *parcel)
 {
     struct local_end *self = local_end_of(end);
     struct session *session = &self->session;
-    uint64_t most = node_limits(session->broker->node)->message_max_bytes;
     struct publication publication;
     struct refusal refusal;
     struct message message;
 
-    if (parcel->message.body.len > most) {
-        end_fail(end, "message size %zu is larger than configured max size %llu",
-                 parcel->message.body.len, (unsigned long long)most);
+    if (!check_size(self, &parcel->message))
         return;
-    }
     message = image_new(end_shard(end), &session->broker->queues.descriptors, &parcel->message);
     if (find_route(session, parcel, &message, &publication, &refusal) != 0) {
         release(self, &message);

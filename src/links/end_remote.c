@@ -9,6 +9,8 @@
 #include <stdio.h>
 
 #define CHANNEL 1
+/* Of output to a source: more acks than any prefetch allows. */
+#define UNREAD_ACKS_MAX_BYTES (16U * 1024U * 1024U)
 
 /* A delivery whose frames are arriving. A body of one frame is used where it lies. */
 struct arrival {
@@ -164,10 +166,12 @@ static void on_method(struct amqp_client *client, uint32_t method, const union a
 
     switch (method) {
     case AMQP_BASIC_DELIVER:
-        if (self->arrival.expects == AMQP_FRAME_METHOD && end->owner.events->delivered)
-            begin_arrival(&self->arrival, &args->basic_deliver);
-        else
+        if (self->arrival.expects != AMQP_FRAME_METHOD || !end->owner.events->delivered)
             amqp_client_fail(client, "unexpected basic.deliver");
+        else if (client->stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
+            amqp_client_fail(client, "the server delivers messages, but does not read the acks");
+        else
+            begin_arrival(&self->arrival, &args->basic_deliver);
         break;
     case AMQP_BASIC_ACK:
         end_confirm(end, args->basic_ack.delivery_tag, args->basic_ack.multiple, QUEUE_SETTLE_ACK);
@@ -234,7 +238,7 @@ static void on_closed(struct amqp_client *client)
 
 static void remote_request(struct end *end, uint32_t method, const union amqp_args *args)
 {
-    /* With this one exception a reply has the number behind that of its request. */
+    /* With this one exception the id of a reply is that of its request plus 1. */
     remote_of(client_of(end))->awaited =
         method == AMQP_EXCHANGE_UNBIND ? AMQP_EXCHANGE_UNBIND_OK : method + 1;
     amqp_client_send(client_of(end), CHANNEL, method, args);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 120
 # The AMQP client of links: TLS, EXTERNAL, lists of URIs, heartbeats, and servers that misbehave.
+import os
 import socket
 import struct
 
@@ -59,6 +60,8 @@ def tls_checks_the_server():
     fails(uri, "the server's certificate")
     fails(trusting + "&server_name_indication=another", "hostname mismatch")
     fails(uri + "?cacertfile=/nowhere", "cannot use the authorities")
+    os.mkfifo(authority.path("pipe"))
+    fails(uri + "?certfile=" + authority.path("pipe"), "regular files")
 
 
 @check
@@ -102,6 +105,7 @@ def a_bad_server_fails_only_its_shovel():
     for raw, text in (
         (b"HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak AMQP"),
         (method(0, "connection.open-ok"), "in the handshake"),
+        (method(0, "connection.start", mechanisms="PLAIN") * 2, "unexpected connection.start"),
         (opened + frame(1, b"\0\x3c"), "malformed method"),
         (opened + method(1, "basic.ack", delivery_tag=9) + method(1, "tx.select-ok"), "unexpected tx.select-ok"),
         (opened + deliver + header(0), "before the consumer"),
@@ -110,6 +114,7 @@ def a_bad_server_fails_only_its_shovel():
         (running + deliver + header(1 << 60), "malformed message"),
         (running + deliver + header(5) + frame(3, b"abc") * 2, "malformed message"),
         (running + deliver + header(0, 0x8000), "malformed content properties"),
+        (running + deliver + frame(2, struct.pack(">HHQ", 60, 0, 0) + bytes(300000)), "the headers of a message"),
     ):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             uri = here.uri_at(listener.getsockname()[1])
