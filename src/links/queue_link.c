@@ -13,7 +13,6 @@
 
 struct queue_link {
     struct federation_link link;
-    struct queue_ref queue;
     bool is_consuming;
     uint32_t look_ms;
     char tag[256];
@@ -38,9 +37,17 @@ static bool has_free_consumer(const struct list *consumers)
     return false;
 }
 
+/* The ref is not kept: that of a replicated queue changes with its leader. NULL: the queue is not on this shard now. */
 static const struct queue *find_queue(const struct queue_link *self)
 {
-    return queue_find(&bridge_broker(&self->link.bridge)->queues, self->queue);
+    const struct bridge *bridge = &self->link.bridge;
+    const struct broker_shard *broker = bridge_broker(bridge);
+    const struct queue_record *record =
+        view_find_queue(catalog_view(bridge->plan.vhost), bridge->plan.name);
+
+    return record && record->ref.shard == broker->shard->id
+               ? queue_find(&broker->queues, record->ref)
+               : NULL;
 }
 
 static void set_consuming(struct queue_link *self, bool is_consuming)
@@ -158,7 +165,6 @@ static void prepare(struct bridge *bridge)
     federation_prepare(&self->link, "queue");
     snprintf(self->tag, sizeof self->tag, "%s%.*s", tag.len > 0 ? "" : "federation-link-",
              STR_ARG(tag.len > 0 ? tag : bridge->plan.upstream));
-    self->queue = record->ref;
     self->is_consuming = false;
     self->look_ms = LOOK_FIRST_MS;
     /* Never auto-delete: the link's first pause would delete the queue there. */
@@ -168,16 +174,6 @@ static void prepare(struct bridge *bridge)
     bridge_open_destination(bridge, NULL);
     end_ensure(bridge->mover.source, AMQP_QUEUE_DECLARE, &declare, NULL);
     bridge_set_prefetch(bridge, self->link.prefetch, bridge_run);
-}
-
-/* A replicated queue may come back to this shard in another slot. */
-static void follow_queue(struct bridge *bridge)
-{
-    const struct queue_record *record =
-        view_find_queue(catalog_view(bridge->plan.vhost), bridge->plan.name);
-
-    if (record && record->ref.shard == bridge_broker(bridge)->shard->id)
-        queue_link_of(bridge)->queue = record->ref;
 }
 
 static void describe(const struct bridge *bridge, struct writer *row)
@@ -197,5 +193,4 @@ const struct bridge_kind queue_link_kind = {
     .forward = forward,
     .describe = describe,
     .tick = tick,
-    .catalog_changed = follow_queue,
 };
