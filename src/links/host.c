@@ -71,7 +71,7 @@ static void on_scan(struct timer *timer)
     struct broker_shard *broker = host->site.broker;
     uint64_t begin_ns = clock_mono_ns();
 
-    /* An exchange: the scan sees all that those did who found the flag set. */
+    /* An atomic exchange, so that the scan sees the changes of every thread that found the flag already set. */
     (void)atomic_exchange(&host->is_woken, false);
     if (!is_importing(broker->node)) {
         host->scan++;

@@ -96,7 +96,7 @@ static void change_address(const struct shovel *self, struct parcel *parcel)
         parcel->message.routing_key = self->to_key;
 }
 
-/* After a refusal it needs what it has skipped, and only a new connection brings that back. */
+/* If a message was refused, the shovel needs a skipped delivery to reach its limit. Only a new connection gets that again. */
 static void check_limit(struct bridge *bridge)
 {
     if (bridge->mover.forwarded >= shovel_of(bridge)->limit)
@@ -162,7 +162,8 @@ static void consume(struct shovel *self)
     };
 
     check_limit(bridge);
-    if (definition_bytes(definition, "src-queue").len == 0) /* a new queue has no suspect */
+    if (definition_bytes(definition, "src-queue").len ==
+        0) /* a new queue lacks the message that failed */
         bridge->careful_until = 0;
     bridge_set_prefetch(bridge, (uint16_t)MIN(prefetch, self->limit - bridge->mover.forwarded),
                         NULL);
