@@ -26,29 +26,6 @@ def a_queue_is_federated_at_its_home():
 
 
 @check
-def bridges_follow_the_leaders_of_replicated_queues():
-    leader, there = rest[0], Site(other)
-    home = Site(leader)
-    for name in ("q", "in", "out"):
-        home.queue(name, x_queue_type="quorum")
-    here = Site(first, home.vhost)
-    here.set("federation-upstream", "up", uri=there.uri)
-    here.federate("^q$")
-    here.fill("in", numbers(1500))
-    for name in "stu":  # so that some run on a node that stays
-        here.shovel(name, src_uri=here.local, src_queue="in", dest_uri=here.local, dest_queue="out", prefetch_count=5)
-    leader.kill()
-    there.fill("q", numbers(10, 1500))
-    missing = set(numbers(1510))
-    for name in ("q", "out"):
-        here.ch.consume(name, no_ack=True)
-    while missing:
-        missing.discard(here.ch.deliveries(1)[0].body.decode())
-    leader.start()
-    here.api.delete(f"/vhosts/{here.vhost}")
-
-
-@check
 def bridges_move_when_their_node_goes():
     there, here = Site(other), Site(first)
     for i in range(8):
@@ -66,6 +43,29 @@ def bridges_move_when_their_node_goes():
     here.status(state="running", node=runner.name)
     here.links(8)
     until(lambda: there.consumers("in") == 1)
+
+
+@check
+def bridges_follow_the_leaders_of_replicated_queues():
+    leader, there = rest[0], Site(other)
+    home = Site(leader)
+    for name in ("q", "in", "out"):
+        home.queue(name, x_queue_type="quorum")
+        home.fill(name, ["0"])  # confirmed, so a majority has the queue
+    here = Site(first, home.vhost)
+    here.set("federation-upstream", "up", uri=there.uri)
+    here.federate("^q$")
+    here.fill("in", numbers(1500))
+    for name in "stu":  # so that some run on a node that stays
+        here.shovel(name, src_uri=here.local, src_queue="in", dest_uri=here.local, dest_queue="out", prefetch_count=5)
+    leader.kill()
+    there.fill("q", numbers(10, 1500))
+    missing = set(numbers(1510))
+    for name in ("q", "out"):
+        here.ch.consume(name, no_ack=True)
+    while missing:
+        missing.discard(here.ch.deliveries(1)[0].body.decode())
+    leader.start()
 
 
 @check
