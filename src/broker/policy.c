@@ -220,6 +220,21 @@ bool policy_find(struct policy_cache *cache, const struct vhost_view *view, enum
     return out->definition.len + out->operator_definition.len > 0;
 }
 
+/* Higher for more mirrors: none < nodes < exactly, by its number < all. */
+static uint64_t mirroring_rank(struct str definition)
+{
+    int64_t count = 0;
+    struct str mode;
+
+    if (!table_find_longstr(definition, STR("ha-mode"), &mode))
+        return 0;
+    if (str_equals(mode, STR("all")))
+        return UINT64_MAX;
+    return table_find_integer(definition, STR("ha-params"), &count) && count > 0
+               ? 1 + (uint64_t)count
+               : 1;
+}
+
 /* The entries of `definition` that count beside those of `other`. */
 static void write_winners(struct str definition, struct str other, bool wins_ties,
                           struct writer *table)
@@ -235,6 +250,11 @@ static void write_winners(struct str definition, struct str other, bool wins_tie
         bool has_rival = table_find(other, key, &rival);
         bool is_better = has_rival && rule && rule_prefers(rule, &value, &rival);
         bool is_worse = has_rival && rule && rule_prefers(rule, &rival, &value);
+        if (str_equals(key, STR("ha-mode")) || str_equals(key, STR("ha-params"))) {
+            has_rival = true; /* both keys come from the same policy */
+            is_better = mirroring_rank(definition) > mirroring_rank(other);
+            is_worse = mirroring_rank(definition) < mirroring_rank(other);
+        }
         if (!has_rival || is_better || (wins_ties && !is_worse))
             table_put(table, key, &value);
     }
