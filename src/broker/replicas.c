@@ -207,6 +207,7 @@ struct replicas *replicas_new(struct broker_shard *here)
     const struct node *node = here->node;
 
     replicas->here = here;
+    replicas->settings = (struct replicas_settings)REPLICAS_SETTINGS_DEFAULT;
     replicas->is_first_walk = node->settings.agreed != NULL;
     replicas->host = (struct replica_host){.events = &events,
                                            .queues = &here->queues,
@@ -217,6 +218,12 @@ struct replicas *replicas_new(struct broker_shard *here)
     replica_host_init(&replicas->host);
     list_init(&replicas->transactions);
     return replicas;
+}
+
+void replicas_configure(struct node *node, const struct replicas_settings *settings)
+{
+    for (uint16_t i = 0; i < node->settings.shards; i++)
+        node->brokers[i]->replicas->settings = *settings;
 }
 
 void replicas_stop(struct broker_shard *here)

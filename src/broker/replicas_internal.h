@@ -4,6 +4,7 @@
 #define TOKKI_BROKER_REPLICAS_INTERNAL_H
 
 #include "broker/replicas.h"
+#include "broker/replicas_settings.h"
 
 /* What this shard sends to one node. */
 struct note_outbox {
@@ -17,6 +18,7 @@ struct note_outbox {
 struct replicas {
     struct replica_host host;
     struct broker_shard *here;
+    struct replicas_settings settings;
     struct note_outbox *outboxes;
     uint32_t outbox_count;
     bool has_notes;

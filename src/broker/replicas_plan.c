@@ -5,9 +5,6 @@
 #include "broker/replicas_internal.h"
 #include "core/table.h"
 
-#define INITIAL_GROUP_SIZE 3
-#define SYNC_BATCH 4096
-
 /* ---- what policies say ---- */
 
 /* Policy and operator policy together, as a table. Freed by: free_definition. */
@@ -48,7 +45,8 @@ static uint32_t number_or(struct str table, struct str key, uint32_t otherwise)
 struct replica_policy replicas_policy(struct broker_shard *here, const struct vhost_view *view,
                                       const struct queue *queue)
 {
-    struct replica_policy policy = {.syncs_by_itself = true, .sync_batch = SYNC_BATCH};
+    struct replica_policy policy = {.syncs_by_itself = true,
+                                    .sync_batch = here->replicas->settings.sync_batch};
     struct str definition;
 
     if (queue->ref.is_quorum)
@@ -58,7 +56,7 @@ struct replica_policy replicas_policy(struct broker_shard *here, const struct vh
     policy.promotes_on_failure =
         !says(definition, STR("ha-promote-on-failure"), STR("when-synced"));
     policy.promotes_on_shutdown = says(definition, STR("ha-promote-on-shutdown"), STR("always"));
-    policy.sync_batch = number_or(definition, STR("ha-sync-batch-size"), SYNC_BATCH);
+    policy.sync_batch = number_or(definition, STR("ha-sync-batch-size"), policy.sync_batch);
     free_definition(definition);
     return policy;
 }
@@ -223,11 +221,16 @@ static void plan_mirrors(struct plan *plan, struct str definition)
 /* The first members count for the majority at once, also those that are down. */
 static void plan_quorum(struct plan *plan, struct str arguments, struct str definition)
 {
+    const struct replicas_settings *settings = &replicas_of(plan->replica->host)->settings;
+    uint32_t target = settings->reconciles ? settings->target_group_size : 1;
+
     if (plan->next->revision == 0 && replica_is_new(plan->replica))
-        grow_to(plan, number_or(arguments, STR("x-quorum-initial-group-size"), INITIAL_GROUP_SIZE),
-                NODE_IS_DOWN, false);
+        grow_to(
+            plan,
+            number_or(arguments, STR("x-quorum-initial-group-size"), settings->initial_group_size),
+            NODE_IS_DOWN, false);
     grow_to(plan,
-            MAX(number_or(definition, STR("target-group-size"), 1),
+            MAX(number_or(definition, STR("target-group-size"), target),
                 number_or(arguments, STR("x-quorum-target-group-size"), 1)),
             NODE_IS_READY, true);
 }

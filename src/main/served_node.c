@@ -188,6 +188,7 @@ static int serve(struct node *node, const struct settings *settings,
     if (rc != 0)
         return rc;
     rc = disk_watch_start(node, settings->data_dir, &out->watch);
+    replicas_configure(node, &settings->replicas);
     control_start(node);
     mqtt_service_init(node, &settings->mqtt);
     bridges_attach(node, settings->static_shovels);

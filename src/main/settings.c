@@ -569,6 +569,7 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .formation = formation_defaults,
         .passwords = {.least_bytes = 5}, /* RabbitMQ's, should lengths be checked */
         .limits = LIMITS_DEFAULT,
+        .replicas = REPLICAS_SETTINGS_DEFAULT,
         .items = items,
     };
     settings->limits.memory_bytes = total_bytes / 10 * 4;

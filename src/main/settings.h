@@ -11,6 +11,7 @@
 #include "auth/password_rules.h"
 #include "broker/defaults.h"
 #include "broker/port.h"
+#include "broker/replicas_settings.h"
 #include "cluster/discovery/discovery.h"
 #include "core/limits.h"
 #include "io/tls.h"
@@ -74,8 +75,9 @@ struct settings {
 
     /* The first user, and who may connect from this machine only. */
     const char *default_vhost;
-    const char *event_vhost;          /* of amq.rabbitmq.event; NULL: the default one */
-    const char *default_queue_type;   /* NULL: classic */
+    const char *event_vhost;        /* of amq.rabbitmq.event; NULL: the default one */
+    const char *default_queue_type; /* NULL: classic */
+    struct replicas_settings replicas;
     const char *queue_leader_locator; /* NULL: see the next one, then client-local */
     const char *queue_master_locator;
     const char *default_user;
