@@ -2,6 +2,7 @@
 /* One listing finds all. Names are filtered and escaped behind it, where no client waits. */
 #include "admin/metrics_figures.h"
 
+#include "admin/copies.h"
 #include "admin/metrics_gathering.h"
 #include "admin/metrics_page.h"
 #include "auth/pattern.h"
@@ -57,6 +58,7 @@ static void read_node(const struct node *node, struct node_figures *out)
     for (uint32_t i = 0; i < node->port_count; i++)
         out->files_alarm |= listener_is_starved(node->ports[i].listener);
     out->set_aside = atomic_load(&node->set_aside_messages);
+    copies_count_trouble(node, &out->unavailable_queues, &out->degraded_queues);
     out->resident_bytes = resident_bytes();
     out->queue_bytes = MIN(node_queue_bytes(node), out->resident_bytes);
     out->passing_bytes = MIN(out->memory_bytes, out->resident_bytes) - out->queue_bytes;

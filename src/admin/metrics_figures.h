@@ -60,6 +60,10 @@ struct node_figures {
     uint64_t cleaned_segments;
     uint64_t moved_bytes;
     uint64_t set_aside;
+    uint64_t elections;
+    uint64_t unsynced_elections;
+    uint64_t unavailable_queues;
+    uint64_t degraded_queues;
     uint64_t resident_bytes;
     uint64_t queue_bytes;      /* resident memory has four parts: messages and queues ... */
     uint64_t passing_bytes;    /* ... what is on its way: input, output, records of the log ... */

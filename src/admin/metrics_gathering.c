@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "broker/replicas.h"
 #include "broker/counting.h"
 #include "broker/description.h"
 
@@ -27,6 +28,8 @@ static void add_shard(struct listing *listing, const struct broker_shard *here)
     figures->turns = here->shard->turns;
     figures->busy_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
     gathering_add_row(listing, OF_SHARD, figures)->id = here->shard->id;
+    all->node.elections += replicas_host(here)->elections;
+    all->node.unsynced_elections += replicas_host(here)->unsynced_elections;
     histogram_read(&here->message_sizes, &all->sizes);
     for (uint32_t i = 0; i < QUEUE_KINDS; i++)
         for (uint32_t k = 0; k < COUNTER_COUNT; k++)

@@ -10,6 +10,8 @@
         .method = verb, .path = where, .handler = function, .access = who, ##__VA_ARGS__           \
     }
 
+#define LEADERLESS "/api/health/checks/quorum-queues-without-elected-leaders"
+
 static const struct operation operations[] = {
     ROW("GET", "/api/overview", get_overview, FOR_MANAGEMENT,
         .help = "totals, rates and listeners of the node", .need = NEEDS_NOTHING),
@@ -91,7 +93,7 @@ static const struct operation operations[] = {
     ROW("GET", "/api/plugins", get_plugins, FOR_MONITORS, .rows = ROWS_ARE_PUBLIC,
         .help = "RabbitMQ's plugins: what is on, and what waits for a later version"),
     ROW("POST", "/api/rebalance/queues", rebalance_queues, FOR_ADMINISTRATORS,
-        .help = "spread leaders of queues over the nodes"),
+        .help = "spread leaders of queues over the nodes", .is_parallel = true),
     ROW("GET", "/api/deprecated-features", get_deprecated_features, FOR_MANAGEMENT,
         .help = "features that are to go away"),
     ROW("GET", "/api/deprecated-features/used", get_deprecated_features, FOR_MANAGEMENT,
@@ -286,10 +288,20 @@ static const struct operation operations[] = {
         .help = "does the node take clients? Not under maintenance"),
     ROW("GET", "/api/health/checks/ready-to-serve-clients", check_service, FOR_MANAGEMENT,
         .help = "does the node take clients? Not under maintenance"),
-    ROW("GET", "/api/health/checks/node-is-mirror-sync-critical", check_replicas, FOR_MANAGEMENT,
-        .help = "would queues be lost without this node?"),
-    ROW("GET", "/api/health/checks/node-is-quorum-critical", check_replicas, FOR_MANAGEMENT,
-        .help = "would queues be lost without this node?"),
+    ROW("GET", "/api/health/checks/node-is-mirror-sync-critical", check_mirror_sync_critical,
+        FOR_MANAGEMENT, .help = "does this node lead a mirrored queue that has no mirror in sync?"),
+    ROW("GET", "/api/health/checks/node-is-quorum-critical", check_quorum_critical, FOR_MANAGEMENT,
+        .help = "would a quorum queue lose its majority without this node?"),
+    ROW("GET", "/api/health/checks/initial-sync", check_initial_sync, FOR_MANAGEMENT,
+        .help = "have the new members of quorum queues on this node caught up?"),
+    ROW("GET", LEADERLESS "/all-vhosts", check_all_leaders, FOR_MANAGEMENT,
+        .help = "does each quorum queue have a leader and a majority?"),
+    ROW("GET", LEADERLESS "/all-vhosts/pattern/*", check_all_leaders, FOR_MANAGEMENT,
+        .help = "the same of those whose names match"),
+    ROW("GET", LEADERLESS "/vhost/*", check_leaders_of_vhost, FOR_MANAGEMENT,
+        .help = "the same in one virtual host", .vhost = 1),
+    ROW("GET", LEADERLESS "/vhost/*/pattern/*", check_leaders_of_vhost, FOR_MANAGEMENT,
+        .help = "the same of those whose names match", .vhost = 1),
     ROW("GET", "/api/health/checks/certificate-expiration/*/*", check_certificates, FOR_MANAGEMENT,
         .help = "does a certificate expire within so many days, weeks, months or years?"),
     ROW("GET", "/api/healthchecks/node", check_node_health, FOR_MANAGEMENT,
@@ -399,12 +411,12 @@ static const struct operation operations[] = {
 
     ROW("GET", "/api/queues", get_queues, FOR_MANAGEMENT, .gathered = queue_views_choose_marked,
         .help = "queues, with messages, rates, and why they grow", .is_shared = true,
-        .reach = REACH_ROWS),
+        .reach = REACH_ROWS, .merge = complete_queues),
     ROW("GET", "/api/queues/*", get_queues_of_vhost, FOR_MANAGEMENT,
         .gathered = queue_views_choose_marked, .help = "those of one virtual host", .vhost = 1,
-        .is_shared = true, .reach = REACH_ROWS),
+        .is_shared = true, .reach = REACH_ROWS, .merge = complete_queues),
     ROW("GET", "/api/queues/*/*", get_queue, FOR_MANAGEMENT,
-        .help = "one queue, with its consumers", .vhost = 1, .reach = REACH_HOME),
+        .help = "one queue, with its consumers", .vhost = 1, .reach = REACH_HOME_OR_HERE),
     ROW("PUT", "/api/queues/*/*", put_queue, FOR_MANAGEMENT,
         .help = "declare one: {\"durable\": true, \"auto_delete\": false, \"arguments\": "
                 "{\"x-queue-type\": \"quorum\"}}",
@@ -435,6 +447,25 @@ static const struct operation operations[] = {
         .is_parallel = true, .reach = REACH_ANY),
     ROW("GET", "/api/queues/*/*/bindings", get_bindings_to_queue, FOR_MANAGEMENT,
         .help = "bindings to it", .vhost = 1),
+
+    ROW("GET", "/api/queues/*/*/replicas", get_queue_members, FOR_MANAGEMENT,
+        .help = "the nodes that have a copy of it", .vhost = 1, .reach = REACH_HOME_OR_HERE),
+    ROW("POST", "/api/queues/*/*/actions", post_queue_action, FOR_ADMINISTRATORS,
+        .help = "its mirrors: {\"action\": \"sync\"} or cancel_sync", .vhost = 1,
+        .is_parallel = true),
+    ROW("PUT", "/api/queues/*/*/leader", put_queue_leader, FOR_ADMINISTRATORS,
+        .help = "move its leader: {\"node\": \"rabbit@b\"}", .vhost = 1, .is_parallel = true),
+    ROW("GET", "/api/queues/quorum/*/*/status", get_quorum_status, FOR_MANAGEMENT,
+        .help = "how far each member is", .vhost = 1, .reach = REACH_HOME_OR_HERE),
+    ROW("POST", "/api/queues/quorum/*/*/replicas/add", add_queue_member, FOR_ADMINISTRATORS,
+        .help = "add a member: {\"node\": \"rabbit@b\"}", .vhost = 1, .is_parallel = true),
+    ROW("DELETE", "/api/queues/quorum/*/*/replicas/delete", delete_queue_member, FOR_ADMINISTRATORS,
+        .help = "delete a member: {\"node\": \"rabbit@b\"}", .vhost = 1, .is_parallel = true),
+    ROW("POST", "/api/queues/quorum/replicas/on/*/grow", grow_queues, FOR_ADMINISTRATORS,
+        .help = "add a node to quorum queues: {\"strategy\": \"all\"}", .is_parallel = true),
+    ROW("DELETE", "/api/queues/quorum/replicas/on/*/shrink", shrink_queues, FOR_ADMINISTRATORS,
+        .help = "take a node out of all quorum queues", .is_parallel = true),
+    ROW("POST", "/api/node/replica-orders", take_replica_orders, FOR_TOOLS, .is_parallel = true),
 
     /* A node comes first: "node" may be a vhost, too. */
     ROW("GET", "/api/traces", get_traces, FOR_ADMINISTRATORS,
@@ -529,6 +560,8 @@ const struct operation *operation_find(const char *method, const char *path, cha
     methods[0] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
         size_t len = strlen(methods);
+        memset(names, 0,
+               REQUEST_NAMES_MAX * sizeof *names); /* an earlier row may have filled some */
         if (!path_matches(operations[i].path, path, text, names))
             continue;
         if (strcmp(operations[i].method, method) == 0)

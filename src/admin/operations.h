@@ -37,11 +37,12 @@ enum operation_rows {
 
 /* In a cluster (reach.h). */
 enum operation_reach {
-    REACH_HERE, /* this node: what it has itself, or what all have */
-    REACH_ROWS, /* a list to which each node adds what it has */
-    REACH_HOME, /* the node that has the queue; the path begins with vhost and queue */
-    REACH_ANY,  /* the node that has the thing */
-    REACH_ALL,  /* each node does it */
+    REACH_HERE,         /* this node: what it has itself, or what all have */
+    REACH_ROWS,         /* a list to which each node adds what it has */
+    REACH_HOME,         /* the node that has the queue; the path begins with vhost and queue */
+    REACH_HOME_OR_HERE, /* the same; this node when that one is down */
+    REACH_ANY,          /* the node that has the thing */
+    REACH_ALL,          /* each node does it */
 };
 
 /* One row of the table: everything that the server must know about an operation. */
@@ -53,6 +54,7 @@ struct operation {
     enum operation_need need;
     enum operation_rows rows;
     enum operation_reach reach;
+    operation_handler *merge; /* REACH_ROWS: mends the rows before they are sorted; or NULL */
     uint8_t
         vhost; /* which '*' is a vhost that the user must see, or to change something, enter; from 1. 0: none */
     bool is_parallel; /* it changes no setting, so it need not wait for other changes */
@@ -178,7 +180,7 @@ operation_handler get_global_parameters, get_global_parameter, put_global_parame
     delete_global_parameter;
 
 /* cluster.c */
-operation_handler get_cluster_name, get_extensions, rebalance_queues, get_deprecated_features;
+operation_handler get_cluster_name, get_extensions, get_deprecated_features;
 operation_handler explain_rabbitmqadmin;
 
 /* cluster_nodes.c */
@@ -190,7 +192,14 @@ bool leave_cluster(struct request *request);
 
 /* health.c */
 operation_handler check_all_alarms, check_local_alarms, check_port, check_protocol, check_node,
-    check_node_health, check_service, check_replicas, check_certificates;
+    check_node_health, check_service, check_certificates;
+operation_handler check_quorum_critical, check_mirror_sync_critical, check_initial_sync,
+    check_all_leaders, check_leaders_of_vhost;
+
+/* members.c, rebalance.c, ../orders.c */
+operation_handler get_queue_members, get_quorum_status, add_queue_member, delete_queue_member,
+    put_queue_leader, post_queue_action, grow_queues, shrink_queues, rebalance_queues,
+    take_replica_orders;
 
 /* reference.c */
 operation_handler get_reference;
@@ -235,7 +244,7 @@ operation_handler get_metrics, get_metrics_per_object, get_metrics_in_detail, ge
 /* unresponsive.c */
 operation_handler get_unresponsive_queues_of_vhost;
 
-/* queues.c */
-operation_handler get_queues, get_queues_of_vhost, get_queue;
+/* queues.c, ../declared_queues.c */
+operation_handler get_queues, get_queues_of_vhost, get_queue, complete_queues;
 
 #endif

@@ -155,8 +155,8 @@ static bool take_answer(struct request *request, json_t *answers)
     return answer != NULL;
 }
 
-/* The home of the queue that the path names; "": this node, or there is no such queue. */
-static void find_home(const struct request *request, char name[256])
+/* The home of the queue that the path names; "": this node, there is no such queue, or it is down and `must_run`. */
+static void find_home(const struct request *request, bool must_run, char name[256])
 {
     const struct node *node = request->node;
     const struct queue_record *queue = NULL;
@@ -169,7 +169,8 @@ static void find_home(const struct request *request, char name[256])
     vhost = catalog_find_vhost(node->catalog, request->names[0]);
     if (vhost)
         queue = view_find_queue(catalog_view(vhost), request->names[1]);
-    if (queue && queue_home(queue) != node->home && peer_find(node, queue_home(queue), &facts))
+    if (queue && queue_home(queue) != node->home && peer_find(node, queue_home(queue), &facts) &&
+        (!must_run || peer_is_heard(node, facts.home)))
         snprintf(name, 256, "%.*s", STR_ARG(facts.name));
     reclaim_unpin(node->reclaim, &pin);
 }
@@ -181,13 +182,16 @@ bool reach_node(const struct operation *operation, struct request *request, cons
 
 bool reach_pass_on(const struct operation *operation, struct request *request)
 {
+    bool may_stay = operation->reach == REACH_HOME_OR_HERE;
     char home[256];
 
-    if (operation->reach != REACH_HOME || !request->node || request->is_part)
+    if ((operation->reach != REACH_HOME && !may_stay) || !request->node || request->is_part)
         return false;
-    find_home(request, home);
+    find_home(request, may_stay, home);
     if (home[0] == '\0')
         return false;
+    if (may_stay)
+        return reach_node(operation, request, home);
     if (!reach_node(operation, request, home))
         request_refuse(request, REQUEST_UNAVAILABLE, "The queue's node '%s' does not answer", home);
     return true;
@@ -282,12 +286,14 @@ json_t *reach_collect(const struct request *request, const char *path)
     return rows;
 }
 
-static void gather(struct request *request)
+static void gather(const struct operation *operation, struct request *request)
 {
     char path[PATH_MAX_BYTES];
 
     if (write_path(request, request->caller.is_local ? "tool" : "monitor", "", path))
         add_rows_of_others(request, path, request->answer);
+    if (operation->merge)
+        operation->merge(request);
     request->answer = sort_rows(request->answer);
 }
 
@@ -311,7 +317,7 @@ void reach_finish(const struct operation *operation, struct request *request)
     if (!request->node || !request->node->agreed || request->is_part)
         return;
     if (operation->reach == REACH_ROWS && request->status == 200 && json_is_array(request->answer))
-        gather(request);
+        gather(operation, request);
     else if (operation->reach == REACH_ANY && request->status == 404)
         (void)take_answer(request, send_on(operation, request, NULL));
     else if (operation->reach == REACH_ALL && request->status < 300)

@@ -91,6 +91,7 @@ sources += files(
   'replicas_catalog.c',
   'replicas_handover.c',
   'replicas_mail.c',
+  'replicas_order.c',
   'replicas_plan.c',
   'replicas_transaction.c',
   'rights_watch.c',

@@ -24,6 +24,7 @@
 #include "broker/queue_names.h"
 #include "broker/recent_events.h"
 #include "broker/replicas.h"
+#include "broker/replicas_order.h"
 #include "broker/rights_watch.h"
 #include "broker/spill.h"
 #include "core/queue/relocate.h"

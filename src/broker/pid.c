@@ -6,12 +6,17 @@
 
 #include <stdio.h>
 
-struct str pid_format(const struct node *node, const struct pid *pid, char text[PID_TEXT_MAX])
+static struct str format(struct str node, const struct pid *pid, char text[PID_TEXT_MAX])
 {
     int len =
-        snprintf(text, PID_TEXT_MAX, "<%.*s.%llu.%llu.%u>", STR_ARG(node->settings.name),
+        snprintf(text, PID_TEXT_MAX, "<%.*s.%llu.%llu.%u>", STR_ARG(node),
                  (unsigned long long)pid->started_s, (unsigned long long)pid->id, pid->channel);
     return str_of(text, (size_t)len);
+}
+
+struct str pid_format(const struct node *node, const struct pid *pid, char text[PID_TEXT_MAX])
+{
+    return format(node->settings.name, pid, text);
 }
 
 /* The number that ends at `*end`, behind a dot; `*end` moves to the dot. */
@@ -47,7 +52,12 @@ int pid_parse(const struct node *node, struct str text, struct pid *out)
 
 struct str queue_pid(const struct node *node, uint64_t incarnation, char text[PID_TEXT_MAX])
 {
-    return pid_format(node, &(struct pid){.id = incarnation}, text);
+    return copy_pid(node->settings.name, incarnation, text);
+}
+
+struct str copy_pid(struct str node, uint64_t incarnation, char text[PID_TEXT_MAX])
+{
+    return format(node, &(struct pid){.id = incarnation}, text);
 }
 
 struct str connection_pid(const struct node *node, uint64_t connection, uint32_t channel,

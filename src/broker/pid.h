@@ -19,6 +19,8 @@ struct str pid_format(const struct node *node, const struct pid *pid, char text[
 /* ERR_CORRUPT: it does not look like one. ERR_NOT_FOUND: it is another node's. */
 MUST_CHECK int pid_parse(const struct node *node, struct str text, struct pid *out);
 struct str queue_pid(const struct node *node, uint64_t incarnation, char text[PID_TEXT_MAX]);
+/* Of the queue's copy on the node with this name. */
+struct str copy_pid(struct str node, uint64_t incarnation, char text[PID_TEXT_MAX]);
 struct str connection_pid(const struct node *node, uint64_t connection, uint32_t channel,
                           char text[PID_TEXT_MAX]);
 

@@ -85,10 +85,4 @@ uint64_t replicas_await_publish(struct broker_shard *here, struct session_ref *s
 bool replicas_hold_barrier(struct broker_shard *here, struct operation *barrier,
                            uint64_t transaction, operation_step step);
 
-/* ---- other threads (replicas_handover.c) ---- */
-
-/* Hand all queues that this node leads to other nodes, as far as they have copies in sync, and wait for that. `is_leaving`: the
- * node stops next. */
-void replicas_hand_over_all(struct node *node, bool is_leaving);
-
 #endif

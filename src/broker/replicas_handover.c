@@ -2,6 +2,7 @@
 /* Before a stop or maintenance, a node gives away the queues that it leads. */
 #include "broker/agreed.h"
 #include "broker/replicas.h"
+#include "broker/replicas_order.h"
 
 #include <unistd.h>
 

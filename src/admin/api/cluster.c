@@ -22,12 +22,6 @@ void get_extensions(struct request *request)
     request_answer(request, json_array());
 }
 
-/* Every queue is on this node, which is its best place. */
-void rebalance_queues(struct request *request)
-{
-    request_end(request, 0);
-}
-
 /* Nothing that works here is to go away. */
 void get_deprecated_features(struct request *request)
 {

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health checks: 200 when all is well, 503 and the reason when not; load balancers and probes look at the status only. */
+#include "admin/copies.h"
 #include "admin/node_rows.h"
 #include "admin/protocol_name.h"
 #include "admin/operations.h"
 #include "broker/administration.h"
+#include "broker/peers.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -156,12 +158,6 @@ void check_service(struct request *request)
         pass(request);
 }
 
-void check_replicas(struct request *request)
-{
-    request_answer(request,
-                   json_pack("{s:s, s:s}", "status", "ok", "reason", "single node cluster"));
-}
-
 /* No listener has certificates yet. */
 void check_certificates(struct request *request)
 {
@@ -174,4 +170,146 @@ void check_certificates(struct request *request)
         }
     request_refuse(request, REQUEST_BAD,
                    "Time unit not recognised. Supported units: days, weeks, months, years.");
+}
+
+/* ---- replicated queues ---- */
+
+struct queue_check {
+    bool (*fails)(const struct copies *copies, uint32_t here);
+    const char *reason;
+    struct str vhost; /* without data: all */
+    struct str pattern;
+    uint32_t here;
+    json_t *failed;
+};
+
+static void check_queue(const struct visited_queue *queue, void *context)
+{
+    struct queue_check *check = context;
+    char readable[600];
+
+    if ((check->vhost.data && !str_equals(check->vhost, queue->vhost->name)) ||
+        !check->fails(&queue->copies, check->here))
+        return;
+    snprintf(readable, sizeof readable, "queue '%.*s' in vhost '%.*s'",
+             STR_ARG(queue->record->name), STR_ARG(queue->vhost->name));
+    json_array_append_new(
+        check->failed, json_pack("{s:o, s:o, s:o, s:s}", "name", json_of_text(queue->record->name),
+                                 "readable_name", json_of_text(str_from_c(readable)),
+                                 "virtual_host", json_of_text(queue->vhost->name), "type",
+                                 queue->copies.kind == COPIES_QUORUM ? "quorum" : "classic"));
+}
+
+static void check_queues(struct request *request, struct queue_check check)
+{
+    check.here = request->node->home;
+    check.failed = json_array();
+    if (copies_visit(request, STR(""), check.pattern, check_queue, &check)) {
+        if (json_array_size(check.failed) > 0)
+            fail(request, check.reason, json_pack("{s:O}", "queues", check.failed));
+        else
+            pass(request);
+    }
+    json_decref(check.failed);
+}
+
+static bool is_alone(const struct node *node)
+{
+    struct peer_facts facts;
+    struct reclaim_pin pin;
+    struct hamt_iter iter;
+    uint32_t count = 0;
+
+    reclaim_pin(node->reclaim, &pin);
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        count++;
+    reclaim_unpin(node->reclaim, &pin);
+    return count <= 1;
+}
+
+/* Whether this node may stop is no question when it is the only one. */
+static void check_in_cluster(struct request *request, struct queue_check check)
+{
+    if (is_alone(request->node))
+        request_answer(request,
+                       json_pack("{s:s, s:s}", "status", "ok", "reason", "single node cluster"));
+    else
+        check_queues(request, check);
+}
+
+static uint32_t count_others_in_sync(const struct copies *copies, uint32_t here)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < copies->group.count; i++)
+        count += copies->group.members[i].node != here && copies_can_lead(copies, i);
+    return count;
+}
+
+static bool is_quorum_critical(const struct copies *copies, uint32_t here)
+{
+    return copies->kind == COPIES_QUORUM && group_find(&copies->group, here) &&
+           count_others_in_sync(copies, here) < group_majority(&copies->group);
+}
+
+static bool is_sync_critical(const struct copies *copies, uint32_t here)
+{
+    return copies->kind == COPIES_MIRRORED && group_copy_of(&copies->group, here) != 0 &&
+           count_others_in_sync(copies, here) == 0;
+}
+
+static bool is_joining(const struct copies *copies, uint32_t here)
+{
+    const struct group_member *member = group_find(&copies->group, here);
+
+    return member && member->is_joining;
+}
+
+static bool is_leaderless(const struct copies *copies, uint32_t here)
+{
+    (void)here;
+    return copies->kind == COPIES_QUORUM && !copies_serve(copies);
+}
+
+void check_quorum_critical(struct request *request)
+{
+    const char *reason =
+        "There are quorum queues that would lose their quorum if the target node is shut down";
+
+    check_in_cluster(request, (struct queue_check){.fails = is_quorum_critical, .reason = reason});
+}
+
+void check_mirror_sync_critical(struct request *request)
+{
+    const char *reason = "There are classic mirrored queues without online synchronised mirrors";
+
+    check_in_cluster(request, (struct queue_check){.fails = is_sync_critical, .reason = reason});
+}
+
+void check_initial_sync(struct request *request)
+{
+    const char *reason = "There are quorum queues whose new member on this node has not caught up";
+
+    check_in_cluster(request, (struct queue_check){.fails = is_joining, .reason = reason});
+}
+
+static void check_leaders(struct request *request, struct str vhost, struct str pattern)
+{
+    const char *reason = "Detected quorum queues without an elected leader";
+
+    check_queues(request,
+                 (struct queue_check){
+                     .fails = is_leaderless, .reason = reason, .vhost = vhost, .pattern = pattern});
+}
+
+void check_all_leaders(struct request *request)
+{
+    check_leaders(request, str_of(NULL, 0), request->names[0]);
+}
+
+void check_leaders_of_vhost(struct request *request)
+{
+    if (request_finds_vhost(request, request->names[0]))
+        check_leaders(request, request->names[0], request->names[1]);
 }

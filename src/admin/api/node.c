@@ -3,6 +3,7 @@
 #include "admin/operations.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "broker/replicas_order.h"
 #include "broker/alarm.h"
 #include "broker/entry.h"
 #include "broker/event.h"
@@ -190,6 +191,7 @@ void drain_node(struct request *request)
     if (rc == 0)
         log_text(LOG_DEFAULT, LOG_WARN, "Closed %llu local client connections",
                  (unsigned long long)closed);
+    replicas_hand_over_all(request->node, false);
     end_listeners(request, rc);
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Queues: the shards tell what they hold, the catalog what was declared. */
 #include "admin/consumers.h"
+#include "admin/declared_queues.h"
 #include "admin/message_stats.h"
 #include "admin/operations.h"
 #include "admin/page.h"
@@ -177,21 +178,6 @@ static void describe_measure(const struct request *request, json_t *json,
         row_add_word(request, json, "head_message_timestamp", NULL);
 }
 
-/* This node has every replica. */
-static void describe_replicas(const struct request *request, json_t *json, bool is_quorum)
-{
-    static const char *const lists[] = {"members", "online"};
-
-    row_add_word(request, json, "type", is_quorum ? "quorum" : "classic");
-    row_add_text(request, json, "leader",
-                 is_quorum ? request->node->settings.name : str_of(NULL, 0));
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-        if (request_wants(request, lists[i]))
-            row_add(request, json, lists[i],
-                    is_quorum ? json_pack("[o]", json_of_text(request->node->settings.name))
-                              : json_null());
-}
-
 static void describe_pids(const struct request *request, json_t *json, const struct queue_row *row)
 {
     char pid[PID_TEXT_MAX];
@@ -202,8 +188,8 @@ static void describe_pids(const struct request *request, json_t *json, const str
                  row->owner ? connection_pid(request->node, row->owner, 0, pid) : str_of(NULL, 0));
 }
 
-static json_t *describe(const struct request *request, const struct queue_row *row,
-                        const struct queue_record *record)
+static void describe_counts(const struct request *request, json_t *json,
+                            const struct queue_row *row)
 {
     const struct {
         const char *name;
@@ -216,23 +202,11 @@ static json_t *describe(const struct request *request, const struct queue_row *r
         {"message_bytes_ready", row->counts.ready_bytes},
         {"consumers", row->consumers},
     };
-    json_t *json = json_object();
 
-    row_add_text(request, json, "name", row->name);
-    row_add_text(request, json, "vhost", row->vhost);
-    row_add_text(request, json, "node", request->node->settings.name);
-    row_add_flag(request, json, "durable", record->durable);
-    row_add_flag(request, json, "auto_delete", record->auto_delete);
-    row_add_flag(request, json, "exclusive", record->exclusive);
-    row_add_word(request, json, "state", "running");
-    describe_replicas(request, json, queue_arguments_are_quorum(record->arguments));
-    describe_pids(request, json, row);
-    request_add_arguments(request, json, record->arguments);
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         row_add_number(request, json, numbers[i].name, numbers[i].value);
     row_add_share(request, json, "consumer_capacity", row->capacity);
     row_add_share(request, json, "consumer_utilisation", row->capacity);
-    return json;
 }
 
 /* All that describing needs. */
@@ -250,6 +224,7 @@ struct queue_rows {
         sort_rate; /* rows are sorted by the rate of these (queue_rate_find); 0: by something else */
     counter_set sort_needs;
     bool is_measured;
+    bool is_part; /* of the list of a cluster */
     struct queue_views views;
     const struct vhost *vhost; /* of the last row, and */
     bool is_seen;              /* whether the caller may see it */
@@ -293,7 +268,9 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     record = view_find_queue(view, row->name);
     if (!record || record->ref.incarnation != row->incarnation)
         return NULL;
-    json = describe(request, row, record);
+    json = declared_queue_describe(request, &all->policies, row->vhost, view, record);
+    describe_pids(request, json, row);
+    describe_counts(request, json, row);
     describe_exclusive_consumer(request, json, row, &all->consumers);
     statistics_clear(&all->statistics);
     statistics_add(&all->statistics, row->counted);
@@ -305,8 +282,8 @@ static json_t *describe_row(const struct request *request, void *context, size_t
         describe_measure(request, json, &row->measure);
     if (!request->caller.is_local)
         describe_details(request, json, all, row);
-    request_add_policies(request, json, &all->policies, view, queue_type_of(record->ref.is_quorum),
-                         record->name);
+    if (all->is_part)
+        json_object_set_new(json, QUEUE_ROW_ID, json_integer((json_int_t)row->incarnation));
     return json;
 }
 
@@ -433,7 +410,8 @@ static struct listing *list_queues(struct request *request, struct str vhost, st
 
 static void answer_one(struct request *request, size_t count, struct queue_rows *all)
 {
-    json_t *queue = count > 0 ? describe_row(request, all, 0) : NULL;
+    json_t *queue =
+        count > 0 ? describe_row(request, all, 0) : declared_queue_find(request, &all->policies);
 
     if (queue)
         request_answer(request, queue);
@@ -480,11 +458,16 @@ static bool samples_come_late(const struct request *request, const struct sample
 /* `name` without data: all, as a page; else only that queue. */
 static void answer(struct request *request, struct str vhost, struct str name)
 {
-    struct queue_rows all = {.is_measured = wants_measure(request)};
+    struct queue_rows all = {.is_measured = wants_measure(request),
+                             .is_part = request->is_part && !name.data};
     const struct sample_ranges none = {0};
     struct listing *listing;
     bool is_late;
 
+    if (!name.data && request_skips_served_queues(request)) {
+        request_answer(request, json_array());
+        return;
+    }
     if (!queue_views_read(&all.views, request) || !stats_read_ranges(request, &all.ranges))
         return;
     is_late = !name.data && samples_come_late(request, &all.ranges);

@@ -70,6 +70,13 @@ enum replica_answer replica_sync(struct replica *replica, bool is_wanted)
     return REPLICA_BEGUN;
 }
 
+static bool will_be_in_sync(const struct feed *feed)
+{
+    bool is_wanted = feed->may_sync || feed->replica->policy.syncs_by_itself;
+
+    return feed->is_needed || is_syncing(feed) || (is_wanted && !feed->is_cancelled);
+}
+
 struct member_progress replica_progress(const struct replica *replica, uint32_t node)
 {
     const struct leader *leader = replica->leader;
@@ -81,7 +88,7 @@ struct member_progress replica_progress(const struct replica *replica, uint32_t 
     if (!feed)
         return (struct member_progress){0};
     return (struct member_progress){.is_online = feed->peer->reach == REACH_UP,
-                                    .is_syncing = is_syncing(feed),
+                                    .is_syncing = will_be_in_sync(feed),
                                     .sent = feed->sent_round,
                                     .synced = feed->acked_round,
                                     .committed = MIN(feed->acked_round, leader->committed)};

@@ -102,7 +102,7 @@ enum replica_answer replica_sync(struct replica *replica, bool is_wanted);
 /* What a leader knows of a member, also of itself. */
 struct member_progress {
     bool is_online;
-    bool is_syncing;    /* it is being sent older messages */
+    bool is_syncing;    /* it is sent all that it lacks, older messages too */
     uint64_t sent;      /* rounds: the last that it was sent whole ... */
     uint64_t synced;    /* ... that it has on its disk ... */
     uint64_t committed; /* ... and of these, that all have */
