@@ -198,10 +198,25 @@ int begin_command(struct invocation *invocation, const struct command *command)
     return EXIT_SUCCESS;
 }
 
+int ask_path(const struct invocation *invocation, const struct command *command, const char *method,
+             const char *path, const json_t *body, json_t **answer)
+{
+    char expanded[3000];
+    struct answer got = {0};
+    int code = EXIT_SUCCESS;
+
+    command_expand(invocation, path, true, expanded, sizeof expanded);
+    client_request(invocation, method, expanded, body, command->must_be_new, &got);
+    if (got.status < 200 || got.status > 299 || got.error[0])
+        code = refuse_answer(invocation, command, &got);
+    if (answer)
+        *answer = code == EXIT_SUCCESS ? json_incref(got.body) : NULL;
+    json_decref(got.body);
+    return code;
+}
+
 int ask_node(struct invocation *invocation, const struct command *command, json_t **answer)
 {
-    char path[3000];
-    struct answer got = {0};
     json_t *body = NULL;
     int code = begin_command(invocation, command);
 
@@ -210,14 +225,7 @@ int ask_node(struct invocation *invocation, const struct command *command, json_
         return code;
     if (command->body && !(body = command->body(invocation)))
         return EXIT_DATA;
-    command_expand(invocation, command->path, true, path, sizeof path);
-    client_request(invocation, command->method, path, body, command->must_be_new, &got);
+    code = ask_path(invocation, command, command->method, command->path, body, answer);
     json_decref(body);
-    if (got.status >= 200 && got.status <= 299 && !got.error[0]) {
-        *answer = got.body;
-        return EXIT_SUCCESS;
-    }
-    code = refuse_answer(invocation, command, &got);
-    json_decref(got.body);
     return code;
 }

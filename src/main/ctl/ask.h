@@ -31,5 +31,8 @@ int refuse_answer(const struct invocation *invocation, const struct command *com
 /* begin_command, then send the request; an error is told. Returns the exit code; `answer` is the
  * caller's, and NULL after an error. */
 int ask_node(struct invocation *invocation, const struct command *command, json_t **answer);
+/* One more request of a command that has begun. The places of `path` are filled. `body` and `answer` may be NULL. */
+int ask_path(const struct invocation *invocation, const struct command *command, const char *method,
+             const char *path, const json_t *body, json_t **answer);
 
 #endif

@@ -276,6 +276,7 @@ static const struct command commands[] = {
          "message_bytes message_bytes_ready message_bytes_unacknowledged message_bytes_ram "
          "message_bytes_persistent head_message_timestamp disk_reads disk_writes consumers "
          "consumer_utilisation consumer_capacity memory slave_pids synchronised_slave_pids state "
+         "mirror_pids synchronised_mirror_pids recoverable_slaves "
          "type leader members online policy operator_policy effective_policy_definition "
          "growth_cause growth_reason seconds_to_drain oldest_message_age_seconds "
          "without_consumers_since",
@@ -360,6 +361,7 @@ const struct command_table *const command_tables[] = {
     &node_commands,
     &check_commands,
     &cluster_commands,
+    &replica_commands,
     &plugin_commands,
     NULL,
 };

@@ -39,6 +39,7 @@ struct command {
     bool has_password;    /* the second argument is a password, read when it is missing */
     bool has_uris;        /* its arguments are URIs, which may hold passwords */
     const char *done;     /* printed after success; NULL: nothing */
+    const char *failed;   /* what `run` says when its check fails */
     const struct command *for_all; /* what it is with --global; NULL: the same */
     /* A listing: the columns shown when no others are named, and those that may be (rows.h). NULL: no listing. */
     const char *columns;
@@ -62,6 +63,7 @@ extern const struct command_table link_commands;
 extern const struct command_table node_commands;
 extern const struct command_table check_commands;
 extern const struct command_table cluster_commands;
+extern const struct command_table replica_commands;
 extern const struct command_table plugin_commands;
 /* All of them, with NULL behind the last. */
 extern const struct command_table *const command_tables[];

@@ -1,52 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Commands that concern several nodes, where there is one: the answers are RabbitMQ's for a cluster of one. */
-#include "main/ctl/ask.h"
+/* Commands that concern the nodes of a cluster. */
 #include "main/ctl/cluster.h"
-#include "main/ctl/quorum.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#define ALONE "Node $N seems to be the only one in a single node cluster, the check does not apply"
-
-/* Nothing is to be done for a queue, if it is there. */
-static int find_queue(struct invocation *invocation, const struct command *command)
-{
-    json_t *queues;
-    const json_t *queue;
-    size_t i;
-    bool is_there = false;
-    int code = ask_node(invocation, command, &queues);
-
-    if (code != EXIT_SUCCESS)
-        return code;
-    json_array_foreach(queues, i, queue)
-    {
-        const char *name = json_string_value(json_object_get(queue, "name"));
-        is_there |= strcmp(name, invocation->arguments[0]) == 0;
-    }
-    json_decref(queues);
-    if (is_there) {
-        print_remark(invocation, command->done);
-        return EXIT_SUCCESS;
-    }
-    fprintf(stderr, "Error:\nnot_found\n");
-    return EXIT_UNAVAILABLE;
-}
-
-/* One node has all leaders. */
-static int rebalance(struct invocation *invocation, const struct command *command)
-{
-    static const char *const types[] = {"all", "classic", "quorum", "stream"};
-
-    for (size_t i = 0; i < ARRAY_LEN(types); i++)
-        if (strcmp(invocation->arguments[0], types[i]) == 0)
-            return begin_command(invocation, command);
-    fprintf(stderr, "Error:\ntype %s is not supported. Try one of all, classic, quorum.\n",
-            invocation->arguments[0]);
-    return EXIT_UNAVAILABLE;
-}
 
 static const struct command commands[] = {
     {.name = "cluster_status",
@@ -121,25 +75,6 @@ static const struct command commands[] = {
      .banner = "Will wait for at least $1 nodes to join the cluster of $N. Timeout: $T seconds.",
      .run = await_online_nodes,
      .help = "wait until the cluster has so many nodes"},
-    {.name = "sync_queue",
-     .usage = "[-p <vhost>] <queue>",
-     .least = 1,
-     .most = 1,
-     .banner = "Synchronising queue '$1' in vhost '$p' ...",
-     .method = "GET",
-     .path = "/api/queues/$p?columns=name",
-     .run = find_queue,
-     .help = "a queue on one node has no mirrors that could be behind"},
-    {.name = "cancel_sync_queue",
-     .usage = "[-p <vhost>] <queue>",
-     .least = 1,
-     .most = 1,
-     .banner = "Stopping synchronising queue '$1' in vhost '$p' ...",
-     .method = "GET",
-     .path = "/api/queues/$p?columns=name",
-     .run = find_queue,
-     .done = "not_syncing",
-     .help = "likewise"},
     {.name = "restart_vhost",
      .usage = "[-p <vhost>]",
      .banner = "Trying to restart vhost '$p' on node '$N' ...",
@@ -159,64 +94,6 @@ static const struct command commands[] = {
      .run = force_boot,
      .help = "have the next start not wait for other nodes: those that stopped later are lost"},
 
-    {.name = "check_if_node_is_quorum_critical",
-     .usage = "",
-     .tools = TOOL_QUEUES | TOOL_DIAGNOSTICS,
-     .banner = "Checking if node $N is critical for quorum of any quorum queues ...",
-     .method = "GET",
-     .path = "/api/node",
-     .done = ALONE,
-     .help = "fails when queues need this node"},
-    {.name = "check_if_node_is_mirror_sync_critical",
-     .usage = "",
-     .tools = TOOL_QUEUES | TOOL_DIAGNOSTICS,
-     .banner = "Checking if node $N is critical for data safety of any classic mirrored queues ...",
-     .method = "GET",
-     .path = "/api/node",
-     .done = ALONE,
-     .help = "the same for mirrored queues"},
-    {.name = "quorum_status",
-     .usage = "[-p <vhost>] <queue>",
-     .tools = TOOL_QUEUES | TOOL_DIAGNOSTICS,
-     .least = 1,
-     .most = 1,
-     .banner = "Status of quorum queue $1 on node $N ...",
-     .method = "GET",
-     .path = "/api/queues/$p?columns=name,type",
-     .run = show_quorum_status,
-     .help = "which nodes a quorum queue is on, and which leads"},
-    {.name = "rebalance",
-     .usage = "all|classic|quorum|stream [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
-     .tools = TOOL_QUEUES,
-     .options = "vhost-pattern= queue-pattern=",
-     .least = 1,
-     .most = 1,
-     .banner = "Re-balancing leaders of $1 queues...",
-     .method = "GET",
-     .path = "/api/node",
-     .run = rebalance,
-     .help = "one node has all leaders"},
-
-    {.name = "await_online_quorum_plus_one",
-     .usage = "",
-     .tools = TOOL_UPGRADE,
-     .banner = "Will wait for a quorum + 1 of nodes to be online for all quorum queues for $T "
-               "seconds...",
-     .method = "GET",
-     .path = "/api/node",
-     .done = "Target node seems to be the only one in a single node cluster, the command does not "
-             "apply",
-     .help = "wait until this node may stop"},
-    {.name = "await_online_synchronized_mirror",
-     .usage = "",
-     .tools = TOOL_UPGRADE,
-     .banner = "Will wait for a synchronised mirror be online for all classic mirrored queues for "
-               "$T seconds...",
-     .method = "GET",
-     .path = "/api/node",
-     .done = "Target node seems to be the only one in a single node cluster, the command does not "
-             "apply",
-     .help = "the same for mirrored queues"},
     {.name = "drain",
      .usage = "",
      .tools = TOOL_UPGRADE,
@@ -224,7 +101,8 @@ static const struct command commands[] = {
                "traffic!",
      .method = "POST",
      .path = "/api/node/drain",
-     .help = "before maintenance: close the ports and all connections, until revive or a restart"},
+     .help = "before maintenance: close ports and connections and hand leaders over, until revive "
+             "or a restart"},
     {.name = "revive",
      .usage = "",
      .tools = TOOL_UPGRADE,
@@ -233,13 +111,6 @@ static const struct command commands[] = {
      .method = "POST",
      .path = "/api/node/revive",
      .help = "open the ports again"},
-    {.name = "post_upgrade",
-     .usage = "",
-     .tools = TOOL_UPGRADE,
-     .banner = "Executing post upgrade tasks...",
-     .method = "GET",
-     .path = "/api/node",
-     .help = "nothing is left to do after an upgrade"},
 };
 
 const struct command_table cluster_commands = {"Cluster", commands, ARRAY_LEN(commands)};

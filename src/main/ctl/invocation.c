@@ -24,7 +24,8 @@ enum {
     OPTION_DELAY,
     OPTION_QUEUE_TIMEOUT,
     OPTION_OFFLINE,
-    OPTION_ALL_QUEUES,
+    OPTION_ONLINE,
+    OPTION_LOCAL,
     OPTION_OWN
 };
 
@@ -151,8 +152,13 @@ static bool take_option(int option, struct invocation *out)
         return read_number(optarg, &out->queue_timeout_ms);
     case OPTION_OFFLINE:
         out->is_offline = true;
+        out->only = "offline";
         return true;
-    case OPTION_ALL_QUEUES:
+    case OPTION_ONLINE:
+        out->only = "online";
+        return true;
+    case OPTION_LOCAL:
+        out->only = "local";
         return true;
     default:
         return false;
@@ -227,8 +233,8 @@ static const struct option general[] = {
     {"per-connection-delay", required_argument, NULL, OPTION_DELAY},
     {"queue-timeout", required_argument, NULL, OPTION_QUEUE_TIMEOUT},
     {"offline", no_argument, NULL, OPTION_OFFLINE},
-    {"online", no_argument, NULL, OPTION_ALL_QUEUES}, /* all queues of one node are both */
-    {"local", no_argument, NULL, OPTION_ALL_QUEUES},
+    {"online", no_argument, NULL, OPTION_ONLINE},
+    {"local", no_argument, NULL, OPTION_LOCAL},
 };
 
 #define GENERAL_LETTERS "n:p:t:qseuh"

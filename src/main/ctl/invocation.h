@@ -58,7 +58,8 @@ struct invocation {
     long limit;           /* of connections to close; 0: none */
     long delay_ms;        /* behind each */
     long queue_timeout_ms;
-    bool is_offline; /* only queues of nodes that are down */
+    bool is_offline;
+    const char *only; /* which queues are listed: "online", "offline" or "local"; NULL: all */
     struct own_option own[OWN_OPTIONS_MAX];
     size_t own_count;
     enum format format;

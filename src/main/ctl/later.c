@@ -12,8 +12,6 @@ static const struct {
     unsigned tools;
     const char *names; /* with a space between them */
 } missing[] = {
-    {"clustering", TOOL_QUEUES, "add_member delete_member grow shrink reclaim_quorum_memory"},
-    {"a way to read single messages of a queue", TOOL_QUEUES | TOOL_DIAGNOSTICS, "peek"},
     {"streams", TOOL_STREAMS,
      "add_replica delete_replica set_stream_retention_policy add_super_stream "
      "delete_super_stream list_stream_connections list_stream_consumers list_stream_publishers "

@@ -45,9 +45,7 @@ static void print_rows(const struct invocation *invocation, const struct command
 {
     bool has_header = !invocation->is_silent && !command->has_no_header;
 
-    if (invocation->is_offline) /* the node that has them all is up */
-        rows_print_text("[]", columns, invocation->format, has_header);
-    else if (answer->rows)
+    if (answer->rows)
         rows_print_text(answer->rows, columns, invocation->format, has_header);
     else
         rows_print(answer->body, columns, invocation->format, has_header);
@@ -66,6 +64,9 @@ static int send_command(struct invocation *invocation, const struct command *com
     command_expand(invocation, command->path, true, path, sizeof path);
     if (command->columns)
         add_columns(path, sizeof path, columns);
+    if (command->columns && invocation->only)
+        (void)snprintf(path + strlen(path), sizeof path - strlen(path), "&only=%s",
+                       invocation->only);
     if (command->one_path && invocation->delay_ms > 0)
         close_one_by_one(invocation, command, path, &answer);
     else
