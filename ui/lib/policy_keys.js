@@ -29,6 +29,14 @@ const policyKeys = [
     row("delayed-retry-min", "time", "How long they wait at first.", true),
     row("delayed-retry-max", "time", "How long they wait at most.", true),
   ]],
+  ["Replicas", [
+    row("ha-mode", ["all", "exactly", "nodes"], "Which nodes have a copy of a classic queue.", true),
+    row("ha-params", "json", "exactly: how many copies. nodes: a JSON list of their names.", true),
+    row("ha-sync-mode", ["automatic", "manual"], "Does a new mirror get the older messages by itself?", true),
+    row("ha-promote-on-shutdown", ["when-synced", "always"], "Which mirror may lead after an orderly stop."),
+    row("ha-promote-on-failure", ["when-synced", "always"], "Which mirror may lead after a crash."),
+    row("target-group-size", "number", "Quorum queues add members until they have so many.", true),
+  ]],
   ["Exchanges", [
     row("alternate-exchange", "text", "Messages that reach no queue go to this exchange."),
     row("shards-per-node", "number", "x-modulus-hash: how many queues are made for it."),

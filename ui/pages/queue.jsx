@@ -18,6 +18,7 @@ import { Mark } from "../parts/icons.jsx";
 import { Messages } from "../parts/messages.jsx";
 import { Publish } from "../parts/publish.jsx";
 import { Publishers } from "../parts/publishers.jsx";
+import { Replicas } from "../parts/replicas.jsx";
 import { act } from "../parts/tray.jsx";
 
 // ---- name and actions ----
@@ -116,6 +117,7 @@ function sources({ names, query }) {
   const [vhost, name] = names;
   return {
     queue: path`queues/${vhost}/${name}` + `?${sampleQuery("lengths", span)}&${sampleQuery("msg_rates", span)}`,
+    replicas: path`queues/${vhost}/${name}/replicas`,
     ...bindingSources("queue", vhost, name, query),
   };
 }
@@ -124,16 +126,19 @@ const Gone = ({ names: [vhost, name] }) => (
   <Missing list="#/queues" title={t("Queues and Streams")} name={name}>{t("There is no queue {name} in virtual host {vhost}.", { name, vhost })}</Missing>
 );
 
-export const Queue = live(sources, ({ queue, into, query, refresh }) => (
+const hasCounts = (queue) => queue.messages !== undefined;
+
+export const Queue = live(sources, ({ queue, replicas, into, query, refresh }) => (
   <div>
     <p class="crumb"><a href="#/queues">{t("Queues and Streams")}</a></p>
     <Head queue={queue} refresh={refresh} />
-    <Figures queue={queue} />
+    {hasCounts(queue) && <Figures queue={queue} />}
     <Because queue={queue} />
-    <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />
+    {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
+    <Replicas queue={queue} replicas={replicas} refresh={refresh} />
     <Consumers consumers={queue.consumer_details} />
     <Publishers publishers={queue.publishers} vhost={queue.vhost} />
     <Bindings kind="queue" object={queue} into={into} query={query} refresh={refresh} />
-    <Messages queue={queue} refresh={refresh} />
+    {hasCounts(queue) && <Messages queue={queue} refresh={refresh} />}
   </div>
 ), { Gone });

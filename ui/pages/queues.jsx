@@ -12,6 +12,7 @@ import { t } from "../lib/text.js";
 import { AddQueue } from "./add_queue.jsx";
 import { AddButton, Chip, Count, NameLink, Rate } from "../parts/basics.jsx";
 import { List } from "../parts/list.jsx";
+import { replicaTrouble } from "../parts/replicas.jsx";
 import { Spark } from "../parts/spark.jsx";
 
 const SPARK = [600, 20]; // seconds back, seconds between samples
@@ -35,10 +36,15 @@ const Features = ({ queue }) => <span>{features(queue).map((name) => <abbr title
 
 export function State({ queue }) {
   const cause = shortCause(queue);
+  const trouble = replicaTrouble(queue);
+  if (trouble) return trouble;
   if (cause) return <Chip kind="watch">{cause}</Chip>;
   if (queue.consumers === 0 && queue.messages_ready > 0) return <span class="quiet">{t("no consumer")}</span>;
   return queue.idle_since ? <span class="zero">{t("idle")}</span> : <span class="quiet">{t(queue.state)}</span>;
 }
+
+// A queue that is down has no counts, which is not the same as 0.
+const length = (value) => (value === undefined ? "–" : <Count value={value} />);
 
 const Growth = ({ queue }) => (Math.abs(growth(queue)) >= 0.5 ? signed(growth(queue)) : <span class="zero">0</span>);
 
@@ -59,11 +65,11 @@ const columns = [
   { name: "growth", title: "Change /s", group: messages, isNumber: true, sort: "messages_details.rate", width: 92, isRate: true, fold: "chg",
     draw: (q) => <Growth queue={q} /> },
   { name: "ready", title: "Ready", group: messages, isNumber: true, sort: "messages_ready", width: 92, goes: 3,
-    draw: (q) => <Count value={q.messages_ready} /> },
+    draw: (q) => length(q.messages_ready) },
   { name: "unacked", title: "Unacked", group: messages, isNumber: true, sort: "messages_unacknowledged", width: 92, goes: 2,
-    draw: (q) => <Count value={q.messages_unacknowledged} /> },
+    draw: (q) => length(q.messages_unacknowledged) },
   { name: "total", title: "Total", group: messages, isNumber: true, sort: "messages", width: 92, fold: "total",
-    draw: (q) => <Count value={q.messages} /> },
+    draw: (q) => length(q.messages) },
   { name: "size", title: "Size", group: messages, isNumber: true, sort: "message_bytes", width: 92, isExtra: true,
     draw: (q) => bytes(q.message_bytes || 0) },
   { name: "oldest", title: "Oldest", group: messages, isNumber: true, width: 92, isExtra: true,

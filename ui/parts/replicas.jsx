@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// The nodes that have a copy of a mirrored or quorum queue.
+import { h } from "preact";
+import { path, post, put } from "../lib/api.js";
+import { link } from "../lib/route.js";
+import { may } from "../lib/store.js";
+import { t } from "../lib/text.js";
+import { Chip, Section } from "./basics.jsx";
+import { act } from "./tray.jsx";
+
+// For a row of the list: a chip when a copy is missing or behind, else null.
+export function replicaTrouble(queue) {
+  if (queue.state === "down") return <Chip kind="need">{t("down")}</Chip>;
+  if (queue.state === "minority") return <Chip kind="need">{t("no majority")}</Chip>;
+  const all = queue.members || queue.recoverable_slaves || [];
+  const online = queue.online || queue.slave_nodes || [];
+  if (online.length < all.length) return <Chip kind="watch">{t("a replica is down")}</Chip>;
+  return (queue.synchronised_slave_nodes || online).length < online.length ? <Chip kind="watch">{t("not in sync")}</Chip> : null;
+}
+
+function State({ replica }) {
+  if (!replica.online) return <Chip kind="need">{t("down")}</Chip>;
+  if (replica.leader) return <strong>{t("leader")}</strong>;
+  if (replica.synchronised) return <span>{t("in sync")}</span>;
+  return <Chip kind="watch">{replica.syncing ? t("catching up") : t("not in sync")}</Chip>;
+}
+
+function Action({ queue, replica, refresh }) {
+  const where = path`queues/${queue.vhost}/${queue.name}`;
+  const button = (title, work) => <button class="btn" onClick={async () => { if (await act(work)) refresh(); }}>{title}</button>;
+  if (!may.administer() || queue.state !== "running" || !replica.online || replica.leader) return null;
+  if (replica.synchronised) return button(t("Make leader"), () => put(`${where}/leader`, { node: replica.node }));
+  if (queue.type === "quorum") return null;
+  return replica.syncing ? button(t("Stop synchronising"), () => post(`${where}/actions`, { action: "cancel_sync" }))
+    : button(t("Synchronise"), () => post(`${where}/actions`, { action: "sync" }));
+}
+
+export const Replicas = ({ queue, replicas, refresh }) => (replicas.length < 2 && queue.state === "running" ? null : (
+  <Section title={t("Replicas")} aside={queue.state !== "running" && t("The queue waits for the nodes that are down.")}>
+    <table>
+      <thead><tr><th>{t("Node")}</th><th>{t("State")}</th><td /></tr></thead>
+      <tbody>
+        {replicas.map((replica) => (
+          <tr key={replica.node}>
+            <td class="name"><a href={link("nodes", replica.node)}>{replica.node}</a></td>
+            <td><State replica={replica} /></td>
+            <td class="num"><Action queue={queue} replica={replica} refresh={refresh} /></td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  </Section>
+));
