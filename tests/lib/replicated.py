@@ -3,6 +3,8 @@
 import json
 
 from cluster import Node
+from harness import until
+from management import Api
 
 QUORUM = {"x-queue-type": "quorum"}
 PERSISTENT = {"delivery_mode": 2}
@@ -44,3 +46,39 @@ def empty(node, queue):
 
 def bodies(deliveries):
     return [delivery.body for delivery in deliveries]
+
+
+def tool(node, name, *words, code=0):
+    """Runs rabbitmq-NAME, and returns stdout, or with a `code` stderr."""
+    got, out, error = node.tool(*words, tool="rabbitmq-" + name)
+    assert got == code, f"{node.name} {words}: {got}, not {code}: {out}{error}"
+    return error if code else out
+
+
+def letters(names):
+    """Of nodes or pids."""
+    return "".join(sorted(name.lstrip("<")[0] for name in names))
+
+
+def shows(node, queue, **wanted):
+    """Waits until the HTTP API shows these values; nodes are given by their letters, and `on` is the column "node"."""
+    api, seen = Api(node.http_port()), {}
+
+    def look():
+        row = api.get(f"/queues/%2F/{queue}")
+        row["on"] = [row["node"] or "?"]
+        seen.update({key: letters(row[key]) if isinstance(row.get(key), list) else row.get(key) for key in wanted})
+        return seen == wanted
+
+    try:
+        until(look)
+    except AssertionError as error:
+        raise AssertionError(f"{queue}: {seen}, not {wanted}") from error
+
+
+def listed(node, *columns):
+    """Rows of list_queues by name. No queue may come twice."""
+    rows = json.loads(node.ctl("list_queues", "--formatter", "json", "name", *columns))
+    by_name = {row["name"]: row for row in rows}
+    assert len(by_name) == len(rows), rows
+    return by_name

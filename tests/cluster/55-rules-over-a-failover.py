@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+# Limits, expiry, auto-delete and dead letters hold on the next leader, too.
+# timeout: 120
+from harness import *
+from replicated import *
+
+a, b, c = three_nodes("--management-port=0")
+mirror(a, "ha", sync_mode="automatic")
+
+
+def dead_letters_to(queue):
+    return {**QUORUM, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue}
+
+
+def reject(node, queue, requeue):
+    with node.visit() as channel:
+        channel.rpc("tx.select")
+        channel.send("basic.reject", delivery_tag=channel.get(queue, no_ack=False).delivery_tag, requeue=requeue)
+        channel.rpc("tx.commit")
+
+
+# All of this happens while node a leads.
+a.declare("ha.short", {"x-max-length": 3})
+a.declare("full", {**QUORUM, "x-max-length": 3, "x-overflow": "reject-publish"})
+a.declare("dead", QUORUM)
+a.declare("poison", {**dead_letters_to("dead"), "x-delivery-limit": 2})
+a.declare("safe", {**dead_letters_to("later"), "x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once"})
+fill(a, "ha.short", numbers(0, 5))
+fill(a, "full", numbers(0, 3))
+for name in ("poison", "safe"):
+    fill(a, name, [name.encode()])
+reject(a, "poison", True)
+reject(a, "poison", True)
+reject(a, "safe", False)
+fill(a, "safe", [b"expired"], {"expiration": "1"})
+
+user = b.connect().channel()
+with a.visit() as ch:
+    for name in ("ha.auto", "ha.unused"):
+        ch.queue(name, exclusive=False, auto_delete=True)
+a.declare("expiring", QUORUM)
+user.consume("ha.auto")
+user.consume("expiring")
+a.ctl("set_policy", "expiring", "^expiring", '{"expires":5000}')
+a.ctl("add_vhost", "gone")
+a.ctl("set_permissions", "-p", "gone", "guest", ".*", ".*", ".*")
+Api(a.http_port()).put("/queues/gone/q", {"durable": True, "arguments": QUORUM})
+a.kill()
+
+
+@check
+def length_limits():
+    shows(b, "ha.short", messages=3)
+    fill(b, "ha.short", [b"5"])
+    eq(bodies(empty(c, "ha.short")), numbers(3, 6))
+    with b.visit() as channel:
+        eq(channel.count("full"), 3)
+        channel.rpc("confirm.select")
+        for _ in range(2):
+            channel.publish("", "full", b"more")
+            answer = channel.wait("basic.ack", "basic.nack")
+        eq(answer.name, "basic.nack")
+
+
+@check
+def the_delivery_limit_counts_on():
+    reject(b, "poison", True)
+    shows(b, "dead", messages=1)
+    eq(empty(b, "dead")[0].props["headers"]["x-first-death-reason"], "delivery_limit")
+
+
+@check
+def dead_letters_that_had_no_route_are_not_lost():
+    """The expired one expires again. The rejected one is ready again (docs/differences.md)."""
+    shows(b, "safe", state="running", messages_ready=1)
+    reject(b, "safe", False)
+    b.declare("later", QUORUM)
+    shows(b, "later", messages=2)
+
+
+@check
+def queues_go_with_their_last_consumer():
+    for name in ("ha.auto", "expiring"):
+        shows(c, name, consumers=1)
+    user.c.end()
+    until(lambda: not {"ha.auto", "expiring"} & listed(c).keys(), "both are deleted")
+    assert "ha.unused" in listed(c)
+
+
+@check
+def a_vhost_is_deleted_while_a_member_is_down():
+    b.ctl("delete_vhost", "gone")
+    b.ctl("add_vhost", "gone")
+    a.start()
+    eq(a.ctl("-s", "list_queues", "-p", "gone"), "")
+    eq(listed(a).keys(), listed(b).keys())
+    tool(b, "upgrade", "await_online_quorum_plus_one")
+
+
+@check
+def all_nodes_stop_cleanly():
+    for node in (a, b, c):
+        if node.alive():
+            node.stop()
+
+
+main()
