@@ -74,23 +74,40 @@ void queue_views_mark(json_t *row, const struct queue_trend *trend,
     json_object_set_new(row, MARK, json_integer(views_of(trend, counts, consumers)));
 }
 
+struct chosen {
+    struct queue_views views;
+    json_t *rows;
+};
+
+static json_t *chosen_row(const struct request *request, void *context, size_t i)
+{
+    (void)request;
+    return json_incref(json_array_get(((struct chosen *)context)->rows, i));
+}
+
+static void add_counts(json_t *page, void *context)
+{
+    queue_views_add(&((struct chosen *)context)->views, page);
+}
+
 void queue_views_choose_marked(struct request *request)
 {
-    json_t *all = request->answer;
-    struct queue_views views;
+    struct chosen chosen;
 
-    if (!queue_views_read(&views, request) || !views.is_wanted)
+    if (!queue_views_read(&chosen.views, request) || !chosen.views.is_wanted)
         return;
-    request->answer = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *row = json_array_get(all, i);
-        if (take(&views, json_count(row, MARK)))
-            json_array_append(request->answer, row);
+    chosen.rows = json_array();
+    for (size_t i = 0; i < json_array_size(request->answer); i++) {
+        json_t *row = json_array_get(request->answer, i);
+        if (take(&chosen.views, json_count(row, MARK)))
+            json_array_append(chosen.rows, row);
         json_object_del(row, MARK);
     }
-    json_decref(all);
-    page_finish(request);
-    request->is_paged = true;
-    if (request->status == 200 && json_is_object(request->answer))
-        queue_views_add(&views, request->answer);
+    json_decref(request->answer);
+    request->answer = NULL;
+    page_answer(request, &(struct page_rows){.count = json_array_size(chosen.rows),
+                                             .describe = chosen_row,
+                                             .add = add_counts,
+                                             .context = &chosen});
+    json_decref(chosen.rows);
 }
