@@ -4,7 +4,6 @@
 
 #include "admin/operations.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/mem.h"
 
 #include <stdio.h>
@@ -208,46 +207,4 @@ size_t orders_run(struct orders *orders, struct request *request)
         failed += orders->all[i].error != NULL;
     }
     return failed;
-}
-
-/* ---- a node that comes back without its data ---- */
-
-struct memberships {
-    struct orders *orders;
-    uint32_t node;
-};
-
-static void note_membership(const struct visited_queue *queue, void *context)
-{
-    const struct memberships *of = context;
-    const struct replica_order order = {ORDER_ADD_MEMBER, queue->vhost->name, queue->record->name,
-                                        of->node};
-
-    if (queue->copies.kind == COPIES_QUORUM && queue->copies.group.count > 1 &&
-        group_find(&queue->copies.group, of->node))
-        orders_add(of->orders, &order, &queue->copies);
-}
-
-void orders_note_memberships(struct orders *orders, struct request *request, struct str node)
-{
-    struct memberships of = {.orders = orders};
-
-    if (home_find(request->node, node, &of.node))
-        (void)copies_visit(request, STR(""), STR(""), note_membership, &of);
-}
-
-void orders_restore_memberships(struct orders *orders, struct request *request, struct str node)
-{
-    uint32_t home;
-    size_t failed;
-
-    if (!home_find(request->node, node, &home))
-        return;
-    for (size_t i = 0; i < orders->count; i++)
-        orders->all[i].node = home;
-    failed = orders_run(orders, request);
-    if (failed > 0)
-        log_warn("a node that lost its data is not a member of all its quorum queues again: use "
-                 "rabbitmq-queues grow",
-                 "name=%.*s queues=%zu", STR_ARG(node), failed);
 }

@@ -32,9 +32,4 @@ void orders_add(struct orders *orders, const struct replica_order *order,
 size_t orders_run(struct orders *orders, struct request *request);
 void orders_fini(struct orders *orders);
 
-/* A node that has lost its disk joins under a new number. Before that, note the quorum queues that have it as a member ... */
-void orders_note_memberships(struct orders *orders, struct request *request, struct str node);
-/* ... and afterwards add it to them again. */
-void orders_restore_memberships(struct orders *orders, struct request *request, struct str node);
-
 #endif

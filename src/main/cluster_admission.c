@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "broker/agreed.h"
 
 #include <string.h>
 #include <sys/random.h>
@@ -40,20 +41,28 @@ static bool find_peer(struct node *node, const char *name, struct roll_node *out
     return is_there;
 }
 
-static int remove_peer(const struct errand *errand, const char *name)
+static int remove_voter(const struct errand *errand, const struct roll_node *peer)
 {
     char error[MEMBER_ERROR_MAX];
     char door[MEMBER_URL_MAX];
+
+    member_url(peer->host, peer->port, door);
+    if (errand->life->membership && membership_forget(errand->life->membership, door, error) != 0)
+        return errand_decline(errand, ERR_AGAIN, "no majority of the cluster's nodes answers: %s",
+                              error);
+    roll_fini(&errand->life->given_up); /* there is a majority again */
+    return 0;
+}
+
+static int remove_peer(const struct errand *errand, const char *name)
+{
     struct roll_node peer;
     int rc;
 
     if (!find_peer(errand->node, name, &peer))
         return ERR_NOT_FOUND;
-    member_url(peer.host, peer.port, door);
-    if (errand->life->membership && membership_forget(errand->life->membership, door, error) != 0)
-        return errand_decline(errand, ERR_AGAIN, "no majority of the cluster's nodes answers: %s",
-                              error);
-    roll_fini(&errand->life->given_up); /* there is a majority again */
+    if ((rc = remove_voter(errand, &peer)) != 0)
+        return rc;
     rc = life_delete_node(errand->node, &peer);
     cluster_life_follow(errand->life, errand->node);
     return rc;
@@ -106,17 +115,21 @@ static bool are_all_gone(const struct errand *errand, const struct roll *others,
     return true;
 }
 
-static int go_on_without(const struct errand *errand, const struct roll *others)
+/* Nodes that the operator has forgotten are deleted. Blank ones stay on the list, and find their queues when they join. */
+static int go_on_alone(const struct errand *errand)
 {
     struct cluster_life *life = errand->life;
+    const struct roll *forgotten = &life->given_up;
     uint64_t end_ms = clock_mono_ms() + ALONE_MS;
     char error[MEMBER_ERROR_MAX];
     int rc = 0;
 
     if (history_go_alone(life, errand->node, error) != 0)
         return errand_decline(errand, ERR_REFUSED, "%s", error);
-    for (uint32_t i = 0; i < others->count && (rc == 0 || rc == ERR_NOT_FOUND); i++)
-        while ((rc = life_delete_node(errand->node, &others->nodes[i])) != 0 &&
+    while (agreed_lacks_majority(errand->node) && clock_mono_ms() < end_ms)
+        usleep(RETRY_US);
+    for (uint32_t i = 0; i < forgotten->count && (rc == 0 || rc == ERR_NOT_FOUND); i++)
+        while ((rc = life_delete_node(errand->node, &forgotten->nodes[i])) != 0 &&
                rc != ERR_NOT_FOUND && clock_mono_ms() < end_ms)
             usleep(RETRY_US); /* until the catalog, too, has found the new majority */
     roll_fini(&life->given_up);
@@ -137,7 +150,7 @@ static int give_up(const struct errand *errand, const struct roll_node *peer, bo
     cluster_life_roll(errand->life, &others);
     roll_remove(&others, errand_own_name(errand));
     if (are_all_gone(errand, &others, peer))
-        rc = go_on_without(errand, &others);
+        rc = go_on_alone(errand);
     else
         rc = errand_decline(
             errand, ERR_REFUSED,
@@ -147,8 +160,9 @@ static int give_up(const struct errand *errand, const struct roll_node *peer, bo
     return rc;
 }
 
-/* A node that has lost its disk comes as a new one. What it had is gone, and so is its vote, which the majority may have needed. */
-static int remove_former_self(const struct errand *errand, const struct roll_node *former,
+/* A node has lost its disk, and with it its vote, which the majority may have needed. It keeps its home: so its queues come back
+ * empty with their bindings, and it stays a member of replicated ones. */
+static int remove_former_vote(const struct errand *errand, const struct roll_node *former,
                               uint16_t new_port)
 {
     bool is_by_operator = !json_is_true(json_object_get(errand->order, "by_discovery"));
@@ -162,10 +176,10 @@ static int remove_former_self(const struct errand *errand, const struct roll_nod
                               "the cluster has another node named %s, which may still have its "
                               "data; if it is gone for good, use forget_cluster_node",
                               former->name);
-    log_warn_rarely("a node comes back without its data and asks to replace itself", "name=%s",
-                    former->name);
-    rc = remove_peer(errand, former->name);
-    return rc == ERR_AGAIN ? give_up(errand, former, is_by_operator) : rc;
+    log_warn_rarely("a node comes back without its data: its queues without copies are empty now",
+                    "name=%s", former->name);
+    rc = remove_voter(errand, former);
+    return rc == ERR_AGAIN ? give_up(errand, former, false) : rc;
 }
 
 int task_admit(const struct errand *errand)
@@ -195,9 +209,9 @@ int task_admit(const struct errand *errand)
     facts.name = str_from_c(name);
     facts.home = new_home();
     if (find_peer(errand->node, name, &before)) {
-        if (!json_is_true(json_object_get(errand->order, "is_new")))
-            facts.home = before.home;
-        else if ((rc = remove_former_self(errand, &before, facts.port)) != 0)
+        facts.home = before.home;
+        if (json_is_true(json_object_get(errand->order, "is_new")) &&
+            (rc = remove_former_vote(errand, &before, facts.port)) != 0)
             return rc;
     }
     rc = cluster_life_put(errand->node, &facts);

@@ -35,13 +35,17 @@ def all_start_at_once():
 @check
 def the_first_of_the_list_loses_its_disk():
     a.declare("on-a")
+    with a.visit() as channel:
+        channel.bind("on-a", "amq.fanout")
     b.declare("on-b")
     b.publish("on-b", b"kept")
     a.wipe()
     a.start()
     await_cluster([a, b, c])
-    eq((a.queues(), a.take("on-b")), (["on-b"], b"kept"))
-    c.declare("on-a")
+    eq((a.queues(), a.take("on-b")), (["on-a", "on-b"], b"kept"))
+    assert "amq.fanout" in c.ctl("list_bindings")
+    a.publish("on-a", b"new")
+    eq(a.take("on-a"), b"new")
 
 
 @check

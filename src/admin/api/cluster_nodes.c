@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Nodes that join, leave or are forgotten. The program around the node does all of it. */
 #include "admin/operations.h"
-#include "admin/orders.h"
 #include "base/err.h"
 
 static void refuse_task(struct request *request, int rc, const struct cluster_answer *answer)
@@ -75,13 +74,7 @@ void get_cluster_roll(struct request *request)
 
 void admit_cluster_node(struct request *request)
 {
-    struct str name = json_text(json_object_get(request->body, "name"));
-    struct orders memberships = {0};
-
-    orders_note_memberships(&memberships, request, name);
-    if (run(request, CLUSTER_ADMIT))
-        orders_restore_memberships(&memberships, request, name);
-    orders_fini(&memberships);
+    (void)run(request, CLUSTER_ADMIT);
 }
 
 void dismiss_cluster_node(struct request *request)
