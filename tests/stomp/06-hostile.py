@@ -81,6 +81,23 @@ def transactions_are_bounded():
     client = server.client()
     client.sock.sendall(b"".join(frame("BEGIN", transaction=i) for i in range(1025)))
     client.error("Bad transaction", "Too many")
+    client = server.client()
+    client.sock.sendall(frame("BEGIN", transaction=1) + frame("SEND", destination="/topic/t", transaction=1) * 65537)
+    client.error("Bad transaction", "65,536 frames")
+
+
+@check
+def acks_that_name_another_subscription_do_not_disturb_a_cumulative_one():
+    name = unique()
+    bystander.publish(f"/queue/{name}", *[b"x"] * 100)
+    client = server.client().subscribe(f"/queue/{name}", ack="client", prefetch_count=60)
+    for i in range(99):
+        id = client.message()["ack"]
+        if i % 2:
+            client.send("ACK", id="other" + id)
+    client.call("ACK", id=client.message()["ack"])
+    client.disconnect()
+    eq(server.amqp().count(name), 0)
 
 
 @check

@@ -5,11 +5,16 @@
 #include "base/mem.h"
 #include "base/text.h"
 
-static struct stomp_consumer *make_room(struct stomp_consumer *consumer)
+/* An ACK that names another subscription leaves its tag here, so the ledger decides which tags stay. */
+static struct stomp_consumer *make_room(struct stomp_consumer *consumer,
+                                        const struct ledger *ledger)
 {
-    consumer->end -= consumer->first;
-    memmove(consumer->tags, &consumer->tags[consumer->first],
-            consumer->end * sizeof *consumer->tags);
+    uint32_t kept = 0;
+
+    for (uint32_t i = consumer->first; i < consumer->end; i++)
+        if (ledger_has(ledger, consumer->tags[i]))
+            consumer->tags[kept++] = consumer->tags[i];
+    consumer->end = kept;
     consumer->first = 0;
     consumer->capacity = 2 * consumer->end + 16;
     return mem_resize(consumer, sizeof *consumer + consumer->capacity * sizeof *consumer->tags);
@@ -22,7 +27,7 @@ void stomp_note_delivery(struct subscription *subscription, uint64_t tag)
     if (!consumer->options.is_cumulative)
         return;
     if (consumer->end == consumer->capacity)
-        subscription->context = consumer = make_room(consumer);
+        subscription->context = consumer = make_room(consumer, &subscription->session->ledger);
     consumer->tags[consumer->end++] = tag;
 }
 

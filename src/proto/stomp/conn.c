@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-/* Of waiting receipts, open transactions and the like. Enough for a transaction of a million frames. */
+/* Of waiting receipts, open transactions and the like. */
 #define KEPT_MAX (64U << 20)
 /* What an operation counts towards CONN_WORK_MAX: a declare costs as much as some hundred publishes. */
 #define OPERATION_WORK 256U

@@ -8,6 +8,8 @@
 
 /* They are searched one by one. */
 #define TRANSACTIONS_MAX 1024U
+/* A commit takes one turn, in which the other connections of the shard wait. */
+#define ACTIONS_MAX 65536U
 
 /* A SEND, ACK or NACK. */
 struct action {
@@ -126,6 +128,8 @@ static enum stomp_result add_action(struct stomp_conn *conn, struct stomp_transa
         action.receipt = str_dup(conn->progress.receipt);
     *RING_PUSH(&transaction->actions, struct action) = action;
     stomp_keep(conn, sizeof action + action.receipt.len);
+    if (conn->client.state == CLIENT_OPEN && transaction->actions.count > ACTIONS_MAX)
+        return stomp_fail(conn, "Bad transaction", "A transaction may have 65,536 frames");
     return FRAME_ANSWERED;
 }
 
