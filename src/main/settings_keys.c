@@ -190,6 +190,7 @@ const struct setting_key setting_keys[] = {
     WORKS("mqtt.sparkplug", SETTING_BOOL, mqtt.sparkplug, 0, 0),
     ENUM("mqtt.retained_message_store", mqtt.keeps_retained),
     TUNING("mqtt.retained_message_store_dets_sync_interval"),
+    WORKS("mqtt.max_sessions_bytes", SETTING_SIZE, mqtt.sessions_max_bytes, 0, SIZE_MAX_BYTES),
     WORKS("mqtt.max_retained_bytes", SETTING_SIZE, mqtt.retained_max_bytes, 0, SIZE_MAX_BYTES),
     WORKS("mqtt.sys_interval", SETTING_NUMBER32, mqtt.sys_interval_s, 0, 86400),
     LATER("mqtt.message_interceptors.*", "message interceptors"),

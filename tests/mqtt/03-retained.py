@@ -90,6 +90,18 @@ def their_memory_is_limited():
         eq([c.publish(topic, payload, retain=True) for topic in "aab"], [0x10, 0x10, 0x97])
         c.publish("a", "", retain=True)
         eq(c.publish("b", payload, retain=True), 0x10)
+        small.ctl("add_vhost", "other")
+        small.ctl("set_permissions", "-p", "other", "guest", ".*", ".*", ".*")
+        other = small.client(login=("other:guest", "guest"))
+        eq([one.publish("c", bytes(25_000), retain=True) for one in (c, other)], [0x97, 0x10])
+
+
+@ours
+def a_search_that_takes_several_turns_finds_all():
+    c = b.client()
+    for i in range(30):
+        c.publish(f"deep/{i}" + "/x" * 100, i, retain=True)
+    c.subscribe("deep/#").gets(*range(30))
 
 
 run(b)

@@ -84,6 +84,8 @@ def a_full_queue_refuses():
     c, old = b.lasting(), b.client(version=4)
     c.ids = itertools.repeat(1)
     eq([c.publish(topic, "a"), c.publish(topic, "b"), c.publish(topic, "c", 2)], [0, 0x97, 0x97])
+    c.write(c.publish_packet(topic, "c", 2) + c.publish_packet(topic, "c", 2, dup=True))
+    eq([c.wait(PUBREC).reason for _ in range(2)], [0x97, 0x97])
     old.write(old.publish_packet(topic, "d", 1, 99))
     old.publish("elsewhere")  # the first PUBACK is for this one
     eq(ch.get(queue).body, b"a")

@@ -20,6 +20,7 @@ def bad_packets():
     for bad, reason in [
         (b"\x30\xff\xff\xff\xff\x01", 0x81),
         (b"\x30\xff\xff\xff\x7f", 0x95),
+        (b"\x82" + varint(2 << 20), 0x95),
         (packet(0), 0x82),
         (packet(15), 0x82),
         (packet(PINGREQ, b"x"), 0x81),
@@ -130,6 +131,34 @@ def an_alarm_stops_copies_of_retained_messages():
     assert sum(queue["messages"] for queue in b.queues_with(c.id).values()) <= 5
     b.ctl("set_disk_free_limit", "1MB")
     c.gets(*[payload] * 20)
+
+
+@check
+def new_connections_do_not_renew_the_copies_of_an_alarm():
+    payload = bytes(9 << 20)
+    b.client().publish("huge", payload, retain=True)
+    b.ctl("set_disk_free_limit", "100000GB")
+    until(lambda: "blocking" in b.ctl("list_connections", "state"), "the alarm is on")
+    b.lasting().subscribe("huge").drop()
+    c = b.lasting()
+    c.write(c.subscribe_packet({"huge": 1}))
+    until(lambda: "blocked" in b.ctl("list_connections", "state"), "it is blocked")
+    eq(sum(queue["messages"] for queue in b.queues_with(c.id).values()), 0)
+    b.ctl("set_disk_free_limit", "1MB")
+    c.gets(payload)
+
+
+@check
+def the_memory_of_lasting_sessions_is_limited():
+    with MqttNode("mqtt.max_sessions_bytes = 2500", "small") as small:
+        small.lasting("one", will=("w", bytes(2000), 0, False, {}), reason=0x97)
+        for id in "one", "two":
+            small.lasting(id).disconnect()
+        assert "max_sessions_bytes" in small.lasting("three", reason=0x97).connack.props["text"]
+        small.lasting("three", version=4, reason=3)
+        assert small.lasting("one", will=("w", "small", 0, False, {})).connack.present
+        small.client("two").disconnect()
+        small.lasting("three")
 
 
 @check

@@ -15,6 +15,7 @@ struct waiting_ack {
     uint8_t type;
     uint8_t reason;
     bool is_refused; /* by a queue */
+    bool is_duplicate;
 };
 
 static struct waiting_ack *ack_at(struct mqtt_conn *conn, uint32_t i)
@@ -34,6 +35,25 @@ void mqtt_acks_add(struct mqtt_conn *conn, enum mqtt_type type, uint16_t id,
     };
     if (UNLIKELY(conn->acks.count == WAITING_MAX))
         mqtt_fail(conn, MQTT_QUOTA_EXCEEDED, "too many packets wait for their acknowledgement");
+}
+
+void mqtt_acks_add_duplicate(struct mqtt_conn *conn, uint16_t id)
+{
+    mqtt_acks_add(conn, MQTT_PUBREC, id, MQTT_SUCCESS);
+    ack_at(conn, conn->acks.count - 1)->is_duplicate = true;
+}
+
+/* PUBRECs leave in order, so an original comes here before its duplicates. */
+static void share_refusal(struct id_set *refused, struct waiting_ack *ack)
+{
+    if (ack->is_refused) {
+        id_set_add(refused, ack->id);
+    } else if (!ack->is_duplicate) {
+        id_set_remove(refused, ack->id);
+    } else if (id_set_has(refused, ack->id)) {
+        ack->is_refused = true;
+        ack->reason = MQTT_QUOTA_EXCEEDED;
+    }
 }
 
 static void send_ack(struct mqtt_conn *conn, const struct waiting_ack *waiting)
@@ -56,9 +76,11 @@ static void send_ack(struct mqtt_conn *conn, const struct waiting_ack *waiting)
 void mqtt_acks_flush(struct mqtt_conn *conn)
 {
     for (; conn->acks.count > 0; ring_pop(&conn->acks)) {
-        const struct waiting_ack *first = ack_at(conn, 0);
+        struct waiting_ack *first = ack_at(conn, 0);
         if (first->confirm >= conn->channel.confirms.low || first->commit > conn->qos2.committed)
             return;
+        if (first->type == MQTT_PUBREC)
+            share_refusal(&conn->qos2.refused, first);
         send_ack(conn, first);
     }
 }

@@ -11,6 +11,8 @@ struct mqtt_conn;
 /* Send it when all publishes so far are confirmed and all changes of QoS 2 so far are committed. */
 void mqtt_acks_add(struct mqtt_conn *conn, enum mqtt_type type, uint16_t id,
                    enum mqtt_reason reason);
+/* The PUBREC of a repeated PUBLISH. It says no if a queue refuses the original. */
+void mqtt_acks_add_duplicate(struct mqtt_conn *conn, uint16_t id);
 void mqtt_acks_flush(struct mqtt_conn *conn);
 /* session_events.confirm */
 void mqtt_acks_on_confirm(struct session *channel, uint64_t tag, enum confirm_answer answer);

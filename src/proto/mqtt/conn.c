@@ -9,6 +9,9 @@
 
 /* Settling frees places of the prefetch. So many refills share one send before other connections get a turn. */
 #define WORK_ROUNDS 32U
+/* Of packets other than PUBLISH. An alarm blocks an unfinished one only when it is large: consumers must go on. */
+#define CONTROL_MAX_BYTES (1024U * 1024U)
+#define CONTROL_ALARM_BYTES (64U * 1024U)
 
 /* ---- packets ---- */
 
@@ -87,6 +90,8 @@ static HOT size_t on_parse(struct client *client, struct str input)
     struct mqtt_packet packet;
     int rc = mqtt_read_packet(input, &packet);
 
+    if (packet.type != MQTT_PUBLISH)
+        max_bytes = MIN(max_bytes, CONTROL_MAX_BYTES);
     if (UNLIKELY(!conn->is_connected && packet.type != MQTT_CONNECT))
         rc = mqtt_fail(conn, MQTT_PROTOCOL_ERROR, "the first packet is not CONNECT");
     else if (UNLIKELY(rc == ERR_CORRUPT))
@@ -94,8 +99,9 @@ static HOT size_t on_parse(struct client *client, struct str input)
     else if (UNLIKELY(packet.size > max_bytes))
         rc = mqtt_fail(conn, MQTT_TOO_LARGE, "packet size %u is larger than the maximum of %u",
                        packet.size, max_bytes);
+    /* An unfinished packet takes memory, too. */
     client->flow.has_published |=
-        packet.type == MQTT_PUBLISH; /* an unfinished one takes memory, too */
+        packet.type == MQTT_PUBLISH || (rc != 0 && input.len > CONTROL_ALARM_BYTES);
     return rc == 0 && handle(conn, &packet) == 0 ? packet.size : 0;
 }
 
@@ -230,6 +236,7 @@ static void on_free(struct client *client)
     mqtt_aliases_fini(&conn->received_aliases);
     mqtt_aliases_fini(&conn->sent_aliases);
     id_set_fini(&conn->qos2.received);
+    id_set_fini(&conn->qos2.refused);
     mem_free(conn->acks.items);
     str_free(conn->client_properties);
     mem_free(conn);

@@ -81,6 +81,16 @@ static int move_or_login(struct mqtt_conn *conn, const struct mqtt_connect *conn
 
 /* ---- the steps after the login ---- */
 
+/* An older node would stop at the first session or retained message in the catalog. */
+static int check_cluster(struct mqtt_conn *conn, const struct mqtt_connect *connect)
+{
+    (void)connect;
+    if (!atomic_load(&conn->client.broker->node->peers.has_old_node))
+        return 0;
+    return mqtt_fail(conn, MQTT_UNAVAILABLE,
+                     "a node of the cluster runs a version without MQTT: upgrade all nodes first");
+}
+
 /* As in RabbitMQ, a will without permission does not keep the client out. */
 static int prepare_will(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
@@ -162,6 +172,16 @@ static int check_shares(struct mqtt_conn *conn, const struct mqtt_connect *conne
     return rc;
 }
 
+static bool has_room_to_last(const struct mqtt_conn *conn)
+{
+    struct session_record record = {0};
+
+    if (!conn->clean_start)
+        session_record_read(broker_view(conn->client.broker, conn->channel.vhost), conn->client_id,
+                            &record);
+    return mqtt_session_has_room(conn, conn->request->will.len + record.shares.len);
+}
+
 static int claim_session(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
     uint32_t unnamed_s = connect->version == MQTT_5 || connect->clean_start ? 0 : MQTT_NEVER;
@@ -170,6 +190,9 @@ static int claim_session(struct mqtt_conn *conn, const struct mqtt_connect *conn
     if (conn->session)
         return 0;
     conn->request->expiry_s = MIN(wanted_s, conn->shard->settings->session_expiry_max_s);
+    if (conn->request->expiry_s > 0 && !has_room_to_last(conn))
+        return mqtt_fail(conn, conn->version == MQTT_5 ? MQTT_QUOTA_EXCEEDED : MQTT_UNAVAILABLE,
+                         MQTT_SESSIONS_FULL);
     mqtt_session_claim(conn);
     return ERR_AGAIN;
 }
@@ -216,8 +239,8 @@ static void begin_service(struct mqtt_conn *conn)
 static int take_steps(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
     static int (*const steps[])(struct mqtt_conn *, const struct mqtt_connect *) = {
-        prepare_will,  check_queues,   check_bindings, check_shares,
-        claim_session, resume_session, send_connack};
+        check_cluster, prepare_will,  check_queues,   check_bindings,
+        check_shares,  claim_session, resume_session, send_connack};
     struct mqtt_request *request = conn->request ? conn->request : mqtt_request_begin(conn, 0);
 
     for (; request->step < ARRAY_LEN(steps); request->step++) {

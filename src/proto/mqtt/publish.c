@@ -156,7 +156,9 @@ HOT int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet
     if (fault || (fault = resolve_alias(&conn->received_aliases, &publish.message)) ||
         (fault = mqtt_check_message(conn, &publish.message, &key)))
         return mqtt_fail_for(conn, fault);
-    if (publish.message.qos == 2 && id_set_has(&conn->qos2.received, publish.id))
-        return acknowledge(conn, &publish, MQTT_SUCCESS);
+    if (publish.message.qos == 2 && id_set_has(&conn->qos2.received, publish.id)) {
+        mqtt_acks_add_duplicate(conn, publish.id);
+        return 0;
+    }
     return take(conn, &publish, mqtt_name_str(&key));
 }

@@ -22,7 +22,8 @@ struct mqtt_conn;
 struct mqtt_qos2 {
     struct id_set
         received; /* published by the client and not released; the other direction is in flights.h */
-    uint64_t written; /* states so far */
+    struct id_set refused; /* their last PUBREC said no (acks.c) */
+    uint64_t written;      /* states so far */
     uint64_t committed;
     bool is_loaded;
     bool is_changed;      /* since the last state */

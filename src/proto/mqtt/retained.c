@@ -7,6 +7,7 @@
 #include "core/table.h"
 #include "io/call.h"
 #include "proto/mqtt/message.h"
+#include "proto/mqtt/quota.h"
 
 #include <stdio.h>
 
@@ -17,6 +18,8 @@
 #define FIELDS_BYTES 128U
 #define PIECE_NAME_MAX 48U
 #define SWEEP_INTERVAL_MS 10000U
+/* Levels of the index that a search visits in one turn. */
+#define SEARCH_STEPS 1024U
 
 struct piece {
     struct retained_facts facts;
@@ -158,13 +161,24 @@ struct str retained_get(struct broker_shard *here, const struct vhost *vhost, st
 
 /* ---- the index ---- */
 
+static void count_change(struct retained_index *index, const struct vhost *vhost,
+                         uint64_t bytes_before)
+{
+    struct mqtt_service *service = CONTAINER_OF(index, struct mqtt_service, retained);
+
+    if (index->bytes != bytes_before)
+        mqtt_usage_of(service, vhost)->retained_bytes += index->bytes - bytes_before;
+}
+
 void retained_follow(struct retained_index *index, struct broker_shard *here,
                      const struct vhost *vhost, struct str key)
 {
     const struct piece head = read_piece(broker_view(here, vhost), key, STR(""));
+    uint64_t bytes_before = index->bytes;
     const struct retained_facts old = retained_index_set(index, vhost, key, &head.facts);
     char text[PIECE_NAME_MAX];
 
+    count_change(index, vhost, bytes_before);
     if (here->follows_others || old.version == head.facts.version)
         return;
     for (uint64_t i = 1; i < piece_count(&old); i++)
@@ -216,20 +230,34 @@ static void add_any(void *context, struct str key, const struct retained_facts *
     add_key(context, key);
 }
 
+static void search_slice(struct deferred *work, struct shard *shard)
+{
+    struct retained_search *search = CONTAINER_OF(work, struct retained_search, slice);
+    uint64_t bytes_before = search->index->bytes;
+    bool has_more = retained_index_continue(search->index, &search->cursor, SEARCH_STEPS, add_any,
+                                            &search->found);
+
+    count_change(search->index, search->cursor.vhost,
+                 bytes_before); /* it frees levels that it had pinned */
+    if (has_more)
+        shard_defer(shard, work, search_slice);
+    else
+        operation_return(&search->operation, broker_of(shard));
+}
+
 static void search_index(struct operation *operation, struct broker_shard *here)
 {
     struct retained_search *search = CONTAINER_OF(operation, struct retained_search, operation);
 
-    retained_index_find(search->index, search->vhost, search->pattern, add_any, &search->found);
-    operation_return(operation, here);
+    search_slice(&search->slice, here->shard);
 }
 
 void retained_search_start(struct broker_shard *here, const struct retained_search *request)
 {
     struct retained_search *search =
-        operation_new(here, request, sizeof *request, request->pattern.len);
+        operation_new(here, request, sizeof *request, request->cursor.pattern.len);
 
-    operation_keep(&search->operation, &search->pattern);
+    operation_keep(&search->operation, &search->cursor.pattern);
     operation_send(&search->operation, here, CATALOG_SHARD, search_index);
 }
 
@@ -284,8 +312,11 @@ bool retained_has_room(struct mqtt_shard *shard, const struct vhost *vhost, stru
     uint64_t size = message->topic.len + message->properties.len + message->payload.len;
     uint64_t old_size =
         read_piece(broker_view(shard->broker, vhost), key, STR("")).facts.size_bytes;
+    uint64_t more = MAX(size, old_size) - old_size;
+    uint64_t own_bytes = mqtt_usage_of(shard->service, vhost)->retained_bytes;
 
     if (index->bytes + size > limit - limit / 4)
         sweep_if_due(index, shard->broker);
-    return message->payload.len == 0 || size < old_size || index->bytes + size - old_size <= limit;
+    return message->payload.len == 0 || size < old_size ||
+           mqtt_quota_allows(shard->broker->node, own_bytes + more, index->bytes + more, limit);
 }

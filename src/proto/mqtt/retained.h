@@ -27,8 +27,8 @@ struct key_list {
 struct retained_search {
     struct operation operation;
     struct retained_index *index;
-    const struct vhost *vhost;
-    struct str pattern;
+    struct retained_cursor cursor;
+    struct deferred slice;
     struct key_list found; /* result; `done` takes it */
 };
 void retained_search_start(struct broker_shard *here, const struct retained_search *request);

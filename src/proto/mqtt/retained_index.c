@@ -6,7 +6,7 @@
 #include "core/catalog/catalog.h"
 #include "proto/mqtt/topic.h"
 
-/* A level lives while it has a message or children. Keys have at most 256 levels, which bounds the recursion. */
+/* A level lives while it has a message, children or pins. Keys have at most 256 levels, which bounds the recursion. */
 struct level {
     struct hamt_item item; /* key: `name`; the hash includes the parent */
     const struct vhost *vhost;
@@ -14,6 +14,7 @@ struct level {
     struct list sibling;
     struct list children;
     struct retained_facts facts;
+    uint32_t pins; /* searches that go on here */
     char name[];
 };
 
@@ -70,10 +71,22 @@ static void remove_level(struct retained_index *index, struct level *level)
     LIST_FOR_EACH_SAFE (link, &level->children)
         remove_level(index, level_at(link));
     set_facts(index, level, &(struct retained_facts){0});
+    if (level->pins > 0 || !list_is_empty(&level->children))
+        return; /* the search removes it when it moves on */
     index->bytes -= sizeof *level + level->item.key.len;
     list_remove(&level->sibling);
     hamt_remove(&index->levels, &index->edit, level->item.hash, level->item.key);
     mem_free(level);
+}
+
+static void remove_unused(struct retained_index *index, struct level *level)
+{
+    while (level && level->pins == 0 && level->facts.size_bytes == 0 &&
+           list_is_empty(&level->children)) {
+        struct level *parent = level->parent;
+        remove_level(index, level);
+        level = parent;
+    }
 }
 
 struct retained_facts retained_index_set(struct retained_index *index, const struct vhost *vhost,
@@ -86,11 +99,7 @@ struct retained_facts retained_index_set(struct retained_index *index, const str
         level = ensure_level(index, vhost, level, mqtt_key_next_level(&key));
     before = level->facts;
     set_facts(index, level, facts);
-    while (level && level->facts.size_bytes == 0 && list_is_empty(&level->children)) {
-        struct level *parent = level->parent;
-        remove_level(index, level);
-        level = parent;
-    }
+    remove_unused(index, level);
     return before;
 }
 
@@ -118,36 +127,99 @@ void retained_index_fini(struct retained_index *index)
 
 struct walk {
     const struct retained_index *index;
-    retained_visit *visit;
-    void *context;
-    char path[UINT8_MAX + 2]; /* the root's dot, then each level with a dot behind it */
+    struct str wanted
+        [UINT8_MAX +
+         2]; /* what children must match, by their parent's depth; no data: the pattern has ended */
+    uint32_t depth; /* 0: the root */
 };
 
-static void walk_level(struct walk *walk, struct level *level, char *end, struct str pattern)
+static void split_pattern(struct walk *walk, struct str pattern)
 {
-    struct str rest = pattern;
-    struct str wanted = rest.data ? mqtt_key_next_level(&rest) : STR("");
-    bool takes_all = str_equals(wanted, STR("#"));
+    struct str wanted = STR("");
 
-    if (!level)
-        return;
-    str_place(level->item.key, &end);
-    if ((!pattern.data || takes_all) && level->facts.size_bytes > 0)
-        walk->visit(walk->context, str_of(walk->path + 1, (size_t)(end - walk->path) - 1),
-                    &level->facts);
-    *end++ = '.';
-    if (takes_all || str_equals(wanted, STR("*"))) {
-        LIST_FOR_EACH (link, &level->children)
-            walk_level(walk, level_at(link), end, takes_all ? pattern : rest);
-    } else if (pattern.data) {
-        walk_level(walk, find_level(walk->index, level, wanted), end, rest);
+    for (size_t depth = 0; depth < ARRAY_LEN(walk->wanted); depth++) {
+        if (!str_equals(wanted, STR("#")))
+            wanted = pattern.data ? mqtt_key_next_level(&pattern) : str_of(NULL, 0);
+        walk->wanted[depth] = wanted;
     }
+}
+
+static bool is_wildcard(struct str wanted)
+{
+    return str_equals(wanted, STR("#")) || str_equals(wanted, STR("*"));
+}
+
+static struct level *first_child(const struct walk *walk, struct level *level)
+{
+    struct str wanted = walk->wanted[walk->depth];
+
+    if (!wanted.data || list_is_empty(&level->children))
+        return NULL;
+    return is_wildcard(wanted) ? level_at(level->children.next)
+                               : find_level(walk->index, level, wanted);
+}
+
+/* Depth first. NULL: the walk has ended. */
+static struct level *next_level(struct walk *walk, struct level *level)
+{
+    struct level *child = first_child(walk, level);
+
+    if (child) {
+        walk->depth++;
+        return child;
+    }
+    for (; level->parent; level = level->parent, walk->depth--)
+        if (is_wildcard(walk->wanted[walk->depth - 1]) &&
+            level->sibling.next != &level->parent->children)
+            return level_at(level->sibling.next);
+    return NULL;
+}
+
+static void visit_level(const struct level *level, retained_visit *visit, void *context)
+{
+    char path[UINT8_MAX + 1]; /* filled from its end: each level with a dot before it */
+    size_t start = sizeof path;
+
+    for (const struct level *at = level; at->parent; at = at->parent) {
+        start -= at->item.key.len;
+        memcpy(path + start, at->name, at->item.key.len);
+        path[--start] = '.';
+    }
+    visit(context, str_of(path + start + 1, sizeof path - start - 1), &level->facts);
+}
+
+static void move_cursor(struct retained_index *index, struct retained_cursor *cursor,
+                        struct level *to)
+{
+    if (to)
+        to->pins++;
+    if (cursor->next)
+        cursor->next->pins--;
+    remove_unused(index, cursor->next);
+    cursor->next = to;
+}
+
+bool retained_index_continue(struct retained_index *index, struct retained_cursor *cursor,
+                             uint64_t steps, retained_visit *visit, void *context)
+{
+    struct level *level = cursor->next ? cursor->next : find_level(index, cursor->vhost, STR(""));
+    struct walk walk = {.index = index, .depth = cursor->depth};
+
+    split_pattern(&walk, cursor->pattern);
+    for (; level && steps > 0; level = next_level(&walk, level), steps--) {
+        struct str wanted = walk.wanted[walk.depth];
+        if (level->facts.size_bytes > 0 && (!wanted.data || str_equals(wanted, STR("#"))))
+            visit_level(level, visit, context);
+    }
+    cursor->depth = walk.depth;
+    move_cursor(index, cursor, level);
+    return level != NULL;
 }
 
 void retained_index_find(struct retained_index *index, const struct vhost *vhost,
                          struct str pattern, retained_visit *visit, void *context)
 {
-    struct walk walk = {.index = index, .visit = visit, .context = context};
+    struct retained_cursor cursor = {.vhost = vhost, .pattern = pattern};
 
-    walk_level(&walk, find_level(index, vhost, STR("")), walk.path, pattern);
+    retained_index_continue(index, &cursor, UINT64_MAX, visit, context);
 }

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+struct level;
 struct vhost;
 
 /* What the index knows of one message. All 0: there is none. */
@@ -28,6 +29,14 @@ struct retained_index {
     _Atomic uint64_t bytes; /* of the messages and the tree */
 };
 
+/* A search in parts, between which the index may change. The caller sets the first two fields. */
+struct retained_cursor {
+    const struct vhost *vhost;
+    struct str pattern;
+    struct level *next;
+    uint32_t depth;
+};
+
 /* Must not change the index. */
 typedef void retained_visit(void *context, struct str key, const struct retained_facts *facts);
 
@@ -40,6 +49,9 @@ struct retained_facts retained_index_set(struct retained_index *index, const str
 /* Visit the keys that match `pattern`. A leading '$' is not special here. */
 void retained_index_find(struct retained_index *index, const struct vhost *vhost,
                          struct str pattern, retained_visit *visit, void *context);
+/* The same for at most `steps` levels. True: more is left, and the caller must call again. */
+bool retained_index_continue(struct retained_index *index, struct retained_cursor *cursor,
+                             uint64_t steps, retained_visit *visit, void *context);
 /* Forget the vhosts that were deleted. */
 void retained_index_prune(struct retained_index *index);
 

@@ -32,6 +32,13 @@ static void check_patterns(struct retained_index *index, unsigned present)
     }
 }
 
+static void set_keys(struct retained_index *index, unsigned present)
+{
+    for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
+        retained_index_set(index, NULL, str_from_c(keys[k]),
+                           &(struct retained_facts){.size_bytes = present >> k & 1, .version = k});
+}
+
 static void every_set_of_keys(void **state)
 {
     struct retained_index index;
@@ -39,10 +46,7 @@ static void every_set_of_keys(void **state)
     (void)state;
     retained_index_init(&index, 7);
     for (unsigned present = 1U << ARRAY_LEN(keys); present-- > 0;) {
-        for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
-            retained_index_set(
-                &index, NULL, str_from_c(keys[k]),
-                &(struct retained_facts){.size_bytes = present >> k & 1, .version = k});
+        set_keys(&index, present);
         check_patterns(&index, present);
         assert_true(index.count == (uint64_t)__builtin_popcount(present));
     }
@@ -50,9 +54,30 @@ static void every_set_of_keys(void **state)
     retained_index_fini(&index);
 }
 
+static void keys_go_during_a_search(void **state)
+{
+    struct retained_index index;
+
+    (void)state;
+    retained_index_init(&index, 7);
+    for (unsigned kept = 0; kept < 1U << ARRAY_LEN(keys); kept++) {
+        struct retained_cursor cursor = {.pattern = STR("#")};
+        unsigned found = 0;
+        set_keys(&index, ~0U);
+        assert_true(retained_index_continue(&index, &cursor, 1 + kept % 11, note_key, &found));
+        while (retained_index_continue(&index, &cursor, 1, note_key, &found))
+            set_keys(&index, kept);
+        assert_int_equal(found & kept, kept);
+        set_keys(&index, 0);
+        assert_true(index.bytes == 0);
+    }
+    retained_index_fini(&index);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_set_of_keys)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_set_of_keys),
+                                       cmocka_unit_test(keys_go_during_a_search)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/names.h"
 #include "io/call.h"
+#include "proto/mqtt/quota.h"
 #include "proto/mqtt/retained.h"
 #include "proto/mqtt/session.h"
 
@@ -137,5 +138,6 @@ void mqtt_service_fini(struct node *node)
         mem_free(service->shards[i]);
     }
     retained_index_fini(&service->retained);
+    mqtt_usages_free(service);
     mem_free(service);
 }

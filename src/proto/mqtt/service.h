@@ -7,6 +7,8 @@
 #include "proto/mqtt/mqtt.h"
 #include "proto/mqtt/retained_index.h"
 
+struct mqtt_usage;
+
 /* For $SYS. */
 enum mqtt_count { MQTT_CONNECTED, MQTT_SESSIONS, MQTT_RECEIVED, MQTT_SENT, MQTT_COUNTS };
 
@@ -23,11 +25,13 @@ struct mqtt_shard {
     uint8_t details[1024]; /* of the connection that was described last */
 };
 
-/* Owner: the node. Thread: `retained` is the catalog shard's, the rest is immutable. Freed by: mqtt_service_fini. */
+/* Owner: the node. Thread: `retained` is the catalog shard's, the rest is immutable or atomic. Freed by: mqtt_service_fini. */
 struct mqtt_service {
     struct settings_watcher watcher;
     struct node *node;
     struct retained_index retained;
+    _Atomic(struct mqtt_usage *) usages; /* quota.h */
+    _Atomic uint64_t session_bytes;      /* of all usages */
     uint16_t shard_count;
     struct mqtt_shard *shards[SHARDS_MAX];
 };

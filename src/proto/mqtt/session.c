@@ -5,11 +5,14 @@
 #include "base/mem.h"
 #include "broker/peers.h"
 #include "proto/mqtt/conn.h"
+#include "proto/mqtt/quota.h"
 #include "io/call.h"
 
 #define RETRY_MS 5000U
 /* How long another node may take to close its connection. */
 #define CLAIM_MS 5000U
+/* What a lasting session counts at least. It covers a small will, so an ordinary client can always come back. */
+#define SESSION_BYTES 1024U
 
 static struct shard *shard_of(const struct mqtt_session *session)
 {
@@ -34,6 +37,29 @@ void mqtt_sessions_free(struct mqtt_shard *shard)
     hamt_clear(&shard->sessions, &shard->edit, free_session);
 }
 
+/* ---- memory ---- */
+
+/* The will and the shared subscriptions are both here and in the catalog. */
+static uint64_t cost_of(size_t extra_bytes)
+{
+    return MAX((size_t)SESSION_BYTES, SESSION_BYTES / 2 + 2 * extra_bytes);
+}
+
+/* Sessions that do not last are bounded by the limits of connections. */
+static void count_memory(struct mqtt_session *session)
+{
+    struct mqtt_service *service = session->shard->service;
+    const struct session_record *record = &session->record;
+    bool lasts = session->exists && record->expiry_s > 0;
+    uint64_t bytes = lasts ? cost_of(record->will.len + record->shares.len) : 0;
+
+    if (bytes == session->counted_bytes)
+        return;
+    service->session_bytes += bytes - session->counted_bytes;
+    mqtt_usage_of(service, session->vhost)->session_bytes += bytes - session->counted_bytes;
+    session->counted_bytes = bytes;
+}
+
 /* ---- working ----
  *
  * A working session keeps the shards from ending, so a node that stops still publishes wills and stores records. */
@@ -51,9 +77,12 @@ static void on_step(struct deferred *work, struct shard *here)
 {
     struct mqtt_session *session = CONTAINER_OF(work, struct mqtt_session, step);
     struct mqtt_shard *shard = session->shard;
+    bool is_waiting;
 
     timer_stop(&here->timers, &session->timer);
-    if (mqtt_session_step(session))
+    is_waiting = mqtt_session_step(session);
+    count_memory(session);
+    if (is_waiting)
         return;
     stop_working(session);
     if (!session->conn && !session->next && !session->exists)
@@ -166,6 +195,20 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
 }
 
 /* ---- for connections ---- */
+
+bool mqtt_session_has_room(const struct mqtt_conn *conn, size_t extra_bytes)
+{
+    struct mqtt_service *service = conn->shard->service;
+    const struct vhost *vhost = conn->client.base.vhost;
+    const struct mqtt_session *session = find(conn->shard, vhost, conn->client_id);
+    uint64_t before = session ? session->counted_bytes : 0;
+    uint64_t more = MAX(cost_of(extra_bytes), before) - before;
+
+    return more == 0 ||
+           mqtt_quota_allows(service->node, mqtt_usage_of(service, vhost)->session_bytes + more,
+                             service->session_bytes + more,
+                             conn->shard->settings->sessions_max_bytes);
+}
 
 void mqtt_session_claim(struct mqtt_conn *conn)
 {

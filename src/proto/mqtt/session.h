@@ -20,6 +20,7 @@ struct mqtt_session {
     struct mqtt_conn *conn;       /* has the session; or NULL */
     struct mqtt_conn *next;       /* waits for it; or NULL */
     struct session_record record; /* as it should be; the strs are on the heap */
+    uint64_t counted_bytes;       /* towards mqtt.max_sessions_bytes */
     struct deferred step;
     struct timer timer;
     uint64_t claim_until_ms; /* `next` waits so long for another node */
@@ -37,6 +38,9 @@ struct mqtt_session {
 
 /* ---- for connections ---- */
 
+/* May the connection's session last, with a will and shared subscriptions of so many bytes? */
+bool mqtt_session_has_room(const struct mqtt_conn *conn, size_t extra_bytes);
+#define MQTT_SESSIONS_FULL "lasting sessions have reached mqtt.max_sessions_bytes"
 /* Take the session over, as conn->request says. The connection waits until it has the session or is closed. */
 void mqtt_session_claim(struct mqtt_conn *conn);
 /* The connection has no consumer and no exclusive queue any more. */

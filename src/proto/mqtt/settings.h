@@ -32,6 +32,7 @@ struct mqtt_settings {
     uint32_t login_timeout_ms;
     uint32_t sys_interval_s; /* 0: no $SYS topics */
     uint64_t retained_max_bytes;
+    uint64_t sessions_max_bytes;
     uint64_t subscription_ttl_ms; /* the older key for session_expiry_max_s; 0: not set */
     bool allows_anonymous;
     bool has_certificate_login;
@@ -46,7 +47,8 @@ struct mqtt_settings {
         .session_expiry_max_s = 86400, .prefetch = 10, .qos0_backlog_max = 100000,                 \
         .connect_max_bytes = 65536, .packet_max_bytes = 16U << 20, .aliases_max = 16,              \
         .login_timeout_ms = 10000, .sys_interval_s = 10, .retained_max_bytes = 64U << 20,          \
-        .keeps_retained = true, .allows_anonymous = true, .disconnects_unauthorized = true         \
+        .sessions_max_bytes = 256U << 20, .keeps_retained = true, .allows_anonymous = true,        \
+        .disconnects_unauthorized = true                                                           \
     }
 
 #endif

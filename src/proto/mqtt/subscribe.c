@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "proto/mqtt/message.h"
 #include "proto/mqtt/queues.h"
+#include "proto/mqtt/quota.h"
 #include "proto/mqtt/shared.h"
 #include "proto/mqtt/sys.h"
 
@@ -14,6 +15,8 @@
 #define RETAINED_COST 512U
 /* During an alarm a connection gets this much of them. Then it is blocked like a publisher. */
 #define RETAINED_ALARM_BYTES (1024U * 1024U)
+/* Copies for lasting sessions outlive the connection, so those of a vhost also have a limit together. */
+#define RETAINED_ALARM_VHOST_BYTES (8U * 1024U * 1024U)
 /* Of a SUBACK without its properties and reason codes. */
 #define SUBACK_BYTES 12U
 
@@ -82,9 +85,9 @@ static void on_found(struct operation *operation, struct broker_shard *here)
 
 static int find_retained(struct mqtt_conn *conn, const struct wish *wish)
 {
-    struct retained_search search = {.index = &conn->shard->service->retained,
-                                     .vhost = conn->channel.vhost,
-                                     .pattern = wish->key};
+    struct retained_search search = {
+        .index = &conn->shard->service->retained,
+        .cursor = {.vhost = conn->channel.vhost, .pattern = wish->key}};
     uint8_t handling = wish->options.retain_handling;
 
     if (handling == MQTT_RETAINED_NEVER ||
@@ -116,13 +119,25 @@ static size_t enqueue_one(struct mqtt_conn *conn, const struct wish *wish,
 }
 
 /* Each SUBSCRIBE makes new copies, so a subscriber can fill memory and disk, too. */
-static void count_copy(struct mqtt_conn *conn, size_t bytes)
+static bool may_copy(struct mqtt_conn *conn, struct mqtt_usage *usage)
 {
-    bool has_alarm = node_alarms(conn->client.broker->node) != 0;
+    if (node_alarms(conn->client.broker->node) == 0) {
+        conn->copied_in_alarm = 0;
+        usage->copied_in_alarm = 0;
+    }
+    return conn->copied_in_alarm <= RETAINED_ALARM_BYTES &&
+           (conn->session->record.expiry_s == 0 ||
+            usage->copied_in_alarm <= RETAINED_ALARM_VHOST_BYTES);
+}
 
-    conn->copied_in_alarm = has_alarm ? conn->copied_in_alarm + bytes : 0;
-    conn->client.flow.has_published |= conn->copied_in_alarm > RETAINED_ALARM_BYTES;
+static void count_copy(struct mqtt_conn *conn, struct mqtt_usage *usage, size_t bytes)
+{
     conn->client.flow.may_be_congested = true;
+    if (node_alarms(conn->client.broker->node) == 0)
+        return;
+    conn->copied_in_alarm += bytes;
+    if (conn->session->record.expiry_s > 0)
+        usage->copied_in_alarm += bytes;
 }
 
 static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
@@ -131,6 +146,7 @@ static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
         mqtt_queue_find(conn->session, mqtt_queue_for(wish->options.qos));
     struct mqtt_request *request = conn->request;
     struct key_list *keys = &request->retained;
+    struct mqtt_usage *usage = mqtt_usage_of(conn->shard->service, conn->channel.vhost);
     size_t bytes = 0;
 
     while (queue && request->retained_sent < keys->len) {
@@ -139,12 +155,16 @@ static int enqueue_retained(struct mqtt_conn *conn, const struct wish *wish)
         size_t cost;
         if (conn->client.flow.stops & (STOP_ALARM | STOP_CONGESTION))
             return ERR_AGAIN; /* the packet comes again when the connection is unblocked */
+        if (!may_copy(conn, usage)) {
+            conn->client.flow.has_published = true;
+            return mqtt_yield(conn);
+        }
         if (bytes >= RETAINED_SLICE_BYTES)
             return mqtt_yield(conn);
         cost = RETAINED_COST + enqueue_one(conn, wish, &queue->ref, cursor_shortstr(&in));
         request->retained_sent = keys->len - cursor_left(&in);
         bytes += cost;
-        count_copy(conn, cost);
+        count_copy(conn, usage, cost);
     }
     mem_free(keys->data);
     *keys = (struct key_list){0};
@@ -170,6 +190,11 @@ static int check_share(struct mqtt_conn *conn, const struct wish *wish)
 
 static int record_share(struct mqtt_conn *conn, const struct wish *wish)
 {
+    const struct session_record *record = &conn->session->record;
+
+    if (record->expiry_s > 0 && !conn->request->was_subscribed &&
+        !mqtt_session_has_room(conn, record->will.len + record->shares.len + wish->filter.len))
+        return refuse(&conn->request->refusal, REFUSAL_RESOURCE_ERROR, MQTT_SESSIONS_FULL);
     if (!mqtt_shares_set(conn->session, wish->filter, &wish->options))
         return refuse(&conn->request->refusal, REFUSAL_RESOURCE_ERROR,
                       "the session has too many shared subscriptions");
