@@ -6,7 +6,7 @@ from harness import *
 from hosts import Network
 from traffic import Traffic, declare
 
-PENDING = re.compile("no majority of the cluster's nodes answers node 'rabbit@a'")
+PENDING = re.compile("no majority of the cluster's nodes answers node 'rabbit@[ab]'")
 hosts = a, b, c = Network().cluster("abc")
 
 

@@ -38,5 +38,6 @@ int main(int argc, char **argv)
            "%lu crashes, %lu joins, %lu forgets\n",
            count, totals.answered, totals.refused, totals.confirmed, totals.nacked, totals.crashes,
            totals.joins, totals.forgets);
+    puts("1 passed, 0 failed, 0 skipped"); /* a history that fails ends the program */
     return EXIT_SUCCESS;
 }

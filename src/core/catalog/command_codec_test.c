@@ -403,7 +403,7 @@ static void what_is_no_record_is_not_written(void **state)
     assert_not_written(queue);
     assert_not_written((struct catalog_command){.kind = CATALOG_VHOST_ADD, .vhost = STR("/")});
     assert_not_written((struct catalog_command){.kind = 0, .vhost = STR("/")});
-    assert_not_written((struct catalog_command){.kind = 11, .vhost = STR("/")});
+    assert_not_written((struct catalog_command){.kind = 99, .vhost = STR("/")});
     assert_not_written((struct catalog_command){.version = 2, .kind = CATALOG_VHOST_DELETE});
     assert_not_written((struct catalog_command){.kind = CATALOG_VHOST_DELETE,
                                                 .vhost = str_of(long_name, sizeof long_name)});
