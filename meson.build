@@ -101,9 +101,11 @@ microhttpd = dependency('libmicrohttpd')
 jansson = dependency('jansson')
 # Frames of WebSocket. Debian's package has no pkg-config file.
 wslay = cc.find_library('wslay', has_headers: ['wslay/wslay.h'])
+# The protocol engine of AMQP 1.0. Debian 12 has no development files for its core library alone.
+proton = dependency('libqpid-proton')
 # The tool's side; the broker loads it when it needs it (io/http_client.c).
 curl = dependency('libcurl')
-deps = [threads, xxhash, curl.partial_dependency(compile_args: true, includes: true), isal, ssl, crypto, pcre2, zlib, microhttpd, jansson, wslay, cc.find_library('m', required: false)]
+deps = [threads, xxhash, curl.partial_dependency(compile_args: true, includes: true), isal, ssl, crypto, pcre2, zlib, microhttpd, jansson, wslay, proton, cc.find_library('m', required: false)]
 
 # In layer order; tools/check-layers holds the rule that each includes only those before it.
 foreach folder : [
@@ -113,6 +115,7 @@ foreach folder : [
     'io',
     'storage',
     'core',
+    'core/amqp10',
     'core/routing',
     'core/queue',
     'core/catalog',

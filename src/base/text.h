@@ -48,4 +48,18 @@ static inline bool text_to_number(struct str text, uint64_t max, uint64_t *out)
     return text.len > 0 && *out <= max;
 }
 
+/* Read exactly two hexadecimal digits. */
+static inline bool text_to_hex_byte(struct str text, uint8_t *out)
+{
+    *out = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        unsigned digit = (unsigned)(text.data[i] - '0');
+        unsigned letter = (unsigned)((text.data[i] | 0x20) - 'a');
+        if (digit > 9 && letter > 5)
+            return false;
+        *out = (uint8_t)(*out * 16U + (digit <= 9 ? digit : letter + 10));
+    }
+    return text.len == 2;
+}
+
 #endif

@@ -34,19 +34,34 @@ HOT static inline void read_values(struct cursor *in, unsigned flags, struct con
 HOT int content_props_parse(struct str flags_and_values, struct content_props *out)
 {
     struct cursor in = cursor_of_str(flags_and_values);
+    uint16_t flags = cursor_u16(&in);
 
-    out->flags = cursor_u16(&in) & CONTENT_HAS_ALL;
+    out->flags = flags & CONTENT_HAS_ALL;
     read_values(&in, out->flags, out);
+    out->origin =
+        flags & CONTENT_HAS_ORIGIN ? cursor_str(&in, cursor_left(&in)) : (struct str){NULL, 0};
     if (!cursor_is_done(&in))
         return ERR_CORRUPT;
     return out->headers.len ? table_validate(out->headers) : 0;
+}
+
+size_t content_origin_len(struct str flags_and_values)
+{
+    struct cursor in = cursor_of_str(flags_and_values);
+    uint16_t flags = cursor_u16(&in);
+    struct content_props skipped;
+
+    if (!(flags & CONTENT_HAS_ORIGIN))
+        return 0;
+    read_values(&in, flags, &skipped);
+    return in.failed ? 0 : cursor_left(&in);
 }
 
 void content_props_write(struct writer *w, const struct content_props *props)
 {
     unsigned flags = props->flags & CONTENT_HAS_ALL;
 
-    writer_u16(w, (uint16_t)flags);
+    writer_u16(w, (uint16_t)(props->origin.len > 0 ? flags | CONTENT_HAS_ORIGIN : flags));
     if (flags & CONTENT_HAS_CONTENT_TYPE)
         writer_shortstr(w, props->content_type);
     if (flags & CONTENT_HAS_CONTENT_ENCODING)
@@ -75,4 +90,5 @@ void content_props_write(struct writer *w, const struct content_props *props)
         writer_shortstr(w, props->app_id);
     if (flags & CONTENT_HAS_CLUSTER_ID)
         writer_shortstr(w, props->cluster_id);
+    writer_str(w, props->origin);
 }

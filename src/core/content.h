@@ -23,6 +23,8 @@ enum content_has {
     CONTENT_HAS_CLUSTER_ID = 1 << 2,
 };
 #define CONTENT_HAS_ALL 0xFFFC
+/* An unused bit of the encoded flags: an origin may follow the values. Never in content_props.flags. */
+#define CONTENT_HAS_ORIGIN 0x0002
 
 #define CONTENT_TRANSIENT 1
 #define CONTENT_PERSISTENT 2
@@ -45,17 +47,21 @@ struct content_props {
     struct str user_id;
     struct str app_id;
     struct str cluster_id;
+    struct str origin; /* what a publisher of AMQP 1.0 sent around the body (amqp10/README.md) */
 };
 
 /* Read a content header's bytes from the property flags on: one pass, no allocation, headers
  * checked by table_validate(). Fills `*out`; on error its content means nothing. ERR_CORRUPT: cut
- * values, bytes after the last value, a bad table. As in RabbitMQ the two unused low flag bits are
+ * values, bytes after the last value that are no origin, a bad table. As in RabbitMQ the two unused low flag bits are
  * ignored (so there is no second flag word), and short strings may have any bytes. */
 MUST_CHECK int content_props_parse(struct str flags_and_values, struct content_props *out);
 
 /* Write flags and the values whose bit is set. Latches w->failed when there is no room, when a
  * short string is above 255 bytes. */
 void content_props_write(struct writer *w, const struct content_props *props);
+
+/* How many bytes at the end of `flags_and_values` are the origin. */
+size_t content_origin_len(struct str flags_and_values);
 
 static inline bool content_is_persistent(const struct content_props *props)
 {

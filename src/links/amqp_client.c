@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/content.h"
 #include "io/dial.h"
 #include "io/transport.h"
 
@@ -121,13 +122,17 @@ void amqp_client_send_content(struct amqp_client *client, uint16_t channel, stru
                               struct str body)
 {
     size_t most = client->frame_max - AMQP_FRAME_OVERHEAD;
-    uint8_t head[12];
+    struct cursor values =
+        cursor_of(properties.data, properties.len - content_origin_len(properties));
+    uint8_t head[14];
     struct writer w = writer_of(head, sizeof head);
 
     writer_u16(&w, AMQP_CLASS_BASIC);
     writer_u16(&w, 0); /* weight */
     writer_u64(&w, body.len);
-    send_frame(&client->stream, AMQP_FRAME_HEADER, channel, writer_text(&w), properties);
+    writer_u16(&w, cursor_u16(&values) & CONTENT_HAS_ALL);
+    send_frame(&client->stream, AMQP_FRAME_HEADER, channel, writer_text(&w),
+               cursor_str(&values, cursor_left(&values)));
     for (size_t at = 0; at < body.len; at += most)
         send_frame(&client->stream, AMQP_FRAME_BODY, channel, STR(""),
                    str_of(body.data + at, MIN(most, body.len - at)));

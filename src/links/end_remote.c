@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An end at another broker: one channel of an AMQP 0-9-1 connection. */
 #include "base/mem.h"
+#include "core/content.h"
 #include "core/table.h"
 #include "links/amqp_client.h"
 #include "links/end.h"
@@ -75,7 +76,8 @@ static bool take_header(struct remote_end *self, struct str payload)
     struct amqp_content_header header;
     char *at;
 
-    if (amqp_content_header_decode(payload, &header) != 0 || header.body_size > AMQP_CONTENT_MAX)
+    if (amqp_content_header_decode(payload, &header) != 0 || header.body_size > AMQP_CONTENT_MAX ||
+        content_origin_len(header.properties) > 0)
         return false;
     if (payload.len > arrival->properties_room) {
         arrival->properties_room = payload.len;

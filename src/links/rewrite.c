@@ -57,6 +57,7 @@ bool rewrite_set_property(struct content_props *props, struct str name,
         const struct property *property = &all_properties[i];
         if (str_equals(name, str_from_c(property->name))) {
             props->flags |= property->flag;
+            props->origin = STR(""); /* it would still say the old value */
             return set_field((char *)props + property->field, property->flag, value);
         }
     }

@@ -48,6 +48,13 @@ static bool fits_frames(const struct amqp_conn *conn, const struct message *mess
            message->body_bytes + AMQP_FRAME_OVERHEAD <= conn->frame_max;
 }
 
+/* The origin of a message of AMQP 1.0 must be cut off first. */
+static inline bool goes_in_one_copy(const struct amqp_conn *conn, const struct message *message)
+{
+    return fits_frames(conn, message) && is_short(conn, message_content_len(message)) &&
+           !(load_u16(message_properties(message).data) & CONTENT_HAS_ORIGIN);
+}
+
 /* Copy a header frame and at most one body frame to `to`, and put this channel's number in. */
 static inline void copy_content(uint8_t *to, const uint8_t *content, uint32_t len, uint16_t channel)
 {
@@ -157,8 +164,13 @@ static void write_image_body(struct body_run *run, uint32_t header_len)
 
 static void write_header_frame(struct stream *stream, uint16_t channel, struct str payload)
 {
+    uint8_t start[MESSAGE_HEADER_FIXED + sizeof(uint16_t)];
+
+    memcpy(start, payload.data, sizeof start);
+    start[sizeof start - 1] &= (uint8_t)~CONTENT_HAS_ORIGIN;
     write_frame_header(stream, AMQP_FRAME_HEADER, channel, (uint32_t)payload.len);
-    stream_write(stream, payload.data, payload.len);
+    stream_write(stream, start, sizeof start);
+    stream_write(stream, payload.data + sizeof start, payload.len - sizeof start);
     write_end(stream);
 }
 
@@ -206,13 +218,15 @@ static COLD void write_cut_header(struct amqp_conn *conn, uint16_t channel, stru
 static COLD void write_pieces(struct amqp_conn *conn, uint16_t channel, struct message *message)
 {
     struct str header = message_header_payload(message);
+    struct str sent =
+        str_of(header.data, header.len - content_origin_len(message_properties(message)));
     struct body_run run = {.conn = conn, .message = message, .channel = channel};
 
     run.body_left = body_size_of(message);
-    if (header.len + AMQP_FRAME_OVERHEAD <= conn->frame_max)
-        write_header_frame(&conn->stream, channel, header);
+    if (sent.len + AMQP_FRAME_OVERHEAD <= conn->frame_max)
+        write_header_frame(&conn->stream, channel, sent);
     else
-        write_cut_header(conn, channel, header);
+        write_cut_header(conn, channel, sent);
     if (message->flags & MESSAGE_CHAINED)
         write_chain(&run);
     else
@@ -223,7 +237,7 @@ void content_write(struct amqp_conn *conn, uint16_t channel, struct message *mes
 {
     uint32_t len = message_content_len(message);
 
-    if (fits_frames(conn, message) && is_short(conn, len)) {
+    if (goes_in_one_copy(conn, message)) {
         copy_content(stream_reserve(&conn->stream, len), message_content(message), len, channel);
         stream_commit(&conn->stream, len);
     } else {
@@ -257,7 +271,7 @@ HOT void amqp_deliver(struct subscription *subscription, struct message *message
     uint32_t content_len = message_content_len(message);
     size_t method_len = prefix->len + 10U + message->names_len;
 
-    if (LIKELY(fits_frames(conn, message) && is_short(conn, content_len))) {
+    if (LIKELY(goes_in_one_copy(conn, message))) {
         uint8_t *out = stream_reserve(stream, method_len + content_len);
         put_method(out, prefix, message, tag);
         copy_content(out + method_len, message_content(message), content_len, channel->number);

@@ -171,6 +171,8 @@ bool publish_checked(struct amqp_channel *channel, struct message *message, bool
 
     channel->conn->flow.has_published = true;
     rc = publication_read(&channel->session, message, mandatory, publication, &refusal);
+    if (rc == 0 && publication->props.origin.len > 0)
+        rc = ERR_CORRUPT;
     if (rc != 0) {
         drop_message(channel, message);
         if (rc == ERR_CORRUPT)

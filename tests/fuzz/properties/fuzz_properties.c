@@ -45,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct writer w = writer_of(copy, size);
     content_props_write(&w, &props);
     BUG_ON(w.failed || writer_len(&w) != size, "length changed: %zu", writer_len(&w));
-    BUG_ON(load_u16(copy) != (load_u16(data) & CONTENT_HAS_ALL), "flags changed");
+    BUG_ON(((load_u16(copy) ^ load_u16(data)) & CONTENT_HAS_ALL) != 0, "flags changed");
     BUG_ON(memcmp(copy + 2, data + 2, size - 2) != 0, "values changed");
     free(copy);
     return 0;

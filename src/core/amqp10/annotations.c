@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The message annotations of a message that leaves as sections. */
+#include "core/amqp10/convert_internal.h"
+
+#include "base/text.h"
+
+#define SECONDS_MAX ((uint64_t)INT64_MAX / 1000)
+
+/* ---- x-death as x-opt-deaths ---- */
+
+static void put_routing_keys(struct writer *w, struct str keys)
+{
+    size_t mark = amqp10_begin_array(w, AMQP10_STRING);
+    struct table_value key;
+    struct table_iter iter;
+    uint32_t count = 0;
+
+    table_iter_init(&iter, keys);
+    while (array_next(&iter, &key)) {
+        if (key.tag == 'S' && str_is_utf8(key.bytes)) {
+            writer_longstr(w, key.bytes);
+            count++;
+        }
+    }
+    amqp10_end(w, mark, count);
+}
+
+/* Returns the number of keys and values. x-death knows only the first time. */
+static uint32_t put_death_field(struct writer *w, struct str name, const struct table_value *field)
+{
+    uint64_t ttl_ms;
+
+    if (field->tag == 'T' && str_equals(name, STR("time"))) {
+        amqp10_put_symbol(w, STR("first-time"));
+        amqp10_put_field(w, field);
+        amqp10_put_symbol(w, STR("last-time"));
+        amqp10_put_field(w, field);
+        return 4;
+    }
+    if (field->tag == 'S' && str_equals(name, STR("original-expiration")) &&
+        text_to_number(field->bytes, UINT32_MAX, &ttl_ms)) {
+        amqp10_put_symbol(w, STR("ttl"));
+        amqp10_put_number(w, AMQP10_UINT, ttl_ms);
+        return 2;
+    }
+    amqp10_put_symbol(w, name);
+    if (field->tag == 'S' && str_equals(name, STR("reason")))
+        amqp10_put_symbol(w, field->bytes);
+    else if (field->tag == 'l' && str_equals(name, STR("count")))
+        amqp10_put_number(w, AMQP10_ULONG, (uint64_t)field->integer);
+    else if (field->tag == 'A' && str_equals(name, STR("routing-keys")))
+        put_routing_keys(w, field->bytes);
+    else
+        amqp10_put_field(w, field);
+    return 2;
+}
+
+static void put_death(struct writer *w, struct str death)
+{
+    size_t mark = amqp10_begin_item(w);
+    struct table_value field;
+    struct table_iter iter;
+    struct str name;
+    uint32_t count = 0;
+
+    table_iter_init(&iter, death);
+    while (table_next(&iter, &name, &field))
+        count += put_death_field(w, name, &field);
+    amqp10_end_item(w, mark, count);
+}
+
+static void put_deaths(struct writer *w, struct str deaths)
+{
+    size_t mark = amqp10_begin_array(w, AMQP10_MAP);
+    struct table_value death;
+    struct table_iter iter;
+    uint32_t count = 0;
+
+    table_iter_init(&iter, deaths);
+    for (; array_next(&iter, &death) && death.tag == 'F'; count++)
+        put_death(w, death.bytes);
+    amqp10_end(w, mark, count);
+}
+
+/* ---- headers as annotations ---- */
+
+/* Headers that the broker sets or changes after the publish: an origin does not know their value. */
+static bool changes_on_the_way(struct str name)
+{
+    static const struct str names[] = {
+        STR("x-death"),          STR("x-opt-deaths"),
+        STR("x-delivery-count"), STR("x-stream-offset"),
+        STR("x-delay"),          STR("x-received-from"),
+        STR("x-shovelled"),      STR("x-shovelled-timestamp"),
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (str_equals(name, names[i]))
+            return true;
+    return str_starts_with(name, STR("x-first-death-")) ||
+           str_starts_with(name, STR("x-last-death-"));
+}
+
+/* Other headers and properties become annotations of these names, and a map has each key once. */
+static bool is_reserved(struct str name)
+{
+    return is_broker_annotation(name) || str_equals(name, ANNOTATION_TYPE) ||
+           str_equals(name, STR("x-cc")) || str_equals(name, STR("x-opt-deaths"));
+}
+
+static uint32_t put_headers(struct writer *w, const struct content_props *props)
+{
+    struct table_value field;
+    struct table_iter iter;
+    struct str name;
+    uint32_t count = 0;
+
+    table_iter_init(&iter, props->headers);
+    while (table_next(&iter, &name, &field)) {
+        if (!is_annotation_header(name) || is_reserved(name) || !str_is_utf8(name) ||
+            (props->origin.len > 0 && !changes_on_the_way(name)))
+            continue;
+        if (field.tag == 'A' && str_equals(name, STR("x-death"))) {
+            amqp10_put_symbol(w, STR("x-opt-deaths"));
+            put_deaths(w, field.bytes);
+        } else {
+            amqp10_put_symbol(w, str_equals(name, STR("CC")) ? STR("x-cc") : name);
+            amqp10_put_field(w, &field);
+        }
+        count += 2;
+    }
+    return count;
+}
+
+static uint32_t put_original(struct writer *w, struct str annotations)
+{
+    struct amqp10_value map = amqp10_decode(annotations);
+    struct amqp10_items items = amqp10_items_of(&map);
+    struct amqp10_value key;
+    struct amqp10_value value;
+    uint32_t count = 0;
+
+    while (amqp10_next_pair(&items, &key, &value)) {
+        if (is_broker_annotation(amqp10_text(&key)) || changes_on_the_way(amqp10_text(&key)))
+            continue;
+        writer_str(w, key.encoded);
+        writer_str(w, value.encoded);
+        count += 2;
+    }
+    return count;
+}
+
+/* ---- what sections cannot say ---- */
+
+static bool is_header_exact(struct str name, const struct table_value *field)
+{
+    if (!str_is_utf8(name) || is_reserved(name))
+        return false;
+    if (field->tag == 'S')
+        return str_is_utf8(field->bytes);
+    return !strchr("AFDT", field->tag);
+}
+
+/* Do the sections surely give the same properties back? */
+static bool is_exact(const struct content_props *props)
+{
+    const struct str texts[] = {props->content_type,   props->content_encoding,
+                                props->correlation_id, props->message_id,
+                                props->type,           props->app_id};
+    struct table_value field;
+    struct table_iter iter;
+    struct str name;
+    uint64_t ttl_ms;
+
+    if ((props->flags & CONTENT_HAS_CLUSTER_ID) || props->timestamp > SECONDS_MAX)
+        return false;
+    if ((props->flags & CONTENT_HAS_DELIVERY_MODE) && props->delivery_mode != CONTENT_TRANSIENT &&
+        !content_is_persistent(props))
+        return false;
+    if ((props->flags & CONTENT_HAS_EXPIRATION) &&
+        (!text_to_number(props->expiration, UINT32_MAX, &ttl_ms) ||
+         props->expiration.data[0] == '0'))
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        if (!str_is_utf8(texts[i]))
+            return false;
+    table_iter_init(&iter, props->headers);
+    while (table_next(&iter, &name, &field))
+        if (!is_header_exact(name, &field))
+            return false;
+    return true;
+}
+
+static uint32_t put_text(struct writer *w, struct str name, struct str text)
+{
+    amqp10_put_symbol(w, name);
+    amqp10_put_text(w, text);
+    return 2;
+}
+
+void amqp10_write_annotations(struct writer *w, const struct amqp10_outgoing *outgoing,
+                              const struct content_props *props, bool has_type)
+{
+    struct str properties = outgoing->draft.properties;
+    uint32_t count = 0;
+    size_t mark;
+
+    amqp10_put_descriptor(w, AMQP10_MESSAGE_ANNOTATIONS);
+    mark = amqp10_begin(w, AMQP10_MAP);
+    count += put_text(w, ANNOTATION_EXCHANGE, outgoing->draft.exchange);
+    count += put_text(w, ANNOTATION_ROUTING_KEY, outgoing->draft.routing_key);
+    if (has_type)
+        count += put_text(w, ANNOTATION_TYPE, props->type);
+    if (props->origin.len > 0)
+        count += put_original(w, origin_read(props->origin).annotations);
+    count += put_headers(w, props);
+    if (outgoing->purpose == AMQP10_TO_STORE && !is_exact(props)) {
+        amqp10_put_symbol(w, ANNOTATION_EXACT);
+        amqp10_put_binary(w, str_of(properties.data, properties.len - props->origin.len));
+        count += 2;
+    }
+    amqp10_end(w, mark, count);
+}

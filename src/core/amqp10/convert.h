@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages between AMQP 1.0 sections and the 0-9-1 form that queues keep (README.md has the rules). */
+#ifndef TOKKI_SRC_CORE_AMQP10_CONVERT_H
+#define TOKKI_SRC_CORE_AMQP10_CONVERT_H
+
+#include "core/amqp10/sections.h"
+#include "core/image.h"
+
+/* ---- from a message to sections ---- */
+
+enum amqp10_purpose {
+    AMQP10_TO_DELIVER, /* for a client: with first-acquirer and delivery-count */
+    AMQP10_TO_STORE,   /* for a stream: amqp10_message_from_stored gives all properties back */
+};
+
+/* The sections of `message` take at most so many bytes. */
+size_t amqp10_sections_max(const struct message *message);
+/* Append the sections of `message`, which is in memory, with x-exchange and x-routing-key. */
+void amqp10_write_sections(struct writer *w, const struct message *message,
+                           enum amqp10_purpose purpose);
+
+/* The same in parts, for who does not want the body copied or has no struct message. */
+struct amqp10_outgoing {
+    struct message_draft draft; /* valid properties; `body` may be only its first part */
+    uint64_t body_bytes;
+    enum amqp10_purpose purpose;
+    bool is_redelivered;
+};
+
+struct amqp10_outgoing amqp10_outgoing_of(const struct message *message,
+                                          enum amqp10_purpose purpose);
+/* What stands before and after the body takes at most so many bytes. */
+size_t amqp10_head_max(const struct message_draft *draft);
+/* Append what stands before the body. Returns what stands after it, borrowed from the properties. */
+struct str amqp10_write_head(struct writer *w, const struct amqp10_outgoing *outgoing);
+
+/* ---- from sections to a message ---- */
+
+struct amqp10_incoming {
+    struct str exchange;     /* stored sections: only when they name none. At most 255 bytes, ... */
+    struct str routing_key;  /* ... like this */
+    struct str more_headers; /* a few table entries; they replace headers of the same name */
+};
+
+/* Make `*out` of an entry of a stream, as image_new does. ERR_CORRUPT: these are no sections.
+ * ERR_TOO_BIG: the properties would be above AMQP10_PROPERTIES_MAX. Thread: the shard's. */
+MUST_CHECK int amqp10_message_from_stored(struct shard *shard, struct pool *descriptors,
+                                          struct str encoded,
+                                          const struct amqp10_incoming *incoming,
+                                          struct message *out);
+/* The same for what a client has sent. */
+MUST_CHECK int amqp10_message_new(struct shard *shard, struct pool *descriptors,
+                                  const struct amqp10_sections *sections,
+                                  const struct amqp10_incoming *incoming, struct message *out);
+
+#define AMQP10_PROPERTIES_MAX (1024U * 1024U)
+
+/* Only the properties (flags and values) of what a client has sent; the body is `sections->body`.
+ * With room for amqp10_properties_max bytes `w` fails only above AMQP10_PROPERTIES_MAX. */
+size_t amqp10_properties_max(const struct amqp10_sections *sections, struct str more_headers);
+void amqp10_write_properties(struct writer *w, const struct amqp10_sections *sections,
+                             struct str more_headers);
+
+#endif

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From the 0-9-1 form to sections. */
+#include "core/amqp10/convert_internal.h"
+
+#include "base/bug.h"
+#include "base/percent.h"
+#include "base/text.h"
+
+/* Descriptors, sizes, null fields and the keys of the broker's annotations. */
+#define HEAD_FIXED_MAX 256U
+/* Three times for a percent-encoded reply-to or the times of a death, once more for ANNOTATION_EXACT. */
+#define HEAD_GROWTH 4U
+
+/* A list that ends with its last field that is set. */
+struct field_list {
+    struct writer *w;
+    size_t mark;
+    uint32_t count;
+};
+
+static struct field_list list_begin(struct writer *w, enum amqp10_section section)
+{
+    amqp10_put_descriptor(w, (uint8_t)section);
+    return (struct field_list){w, amqp10_begin(w, AMQP10_LIST), 0};
+}
+
+/* The caller writes the value of `field` next. */
+static struct writer *at_field(struct field_list *list, unsigned field)
+{
+    while (list->count++ < field)
+        amqp10_put_null(list->w);
+    return list->w;
+}
+
+static void write_header(struct writer *w, const struct amqp10_outgoing *outgoing,
+                         const struct content_props *props)
+{
+    struct field_list list = list_begin(w, AMQP10_HEADER);
+    uint64_t ttl_ms;
+
+    if (props->flags & CONTENT_HAS_DELIVERY_MODE)
+        amqp10_put_boolean(at_field(&list, AMQP10_DURABLE), content_is_persistent(props));
+    if (props->flags & CONTENT_HAS_PRIORITY)
+        amqp10_put_number(at_field(&list, AMQP10_PRIORITY), AMQP10_UBYTE, props->priority);
+    if (text_to_number(props->expiration, UINT32_MAX, &ttl_ms))
+        amqp10_put_number(at_field(&list, AMQP10_TTL), AMQP10_UINT, ttl_ms);
+    if (outgoing->purpose == AMQP10_TO_DELIVER) {
+        uint32_t count = (uint32_t)table_number(props->headers, STR("x-delivery-count"));
+        amqp10_put_boolean(at_field(&list, AMQP10_FIRST_ACQUIRER), !outgoing->is_redelivered);
+        if (count > 0)
+            amqp10_put_number(at_field(&list, AMQP10_DELIVERY_COUNT), AMQP10_UINT, count);
+    }
+    amqp10_end(w, list.mark, list.count);
+}
+
+static void put_id(struct writer *w, struct str id)
+{
+    uint8_t uuid[AMQP10_UUID_BYTES];
+
+    if (amqp10_uuid_from_urn(id, uuid))
+        amqp10_put_uuid(w, uuid);
+    else
+        amqp10_put_text(w, id);
+}
+
+static void put_queue_address(struct writer *w, struct str queue)
+{
+    amqp10_put_length(w, AMQP10_STRING, QUEUE_ADDRESS.len + percent_encoded_len(queue));
+    writer_str(w, QUEUE_ADDRESS);
+    percent_encode(w, queue);
+}
+
+static void write_properties(struct writer *w, const struct content_props *props)
+{
+    uint8_t *start = w->pos;
+    struct field_list list = list_begin(w, AMQP10_PROPERTIES);
+
+    if (props->flags & CONTENT_HAS_MESSAGE_ID)
+        put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id);
+    if (props->flags & CONTENT_HAS_USER_ID)
+        amqp10_put_binary(at_field(&list, AMQP10_USER_ID), props->user_id);
+    if (props->flags & CONTENT_HAS_REPLY_TO)
+        put_queue_address(at_field(&list, AMQP10_REPLY_TO), props->reply_to);
+    if (props->flags & CONTENT_HAS_CORRELATION_ID)
+        put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id);
+    if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && str_is_utf8(props->content_type))
+        amqp10_put_symbol(at_field(&list, AMQP10_CONTENT_TYPE), props->content_type);
+    if ((props->flags & CONTENT_HAS_CONTENT_ENCODING) && str_is_utf8(props->content_encoding))
+        amqp10_put_symbol(at_field(&list, AMQP10_CONTENT_ENCODING), props->content_encoding);
+    if (props->flags & CONTENT_HAS_TIMESTAMP)
+        amqp10_put_number(at_field(&list, AMQP10_CREATION_TIME), AMQP10_TIMESTAMP,
+                          props->timestamp * 1000);
+    if ((props->flags & CONTENT_HAS_APP_ID) && str_is_utf8(props->app_id))
+        amqp10_put_string(at_field(&list, AMQP10_GROUP_ID), props->app_id);
+    if (list.count > 0)
+        amqp10_end(w, list.mark, list.count);
+    else
+        w->pos = start;
+}
+
+/* Their values must be simple (AMQP 1.0, 3.2.5). An empty table becomes an empty section. */
+static void write_application_properties(struct writer *w, struct str headers)
+{
+    uint8_t *start = w->pos;
+    struct table_value field;
+    struct table_iter iter;
+    struct str name;
+    uint32_t count = 0;
+    size_t mark;
+
+    amqp10_put_descriptor(w, AMQP10_APPLICATION_PROPERTIES);
+    mark = amqp10_begin(w, AMQP10_MAP);
+    table_iter_init(&iter, headers);
+    while (table_next(&iter, &name, &field)) {
+        if (is_annotation_header(name) || field.tag == 'A' || field.tag == 'F' ||
+            !str_is_utf8(name))
+            continue;
+        amqp10_put_string(w, name);
+        amqp10_put_field(w, &field);
+        count += 2;
+    }
+    if (count > 0 || headers.len == 0)
+        amqp10_end(w, mark, count);
+    else
+        w->pos = start;
+}
+
+/* A 0-9-1 client may pass on a body of sections that it got. Nothing else may hide in there. */
+static bool is_body_encoded(const struct amqp10_outgoing *outgoing,
+                            const struct content_props *props)
+{
+    struct amqp10_sections sections;
+
+    return str_equals(props->type, TYPE_ENCODED) &&
+           amqp10_sections_parse(outgoing->draft.body, &sections) == 0 &&
+           sections.body.len == outgoing->body_bytes;
+}
+
+static void write_converted(struct writer *w, const struct amqp10_outgoing *outgoing,
+                            const struct content_props *props)
+{
+    bool is_data = !is_body_encoded(outgoing, props);
+
+    amqp10_write_annotations(w, outgoing, props, is_data && (props->flags & CONTENT_HAS_TYPE));
+    write_properties(w, props);
+    if (props->flags & CONTENT_HAS_HEADERS)
+        write_application_properties(w, props->headers);
+    if (is_data) {
+        amqp10_put_descriptor(w, AMQP10_DATA);
+        amqp10_put_length(w, AMQP10_BINARY, outgoing->body_bytes);
+    }
+}
+
+struct str amqp10_write_head(struct writer *w, const struct amqp10_outgoing *outgoing)
+{
+    const unsigned in_header =
+        CONTENT_HAS_DELIVERY_MODE | CONTENT_HAS_PRIORITY | CONTENT_HAS_EXPIRATION;
+    struct content_props props;
+    struct origin origin;
+
+    BUG_ON(content_props_parse(outgoing->draft.properties, &props) != 0,
+           "a queued message has broken properties");
+    if (outgoing->purpose == AMQP10_TO_DELIVER || (props.flags & in_header))
+        write_header(w, outgoing, &props);
+    if (props.origin.len == 0) {
+        write_converted(w, outgoing, &props);
+        return STR("");
+    }
+    origin = origin_read(props.origin);
+    amqp10_write_annotations(w, outgoing, &props, false);
+    writer_str(w, origin.before_body);
+    return origin.footer;
+}
+
+size_t amqp10_head_max(const struct message_draft *draft)
+{
+    return HEAD_FIXED_MAX + draft->exchange.len + draft->routing_key.len +
+           HEAD_GROWTH * draft->properties.len;
+}
+
+struct amqp10_outgoing amqp10_outgoing_of(const struct message *message,
+                                          enum amqp10_purpose purpose)
+{
+    struct amqp10_outgoing outgoing = {
+        .draft.exchange = message_exchange(message),
+        .draft.routing_key = message_routing_key(message),
+        .draft.properties = message_properties(message),
+        .body_bytes = message->body_bytes,
+        .purpose = purpose,
+        .is_redelivered = message->flags & MESSAGE_REDELIVERED,
+    };
+
+    body_next(&(struct body_reader){.message = message}, &outgoing.draft.body);
+    return outgoing;
+}
+
+size_t amqp10_sections_max(const struct message *message)
+{
+    return HEAD_FIXED_MAX + message->names_len + HEAD_GROWTH * message_properties(message).len +
+           message->body_bytes;
+}
+
+void amqp10_write_sections(struct writer *w, const struct message *message,
+                           enum amqp10_purpose purpose)
+{
+    struct amqp10_outgoing outgoing = amqp10_outgoing_of(message, purpose);
+    struct str footer = amqp10_write_head(w, &outgoing);
+    struct body_reader reader = {.message = message};
+    struct str part;
+
+    while (body_next(&reader, &part))
+        writer_str(w, part);
+    writer_str(w, footer);
+}
