@@ -63,7 +63,7 @@ void copies_read(const struct node *node, struct policy_cache *policies,
         .group = {.leader = home, .count = 1, .members = {{.node = home, .copy = 1}}}};
     if (queue)
         out->group = queue->group;
-    if (record->ref.is_quorum)
+    if (record->ref.type != QUEUE_CLASSIC)
         out->kind = COPIES_QUORUM;
     else if (queue && is_mirrored(policies, view, queue))
         out->kind = COPIES_MIRRORED;

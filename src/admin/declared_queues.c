@@ -22,8 +22,7 @@ json_t *declared_queue_describe(const struct request *request, struct policy_cac
     request_add_arguments(request, row, record->arguments);
     copies_read(request->node, policies, view, record, &copies);
     row_add_copies(request, row, &copies, record->ref.incarnation);
-    request_add_policies(request, row, policies, view, queue_type_of(record->ref.is_quorum),
-                         record->name);
+    request_add_policies(request, row, policies, view, type_bit_of(record->ref.type), record->name);
     return row;
 }
 

@@ -258,8 +258,8 @@ static void add_queues(const struct rows *rows, const struct vhost_view *view)
         if (!queue->exclusive && !queue->is_hidden)
             add_row(rows, "queues",
                     json_pack("{s:o, s:s, s:b, s:b, s:o}", "name", json_of_text(queue->name),
-                              "type", queue->ref.is_quorum ? "quorum" : "classic", "durable",
-                              queue->durable, "auto_delete", queue->auto_delete, "arguments",
+                              "type", queue_type_name(queue->ref.type), "durable", queue->durable,
+                              "auto_delete", queue->auto_delete, "arguments",
                               json_of_table(queue->arguments)));
     }
     mem_free(sorted.all);

@@ -406,8 +406,8 @@ static void read_queue(struct reader *reader)
     settings.auto_delete = declare->auto_delete = reader_flag(reader, "auto_delete", false);
     if (arguments_queue_settings(declare->name, command.vhost, declare->arguments, &settings,
                                  &refusal) != 0 ||
-        (queue_arguments_are_quorum(declare->arguments) &&
-         arguments_check_quorum(declare->name, command.vhost, &settings, false, &refusal) != 0))
+        arguments_check_flags(queue_arguments_type(declare->arguments), declare->name,
+                              command.vhost, &settings, false, &refusal) != 0)
         reader_complain(reader, refusal.text);
     else
         reader_add(reader, &command);

@@ -162,7 +162,7 @@ struct figures_row {
     uint64_t id;             /* of a connection, a shard */
     struct str vhost;        /* of a queue, an exchange; or whose row it is */
     struct str name;         /* likewise */
-    bool is_quorum;          /* a queue */
+    enum queue_type type;    /* of a queue */
     struct str labels;       /* vhost="/",queue="q" */
     const uint64_t *numbers; /* the subject's struct */
 };

@@ -172,7 +172,7 @@ static void add_queue(struct listing *listing, const struct queue *queue)
         row = gathering_add_row(listing, OF_QUEUE, all->queue);
         row->vhost = listing_keep(listing, queue->vhost);
         row->name = listing_keep(listing, queue->name);
-        row->is_quorum = queue->ref.is_quorum;
+        row->type = queue->ref.type;
         queue_read_counters(queue, &counted);
         read_queue_counters(all->queue, &counted);
     }

@@ -99,6 +99,6 @@ void row_add_queue_pace(const struct request *request, json_t *row, const struct
         row_add_number(request, row, "message_bytes_paged_out",
                        bytes - MIN(bytes, measure->bytes_in_memory));
     }
-    if (!pace->is_quorum && request_wants(request, "backing_queue_status"))
+    if (pace->type == QUEUE_CLASSIC && request_wants(request, "backing_queue_status"))
         json_object_set_new_nocheck(row, "backing_queue_status", describe_backing(pace));
 }

@@ -13,7 +13,7 @@ json_t *queue_owner(const struct listing *owners, uint64_t connection);
 /* How full and how busy it is, as a row needs it. */
 struct queue_pace {
     uint64_t ready;
-    bool is_quorum;
+    enum queue_type type;
     const struct queue_measure *measure; /* NULL: not asked for */
     const struct statistics *statistics;
 };

@@ -141,7 +141,7 @@ void request_add_arguments(const struct request *request, json_t *row, struct st
 
 /* Add to the row of a queue (of its `type`) which policies it has and what they say together, if that is asked for. */
 void request_add_policies(const struct request *request, json_t *row, struct policy_cache *cache,
-                          const struct vhost_view *view, enum queue_type type, struct str name);
+                          const struct vhost_view *view, enum type_bit type, struct str name);
 
 /* The string `name` of the body. False: there is none, and the request is refused. Borrowed. */
 bool request_text(struct request *request, const char *name, struct str *out);

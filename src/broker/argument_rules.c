@@ -269,7 +269,7 @@ static void write_field(const struct argument_rule *rule, const struct table_val
 struct queue_effective queue_effective_of(struct str arguments, struct str policy,
                                           struct str operator_policy)
 {
-    enum queue_type type = queue_type_of(queue_arguments_are_quorum(arguments));
+    enum type_bit type = type_bit_of(queue_arguments_type(arguments));
     struct queue_effective effective = QUEUE_EFFECTIVE_DEFAULTS;
 
     for (size_t i = 0; i < queue_rule_count; i++) {

@@ -10,13 +10,13 @@
 #define EXPIRY_MAX_MS 315360000000LL
 
 /* Bits, so that a rule can name several. */
-enum queue_type {
-    TYPE_CLASSIC = 1 << 0,
-    TYPE_QUORUM = 1 << 1,
-    TYPE_STREAM = 1 << 2,
+enum type_bit {
+    TYPE_CLASSIC = 1 << QUEUE_CLASSIC,
+    TYPE_QUORUM = 1 << QUEUE_QUORUM,
+    TYPE_STREAM = 1 << QUEUE_STREAM,
     TYPE_BOTH = TYPE_CLASSIC | TYPE_QUORUM,
     TYPE_ALL = TYPE_BOTH | TYPE_STREAM,
-    TYPE_EXCHANGE = 1 << 3, /* for policies, which exchanges have, too */
+    TYPE_EXCHANGE = 1 << QUEUE_TYPES, /* for policies, which exchanges have, too */
 };
 
 enum rule_value {
@@ -28,9 +28,9 @@ enum rule_value {
     VALUE_FLAG, /* true or false */
 };
 
-static inline enum queue_type queue_type_of(bool is_quorum)
+static inline enum type_bit type_bit_of(enum queue_type type)
 {
-    return is_quorum ? TYPE_QUORUM : TYPE_CLASSIC;
+    return (enum type_bit)(1 << type);
 }
 
 struct argument_rule {

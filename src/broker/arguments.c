@@ -8,12 +8,6 @@
 
 #include <stdio.h>
 
-/* As RabbitMQ's texts name them. */
-static const char *type_name(enum queue_type type)
-{
-    return type == TYPE_QUORUM ? "rabbit_quorum_queue" : "rabbit_classic_queue";
-}
-
 static int refuse_missing(struct refusal *refusal, struct str argument)
 {
     return refuse(refusal, REFUSAL_NOT_IMPLEMENTED, "argument '%.*s' is not supported",
@@ -99,7 +93,7 @@ static int check_dead_letter_key(const struct argument_check *check,
 /* RabbitMQ's order: the type, the values of what is for that type, what is not for it. */
 int arguments_check_next(struct argument_check *check, struct refusal *refusal)
 {
-    enum queue_type type = queue_type_of(queue_arguments_are_quorum(check->arguments));
+    enum type_bit type = type_bit_of(queue_arguments_type(check->arguments));
     const struct argument_rule *rule;
     struct table_value value;
     struct str argument;
@@ -122,7 +116,7 @@ int arguments_check_next(struct argument_check *check, struct refusal *refusal)
             return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                           "invalid arg '%.*s' for queue '%.*s' in vhost '%.*s' of queue type %s",
                           STR_ARG(argument), STR_ARG(check->name), STR_ARG(check->vhost),
-                          type_name(type));
+                          queue_type_module(queue_arguments_type(check->arguments)));
     }
     return 0;
 }
@@ -134,7 +128,7 @@ void arguments_apply(struct str arguments, struct queue_settings *settings)
 
     settings->effective = queue_effective_of(arguments, STR(""), STR(""));
     settings->max_priority = 0;
-    if (!queue_arguments_are_quorum(arguments) &&
+    if (queue_arguments_type(arguments) == QUEUE_CLASSIC &&
         table_find_integer(arguments, STR("x-max-priority"), &priority) && priority > 0 &&
         priority <= UINT8_MAX)
         settings->max_priority = (uint8_t)priority;
@@ -155,17 +149,20 @@ int arguments_queue_settings(struct str name, struct str vhost, struct str argum
     return 0;
 }
 
-int arguments_check_quorum(struct str name, struct str vhost, const struct queue_settings *settings,
-                           bool is_server_named, struct refusal *refusal)
+int arguments_check_flags(enum queue_type type, struct str name, struct str vhost,
+                          const struct queue_settings *settings, bool is_server_named,
+                          struct refusal *refusal)
 {
     const char *property = settings->auto_delete ? "auto-delete"
                            : settings->exclusive ? "exclusive-owner"
                            : !settings->durable  ? "non-durable"
                                                  : NULL;
 
+    if (type == QUEUE_CLASSIC)
+        return 0;
     if (is_server_named)
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "Cannot declare a server-named queue for type %s", type_name(TYPE_QUORUM));
+                      "Cannot declare a server-named queue for type %s", queue_type_module(type));
     if (!property)
         return 0;
     return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
@@ -231,7 +228,7 @@ int arguments_compare_queue(const struct queue_record *queue, bool durable, bool
                      refusal) != 0)
         return ERR_REFUSED;
     for (size_t i = 0; i < queue_rule_count; i++)
-        if ((queue_rules[i].types & queue_type_of(queue->ref.is_quorum)) &&
+        if ((queue_rules[i].types & type_bit_of(queue->ref.type)) &&
             !queue_rules[i].is_not_compared &&
             compare_argument(queue_rules[i].argument, arguments, queue->arguments, "queue",
                              queue->name, vhost, refusal) != 0)

@@ -31,10 +31,10 @@ void arguments_check_begin(struct argument_check *check, struct str name, struct
 /* ERR_REFUSED: one argument more is refused. 0: no other is. */
 MUST_CHECK int arguments_check_next(struct argument_check *check, struct refusal *refusal);
 
-/* A quorum queue is durable and shared, and its client names it (406). */
-MUST_CHECK int arguments_check_quorum(struct str name, struct str vhost,
-                                      const struct queue_settings *settings, bool is_server_named,
-                                      struct refusal *refusal);
+/* A quorum queue or a stream is durable and shared, and its client names it (406). */
+MUST_CHECK int arguments_check_flags(enum queue_type type, struct str name, struct str vhost,
+                                     const struct queue_settings *settings, bool is_server_named,
+                                     struct refusal *refusal);
 
 /* Is a redeclaration of `queue` equal to it? (406) */
 MUST_CHECK int arguments_compare_queue(const struct queue_record *queue, bool durable,

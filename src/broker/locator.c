@@ -14,7 +14,7 @@
 static struct str find_word(struct broker_shard *here, const struct vhost_view *view,
                             struct str name, struct str arguments)
 {
-    enum queue_type type = queue_type_of(queue_arguments_are_quorum(arguments));
+    enum type_bit type = type_bit_of(queue_arguments_type(arguments));
     struct policy_match match;
     struct str word;
 

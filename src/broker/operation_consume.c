@@ -20,7 +20,8 @@ static struct consumer_settings settings_for(const struct consume *consume, bool
 
     return (struct consumer_settings){
         .no_ack = consume->no_ack,
-        .exclusive = consume->exclusive && !consume->queue.is_quorum, /* ignored, as by RabbitMQ */
+        .exclusive = consume->exclusive &&
+                     consume->queue.type == QUEUE_CLASSIC, /* ignored, as by RabbitMQ */
         .priority = consume->priority,
         .prefetch = consume->no_ack ? 0 : consume->prefetch,
         .window = is_local ? CONSUMER_NO_WINDOW : 0,
@@ -176,7 +177,7 @@ void consume_start(struct broker_shard *here, const struct consume *request)
         operation_return(operation, here);
         return;
     }
-    if (consume->queue.is_quorum && session->places.limit > 0) {
+    if (consume->queue.type != QUEUE_CLASSIC && session->places.limit > 0) {
         refuse(&operation->refusal, REFUSAL_NOT_IMPLEMENTED,
                "queue '%.*s' in vhost '%.*s' does not support global qos",
                STR_ARG(consume->queue_name), STR_ARG(consume->vhost->name));
@@ -200,7 +201,7 @@ static bool wants_to_be_told(const struct subscription *subscription)
 {
     struct table_value value;
 
-    return !subscription->queue.is_quorum &&
+    return subscription->queue.type == QUEUE_CLASSIC &&
            table_find(subscription->arguments, STR("x-cancel-on-ha-failover"), &value) &&
            value.tag == 't' && value.boolean;
 }
@@ -399,7 +400,7 @@ static void get_look(struct operation *operation, struct broker_shard *here)
         operation_send(operation, here, operation->origin, get_finish);
         return;
     }
-    if (queue->settings.single_active_consumer && queue->ref.is_quorum) {
+    if (queue->settings.single_active_consumer && queue->ref.type == QUEUE_QUORUM) {
         refuse(&operation->refusal, REFUSAL_RESOURCE_LOCKED,
                "cannot obtain access to locked queue '%.*s' in vhost '%.*s'. basic.get operations "
                "are not supported by quorum queues with single active consumer",

@@ -377,7 +377,7 @@ static int bind_check_type(struct bind *bind, const struct vhost_view *view,
     if (exchange_check_binding(source->routes_as, bind->routing_key, bind->arguments, text,
                                sizeof text) != 0)
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "%s", text);
-    if (!source->ops->takes_classic_queues_only || (queue && !queue->ref.is_quorum))
+    if (!source->ops->takes_classic_queues_only || (queue && queue->ref.type == QUEUE_CLASSIC))
         return 0;
     return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                   queue ? "Queue type rabbit_quorum_queue not valid for this exchange type"

@@ -87,7 +87,7 @@ static int declare_take_slot(struct queue_declare *declare, struct node *node)
 /* Here no change of a policy comes in between: later ones find the queue (operation_setting.c). */
 static void declare_follow_policies(struct queue_declare *declare, struct broker_shard *here)
 {
-    enum queue_type type = queue_type_of(declare->queue.is_quorum);
+    enum type_bit type = type_bit_of(declare->queue.type);
     struct policy_match match;
 
     if (policy_find(&here->policies, catalog_working_view(declare->vhost), type, declare->name,
@@ -308,7 +308,7 @@ static void declare_count(struct operation *operation, struct broker_shard *here
             operation_return(operation, here);
         return;
     }
-    if (!queue->ref.is_quorum) /* as RabbitMQ: there only consumers and gets count */
+    if (queue->ref.type == QUEUE_CLASSIC) /* as RabbitMQ: there only consumers and gets count */
         queue_touch(queue);
     if (queue->settings.durable)
         operation_wait_for_catalog(operation, here);
@@ -362,15 +362,13 @@ static int check_hidden(const struct queue_declare *declare, struct refusal *ref
 static int check_type(const struct queue_declare *declare, const struct limits *limits,
                       struct refusal *refusal)
 {
-    bool is_quorum = queue_arguments_are_quorum(declare->arguments);
+    enum queue_type type = queue_arguments_type(declare->arguments);
 
-    if (queue_name_is_hidden(declare->name) ||
-        (is_quorum ? limits->takes_quorum_queues : limits->takes_classic_queues))
+    if (queue_name_is_hidden(declare->name) || limits->takes_queues[type])
         return 0;
     return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                   "cannot declare queue '%.*s' in vhost '%.*s': queues of type '%s' are disabled",
-                  STR_ARG(declare->name), STR_ARG(declare->vhost->name),
-                  is_quorum ? "quorum" : "classic");
+                  STR_ARG(declare->name), STR_ARG(declare->vhost->name), queue_type_name(type));
 }
 
 static int declare_check_new(struct queue_declare *declare, const struct limits *limits)
@@ -390,10 +388,8 @@ static int declare_check_new(struct queue_declare *declare, const struct limits 
     settings->auto_delete = declare->auto_delete;
     settings->exclusive = declare->exclusive;
     settings->owner = declare->exclusive ? declare->operation.by.connection->id : 0;
-    if (!queue_arguments_are_quorum(declare->arguments))
-        return 0;
-    return arguments_check_quorum(declare->name, declare->vhost->name, settings,
-                                  declare->place_here, refusal);
+    return arguments_check_flags(queue_arguments_type(declare->arguments), declare->name,
+                                 declare->vhost->name, settings, declare->place_here, refusal);
 }
 
 /* What is there under this name, for who asks. */

@@ -273,7 +273,7 @@ static struct queue_delete *delete_new(struct broker_shard *here,
 /* A quorum queue is deleted whatever it holds, or not at all, as in RabbitMQ. */
 static int check_conditions(struct queue_delete *delete, const struct queue_record *queue)
 {
-    if (!queue->ref.is_quorum || (!delete->if_unused && !delete->if_empty))
+    if (queue->ref.type != QUEUE_QUORUM || (!delete->if_unused && !delete->if_empty))
         return 0;
     return refuse(&delete->operation.refusal, REFUSAL_NOT_IMPLEMENTED,
                   "cannot delete queue '%.*s' in vhost '%.*s'. queue.delete operations with %s "

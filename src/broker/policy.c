@@ -123,7 +123,7 @@ static bool is_replaced(const struct setting *setting, const struct policy_draft
     return draft && (draft->is_alone || str_equals(setting->name, draft->setting->name));
 }
 
-bool policy_matches(const struct setting *setting, enum queue_type type, struct str name)
+bool policy_matches(const struct setting *setting, enum type_bit type, struct str name)
 {
     struct policy policy;
     bool matches;
@@ -187,8 +187,7 @@ static const struct policy_list *find_list(struct policy_cache *cache,
 /* ---- which policy ---- */
 
 static const struct policy *find_policy(struct policy_cache *cache, const struct vhost_view *view,
-                                        enum setting_kind kind, enum queue_type type,
-                                        struct str name)
+                                        enum setting_kind kind, enum type_bit type, struct str name)
 {
     const struct settings_of_kind *settings = &view->settings->kinds[kind];
     const struct policy_draft *draft = cache->draft;
@@ -206,7 +205,7 @@ static const struct policy *find_policy(struct policy_cache *cache, const struct
 }
 
 /* Copy the first result before the second search, which may evict it from the cache. */
-bool policy_find(struct policy_cache *cache, const struct vhost_view *view, enum queue_type type,
+bool policy_find(struct policy_cache *cache, const struct vhost_view *view, enum type_bit type,
                  struct str name, struct policy_match *out)
 {
     const struct policy *found = find_policy(cache, view, SETTING_POLICY, type, name);
@@ -270,7 +269,7 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
                                               const struct vhost_view *view, struct str name,
                                               struct str arguments)
 {
-    enum queue_type type = queue_type_of(queue_arguments_are_quorum(arguments));
+    enum type_bit type = type_bit_of(queue_arguments_type(arguments));
     struct policy_match match;
 
     (void)policy_find(cache, view, type, name, &match);

@@ -26,7 +26,7 @@ void policy_check_together(struct str definition, char *out, size_t cap);
 /* The keys of a policy that have no effect yet, as "max-length (length limits), ..."; returns the text's length. */
 size_t policy_lacks(struct str setting, char *out, size_t cap);
 
-/* Types of objects that a policy with this `apply_to` is for, as bits of enum queue_type; 0: there is no such word. */
+/* Types of objects that a policy with this `apply_to` is for, as bits of enum type_bit; 0: there is no such word. */
 unsigned policy_types(struct str apply_to);
 
 /* ---- which policy ---- */
@@ -67,11 +67,11 @@ struct policy_cache {
 void policy_cache_fini(struct policy_cache *cache);
 
 /* Find those of an object of this type. False: it has none. */
-bool policy_find(struct policy_cache *cache, const struct vhost_view *view, enum queue_type type,
+bool policy_find(struct policy_cache *cache, const struct vhost_view *view, enum type_bit type,
                  struct str name, struct policy_match *out);
 
 /* Is the policy in this setting for such an object? Another one may hold for it, which has a higher priority. */
-bool policy_matches(const struct setting *setting, enum queue_type type, struct str name);
+bool policy_matches(const struct setting *setting, enum type_bit type, struct str name);
 
 /* What both definitions say together, as entries of a table: at most the bytes of both. */
 void policy_write_effective(const struct policy_match *match, struct writer *table);

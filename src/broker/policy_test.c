@@ -111,7 +111,7 @@ static void put(struct node *node, enum setting_kind kind, const char *name,
 }
 
 /* "NAME OPERATOR'S" */
-static void assert_found(struct node *node, struct policy_cache *cache, enum queue_type type,
+static void assert_found(struct node *node, struct policy_cache *cache, enum type_bit type,
                          const char *name, const char *expected)
 {
     const struct vhost *vhost = catalog_find_vhost(node->catalog, STR("/"));

@@ -86,14 +86,15 @@ HOT void confirm_when_safe(struct broker_shard *broker, struct queue *queue, lsn
 /* Does the message stay in this queue over a restart? */
 static inline bool keeps(const struct queue_ref *target, const struct message *message)
 {
-    return (message->flags & MESSAGE_PERSISTENT) ? target->is_durable : target->is_quorum;
+    return (message->flags & MESSAGE_PERSISTENT) ? target->is_durable
+                                                 : target->type != QUEUE_CLASSIC;
 }
 
 static inline struct message message_for(const struct queue_ref *target,
                                          const struct message *message)
 {
     struct message copy = *message;
-    copy.flags |= target->is_quorum ? MESSAGE_PERSISTENT : 0;
+    copy.flags |= target->type != QUEUE_CLASSIC ? MESSAGE_PERSISTENT : 0;
     return copy;
 }
 
@@ -130,7 +131,7 @@ static HOT void publish_one(struct session *session, struct queue_ref target,
     struct broker_shard *broker = session->broker;
     uint64_t seq;
 
-    message->flags |= target.is_quorum ? MESSAGE_PERSISTENT : 0;
+    message->flags |= target.type != QUEUE_CLASSIC ? MESSAGE_PERSISTENT : 0;
     if (LIKELY(target.shard == broker->shard->id)) {
         struct queue *queue = queue_find(&broker->queues, target);
         struct enqueue_result result;

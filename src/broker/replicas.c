@@ -67,7 +67,8 @@ static void found_if_wanted(struct broker_shard *here, const struct vhost_view *
     const struct queue_record *record = view_find_queue(view, queue->name);
     bool was_new = is_new(here->replicas, queue);
 
-    if (!record || !queue_ref_equals(record->ref, queue->ref) || (queue->ref.is_quorum && !was_new))
+    if (!record || !queue_ref_equals(record->ref, queue->ref) ||
+        (queue->ref.type != QUEUE_CLASSIC && !was_new))
         return;
     if (queue->state == QUEUE_FOLLOWING || replicas_are_wanted(here, view, record))
         (void)found(here, view, queue, was_new);

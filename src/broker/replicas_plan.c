@@ -9,13 +9,13 @@
 
 /* Policy and operator policy together, as a table. Freed by: free_definition. */
 static struct str find_definition(struct broker_shard *here, const struct vhost_view *view,
-                                  struct str name, bool is_quorum)
+                                  struct str name, enum queue_type type)
 {
     struct policy_match match;
     struct writer w;
     size_t size;
 
-    if (!policy_find(&here->policies, view, queue_type_of(is_quorum), name, &match))
+    if (!policy_find(&here->policies, view, type_bit_of(type), name, &match))
         return (struct str){0};
     size = match.definition.len + match.operator_definition.len;
     w = writer_of(mem_alloc(size + 1), size);
@@ -49,9 +49,9 @@ struct replica_policy replicas_policy(struct broker_shard *here, const struct vh
                                     .sync_batch = here->replicas->settings.sync_batch};
     struct str definition;
 
-    if (queue->ref.is_quorum)
+    if (queue->ref.type != QUEUE_CLASSIC)
         return policy;
-    definition = find_definition(here, view, queue->name, false);
+    definition = find_definition(here, view, queue->name, QUEUE_CLASSIC);
     policy.syncs_by_itself = says(definition, STR("ha-sync-mode"), STR("automatic"));
     policy.promotes_on_failure =
         !says(definition, STR("ha-promote-on-failure"), STR("when-synced"));
@@ -99,9 +99,9 @@ bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *vie
 
     if (!here->node->agreed || queue->exclusive || queue->is_hidden)
         return false;
-    if (queue->ref.is_quorum)
+    if (queue->ref.type != QUEUE_CLASSIC)
         return replicas_may_begin(here->node);
-    definition = find_definition(here, view, queue->name, false);
+    definition = find_definition(here, view, queue->name, QUEUE_CLASSIC);
     is_mirrored = table_find_longstr(definition, STR("ha-mode"), &mode);
     free_definition(definition);
     return is_mirrored && replicas_may_begin(here->node);
@@ -247,8 +247,8 @@ void replicas_plan(struct replica *replica, struct replica_group *next)
     if (!record)
         return;
     find_candidates(here->node, &plan.candidates);
-    definition = find_definition(here, view, queue->name, queue->ref.is_quorum);
-    if (queue->ref.is_quorum)
+    definition = find_definition(here, view, queue->name, queue->ref.type);
+    if (queue->ref.type != QUEUE_CLASSIC)
         plan_quorum(&plan, record->arguments, definition);
     else
         plan_mirrors(&plan, definition);

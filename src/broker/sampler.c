@@ -70,7 +70,7 @@ const struct queue_kind queue_kinds[QUEUE_KINDS] = {
 static uint32_t kind_of(const struct queue *queue)
 {
     const struct queue_effective *effective = &queue->settings.effective;
-    uint32_t kind = queue->ref.is_quorum ? 2 : 0;
+    uint32_t kind = queue->ref.type == QUEUE_QUORUM ? 2 : 0;
 
     if (!effective->dead_letter_exchange.data)
         return kind;

@@ -3,6 +3,8 @@
 #ifndef TOKKI_CORE_LIMITS_H
 #define TOKKI_CORE_LIMITS_H
 
+#include "core/ref.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -33,8 +35,7 @@ struct limits {
     uint64_t policies_max; /* likewise */
     uint64_t operator_policies_max;
     uint64_t vhost_limits_max; /* vhosts that have limits */
-    bool takes_classic_queues;
-    bool takes_quorum_queues;
+    bool takes_queues[QUEUE_TYPES];
 
     /* Resources. */
     uint64_t memory_bytes;       /* messages and buffers above it raise the memory alarm */
@@ -50,7 +51,11 @@ struct limits {
         .connections_max = NO_LIMIT, .channels_max = NO_LIMIT, .consumers_max = NO_LIMIT,          \
         .vhosts_max = NO_LIMIT, .queues_max = NO_LIMIT, .exchanges_max = NO_LIMIT,                 \
         .policies_max = NO_LIMIT, .operator_policies_max = NO_LIMIT, .vhost_limits_max = NO_LIMIT, \
-        .takes_classic_queues = true, .takes_quorum_queues = true                                  \
+        .takes_queues = {                                                                          \
+            true,                                                                                  \
+            true,                                                                                  \
+            true                                                                                   \
+        }                                                                                          \
     }
 
 #endif

@@ -9,6 +9,9 @@
 #include <stdint.h>
 #include <string.h>
 
+/* x-queue-type. All but classic queues keep transient messages, too, and need a majority of their copies. */
+enum queue_type { QUEUE_CLASSIC, QUEUE_QUORUM, QUEUE_STREAM, QUEUE_TYPES };
+
 /* Names a queue from any thread. Only its shard touches the queue itself. An old handle is
  * harmless: by then the slot is empty or has another incarnation. */
 struct queue_ref {
@@ -16,7 +19,7 @@ struct queue_ref {
     uint32_t slot;        /* in the owning shard's queue table */
     uint16_t shard;
     bool is_durable; /* its persistent messages survive a restart */
-    bool is_quorum;  /* x-queue-type: its transient messages do, too */
+    uint8_t type;    /* enum queue_type */
 };
 static_assert(sizeof(struct queue_ref) == 16, "no padding: refs are compared as bytes");
 

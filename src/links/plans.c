@@ -118,7 +118,7 @@ static void want_set(const struct federated *object, struct str name)
             want_link(object, definition_text(member.bytes, "upstream", STR("")), member.bytes);
 }
 
-static void follow_policy(const struct federated *object, enum queue_type type)
+static void follow_policy(const struct federated *object, enum type_bit type)
 {
     struct policy_match policy;
     struct str text;
@@ -166,11 +166,11 @@ static void walk_queues(struct federated object)
         if (queue->ref.shard == broker->shard->id && queue_home(queue) == broker->node->home &&
             !queue->exclusive &&
             !definition_says(queue->arguments, "x-internal-purpose", "federation"))
-            follow_policy(&object, queue_type_of(queue->ref.is_quorum));
+            follow_policy(&object, type_bit_of(queue->ref.type));
     }
 }
 
-/* What the policies with a key of federation apply to, as bits of enum queue_type. */
+/* What the policies with a key of federation apply to, as bits of enum type_bit. */
 static unsigned federated_types(const struct vhost_view *view)
 {
     const struct setting *setting;

@@ -88,7 +88,7 @@ static void make_queue(struct sim_copy *copy)
     struct queue_ref ref = {.incarnation = of->id + 1,
                             .slot = of->id,
                             .is_durable = of->settings.durable,
-                            .is_quorum = of->mode == MODE_QUORUM};
+                            .type = of->mode == MODE_QUORUM ? QUEUE_QUORUM : QUEUE_CLASSIC};
 
     copy->queue =
         queue_new(&copy->node->queues, ref, STR("/"), str_of(name, sizeof name), &of->settings);

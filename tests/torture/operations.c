@@ -110,11 +110,11 @@ void settle_here(struct sim *sim, struct sim_queue *queue, uint64_t first, uint6
 
     shard_current = at->shard;
     shard_make_room(sim, queue->queue->ref.shard);
-    queue->queue->ref.is_quorum = sim->counts_returns;
+    queue->queue->ref.type = sim->counts_returns ? QUEUE_QUORUM : QUEUE_CLASSIC;
     if (sim->counts_returns)
         *limit = sim->rules[queue->name].delivery_limit;
     (void)queue_settle(queue->queue, first, count, how, consumer_find(&at->host, consumer));
-    queue->queue->ref.is_quorum = false;
+    queue->queue->ref.type = QUEUE_CLASSIC;
     *limit = QUEUE_NO_LIMIT;
     for (size_t i = 0; i < queue->count; i++) {
         struct live_message *live = &queue->messages[i];

@@ -77,8 +77,7 @@ static void write_type(struct metrics_page *page, const struct metric_name *name
     struct labels labels = {.len = row->labels.len};
 
     memcpy(labels.text, row->labels.data, row->labels.len);
-    labels_add(&labels, "queue_type",
-               row->is_quorum ? STR("rabbit_quorum_queue") : STR("rabbit_classic_queue"));
+    labels_add(&labels, "queue_type", str_from_c(queue_type_module(row->type)));
     labels_add(&labels, "membership", STR("leader"));
     page_add_value(page, name, str_of(labels.text, labels.len), 1);
 }

@@ -48,14 +48,14 @@ static void show(struct request *request, enum setting_kind kind)
 /* ---- which are for an object: names are vhost, "queue" or "exchange", and its name ---- */
 
 /* False: there is no such object; the request was refused. */
-static bool find_type(struct request *request, const struct vhost_view *view, enum queue_type *out)
+static bool find_type(struct request *request, const struct vhost_view *view, enum type_bit *out)
 {
     bool is_exchange = str_equals(request->names[1], STR("exchange"));
     const struct queue_record *queue =
         is_exchange ? NULL : view_find_queue(view, request->names[2]);
 
     if (queue || (is_exchange && view_find_exchange(view, request->names[2]))) {
-        *out = is_exchange ? TYPE_EXCHANGE : queue_type_of(queue->ref.is_quorum);
+        *out = is_exchange ? TYPE_EXCHANGE : type_bit_of(queue->ref.type);
         return true;
     }
     request_refuse(request, REQUEST_NOT_FOUND, "not_found");
@@ -80,7 +80,7 @@ void get_policies_that_match(struct request *request)
     const struct setting *setting;
     struct reclaim_pin pin;
     struct hamt_iter iter;
-    enum queue_type type;
+    enum type_bit type;
     json_t *rows = NULL;
 
     if (!request_finds_vhost(request, request->names[0]))
@@ -121,7 +121,7 @@ static json_t *effective_definition(const struct policy_match *match)
 }
 
 void request_add_policies(const struct request *request, json_t *row, struct policy_cache *cache,
-                          const struct vhost_view *view, enum queue_type type, struct str name)
+                          const struct vhost_view *view, enum type_bit type, struct str name)
 {
     struct policy_match match;
 

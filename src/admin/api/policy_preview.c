@@ -81,8 +81,8 @@ struct preview {
     size_t capacity;
 };
 
-static struct str policy_in(struct preview *preview, struct policy_cache *cache,
-                            enum queue_type type, struct str name)
+static struct str policy_in(struct preview *preview, struct policy_cache *cache, enum type_bit type,
+                            struct str name)
 {
     struct policy_match match;
 
@@ -91,7 +91,7 @@ static struct str policy_in(struct preview *preview, struct policy_cache *cache,
 }
 
 /* NULL: the new policy is not for it. */
-static struct match *match_object(struct preview *preview, enum queue_type type, struct str name)
+static struct match *match_object(struct preview *preview, enum type_bit type, struct str name)
 {
     struct policy_match match;
     struct match *out;
@@ -122,7 +122,7 @@ static void match_queue(struct preview *preview, const struct queue_row *row)
 
     if (!record || record->ref.incarnation != row->incarnation)
         return;
-    match = match_object(preview, queue_type_of(record->ref.is_quorum), record->name);
+    match = match_object(preview, type_bit_of(record->ref.type), record->name);
     if (!match)
         return;
     effective =

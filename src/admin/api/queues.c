@@ -32,7 +32,7 @@ struct queue_row {
     uint32_t consumers;
     double capacity;
     bool has_exclusive_consumer;
-    bool is_quorum;
+    enum queue_type type;
     bool is_one_at_a_time; /* it has a single active consumer */
     struct queue_measure measure;
     struct queue_trend trend;
@@ -64,7 +64,7 @@ static void add_row(struct listing *listing, const struct queue *queue)
     row->capacity = queue_capacity(queue);
     row->has_exclusive_consumer = queue->exclusive_consumer != NULL;
     queue_trend_read(queue, &row->trend);
-    row->is_quorum = queue->ref.is_quorum;
+    row->type = queue->ref.type;
     row->is_one_at_a_time = queue->settings.single_active_consumer;
     row->counted = queue_reading(listing, queue);
 }
@@ -244,7 +244,7 @@ static void describe_details(const struct request *request, json_t *json,
                              const struct queue_rows *all, const struct queue_row *row)
 {
     const struct queue_pace pace = {.ready = row->counts.ready,
-                                    .is_quorum = row->is_quorum,
+                                    .type = row->type,
                                     .measure = all->is_measured ? &row->measure : NULL,
                                     .statistics = &all->statistics};
 

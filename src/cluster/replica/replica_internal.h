@@ -115,7 +115,7 @@ static inline uint64_t host_now(const struct replica_host *host)
 
 static inline bool replica_is_quorum(const struct replica *replica)
 {
-    return replica->queue->ref.is_quorum;
+    return replica->queue->ref.type != QUEUE_CLASSIC;
 }
 
 static inline uint32_t replica_lane_count(const struct replica *replica)

@@ -46,8 +46,12 @@ struct queue_record {
  * The home of a replicated queue is its leader, so it changes. */
 uint32_t queue_home(const struct queue_record *queue);
 
-/* Is "quorum" the x-queue-type? Their table says so wherever it is kept, in the log too. */
-bool queue_arguments_are_quorum(struct str arguments);
+/* The x-queue-type of a queue with these arguments; classic when they name no known type. */
+enum queue_type queue_arguments_type(struct str arguments);
+/* "quorum" */
+const char *queue_type_name(enum queue_type type);
+/* As RabbitMQ's refusals and metrics name it: "rabbit_quorum_queue". */
+const char *queue_type_module(enum queue_type type);
 
 /* The broker's own queues: clients and listings never see them, and nobody else can declare names that begin with
  * "amq." (broker/delayed.h). */

@@ -6,12 +6,34 @@
 #include "base/mem.h"
 #include "core/table.h"
 
-bool queue_arguments_are_quorum(struct str arguments)
-{
-    struct str type;
+static const struct {
+    const char *name;
+    const char *module;
+} types[QUEUE_TYPES] = {
+    [QUEUE_CLASSIC] = {"classic", "rabbit_classic_queue"},
+    [QUEUE_QUORUM] = {"quorum", "rabbit_quorum_queue"},
+    [QUEUE_STREAM] = {"stream", "rabbit_stream_queue"},
+};
 
-    return table_find_longstr(arguments, STR("x-queue-type"), &type) &&
-           str_equals(type, STR("quorum"));
+enum queue_type queue_arguments_type(struct str arguments)
+{
+    struct str name;
+
+    if (table_find_longstr(arguments, STR("x-queue-type"), &name))
+        for (enum queue_type type = QUEUE_CLASSIC; type < QUEUE_TYPES; type++)
+            if (str_equals(name, str_from_c(types[type].name)))
+                return type;
+    return QUEUE_CLASSIC;
+}
+
+const char *queue_type_name(enum queue_type type)
+{
+    return types[type].name;
+}
+
+const char *queue_type_module(enum queue_type type)
+{
+    return types[type].module;
 }
 
 uint32_t queue_home(const struct queue_record *queue)
@@ -46,7 +68,7 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
                 .slot = command->slot,
                 .shard = command->shard,
                 .is_durable = command->durable,
-                .is_quorum = queue_arguments_are_quorum(command->arguments)},
+                .type = (uint8_t)queue_arguments_type(command->arguments)},
         .arguments = str_of(body->bytes + command->name.len, command->arguments.len),
         .owner = command->owner,
         .durable = command->durable,

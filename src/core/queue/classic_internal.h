@@ -87,7 +87,8 @@ void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t pos
 /* Does the queue count how often messages come back, and tell consumers? Classic ones do it for a limit alone. */
 static inline bool tells_returns(const struct queue *queue)
 {
-    return queue->ref.is_quorum || queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT;
+    return queue->ref.type == QUEUE_QUORUM ||
+           queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT;
 }
 
 /* It may have come back before. */

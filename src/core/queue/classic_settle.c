@@ -244,7 +244,8 @@ lsn_t lane_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_
     if (settling.back.count > 0) {
         positions_add(&lane->returned, settling.back.first, settling.back.count);
         queue_mark_dirty(lane->queue);
-        if (UNLIKELY(!lane->queue->is_plain) && was_delivered(how) && !lane->queue->ref.is_quorum)
+        if (UNLIKELY(!lane->queue->is_plain) && was_delivered(how) &&
+            lane->queue->ref.type == QUEUE_CLASSIC)
             classic_keep_length(classic_of(lane->queue), true); /* before consumers get them */
     }
     return settling.gone.lsn;

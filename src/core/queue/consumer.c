@@ -149,7 +149,7 @@ static struct consumer *find_active(const struct queue *queue)
 static bool must_yield(const struct queue *queue, const struct consumer *active,
                        const struct consumer *next)
 {
-    return queue->ref.is_quorum && next && next->priority > active->priority;
+    return queue->ref.type == QUEUE_QUORUM && next && next->priority > active->priority;
 }
 
 static void set_yielding(struct queue *queue, struct consumer *active, bool is_yielding)

@@ -309,7 +309,7 @@ static void a_higher_priority_takes_over_a_quorum_queue(void **state)
     struct fake highest;
 
     fixture_open(&f, single);
-    f.queue->ref.is_quorum = true;
+    f.queue->ref.type = QUEUE_QUORUM;
     fake_consume(&f, &low, plain);
     publish(&f, 2);
     dispatch(&f);

@@ -43,7 +43,7 @@ static void consume(struct paging *p, struct fake *fake)
 static void begin_quorum(struct paging *p, uint64_t limit)
 {
     begin(p);
-    p->f.queue->ref.is_quorum = true;
+    p->f.queue->ref.type = QUEUE_QUORUM;
     p->f.queue->settings.effective.delivery_limit = limit;
     memset(told, 0, sizeof told);
     deliveries = 0;
@@ -96,7 +96,7 @@ static void classic_queues_count_for_a_limit(void **state)
     struct fake a;
 
     begin_quorum(&p, 1);
-    p.f.queue->ref.is_quorum = false;
+    p.f.queue->ref.type = QUEUE_CLASSIC;
     consume(&p, &a);
     put(&p, 5, 50, 0);
     for (int i = 0; i < 2; i++) {
@@ -115,7 +115,7 @@ static void classic_queues_do_not_count(void **state)
     struct fake a;
 
     begin_quorum(&p, QUEUE_NO_LIMIT);
-    p.f.queue->ref.is_quorum = false;
+    p.f.queue->ref.type = QUEUE_CLASSIC;
     consume(&p, &a);
     put(&p, 5, 50, 0);
     for (int i = 0; i < 3; i++) {

@@ -68,7 +68,7 @@ enum peer_frame {
 };
 
 #define PEER_VERSION_LOWEST 1U
-#define PEER_VERSION_HIGHEST 3U
+#define PEER_VERSION_HIGHEST 4U
 
 #define PEER_FRAME_HEADER 5U
 /* Of a frame, without its length. The receiver must have room for it (io/input.h). */
