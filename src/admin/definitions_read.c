@@ -210,16 +210,10 @@ static void put_checked_policy(struct reader *reader, struct str vhost, enum set
                                struct str name, struct str value)
 {
     struct refusal refusal;
-    char keys[300];
-    char text[400];
 
     if (policy_check(kind, name, value, &refusal) != 0) {
         reader_complain(reader, refusal.text);
         return;
-    }
-    if (policy_lacks(value, keys, sizeof keys) > 0) {
-        snprintf(text, sizeof text, "this version does not follow these keys yet: %s", keys);
-        reader_note(reader, text);
     }
     reader_put(reader, vhost, kind, name, STR(""), value);
 }

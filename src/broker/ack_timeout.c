@@ -53,7 +53,7 @@ static void look_at(struct session *session)
         return;
     oldest = ledger_lowest(&session->ledger);
     timeout_ms = timeout_of(here, find_local_copy(session, oldest.queue));
-    if (timeout_ms == SHARED_NUMBER_NONE)
+    if (timeout_ms == SHARED_NUMBER_NONE || oldest.queue.type == QUEUE_STREAM)
         return;
     if (is_late(session, oldest.tag, now_ms, timeout_ms))
         session->events->timed_out(session, timeout_ms);

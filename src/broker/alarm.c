@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "broker/event.h"
+#include "core/stream/host.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -56,6 +57,8 @@ static uint64_t shard_bytes(const struct broker_shard *broker)
         overflow += log_under_way(broker->stage.stream);
     if (broker->spill.stream)
         overflow += log_under_way(broker->spill.stream);
+    if (broker->queues.streams)
+        overflow += broker->queues.streams->totals.memory_bytes;
     return overflow + shard->blocks.bytes_in_use + shard->carry_bytes + broker->other_bytes +
            shard->stream_pools.chunks.in_use * STREAM_CHUNK_BYTES +
            queue_host_bytes(&broker->queues);

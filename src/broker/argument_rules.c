@@ -3,6 +3,7 @@
 #include "broker/argument_rules.h"
 
 #include "core/catalog/catalog.h"
+#include "core/stream/stream.h"
 
 #include <stdio.h>
 
@@ -21,10 +22,7 @@
 #define WORD(list) .value = VALUE_WORD, .words = (list)
 #define WRONG(term) .wrong_word = (term)
 #define TOO_LARGE(term) .too_large = (term)
-#define LACKS(name) .feature = (name)
 #define FIELD(name) .has_field = true, .field = offsetof(struct queue_effective, name)
-
-#define STREAMS "streams"
 
 /* What RabbitMQ checks and compares, in its order; all others are stored only. */
 const struct argument_rule queue_rules[] = {
@@ -44,7 +42,7 @@ const struct argument_rule queue_rules[] = {
      FIELD(dead_letter_strategy)},
     {ARGUMENT("x-max-length", TYPE_BOTH), POLICY("max-length", TYPE_BOTH, "maximum length"),
      OPERATOR, NUMBER(0, INT64_MAX), FIELD(max_length)},
-    {ARGUMENT("x-max-length-bytes", TYPE_BOTH),
+    {ARGUMENT("x-max-length-bytes", TYPE_ALL),
      POLICY("max-length-bytes", TYPE_ALL, "maximum length in bytes"), OPERATOR,
      NUMBER(0, INT64_MAX), FIELD(max_bytes)},
     {ARGUMENT("x-max-in-memory-length", TYPE_QUORUM),
@@ -63,9 +61,9 @@ const struct argument_rule queue_rules[] = {
     {HINT("x-queue-version", TYPE_CLASSIC),
      POLICY("queue-version", TYPE_ALL, "queue-version value"), OPERATOR, NUMBER(1, 2)},
     {ARGUMENT("x-single-active-consumer", TYPE_BOTH), .value = VALUE_FLAG}, /* arguments_apply */
-    {HINT("x-queue-type", TYPE_BOTH)}, /* check_type in arguments.c */
+    {HINT("x-queue-type", TYPE_ALL)}, /* check_type in arguments.c */
     {ARGUMENT("x-quorum-initial-group-size", TYPE_QUORUM), NUMBER(1, INT64_MAX)},
-    {ARGUMENT("x-queue-leader-locator", TYPE_BOTH),
+    {ARGUMENT("x-queue-leader-locator", TYPE_ALL),
      POLICY("queue-leader-locator", TYPE_ALL, "queue leader locator value"),
      WORD("client-local balanced random least-leaders"), WRONG("invalid_queue_locator_arg")},
     {ARGUMENT("x-consumer-timeout", TYPE_BOTH),
@@ -88,14 +86,18 @@ const struct argument_rule queue_rules[] = {
      POLICY("delayed-retry-max", TYPE_QUORUM,
             "delayed retry maximum delay. Must be a positive integer"),
      .asked_types = TYPE_CLASSIC, OPERATOR, TIME(1), FIELD(retry_max_ms), .is_lenient = true},
-    {ARGUMENT("x-max-age", TYPE_STREAM), POLICY("max-age", TYPE_STREAM, "max age"), TEXT,
-     LACKS(STREAMS)},
+    {ARGUMENT("x-max-age", TYPE_STREAM), POLICY("max-age", TYPE_STREAM, "max age"),
+     .value = VALUE_AGE, WRONG("invalid_max_age"), FIELD(stream.max_age_ms)},
     {ARGUMENT("x-stream-max-segment-size-bytes", TYPE_STREAM),
-     POLICY("stream-max-segment-size-bytes", TYPE_STREAM, "segment size"), NUMBER(0, INT64_MAX),
-     LACKS(STREAMS)},
+     POLICY("stream-max-segment-size-bytes", TYPE_STREAM, "segment size"), NUMBER(0, 3000000000),
+     FIELD(stream.segment_bytes)},
+    {ARGUMENT("x-stream-filter-size-bytes", TYPE_STREAM),
+     POLICY("stream-filter-size-bytes", TYPE_STREAM, "filter size. Valid range is 16-255"),
+     NUMBER(16, CHUNK_FILTER_MAX), FIELD(stream.filter_bytes)},
+    {ARGUMENT("x-stream-initial-offset", TYPE_STREAM), NUMBER(0, INT64_MAX / 2),
+     FIELD(stream.initial_offset)},
     {ARGUMENT("x-initial-cluster-size", TYPE_STREAM),
-     POLICY("initial-cluster-size", TYPE_STREAM, "cluster size"), NUMBER(0, INT64_MAX),
-     LACKS(STREAMS)},
+     POLICY("initial-cluster-size", TYPE_STREAM, "cluster size"), NUMBER(1, INT64_MAX)},
     {ARGUMENT("x-message-deduplication", TYPE_BOTH),
      POLICY("x-message-deduplication", TYPE_BOTH, "message deduplication value"),
      .value = VALUE_FLAG, FIELD(deduplicates), .is_not_compared = true},
@@ -104,6 +106,8 @@ const struct argument_rule queue_rules[] = {
      WORD("min-masters client-local random")},
 
     /* Only in policies. */
+    {POLICY("stream-skip-damaged", TYPE_STREAM, "stream-skip-damaged value"), OPERATOR,
+     .value = VALUE_FLAG, FIELD(stream.skips_damage)},
     {POLICY("alternate-exchange", TYPE_ALL, "alternate exchange name"), TEXT},
     {POLICY("target-group-size", TYPE_QUORUM, "qq target count value"), OPERATOR,
      NUMBER(1, INT64_MAX)},
@@ -163,7 +167,8 @@ static void check_number(const struct argument_rule *rule, const struct table_va
     else if (value->integer < rule->least && value->integer < 0)
         snprintf(out, cap, "{value_negative,%lld}", (long long)value->integer);
     else if (value->integer < rule->least)
-        snprintf(out, cap, "{value_zero,0}");
+        snprintf(out, cap, "{%s,%lld}", value->integer == 0 ? "value_zero" : "value_too_small",
+                 (long long)value->integer);
     else if (value->integer > rule->most)
         snprintf(out, cap, "{%s,%lld}", rule->too_large ? rule->too_large : "value_too_large",
                  (long long)value->integer);
@@ -179,7 +184,7 @@ void rule_check_argument(const struct argument_rule *rule, const struct table_va
         check_number(rule, value, out, cap);
     else if (value->tag != (rule->value == VALUE_FLAG ? 't' : 'S'))
         snprintf(out, cap, "{unacceptable_type,%s}", table_type_name(value->tag));
-    else if (rule->value == VALUE_WORD && find_word(rule->words, value->bytes) < 0)
+    else if (!rule_check_policy(rule, value))
         snprintf(out, cap, "%s", rule->wrong_word);
 }
 
@@ -195,6 +200,8 @@ bool rule_check_policy(const struct argument_rule *rule, const struct table_valu
         return value->tag == 'S';
     case VALUE_WORD:
         return value->tag == 'S' && find_word(rule->words, value->bytes) >= 0;
+    case VALUE_AGE:
+        return value->tag == 'S' && stream_parse_age(value->bytes, &(uint64_t){0});
     case VALUE_FLAG:
         return value->tag == 't';
     case VALUE_ANY:
@@ -260,6 +267,8 @@ static void write_field(const struct argument_rule *rule, const struct table_val
         *(struct str *)field = value->bytes;
     else if (rule->value == VALUE_WORD)
         *(unsigned *)field = (unsigned)find_word(rule->words, value->bytes);
+    else if (rule->value == VALUE_AGE)
+        (void)stream_parse_age(value->bytes, field);
     else if (rule->value == VALUE_FLAG)
         *(bool *)field = value->boolean;
     else
@@ -282,7 +291,8 @@ struct queue_effective queue_effective_of(struct str arguments, struct str polic
             continue;
         has_value = (rule->types & type) && read_argument(rule, arguments, &value);
         if (read_policies(rule, policy, operator_policy, &other) &&
-            (!has_value || rule->policy_wins || is_lower(rule, &other, &value)))
+            (!has_value || rule->policy_wins || type == TYPE_STREAM ||
+             is_lower(rule, &other, &value)))
             has_value = true, value = other;
         if (has_value)
             write_field(rule, &value, &effective);

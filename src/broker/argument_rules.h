@@ -23,6 +23,7 @@ enum rule_value {
     VALUE_ANY,
     VALUE_NUMBER, /* a whole one from `least` to `most` */
     VALUE_TIME,   /* ms from `least` on; arguments give ten years at most */
+    VALUE_AGE,    /* "7D": stream_parse_age */
     VALUE_TEXT,
     VALUE_WORD, /* one of `words` */
     VALUE_FLAG, /* true or false */
@@ -57,8 +58,7 @@ struct argument_rule {
     const char *wrong_word; /* how RabbitMQ refuses an argument that is none of them */
     const char *too_large;  /* and a number above `most`; NULL: "value_too_large" */
 
-    const char *feature; /* what this version lacks to follow it; NULL: nothing */
-    bool has_field;      /* what holds is in struct queue_effective, at `field` */
+    bool has_field; /* what holds is in struct queue_effective, at `field` */
     size_t field;
 };
 
@@ -83,8 +83,7 @@ bool rule_prefers(const struct argument_rule *rule, const struct table_value *va
 
 /* What holds for a queue: its arguments, and the definitions of its policy and operator policy (tables; "" for none),
  * taken together. Of numbers the lowest counts; else the argument, then the operator policy, then the policy (a few rules
- * say otherwise). A value
- * that is wrong, or not for this type of queue, has no effect. Strings are borrowed from the tables. */
+ * say otherwise; for streams policies always win). A value that is wrong, or not for this type of queue, has no effect. Strings are borrowed from the tables. */
 struct queue_effective queue_effective_of(struct str arguments, struct str policy,
                                           struct str operator_policy);
 

@@ -34,11 +34,9 @@ static int check_type(const struct argument_check *check, struct refusal *refusa
         snprintf(detail, sizeof detail, "{unacceptable_type,%s}", table_type_name(value.tag));
         return refuse_value(refusal, STR("x-queue-type"), check->name, check->vhost, detail);
     }
-    if (str_equals(value.bytes, STR("classic")) || str_equals(value.bytes, STR("quorum")))
+    if (str_equals(value.bytes,
+                   str_from_c(queue_type_name(queue_arguments_type(check->arguments)))))
         return 0;
-    if (str_equals(value.bytes, STR("stream")))
-        return refuse(refusal, REFUSAL_NOT_IMPLEMENTED,
-                      "argument 'x-queue-type': queue type 'stream' is not supported");
     snprintf(detail, sizeof detail, "\"unsupported queue type '%.*s'\"",
              (int)MIN(value.bytes.len, (size_t)100), value.bytes.data);
     return refuse_value(refusal, STR("x-queue-type"), check->name, check->vhost, detail);
@@ -49,8 +47,6 @@ static int check_rule(const struct argument_check *check, const struct argument_
 {
     char detail[160];
 
-    if (rule->feature)
-        return refuse_missing(refusal, rule->argument);
     rule_check_argument(rule, value, detail, sizeof detail);
     if (detail[0] == '\0' || rule->is_lenient)
         return 0;
@@ -286,16 +282,11 @@ int arguments_consumer(struct str arguments, struct str queue, struct str vhost,
                        struct refusal *refusal)
 {
     char detail[80];
-    static const struct str missing[] = {{"x-stream-offset", 15},
-                                         {"x-stream-filter", 15},
-                                         {"x-stream-match-unfiltered", 25},
-                                         {"x-consumer-timeout", 18}};
     struct table_value value;
 
     *priority = 0;
-    for (size_t i = 0; i < ARRAY_LEN(missing); i++)
-        if (table_find(arguments, missing[i], &value))
-            return refuse_missing(refusal, missing[i]);
+    if (table_find(arguments, STR("x-consumer-timeout"), &value))
+        return refuse_missing(refusal, STR("x-consumer-timeout"));
     if (!table_find(arguments, STR("x-priority"), &value))
         return 0;
     if (!table_tag_is_integer(value.tag)) {

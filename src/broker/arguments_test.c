@@ -154,9 +154,7 @@ static void queue_types(void **state)
     assert_refused(check_queue(table_of("x-queue-type", integer('I', 1)), &settings), 406, INVALID,
                    "x-queue-type", "{unacceptable_type,signedint}", NULL);
     assert_int_equal(check_queue(table_of("x-queue-type", longstr("quorum")), &settings), 0);
-    assert_refused(check_queue(table_of("x-queue-type", longstr("stream")), &settings), 540,
-                   "argument 'x-queue-type': queue type '%s' is not supported", "stream", NULL,
-                   NULL);
+    assert_int_equal(check_queue(table_of("x-queue-type", longstr("stream")), &settings), 0);
     assert_refused(check_queue(table_of("x-max-age", longstr("1D")), &settings), 406,
                    "invalid arg 'x-max-age' for queue 'q' in vhost '/' of queue type %s",
                    "rabbit_classic_queue", NULL, NULL);
@@ -304,9 +302,9 @@ static void consumer_priorities(void **state)
     assert_refused(arguments_consumer(table_of("x-priority", longstr("5")), STR("q"), STR("/"),
                                       &priority, &refusal),
                    406, INVALID, "x-priority", "\"expected integer, got longstr\"", NULL);
-    assert_refused(arguments_consumer(table_of("x-stream-offset", longstr("first")), STR("q"),
+    assert_refused(arguments_consumer(table_of("x-consumer-timeout", longstr("first")), STR("q"),
                                       STR("/"), &priority, &refusal),
-                   540, "argument '%s' is not supported", "x-stream-offset", NULL, NULL);
+                   540, "argument '%s' is not supported", "x-consumer-timeout", NULL, NULL);
 }
 
 static void expirations(void **state)

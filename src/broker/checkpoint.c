@@ -21,6 +21,7 @@
 #include "broker/exchange_memory.h"
 #include "broker/transaction.h"
 #include "core/recovery/state.h"
+#include "core/stream/state.h"
 
 /* Entries and pages that one turn writes: about half a millisecond. */
 #define ITEMS_PER_TURN 4096U
@@ -35,6 +36,7 @@ struct checkpoint_run {
     uint16_t to;            /* ... to here; then, the shard that is at work */
     struct queue_walk walk; /* over the queues of the shard that is at work */
     struct memory_walk memories;
+    uint32_t stream_slot;
     bool has_catalog;
     uint64_t last_transaction;
 };
@@ -110,11 +112,14 @@ static void gather_step(struct broker_shard *here, void *moving)
     if (here->shard->id == CATALOG_SHARD && !run->has_catalog)
         write_catalog(&run->gather, run->node);
     run->has_catalog = true;
-    if (!state_write_queues(&run->gather, &here->queues, &run->walk, slots, ITEMS_PER_TURN) ||
+    if (!streams_write_state(&run->gather, &here->queues, &run->stream_slot, slots,
+                             ITEMS_PER_TURN) ||
+        !state_write_queues(&run->gather, &here->queues, &run->walk, slots, ITEMS_PER_TURN) ||
         !memories_write(&run->gather, here, &run->memories, ITEMS_PER_TURN)) {
         shard_defer(here->shard, &run->rest, gather_rest);
         return;
     }
+    run->stream_slot = 0;
     run->walk = (struct queue_walk){0};
     run->memories = (struct memory_walk){0};
     add_mark(run, here);
@@ -207,6 +212,8 @@ void checkpoint_at_stop(struct node *node)
         struct memory_walk memories = {0};
         if (i == CATALOG_SHARD)
             write_catalog(&gather, node);
+        (void)streams_write_state(&gather, &node->brokers[i]->queues, &(uint32_t){0},
+                                  node->slots[i].used, UINT64_MAX);
         (void)state_write_queues(&gather, &node->brokers[i]->queues, &walk, node->slots[i].used,
                                  UINT64_MAX);
         (void)memories_write(&gather, node->brokers[i], &memories, UINT64_MAX);

@@ -126,8 +126,7 @@ static COLD void fail_all(struct broker_shard *broker)
     }
 }
 
-/* The log has failed, or the node stops while the log waits for room on the disk. */
-static bool is_hopeless(const struct broker_shard *broker)
+bool durable_is_hopeless(const struct broker_shard *broker)
 {
     return node_has_failed(broker->node) ||
            (broker->shard->stopping && (node_alarms(broker->node) & ALARM_DISK));
@@ -140,7 +139,7 @@ void durable_release(struct broker_shard *broker)
 
     if (broker->commits.waits.count == 0)
         return;
-    if (UNLIKELY(is_hopeless(broker))) {
+    if (UNLIKELY(durable_is_hopeless(broker))) {
         fail_all(broker);
         return;
     }

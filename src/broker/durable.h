@@ -29,6 +29,8 @@ void durable_end_queue(struct broker_shard *broker, struct queue *queue);
  * never leave. Called at the fixed points of a turn. */
 void durable_release(struct broker_shard *broker);
 
+/* Has the log failed, or does the node stop while the log waits for room on the disk? */
+bool durable_is_hopeless(const struct broker_shard *broker);
 /* Is so much on its way to the disk that publishers should wait? */
 bool durable_is_behind(const struct broker_shard *broker);
 

@@ -5,6 +5,7 @@
 
 #include "broker/operation.h"
 #include "core/queue/consumer.h"
+#include "core/stream/requests.h"
 
 /* For sessions a queue of another node is a queue of the link shard (node_link_shard), whose slot is the number of its
  * home (peers.h). So publishes, settles, places and operations get there as to any other shard:
@@ -28,6 +29,7 @@ enum far_kind {
     FAR_GET,           /* a message, perhaps, and how many are behind it */
     FAR_BARRIER,       /* all that was sent to any node before was handled there */
     FAR_REPLY_ADDRESS, /* somebody waits there for direct replies */
+    FAR_STREAM,        /* its facts; `tag` is the name that is asked for */
     FAR_KINDS,
 };
 
@@ -58,6 +60,7 @@ struct far_answer {
     uint32_t messages;
     uint32_t consumers;
     struct consumer_ref consumer;
+    struct stream_facts facts;
     bool found;
     struct message message; /* when found: the asker takes its reference */
     uint64_t position;      /* for settling it */

@@ -27,7 +27,9 @@
 #include "broker/replicas_order.h"
 #include "broker/rights_watch.h"
 #include "broker/spill.h"
+#include "broker/streams.h"
 #include "core/queue/relocate.h"
+#include "core/stream/host.h"
 #include "core/table.h"
 
 #include <errno.h>
@@ -169,6 +171,8 @@ static void on_conclude(struct shard *shard)
 
     durable_release(broker);
     queue_host_fetched(&broker->queues);
+    if (broker->queues.streams)
+        stream_host_turn(broker->queues.streams, durable_is_hopeless(broker));
     if (UNLIKELY(far_is_here(broker)))
         broker->far->ops->turn(broker);
     if (shard->id == CATALOG_SHARD) {
@@ -206,6 +210,7 @@ static bool has_work(struct shard *shard)
            !list_is_empty(&broker->sharing) || broker->after_commit || broker->catalog_changed ||
            dead_letters_are_due(broker) || memories_are_due(broker) || replicas_have_work(broker) ||
            broker->failover.is_due || own_messages_are_due(broker) ||
+           (broker->queues.streams && stream_host_has_work(broker->queues.streams)) ||
            (shard->id == CATALOG_SHARD && agreed_is_due(broker));
 }
 
@@ -540,6 +545,7 @@ int node_new(const struct node_settings *settings, struct node **out)
     node->catalog = catalog_new(node->reclaim, random[1]);
     for (uint16_t i = 0; i < node->shards->count; i++)
         node->brokers[i] = broker_shard_new(node, node->shards->shards[i]);
+    streams_init(node);
     if (!node->log)
         node_add_defaults(node, false);
     *out = node;
@@ -583,6 +589,7 @@ int node_start(struct node *node)
     };
     int rc = login_service_start(&logins, &node->logins, error);
 
+    streams_start(node);
     if (rc == 0)
         return shard_set_start(node->shards);
     log_error("users cannot log in", "reason=\"%s\"", error);
@@ -591,16 +598,19 @@ int node_start(struct node *node)
 
 int node_stop(struct node *node)
 {
+    int rc;
+
     replicas_hand_over_all(node, true);
     shard_set_stop(node->shards);
     spill_stop(node);
+    rc = streams_stop(node);
     if (!node->log)
         return 0;
     checkpoint_at_stop(node);
     log_stop(node->log);
     if (log_failure(node->log) != 0)
         return log_failure(node->log);
-    return node->spill ? log_failure(node->spill) : 0;
+    return rc == 0 && node->spill ? log_failure(node->spill) : rc;
 }
 
 static void free_queues(struct node *node, uint16_t shard)
@@ -651,6 +661,7 @@ void node_free(struct node *node)
     login_service_free(node->logins);
     for (uint16_t i = 0; i < node->shards->count; i++)
         free_queues(node, i);
+    streams_free(node);
     shard_current = NULL;
     shard_set_drain_mail(node->shards);
     for (uint16_t i = 0; i < node->shards->count; i++)

@@ -21,6 +21,7 @@
 #include "io/shard.h"
 
 struct agreed;
+struct archive;
 struct broker_shard;
 struct checkpoint_run;
 struct connection;
@@ -135,8 +136,9 @@ struct node {
     struct login_service *logins;
     struct settings_watcher *settings_watcher; /* operation_setting.h; or NULL */
     struct usage_table usage;
-    struct log *log;   /* NULL: nothing is kept */
-    struct log *spill; /* core/queue/spill.h; or NULL */
+    struct log *log;         /* NULL: nothing is kept */
+    struct log *spill;       /* core/queue/spill.h; or NULL */
+    struct archive *archive; /* streams.h; NULL without a log */
     struct port ports[PORTS_MAX];
     _Atomic uint32_t port_count;               /* only rises, when the new port is complete */
     pthread_mutex_t listeners_mutex;           /* held while listeners open or close */

@@ -7,7 +7,9 @@
 #include "broker/failover.h"
 #include "broker/far.h"
 #include "broker/places.h"
+#include "broker/streams.h"
 #include "core/queue/consumer.h"
+#include "core/stream/reader.h"
 #include "core/table.h"
 
 /* ---- consume ---- */
@@ -140,14 +142,15 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     struct consumer_settings settings = settings_for(consume, is_local);
     struct consumer *consumer;
     const struct queue_errand errand = consume_errand(consume);
+    bool reads_copy = streams_read_copy(queue, consume->subscription->arguments);
 
-    if (failover_defers(here, queue, &errand))
+    if (!reads_copy && failover_defers(here, queue, &errand))
         return;
     if (!queue && far_is_here(here)) {
         consume_far(consume, here, &settings);
         return;
     }
-    if (!queue || queue->state != QUEUE_LIVE) {
+    if (!queue || (queue->state != QUEUE_LIVE && !reads_copy)) {
         refuse_no_queue(&operation->refusal, consume->queue_name, vhost);
     } else if (consumer_add(queue, &settings, &consumer) != 0) {
         refuse(&operation->refusal, REFUSAL_ACCESS_REFUSED,
@@ -155,6 +158,8 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
                STR_ARG(vhost->name));
     } else {
         consume->consumer = consumer->ref;
+        if (queue->ref.type == QUEUE_STREAM)
+            stream_reader_begin(consumer, consume->subscription->arguments);
         if (is_local)
             consume->subscription->local = consumer;
     }
@@ -173,7 +178,8 @@ void consume_start(struct broker_shard *here, const struct consume *request)
     if (!consume->vhost)
         consume->vhost = session->vhost;
     if (find_readable_queue(here, operation->by, consume->vhost, consume->queue_name,
-                            &consume->queue, &operation->refusal) != 0) {
+                            &consume->queue, &operation->refusal) != 0 ||
+        streams_check_consumer(here, consume, request->arguments) != 0) {
         operation_return(operation, here);
         return;
     }
@@ -201,6 +207,8 @@ static bool wants_to_be_told(const struct subscription *subscription)
 {
     struct table_value value;
 
+    if (subscription->queue.type == QUEUE_STREAM)
+        return true; /* only its client knows where to go on */
     return subscription->queue.type == QUEUE_CLASSIC &&
            table_find(subscription->arguments, STR("x-cancel-on-ha-failover"), &value) &&
            value.tag == 't' && value.boolean;
@@ -441,7 +449,9 @@ void get_start(struct broker_shard *here, const struct get *request)
 
     operation_keep(operation, &get->queue_name);
     if (find_readable_queue(here, operation->by, get->vhost, get->queue_name, &get->queue,
-                            &operation->refusal) != 0)
+                            &operation->refusal) != 0 ||
+        streams_check_not_one(get->queue, "basic.get", get->queue_name, get->vhost,
+                              &operation->refusal) != 0)
         operation_return(operation, here);
     else
         operation_send(operation, here, get->queue.shard, get_look);

@@ -18,6 +18,7 @@
 #include "broker/replicas.h"
 #include "broker/room.h"
 #include "broker/slots.h"
+#include "broker/streams.h"
 
 /* ---- declare ---- */
 
@@ -359,26 +360,26 @@ static int check_hidden(const struct queue_declare *declare, struct refusal *ref
                   "queue name '%.*s' contains reserved prefix 'amq.*'", STR_ARG(declare->name));
 }
 
-static int check_type(const struct queue_declare *declare, const struct limits *limits,
+static int check_type(const struct queue_declare *declare, const struct node *node,
                       struct refusal *refusal)
 {
     enum queue_type type = queue_arguments_type(declare->arguments);
 
-    if (queue_name_is_hidden(declare->name) || limits->takes_queues[type])
-        return 0;
+    if (queue_name_is_hidden(declare->name) || node_limits(node)->takes_queues[type])
+        return type == QUEUE_STREAM ? streams_check_declare(node, declare->name, refusal) : 0;
     return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                   "cannot declare queue '%.*s' in vhost '%.*s': queues of type '%s' are disabled",
                   STR_ARG(declare->name), STR_ARG(declare->vhost->name), queue_type_name(type));
 }
 
-static int declare_check_new(struct queue_declare *declare, const struct limits *limits)
+static int declare_check_new(struct queue_declare *declare, const struct node *node)
 {
     struct refusal *refusal = &declare->operation.refusal;
     struct queue_settings *settings = &declare->settings;
 
     if (declare->passive)
         return refuse_no_queue(refusal, declare->name, declare->vhost);
-    if (check_hidden(declare, refusal) != 0 || check_type(declare, limits, refusal) != 0)
+    if (check_hidden(declare, refusal) != 0 || check_type(declare, node, refusal) != 0)
         return ERR_REFUSED;
     if (arguments_queue_settings(declare->name, declare->vhost->name, declare->arguments, settings,
                                  refusal) != 0 ||
@@ -409,8 +410,8 @@ static void declare_look_up(struct operation *operation, struct broker_shard *he
 {
     struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
     const struct queue_record *queue = find_existing(declare, here);
-    int rc = queue ? declare_check_existing(declare, queue)
-                   : declare_check_new(declare, node_limits(here->node));
+    int rc =
+        queue ? declare_check_existing(declare, queue) : declare_check_new(declare, here->node);
 
     if (rc != 0) {
         operation_return(operation, here);
@@ -545,7 +546,9 @@ void queue_purge_start(struct broker_shard *here, const struct queue_purge *requ
     if (check_undivided(here, operation->by, purge->vhost, purge->name, "purge",
                         &operation->refusal) != 0 ||
         find_readable_queue(here, operation->by, purge->vhost, purge->name, &purge->queue,
-                            &operation->refusal) != 0)
+                            &operation->refusal) != 0 ||
+        streams_check_not_one(purge->queue, "queue.purge", purge->name, purge->vhost,
+                              &operation->refusal) != 0)
         operation_return(operation, here);
     else
         operation_send(operation, here, purge->queue.shard, purge_drop);

@@ -23,6 +23,7 @@
 #include "core/catalog/command_codec.h"
 #include "core/catalog/replicated.h"
 #include "core/queue/consumer.h"
+#include "core/stream/stream.h"
 
 /* Its connection may end now, and those who wait for it look again. */
 static void release_queue(struct broker_shard *here, struct queue *queue)
@@ -56,6 +57,8 @@ static void end_queue(struct broker_shard *here, struct queue *queue)
     queue->waiters = NULL;
     durable_end_queue(here, queue);
     sampler_end_queue(here, queue);
+    if (stream_of(queue))
+        stream_reset(stream_of(queue), 0); /* its record stands behind that of the deletion */
     queue_free(queue);
     operation_run_all(waiters, here);
 }

@@ -23,9 +23,6 @@ MUST_CHECK int policy_check(enum setting_kind kind, struct str name, struct str 
 /* What is wrong with keys whose values are good by themselves; empty: nothing (policy_keys.c). */
 void policy_check_together(struct str definition, char *out, size_t cap);
 
-/* The keys of a policy that have no effect yet, as "max-length (length limits), ..."; returns the text's length. */
-size_t policy_lacks(struct str setting, char *out, size_t cap);
-
 /* Types of objects that a policy with this `apply_to` is for, as bits of enum type_bit; 0: there is no such word. */
 unsigned policy_types(struct str apply_to);
 

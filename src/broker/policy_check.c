@@ -172,23 +172,3 @@ int policy_check(enum setting_kind kind, struct str name, struct str setting,
     *refusal = (struct refusal){0};
     return 0;
 }
-
-size_t policy_lacks(struct str setting, char *out, size_t cap)
-{
-    struct policy_value policy;
-    struct table_value value;
-    struct table_iter iter;
-    struct str key;
-    size_t len = 0;
-
-    out[0] = '\0';
-    policy_read(setting, &policy);
-    table_iter_init(&iter, policy.definition);
-    while (table_next(&iter, &key, &value) && len < cap) {
-        const struct argument_rule *rule = rule_of_key(key);
-        if (rule && rule->feature)
-            len += (size_t)snprintf(out + len, cap - len, "%s%.*s (%s)", len ? ", " : "",
-                                    STR_ARG(key), rule->feature);
-    }
-    return MIN(len, cap - 1);
-}

@@ -6,6 +6,7 @@
 #include "broker/operation_queue.h"
 #include "broker/peers.h"
 #include "broker/replicas_internal.h"
+#include "core/stream/stream.h"
 
 /* Of a walk through all queues, in one turn. */
 #define QUEUES_PER_TURN 256U
@@ -56,8 +57,10 @@ struct replica *replicas_found(struct broker_shard *here, struct queue *queue)
  * crashes before it has a group, it comes back as a queue that was never used. */
 static bool is_new(const struct replicas *replicas, const struct queue *queue)
 {
-    return queue->state == QUEUE_FOLLOWING ||
-           (replicas->is_first_walk && queue_lane(queue, 0)->entries.tail == 0);
+    uint64_t end =
+        stream_of(queue) ? stream_of(queue)->tape.end.position : queue_lane(queue, 0)->entries.tail;
+
+    return queue->state == QUEUE_FOLLOWING || (replicas->is_first_walk && end == 0);
 }
 
 /* A quorum queue that is older than the cluster keeps its one member, as in RabbitMQ. */

@@ -235,6 +235,16 @@ static void plan_quorum(struct plan *plan, struct str arguments, struct str defi
             NODE_IS_READY, true);
 }
 
+/* As in RabbitMQ, a new stream has a copy on every node unless it says otherwise. */
+static void plan_stream(struct plan *plan, struct str arguments, struct str definition)
+{
+    uint32_t size = number_or(arguments, STR("x-initial-cluster-size"), GROUP_MEMBERS_MAX);
+
+    if (plan->next->revision == 0 && replica_is_new(plan->replica))
+        grow_to(plan, number_or(definition, STR("initial-cluster-size"), size), NODE_IS_DOWN,
+                false);
+}
+
 void replicas_plan(struct replica *replica, struct replica_group *next)
 {
     struct broker_shard *here = replicas_of(replica->host)->here;
@@ -248,7 +258,9 @@ void replicas_plan(struct replica *replica, struct replica_group *next)
         return;
     find_candidates(here->node, &plan.candidates);
     definition = find_definition(here, view, queue->name, queue->ref.type);
-    if (queue->ref.type != QUEUE_CLASSIC)
+    if (queue->ref.type == QUEUE_STREAM)
+        plan_stream(&plan, record->arguments, definition);
+    else if (queue->ref.type == QUEUE_QUORUM)
         plan_quorum(&plan, record->arguments, definition);
     else
         plan_mirrors(&plan, definition);

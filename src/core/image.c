@@ -174,6 +174,49 @@ struct message image_new(struct shard *shard, struct pool *descriptors,
     return message;
 }
 
+struct writer image_open(struct shard *shard, size_t room, struct message *message)
+{
+    *message =
+        begin(shard, STR(""), STR(""), NO_PROPERTIES, 0, (uint32_t)room + MESSAGE_FRAME_OVERHEAD);
+    return writer_of(message->block->data + message->length + MESSAGE_FRAME_HEADER, room);
+}
+
+void image_close(struct shard *shard, struct pool *descriptors, const struct writer *body,
+                 struct message *message)
+{
+    struct block *block = message->block;
+    uint32_t bytes = (uint32_t)writer_len(body);
+    uint8_t *frame = block->data + message->length;
+
+    BUG_ON(body->failed, "a body outgrew its room");
+    if (bytes == 0 || bytes > BODY_PART_BYTES) {
+        *message = image_new(
+            shard, descriptors,
+            &(struct message_draft){.properties = NO_PROPERTIES, .body = writer_text(body)});
+        block_unref(shard, block, 1);
+        return;
+    }
+    store_u64(frame - 1 - NO_PROPERTIES.len - sizeof(uint64_t), bytes); /* in the header frame */
+    frame[0] = FRAME_BODY;
+    store_u16(frame + 1, 0);
+    store_u32(frame + 3, bytes);
+    frame[MESSAGE_FRAME_HEADER + bytes] = FRAME_END;
+    block->used = message->length += bytes + MESSAGE_FRAME_OVERHEAD;
+    message->body_bytes = bytes;
+    message->flags |= MESSAGE_ONE_FRAME;
+}
+
+struct str body_copy(const struct message *message, uint8_t *to)
+{
+    struct body_reader reader = {.message = message};
+    struct writer w = writer_of(to, message->body_bytes);
+    struct str part;
+
+    while (body_next(&reader, &part))
+        writer_str(&w, part);
+    return writer_text(&w);
+}
+
 bool body_next(struct body_reader *reader, struct str *part)
 {
     const struct message *message = reader->message;

@@ -37,6 +37,15 @@ struct message_draft {
 struct message image_new(struct shard *shard, struct pool *descriptors,
                          const struct message_draft *draft);
 
+/* The flags of a message without properties. */
+#define NO_PROPERTIES STR("\0\0")
+
+/* A new message without names and properties, whose body of at most `room` bytes is written in place: write it with the
+ * returned writer, then call image_close. */
+struct writer image_open(struct shard *shard, size_t room, struct message *message);
+void image_close(struct shard *shard, struct pool *descriptors, const struct writer *body,
+                 struct message *message);
+
 /* Walks the body of a message in memory. Begin with {.message = message}. */
 struct body_reader {
     const struct message *message;
@@ -44,5 +53,7 @@ struct body_reader {
 };
 /* Fill `part` with the next bytes, borrowed. False: there are no more. */
 bool body_next(struct body_reader *reader, struct str *part);
+/* Copy the whole body to `to`, which has room for message->body_bytes. Returns the copy. */
+struct str body_copy(const struct message *message, uint8_t *to);
 
 #endif

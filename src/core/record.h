@@ -108,6 +108,8 @@ enum record_kind {
     RECORD_HOLD_STATE = 20,
     RECORD_SPAN = 21,
     RECORD_SPAN_STATE = 22,
+    RECORD_STREAM = 32, /* core/stream/change.h draws these two */
+    RECORD_STREAM_STATE = 33,
 };
 
 /* The version in a record's header: the format of the data directory (storage/format.h) that
@@ -124,7 +126,8 @@ static const uint8_t record_versions[] = {
     [RECORD_RETURN_STATE] = 3, [RECORD_KEY] = 4,
     [RECORD_KEY_STATE] = 4,    [RECORD_HOLD] = 4,
     [RECORD_HOLD_STATE] = 4,   [RECORD_SPAN] = 5,
-    [RECORD_SPAN_STATE] = 5,
+    [RECORD_SPAN_STATE] = 5,   [RECORD_STREAM] = 6,
+    [RECORD_STREAM_STATE] = 6,
 };
 
 #define RECORD_COMMAND_BYTES 32U

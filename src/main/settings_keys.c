@@ -321,7 +321,7 @@ const struct setting_key setting_keys[] = {
     LATER("runtime_parameters.limits.*", "this kind of parameters"),
     WORKS("queue_types.classic.enabled", SETTING_BOOL, limits.takes_queues[QUEUE_CLASSIC], 0, 0),
     WORKS("queue_types.quorum.enabled", SETTING_BOOL, limits.takes_queues[QUEUE_QUORUM], 0, 0),
-    ITEM("queue_types.stream.enabled", rule_flag),
+    WORKS("queue_types.stream.enabled", SETTING_BOOL, limits.takes_queues[QUEUE_STREAM], 0, 0),
     ITEM("exchange_types.local_random.enabled", rule_flag),
     WORKS("queue_leader_locator", SETTING_TEXT, queue_leader_locator, 0, 0),
     WORKS("queue_master_locator", SETTING_TEXT, queue_master_locator, 0, 0),
@@ -607,7 +607,6 @@ const size_t value_word_count = ARRAY_LEN(value_words);
 
 const struct value_feature value_features[] = {
     {"auth_mechanisms*", "RABBIT-CR-DEMO", "the plugin of this mechanism"},
-    {"queue_types.stream.enabled", "true", "streams"},
     {"exchange_types.local_random.enabled", "true", "exchanges of type x-local-random"},
     {"http_dispatch.auth_backends*", "internal", NULL},
     {"http_dispatch.auth_backends*", "rabbit_auth_backend_internal", NULL},

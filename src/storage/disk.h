@@ -54,6 +54,8 @@ struct disk_ops {
     int (*rename)(struct disk *disk, const char *from, const char *to);
     int (*unlink)(struct disk *disk, const char *name);
     int (*sync_dir)(struct disk *disk);
+    /* Sync all files and the directory at once, also closed ones. NULL: this disk cannot. */
+    int (*sync_all)(struct disk *disk);
     int (*list)(struct disk *disk, void (*each)(void *context, const char *name), void *context);
     int (*lock)(struct disk *disk, const char *name);
     void (*free)(struct disk *disk);

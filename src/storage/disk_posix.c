@@ -238,6 +238,11 @@ static int posix_sync_dir(struct disk *disk)
     return fsync(posix_disk(disk)->dir_fd) == -1 ? -errno : 0;
 }
 
+static int posix_sync_all(struct disk *disk)
+{
+    return syncfs(posix_disk(disk)->dir_fd) == -1 ? -errno : 0;
+}
+
 static bool is_regular_file(int dir_fd, const struct dirent *entry)
 {
     struct stat info;
@@ -335,6 +340,7 @@ static const struct disk_ops posix_ops = {
     .rename = posix_rename,
     .unlink = posix_unlink,
     .sync_dir = posix_sync_dir,
+    .sync_all = posix_sync_all,
     .list = posix_list,
     .lock = posix_lock,
     .free = posix_free,

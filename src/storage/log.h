@@ -159,6 +159,8 @@ const char *log_report_name(const struct log *log);
 
 /* Did the node before stop in good order (the checkpoint is the whole truth)? After log_replay. */
 bool log_was_clean(const struct log *log);
+/* Its data directory, for those who keep other files there. Owner: the log. */
+struct disk *log_disk(const struct log *log);
 /* Does it go on after damage? */
 bool log_recovers(const struct log *log);
 /* Has no log ever been started in the data directory? */

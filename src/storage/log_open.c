@@ -499,6 +499,11 @@ bool log_is_new(const struct log *log)
     return log->is_new;
 }
 
+struct disk *log_disk(const struct log *log)
+{
+    return log->disk;
+}
+
 bool log_recovers(const struct log *log)
 {
     return log->settings.recovers;

@@ -73,24 +73,10 @@ def how_a_queue_is_kept_and_where(ch):
         eq(until(lambda: ch.get(queue)).body, b"x")
 
 
-@only("tokkimq")
-def queue_types_of_later_features(ch):
-    ch.kills(
-        540,
-        re.compile("^NOT_IMPLEMENTED - .*x-queue-type"),
-        "queue.declare",
-        queue=unique(),
-        durable=True,
-        arguments={"x-queue-type": "stream"},
-    )
-
-
-@only("tokkimq")
+@check
 def a_refused_argument_creates_nothing(ch):
     name = unique()
-    connect().channel().kills(
-        540, re.compile("stream"), "queue.declare", queue=name, durable=True, arguments={"x-queue-type": "stream"}
-    )
+    ch.refused(406, re.compile("x-expires"), "queue.declare", queue=name, durable=True, arguments={"x-expires": -1})
     ch.refused(404, f"NOT_FOUND - no queue '{name}' in vhost '/'", "queue.declare", queue=name, passive=True)
 
 

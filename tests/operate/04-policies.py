@@ -413,17 +413,6 @@ def words_of_parameters():
     eq(ctl("clear_global_parameter", "g", code=69), "Error:\nParameter does not exist\n")
 
 
-@check
-def what_has_no_effect_yet_is_said():
-    if not TOKKI:
-        return
-    assert b"keys='max-age (streams)'" not in broker.log()
-    ctl("set_policy", "later", "^q", '{"expires":60000,"max-age":"7D"}')
-    until(lambda: b"keys='max-age (streams)'" in broker.log())
-    assert '{"expires":60000,"max-age":"7D"}' in ctl("list_policies")
-    ctl("clear_policy", "later")
-
-
 if TOKKI:
     with broker:
         main()

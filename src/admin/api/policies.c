@@ -137,20 +137,6 @@ void request_add_policies(const struct request *request, json_t *row, struct pol
 
 /* ---- changes: names are vhost and policy ---- */
 
-/* The keys that this version does not follow yet are named in the answer. */
-static void end_put(struct request *request, int rc, bool was_there, struct str policy)
-{
-    char keys[400];
-
-    request_end_put(request, rc, was_there);
-    if (rc != 0 || policy_lacks(policy, keys, sizeof keys) == 0)
-        return;
-    log_warn("a policy has keys without effect", "policy='%.*s' keys='%s'",
-             STR_ARG(request->names[1]), keys);
-    request->status = was_there ? 200 : 201; /* 204 has no body */
-    request->answer = json_pack("{s:o}", "warning", json_of_text(str_from_c(keys)));
-}
-
 static void put(struct request *request, enum setting_kind kind)
 {
     struct refusal refusal;
@@ -170,7 +156,7 @@ static void put(struct request *request, enum setting_kind kind)
     if (rc == ERR_REFUSED)
         request_refuse(request, REQUEST_BAD, "%s", refusal.text);
     else
-        end_put(request, rc, was_there, policy);
+        request_end_put(request, rc, was_there);
     mem_free(table.start);
 }
 

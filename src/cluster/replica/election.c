@@ -128,6 +128,8 @@ static struct group_claim own_claim(const struct replica *replica)
         for (uint32_t k = 0; k < lane->spans.count; k++)
             claim.term = MAX(claim.term, lane->spans.items[k].term);
     }
+    if (stream_of(replica->queue))
+        stream_copy_claim(stream_of(replica->queue), &claim);
     return claim;
 }
 
@@ -155,7 +157,7 @@ static void lead_unsynced(struct replica *replica, struct replica_group *next)
         replica->host->events->abandoned(replica);
         return;
     }
-    if (replica_name_copy(replica))
+    if (replica_name_copy(replica) && lane)
         lane_copy_begin_span(lane, 0, 0, lane->entries.tail);
     for (uint32_t i = 0; i < next->count; i++)
         next->members[i].copy = 0;

@@ -68,26 +68,32 @@ static void send_delay(struct feed *feed, const struct lane *lane, uint64_t posi
         feed_send(feed, (struct replica_note){.kind = NOTE_HOLD, .value = until_ms - now_ms});
 }
 
+void feed_send_message(struct feed *feed, struct replica_note note, struct message *message)
+{
+    struct replica *replica = feed->replica;
+    uint64_t bytes = queue_out_bytes(message) + MESSAGE_OVERHEAD;
+
+    note.kind = NOTE_ADD;
+    note.epoch = replica->epoch;
+    note.feed = feed->id;
+    note.queue = replica->queue->ref.incarnation;
+    replica->host->events->send(replica->host, feed->peer->node, &note, message);
+    feed->sent_bytes += bytes;
+    feed->peer->in_flight += bytes;
+}
+
 static void send_message(struct feed *feed, const struct lane *lane, uint64_t position,
                          struct message *message)
 {
-    struct replica *replica = feed->replica;
     const struct span *span = spans_at(&lane->spans, position);
-    const struct replica_note note = {.kind = NOTE_ADD,
-                                      .lane = (uint16_t)lane->number,
-                                      .epoch = replica->epoch,
-                                      .feed = feed->id,
-                                      .queue = replica->queue->ref.incarnation,
+    const struct replica_note note = {.lane = (uint16_t)lane->number,
                                       .first = span_sequence(span, position),
                                       .value = span->term};
-    uint64_t bytes = queue_out_bytes(message) + MESSAGE_OVERHEAD;
 
     if (UNLIKELY(lane->held > 0))
         send_delay(feed, lane, position);
-    replica->host->events->send(replica->host, feed->peer->node, &note, message);
+    feed_send_message(feed, note, message);
     feed->lanes[lane->number].next = position + 1;
-    feed->sent_bytes += bytes;
-    feed->peer->in_flight += bytes;
     feed->requests = 0;
     if (UNLIKELY(lane->entries.returns != NULL))
         feed_send_returns(feed, lane, position);
@@ -95,7 +101,7 @@ static void send_message(struct feed *feed, const struct lane *lane, uint64_t po
 
 /* ---- the window ---- */
 
-static bool has_room(struct feed *feed)
+bool feed_has_room(struct feed *feed)
 {
     if (feed->peer->in_flight <
         (feed->is_needed || feed->has_caught_up ? WINDOW_BYTES : WINDOW_BYTES / 2))
@@ -186,7 +192,7 @@ static HOT bool send_lane(struct feed *feed, struct lane *lane, uint64_t *budget
     while (at->next < at->goal &&
            (at->next = entries_next_live(&lane->entries, at->next)) < at->goal) {
         struct message *message = entries_at(&lane->entries, at->next);
-        if (*budget == 0 || !has_room(feed))
+        if (*budget == 0 || !feed_has_room(feed))
             return false;
         if (UNLIKELY(!message || (message->flags & MESSAGE_OUT))) {
             if (feed->requests > REQUESTS_MAX)
@@ -211,7 +217,11 @@ static bool send_round(struct feed *feed, uint64_t *budget)
         feed->goal_round = feed->replica->round;
         for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
             feed->lanes[i].goal = lane->entries.tail;
+        if (stream_of(queue))
+            feed->lanes[0].goal = stream_of(queue)->tape.end.position;
     }
+    if (stream_of(queue) && !stream_copy_send(feed, budget))
+        return false;
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         if (!send_lane(feed, lane, budget))
             return false;
@@ -220,7 +230,7 @@ static bool send_round(struct feed *feed, uint64_t *budget)
     return true;
 }
 
-static void send_seal(struct feed *feed)
+void feed_send_seal(struct feed *feed)
 {
     const struct lane *lane;
 
@@ -262,7 +272,7 @@ static void send_news(struct feed *feed)
         return;
     if (!owed_answer)
         feed->progress_ms = host_now(feed->replica->host);
-    send_seal(feed);
+    feed_send_seal(feed);
 }
 
 /* ---- life ---- */
@@ -298,6 +308,8 @@ void feed_look(struct feed *feed)
         send_news(feed);
     else if (feed->state < FEED_MATCHED && feed->peer->reach == REACH_UP)
         greet(feed);
+    if (feed->cursor.stream)
+        stream_copy_send_mark(feed);
 }
 
 static void on_ack(struct feed *feed, const struct replica_note *note)
@@ -339,6 +351,8 @@ void feed_reset(struct feed *feed)
 {
     list_remove(&feed->waiting);
     give_room_back(feed, feed->sent_bytes);
+    if (feed->cursor.stream)
+        tape_cursor_close(&feed->cursor);
     forget_answer(feed);
     *feed = (struct feed){.replica = feed->replica,
                           .peer = feed->peer,

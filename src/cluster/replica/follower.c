@@ -5,7 +5,7 @@
 /* No leader counts that far. */
 #define SEQUENCE_MAX LANE_REST
 
-static void answer(struct replica *replica, struct replica_note note)
+void follower_answer(struct replica *replica, struct replica_note note)
 {
     note.feed = replica->following.feed;
     replica_send(replica, replica->following.peer->node, note);
@@ -17,6 +17,8 @@ static void cut_all(struct replica *replica)
 
     for (uint32_t i = 0; (lane = queue_lane(replica->queue, i)); i++)
         lane_copy_cut(lane, 0);
+    if (stream_of(replica->queue))
+        stream_copy_discard(stream_of(replica->queue));
 }
 
 /* A leader that knows a newer group has added this node again. */
@@ -40,14 +42,15 @@ static void describe_lane(struct replica *replica, const struct lane *lane)
 
     for (uint32_t i = 0; i < lane->spans.count; i++) {
         const struct span *span = &lane->spans.items[i];
-        answer(replica, (struct replica_note){.kind = NOTE_SPAN,
-                                              .lane = number,
-                                              .first = span->first,
-                                              .end = span_end(span, lane->entries.tail),
-                                              .value = span->term});
+        follower_answer(replica, (struct replica_note){.kind = NOTE_SPAN,
+                                                       .lane = number,
+                                                       .first = span->first,
+                                                       .end = span_end(span, lane->entries.tail),
+                                                       .value = span->term});
     }
     while (lane_copy_next_run(lane, &position, &run))
-        answer(replica, (struct replica_note){
+        follower_answer(replica,
+                        (struct replica_note){
                             .kind = NOTE_HAS, .lane = number, .first = run.first, .end = run.end});
 }
 
@@ -76,16 +79,18 @@ static void on_hello(struct replica *replica, struct replica_peer *peer,
     replica->following.revision = note->value;
     replica->following.due_ms = 0;
     replica_mark_dirty(replica);
-    if (replica_name_copy(replica))
+    if (replica_name_copy(replica) && lane)
         lane_copy_begin_span(lane, 0, 0, lane->entries.tail);
     if (!OBEYS(replica, RULE_CUTASK))
         cut_all(replica);
     for (uint32_t i = 0; (lane = queue_lane(replica->queue, i)); i++)
         describe_lane(replica, lane);
-    answer(replica, (struct replica_note){.kind = NOTE_STATE,
-                                          .flags = state_flags(replica),
-                                          .first = replica->queue->copy_id,
-                                          .value = replica->host->run});
+    if (stream_of(replica->queue))
+        stream_copy_describe(replica);
+    follower_answer(replica, (struct replica_note){.kind = NOTE_STATE,
+                                                   .flags = state_flags(replica),
+                                                   .first = replica->queue->copy_id,
+                                                   .value = replica->host->run});
 }
 
 /* ---- what follows it ---- */
@@ -159,10 +164,25 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
     case NOTE_MARK:
         lane_copy_flag(lane, lane_copy_position(lane, note->first));
         break;
-    case NOTE_SEAL:
-        on_seal(replica, note);
-        break;
     }
+}
+
+/* Returns true when it has taken the reference of `message`. */
+static bool follow(struct replica *replica, const struct replica_note *note,
+                   struct message *message)
+{
+    struct stream_queue *stream = stream_of(replica->queue);
+    struct lane *lane = queue_lane(replica->queue, note->lane);
+
+    if (note->kind == NOTE_SEAL)
+        on_seal(replica, note);
+    else if (lane && note->kind == NOTE_ADD)
+        return on_add(replica, lane, note, message);
+    else if (lane)
+        obey(replica, lane, note);
+    else if (stream && !stream_copy_obey(stream, note, message))
+        give_up_feed(replica);
+    return false;
 }
 
 /* Rule 8: only the feed counts whose HELLO it has answered last. */
@@ -176,17 +196,13 @@ static bool is_followed(const struct replica *replica, const struct replica_peer
 bool follower_receive(struct replica *replica, struct replica_peer *peer,
                       const struct replica_note *note, struct message *message)
 {
-    struct lane *lane = queue_lane(replica->queue, note->lane);
-
     if (note->epoch < replica->epoch && OBEYS(replica, RULE_REFUSE)) { /* rule 3 */
         if (note->kind == NOTE_HELLO || note->kind == NOTE_SEAL)
             replica_send(replica, peer->node, (struct replica_note){.kind = NOTE_REFUSED});
     } else if (note->kind == NOTE_HELLO) {
         on_hello(replica, peer, note);
-    } else if (lane && is_followed(replica, peer, note)) {
-        if (note->kind == NOTE_ADD)
-            return on_add(replica, lane, note, message);
-        obey(replica, lane, note);
+    } else if (is_followed(replica, peer, note)) {
+        return follow(replica, note, message);
     }
     return false;
 }

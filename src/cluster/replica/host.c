@@ -202,7 +202,8 @@ static void follow_log(struct replica_host *host)
     lsn_t durable = stage_keeps(stage) ? log_durable(stage->stream) : 0;
     struct list *link;
 
-    if (durable == host->durable)
+    /* While chunks of streams pile up in memory, leaders get no answers and so send no more. */
+    if (durable == host->durable || (host->queues->streams && host->queues->streams->is_behind))
         return;
     host->durable = durable;
     while (host->acks.count > 0 && RING_AT(&host->acks, struct waiting_ack, 0)->lsn <= durable) {

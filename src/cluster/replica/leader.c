@@ -152,6 +152,10 @@ static void seal(struct leader *leader)
     }
     if (leader->rounds.count == before && !leader->is_changed)
         return;
+    if (stream_of(replica->queue)) {
+        stream_close_chunk(stream_of(replica->queue));
+        round.mark = stream_of(replica->queue)->tape.end.position;
+    }
     if (leader->rounds.count == before)
         *RING_PUSH(&leader->rounds, struct open_round) = round;
     for (lsn_t lsn = replica_sync_log(replica); before < leader->rounds.count; before++)
@@ -193,7 +197,9 @@ static uint64_t take_committed(struct leader *leader)
         const struct open_round *round = round_at(leader, 0);
         if (round->round > acked || !is_synced_here(leader, round->lsn))
             break;
-        if (round->mark != 0) {
+        if (stream_of(queue)) {
+            stream_commit_to(stream_of(queue), round->mark);
+        } else if (round->mark != 0) {
             queue_lane(queue, round->lane)->deliver_below = round->mark;
             queue_mark_dirty(queue);
         }

@@ -174,7 +174,7 @@ void match_copies(struct feed *feed, const struct replica_note *state)
     feed->copy = state->first;
     feed->run = state->value;
     feed->state = FEED_UNFIT;
-    if (is_another_copy(feed))
+    if (is_another_copy(feed) || (stream_of(replica->queue) && !stream_copy_match(feed, state)))
         return;
     for (uint32_t i = 0; (c.lane = queue_lane(replica->queue, i)); i++) {
         for (c.first = c.end; c.end < feed->answer.count && note_at(feed, c.end)->lane == i;)

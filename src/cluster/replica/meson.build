@@ -2,4 +2,4 @@
 # Files of cluster/replica/: queues with copies on several nodes; the lists are explained in the root meson.build.
 
 sources += files('control.c', 'election.c', 'feed.c', 'follower.c', 'handover.c', 'host.c', 'leader.c', 'marks.c', 'match.c',
-  'members.c', 'replica.c', 'replicated_queue.c')
+  'members.c', 'replica.c', 'replicated_queue.c', 'stream_copy.c')

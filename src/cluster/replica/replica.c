@@ -28,6 +28,10 @@ bool replica_name_copy(struct replica *replica)
     if (replica->queue->copy_id != 0)
         return false;
     replica->queue->copy_id = OBEYS(replica, RULE_STOREID) ? host_random(replica->host) | 1 : 1;
+    if (stream_of(replica->queue))
+        (void)tape_stage(
+            &stream_of(replica->queue)->tape,
+            (struct tape_change){.kind = CHANGE_NAMED, .numbers = {replica->queue->copy_id}});
     return true;
 }
 
@@ -209,6 +213,8 @@ static struct replica *replica_new(struct replica_host *host, struct queue *queu
     timer_init(&replica->timer, on_timer);
     queue_copy_attach(queue, &replica->copy);
     queue->ops = &replicated_queue_ops;
+    if (stream_of(queue))
+        replica->round = stream_of(queue)->round; /* publishers may wait for these numbers */
     host_add(host, replica);
     return replica;
 }

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "cluster/replica/replica.h"
+#include "core/stream/cursor.h"
 
 /* These times are safe while each clock runs within 20 % of true time. */
 #define BEAT_MS 250U
@@ -53,9 +54,11 @@ struct feed {
     uint64_t acked_round;
     uint64_t sent_bytes;
     uint64_t acked_bytes;
-    uint64_t greeted_ms;  /* when the last HELLO was sent */
-    uint64_t progress_ms; /* when it last acknowledged, or owed nothing */
-    struct list waiting;  /* on peer->waiting */
+    uint64_t greeted_ms;       /* when the last HELLO was sent */
+    uint64_t progress_ms;      /* when it last acknowledged, or owed nothing */
+    struct list waiting;       /* on peer->waiting */
+    struct tape_cursor cursor; /* of a stream, in place of lanes[0].next; once it is matched */
+    uint64_t resting_until_ms; /* a chunk of the stream could not be read */
     struct feed_lane lanes[];
 };
 
@@ -120,6 +123,8 @@ static inline bool replica_is_quorum(const struct replica *replica)
 
 static inline uint32_t replica_lane_count(const struct replica *replica)
 {
+    if (stream_of(replica->queue))
+        return 1; /* its tape */
     return replica->queue->lane_count + (replica->queue->delayed != NULL);
 }
 
@@ -150,7 +155,7 @@ void replica_send(struct replica *replica, uint32_t node, struct replica_note no
 void replica_propose(struct replica *replica, const struct replica_group *next);
 /* Leave the present epoch, as its leader or follower, if `epoch` is newer. */
 void replica_accept_epoch(struct replica *replica, uint32_t epoch);
-/* Give the copy an id if it has none. The log gets it with the next span. False: it had one. */
+/* Give the copy an id if it has none. The log gets it with the next span; of a stream, now. False: it had one. */
 bool replica_name_copy(struct replica *replica);
 /* Have all that the copy has staged synced. Returns what to wait for. */
 lsn_t replica_sync_log(struct replica *replica);
@@ -165,6 +170,7 @@ void replica_free(struct replica *replica);
 /* Returns true when it has taken the reference of `message`. */
 bool follower_receive(struct replica *replica, struct replica_peer *peer,
                       const struct replica_note *note, struct message *message);
+void follower_answer(struct replica *replica, struct replica_note note);
 /* The node is no member any more: give the disk back. */
 void follower_discard(struct replica *replica);
 void election_look(struct replica *replica);
@@ -201,6 +207,12 @@ void feed_reset(struct feed *feed);
 void feed_look(struct feed *feed);
 void feed_receive(struct feed *feed, const struct replica_note *note);
 void feed_send(struct feed *feed, struct replica_note note);
+/* A NOTE_ADD with `message`, which is borrowed. */
+void feed_send_message(struct feed *feed, struct replica_note note, struct message *message);
+/* May it send another message? If not, it is looked at again when it may. */
+bool feed_has_room(struct feed *feed);
+/* Ask for an answer to all that was sent. */
+void feed_send_seal(struct feed *feed);
 void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lane_edit *edit);
 /* If the live message at `position` came back, tell how often, and until when it waits. */
 void feed_send_returns(struct feed *feed, const struct lane *lane, uint64_t position);
@@ -214,6 +226,20 @@ uint64_t feed_stalled_ms(const struct feed *feed);
 bool feed_is_fresh(const struct feed *feed);
 /* STATE has come: find out what the member lacks and what it has too much. */
 void match_copies(struct feed *feed, const struct replica_note *state);
+
+/* ---- stream_copy.c ---- */
+
+/* False: the member is unfit. */
+bool stream_copy_match(struct feed *feed, const struct replica_note *state);
+/* Send the chunks before lanes[0].goal. False: it waits for room, for the disk or for the next batch. */
+bool stream_copy_send(struct feed *feed, uint64_t *budget);
+void stream_copy_send_mark(struct feed *feed);
+void stream_copy_describe(struct replica *replica);
+/* False: the note does not fit this copy. */
+bool stream_copy_obey(struct stream_queue *stream, const struct replica_note *note,
+                      const struct message *message);
+void stream_copy_discard(struct stream_queue *stream);
+void stream_copy_claim(const struct stream_queue *stream, struct group_claim *claim);
 
 /* ---- replicated_queue.c ---- */
 

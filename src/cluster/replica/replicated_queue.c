@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The queue type of all copies: a classic queue whose replies wait for the leader's rounds. */
+/* The queue type of all copies: a classic queue or a stream whose replies wait for the leader's rounds. */
 #include "cluster/replica/replica_internal.h"
 
 /* Somebody waits for what the queue has just done. Returns the round that has it. */
@@ -37,7 +37,7 @@ static HOT struct enqueue_result replicated_enqueue(struct queue *queue,
 
     if (UNLIKELY(!leader || leader->is_stuck || leader->handover == HANDOVER_CLOSED))
         return refuse_message(replica, message);
-    result = classic_queue_ops.enqueue(queue, message);
+    result = queue_ops_of(queue->ref.type)->enqueue(queue, message);
     result.lsn = join_round(leader); /* a refused one may stay as a dead letter */
     leader->published_ms = host_now(replica->host);
     return result.is_refused ? (struct enqueue_result){.is_refused = true} : result;
@@ -60,7 +60,8 @@ static lsn_t replicated_settle(struct queue *queue, uint64_t first, uint64_t cou
     struct replica *replica = replica_of(queue);
 
     queue_copy_settle(queue, first, count, how);
-    if (LIKELY(queue->host->stage->transaction == 0) || queue->state == QUEUE_DELETING)
+    if (LIKELY(queue->host->stage->transaction == 0) || queue->state == QUEUE_DELETING ||
+        stream_of(queue))
         return 0;
     if (replica->leader && !was_cut_off(replica, first) && !was_cut_off(replica, first + count - 1))
         return join_round(replica->leader);
@@ -71,22 +72,21 @@ static lsn_t replicated_settle(struct queue *queue, uint64_t first, uint64_t cou
 /* Afterwards a consumer may wait for a mark; and an answer of the disk may be for a feed. */
 static void replicated_dispatch(struct queue *queue)
 {
-    if (queue->state != QUEUE_LIVE)
-        return;
-    classic_queue_ops.dispatch(queue);
-    replica_mark_dirty(replica_of(queue));
+    queue_ops_of(queue->ref.type)->dispatch(queue);
+    if (queue->state == QUEUE_LIVE)
+        replica_mark_dirty(replica_of(queue));
 }
 
 static enum queue_got replicated_get(struct queue *queue, bool no_ack, struct message *message,
                                      uint64_t *position)
 {
     replica_mark_dirty(replica_of(queue));
-    return classic_queue_ops.get(queue, no_ack, message, position);
+    return queue_ops_of(queue->ref.type)->get(queue, no_ack, message, position);
 }
 
 static uint64_t replicated_purge(struct queue *queue, lsn_t *lsn)
 {
-    uint64_t purged = classic_queue_ops.purge(queue, lsn);
+    uint64_t purged = queue_ops_of(queue->ref.type)->purge(queue, lsn);
 
     *lsn = join_round(replica_of(queue)->leader);
     return purged;
@@ -94,18 +94,18 @@ static uint64_t replicated_purge(struct queue *queue, lsn_t *lsn)
 
 static struct queue_counts replicated_count(const struct queue *queue)
 {
-    return classic_queue_ops.count(queue);
+    return queue_ops_of(queue->ref.type)->count(queue);
 }
 
 static uint64_t replicated_length_of(const struct queue *queue, uint8_t priority)
 {
-    return classic_queue_ops.length_of(queue, priority);
+    return queue_ops_of(queue->ref.type)->length_of(queue, priority);
 }
 
 static void replicated_clear(struct queue *queue)
 {
     replica_free(replica_of(queue));
-    classic_queue_ops.clear(queue);
+    queue_ops_of(queue->ref.type)->clear(queue);
 }
 
 /* Only who has asked queue_serves may get and purge. No queue is made as this type: it becomes one. */

@@ -91,6 +91,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
             return 5;
         return command->exchange_declare.type > EXCHANGE_HEADERS ? 4 : 1;
     case CATALOG_QUEUE_DECLARE:
+        if (queue_arguments_type(command->queue_declare.arguments) == QUEUE_STREAM)
+            return 6;
         return has_priorities(&command->queue_declare) ? 3 : 1;
     case CATALOG_QUEUE_GROUP:
         return 5;

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/stream/reader.h"
 
 #define NO_SLOT UINT32_MAX
 
@@ -86,17 +87,21 @@ static void ask_for_a_place(struct consumer *consumer)
     consumer->events->ask(consumer);
 }
 
+void consumer_block(struct consumer *consumer)
+{
+    list_remove(&consumer->link);
+    list_push_back(&consumer->queue->blocked, &consumer->link);
+    consumer->is_blocked = true;
+    ask_for_a_place(consumer);
+}
+
 struct consumer *consumer_next(struct queue *queue)
 {
     while (!list_is_empty(&queue->consumers)) {
         struct consumer *consumer = CONTAINER_OF(queue->consumers.next, struct consumer, link);
         if (LIKELY(consumer_is_ready(consumer)))
             return consumer;
-        /* Looked at again only when something changes in its favour. */
-        list_remove(&consumer->link);
-        list_push_back(&queue->blocked, &consumer->link);
-        consumer->is_blocked = true;
-        ask_for_a_place(consumer);
+        consumer_block(consumer);
     }
     return NULL;
 }
@@ -264,6 +269,8 @@ static void detach(struct consumer *consumer)
 {
     struct queue *queue = consumer->queue;
 
+    if (consumer->reader)
+        stream_reader_end(consumer);
     list_remove(&consumer->link);
     change_count(queue, -1);
     if (queue->exclusive_consumer == consumer)
@@ -327,22 +334,26 @@ void consumer_settled(struct queue_host *host, struct consumer *consumer, uint32
         free_when_unused(host, consumer);
 }
 
-static void cancel_list(struct queue *queue, struct list *list)
+void consumer_evict(struct consumer *consumer)
 {
-    while (!list_is_empty(list)) {
-        struct consumer *consumer = CONTAINER_OF(list->next, struct consumer, link);
-        const struct consumer_events *events = consumer->events;
-        detach(consumer);
-        events->cancelled(consumer);
-        free_when_unused(queue->host, consumer);
-    }
+    struct queue_host *host = consumer->queue->host;
+
+    detach(consumer);
+    consumer->events->cancelled(consumer);
+    free_when_unused(host, consumer);
+}
+
+static void cancel_list(struct list *list)
+{
+    while (!list_is_empty(list))
+        consumer_evict(CONTAINER_OF(list->next, struct consumer, link));
 }
 
 void consumer_cancel_all(struct queue *queue)
 {
-    cancel_list(queue, &queue->consumers);
-    cancel_list(queue, &queue->blocked);
-    cancel_list(queue, &queue->waiting);
+    cancel_list(&queue->consumers);
+    cancel_list(&queue->blocked);
+    cancel_list(&queue->waiting);
     if (queue->leaving)
         queue->leaving->left = NULL;
     queue->leaving = NULL;

@@ -70,8 +70,9 @@ struct consumer {
     const uint8_t *gate; /* closed while not 0; the session's, or a constant 0 for remote ones */
     const struct consumer_events *events;
     struct consumer_owner owner;
-    struct queue *left; /* where it is `leaving` */
-    uint64_t since_ms;  /* when it came, or last became or ceased to be the active one */
+    struct stream_reader *reader; /* of a stream (core/stream/reader.h); else NULL */
+    struct queue *left;           /* where it is `leaving` */
+    uint64_t since_ms;            /* when it came, or last became or ceased to be the active one */
     /* consumed.h: */
     uint64_t finished; /* deliveries that are settled, or needed no acknowledgement */
     uint64_t acked;
@@ -117,6 +118,8 @@ static inline bool consumer_is_ready(const struct consumer *consumer)
 
 /* The consumer that is next in turn, NULL when none can take a message. */
 struct consumer *consumer_next(struct queue *queue);
+/* A message is there, and it is not ready. It is looked at again when something changes in its favour. */
+void consumer_block(struct consumer *consumer);
 /* It got a message: its peers of the same priority come first now. */
 void consumer_rotate(struct consumer *consumer);
 /* Something changed in its favour (gate, window, prefetch): let the queue look again. */
@@ -125,6 +128,8 @@ void consumer_wake(struct consumer *consumer);
 void consumer_let_in(struct consumer *consumer, uint32_t window);
 /* `n` of its deliveries were settled. May free a cancelled consumer. */
 void consumer_settled(struct queue_host *host, struct consumer *consumer, uint32_t n);
+/* Its queue cancels it, and its session is told. */
+void consumer_evict(struct consumer *consumer);
 /* Cancel all consumers of a queue that goes away. */
 void consumer_cancel_all(struct queue *queue);
 

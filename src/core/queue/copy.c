@@ -6,11 +6,13 @@
 #include "core/queue/consumer.h"
 #include "core/queue/expiry.h"
 #include "core/queue/pick.h"
+#include "core/stream/stream.h"
 
 /* The delay lane is made now, because a lane's span must be in the log before its first message. */
 void queue_copy_attach(struct queue *queue, struct queue_copy *copy)
 {
-    (void)classic_delay_lane(classic_of(queue));
+    if (!stream_of(queue))
+        (void)classic_delay_lane(classic_of(queue));
     queue_commit_alone(queue);
     queue->copy = copy;
     queue->is_plain = false;
@@ -35,6 +37,8 @@ void queue_copy_lead(struct queue *queue, uint64_t term)
 
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         lead_lane(lane, term, queue->state == QUEUE_LIVE);
+    if (stream_of(queue))
+        stream_of(queue)->term = term;
     queue->state = QUEUE_LIVE;
     queue_attach(queue);
 }
@@ -46,7 +50,10 @@ void queue_copy_follow(struct queue *queue)
 
     queue->state = QUEUE_FOLLOWING;
     queue->copy->missed_idle = false;
-    consumer_cancel_all(queue);
+    if (stream_of(queue))
+        stream_follow(stream_of(queue));
+    else
+        consumer_cancel_all(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         lane_copy_flag(lane, lane->deliver_below);
 }
@@ -103,6 +110,8 @@ void queue_copy_settle(struct queue *queue, uint64_t first, uint64_t count,
 {
     struct lane *lane = queue_lane(queue, (uint32_t)(first >> LANE_SHIFT));
 
+    if (stream_of(queue))
+        (void)stream_queue_ops.settle(queue, first, count, how);
     if (!lane)
         return;
     if (how == QUEUE_SETTLE_DEAD)

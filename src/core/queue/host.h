@@ -15,6 +15,7 @@
 struct consumer;
 struct queue;
 struct queue_host;
+struct stream_host;
 
 /* Why a queue gives a message up. */
 enum queue_death {
@@ -82,6 +83,7 @@ struct queue_host {
     const struct queue_host_events *events;
     struct commit_source *commits; /* the shard's log */
     struct queue_table *table;
+    struct stream_host *streams; /* core/stream/host.h; NULL: there is no log, and so no stream */
     struct entry_store store;
     struct pool descriptors; /* struct message_shared */
     struct pool consumers;   /* struct consumer */

@@ -9,6 +9,7 @@
 #include "core/queue/copy.h"
 #include "core/queue/dead.h"
 #include "core/history.h"
+#include "core/stream/stream.h"
 
 /* A leader that is cut off has no consumers, though the queue may have some on another node. */
 void queue_tell_idle(struct queue *queue)
@@ -39,10 +40,10 @@ static void copy_effective(struct queue *queue, const struct queue_effective *ef
     if (effective->dead_letter_key.data)
         to->dead_letter_key = str_dup(effective->dead_letter_key);
     shared_numbers_set(&queue->host->table->ack_limits, queue->ref, to->ack_timeout_ms);
-    queue->is_plain = queue->settings.max_priority == 0 && !queue->delayed && !queue->copy &&
-                      !queue->is_hidden && to->ttl_ms == QUEUE_NO_TTL &&
-                      to->max_length == QUEUE_NO_LIMIT && to->max_bytes == QUEUE_NO_LIMIT &&
-                      !to->deduplicates;
+    queue->is_plain = queue->ref.type != QUEUE_STREAM && queue->settings.max_priority == 0 &&
+                      !queue->delayed && !queue->copy && !queue->is_hidden &&
+                      to->ttl_ms == QUEUE_NO_TTL && to->max_length == QUEUE_NO_LIMIT &&
+                      to->max_bytes == QUEUE_NO_LIMIT && !to->deduplicates;
 }
 
 static void free_effective(const struct queue_effective *effective)
@@ -67,10 +68,15 @@ void queue_set_effective(struct queue *queue, const struct queue_effective *effe
 
 /* ---- life ---- */
 
+const struct queue_ops *queue_ops_of(enum queue_type type)
+{
+    return type == QUEUE_STREAM ? &stream_queue_ops : &classic_queue_ops;
+}
+
 struct queue *queue_new(struct queue_host *host, struct queue_ref ref, struct str vhost,
                         struct str name, const struct queue_settings *settings)
 {
-    const struct queue_ops *ops = &classic_queue_ops;
+    const struct queue_ops *ops = queue_ops_of(ref.type);
     struct queue *queue = ops->make(host, ref.incarnation, settings);
 
     queue->ops = ops;
@@ -90,12 +96,15 @@ struct queue *queue_new(struct queue_host *host, struct queue_ref ref, struct st
     list_init(&queue->changed);
     list_init(&queue->exclusive);
     timer_init(&queue->idle_timer, on_idle);
+    if (ref.type == QUEUE_STREAM)
+        queue_commit_alone(queue); /* its chunks are staged only at the next dispatch */
     return queue;
 }
 
 void queue_commit_alone(struct queue *queue)
 {
-    queue->commits = mem_alloc_zero(sizeof *queue->commits);
+    if (queue->commits == queue->host->commits)
+        queue->commits = mem_alloc_zero(sizeof *queue->commits);
 }
 
 static void free_commits(struct queue *queue)
@@ -137,7 +146,7 @@ void queue_begin_delete(struct queue *queue)
     all = counts.ready + counts.unacked + counts.dead + counts.delayed;
     queue->state = QUEUE_DELETING;
     /* What comes now is answered when the deletion is safe (broker/late_publish.h). */
-    if (queue->settings.durable && queue->commits == queue->host->commits)
+    if (queue->settings.durable)
         queue_commit_alone(queue);
     /* Tell the cleaners of log and spill that the messages are gone. Which of both had them is not
      * worth a look. */

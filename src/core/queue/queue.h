@@ -34,6 +34,15 @@ enum retry_type {
     RETRY_RETURNED_LATER, /* QUEUE_SETTLE_REQUEUE */
 };
 
+/* What holds only for streams. */
+struct stream_effective {
+    uint64_t max_age_ms; /* of a segment's newest chunk; QUEUE_NO_TTL: any */
+    uint64_t segment_bytes;
+    uint64_t filter_bytes;   /* of a chunk's Bloom filter */
+    uint64_t initial_offset; /* of its first record */
+    bool skips_damage;       /* readers pass over damaged chunks */
+};
+
 /* What holds for a queue now: its arguments and the policies, taken together. */
 struct queue_effective {
     uint64_t ttl_ms;     /* of new messages; QUEUE_NO_TTL: they do not expire */
@@ -43,6 +52,7 @@ struct queue_effective {
     enum queue_overflow overflow;
     /* A message that comes back more often is given up; QUEUE_NO_LIMIT: none is. */
     uint64_t delivery_limit;
+    struct stream_effective stream;
     bool deduplicates; /* message_keys.h */
     /* A message that comes back for the nth time waits for n times `retry_min_ms`, at most for `retry_max_ms`.
      * Minimum 0: it does not wait. No maximum, or a lower one: always for the minimum. */
@@ -60,12 +70,14 @@ struct queue_effective {
 };
 
 #define QUEUE_EFFECTIVE_DEFAULTS                                                                   \
-    ((struct queue_effective){.ttl_ms = QUEUE_NO_TTL,                                              \
-                              .expires_ms = QUEUE_NO_TTL,                                          \
-                              .max_length = QUEUE_NO_LIMIT,                                        \
-                              .max_bytes = QUEUE_NO_LIMIT,                                         \
-                              .delivery_limit = QUEUE_NO_LIMIT,                                    \
-                              .ack_timeout_ms = QUEUE_NO_LIMIT})
+    ((struct queue_effective){                                                                     \
+        .ttl_ms = QUEUE_NO_TTL,                                                                    \
+        .expires_ms = QUEUE_NO_TTL,                                                                \
+        .max_length = QUEUE_NO_LIMIT,                                                              \
+        .max_bytes = QUEUE_NO_LIMIT,                                                               \
+        .stream = {.max_age_ms = QUEUE_NO_TTL, .segment_bytes = 500000000, .filter_bytes = 16},    \
+        .delivery_limit = QUEUE_NO_LIMIT,                                                          \
+        .ack_timeout_ms = QUEUE_NO_LIMIT})
 
 /* What a queue is declared as never changes; `effective` does (queue_set_effective). */
 struct queue_settings {
@@ -215,6 +227,8 @@ struct queue_ops {
 };
 
 extern const struct queue_ops classic_queue_ops;
+/* Those of a queue of this type that has no other copies. */
+const struct queue_ops *queue_ops_of(enum queue_type type);
 
 /* Make a live queue for the shard of `host`. Strings and settings are copied. Thread: the catalog's
  * writer. */

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/queue/page.h"
 #include "core/record.h"
+#include "core/stream/state.h"
 
 /* Pages and bodies that are read at a time: 256 KiB of pages. */
 #define READ_AT_ONCE 64U
@@ -214,6 +215,8 @@ int marks_of_record(struct log_marker *marker, const struct record_header *heade
     uint32_t pages;
     int rc;
 
+    if (header->kind == RECORD_STREAM_STATE)
+        return streams_mark_state(marker, str_of(payload, header->bytes));
     if (header->kind != RECORD_QUEUE_STATE)
         return 0;
     marks.incarnation = cursor_u64(&in);

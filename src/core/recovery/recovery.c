@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/reclaim.h"
 #include "core/catalog/command_codec.h"
+#include "core/stream/state.h"
 #include "storage/format.h"
 #include "core/recovery/mend.h"
 #include "core/recovery/queue_model.h"
@@ -649,6 +650,13 @@ static int span_state(struct recovery *recovery, struct cursor *in)
 
 /* ---- all of them ---- */
 
+static int stream_record(struct recovery *recovery, uint64_t id, struct str payload)
+{
+    if (stream_replay_add(&recovery->streams, id, payload) != 0)
+        return recovery_bad(recovery, "malformed record of a stream");
+    return 0;
+}
+
 static int apply(struct recovery *recovery, uint64_t id, const struct record_header *header,
                  const uint8_t *payload)
 {
@@ -690,6 +698,9 @@ static int apply(struct recovery *recovery, uint64_t id, const struct record_hea
         return undo(recovery, &in);
     case RECORD_CATALOG:
         return catalog_record(recovery, id, str_of(payload, header->bytes));
+    case RECORD_STREAM:
+    case RECORD_STREAM_STATE:
+        return stream_record(recovery, id, str_of(payload, header->bytes));
     case RECORD_SPILL_STATE: /* the spill is not recovered */
         break;
     case RECORD_QUEUE_STATE:
@@ -782,6 +793,7 @@ void recovery_free(struct recovery *recovery)
         mem_free(recovery->queues[i]);
     }
     mem_free(recovery->queues);
+    stream_replay_free(recovery->streams);
     catalog_free(recovery->catalog);
     reclaim_free(recovery->reclaim);
 }

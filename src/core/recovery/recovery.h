@@ -69,6 +69,7 @@ struct recovered_queue {
 };
 
 struct transaction_undo;
+struct stream_replay;
 
 /* Owner: who recovers. Thread: one. Freed by: recovery_free. */
 struct recovery {
@@ -78,6 +79,7 @@ struct recovery {
     struct recovered_queue **queues; /* hash table by incarnation */
     size_t queue_count;
     size_t queue_capacity;         /* power of two */
+    struct stream_replay *streams; /* core/stream/state.h */
     struct transaction_undo *open; /* transactions without a commit record so far */
     uint64_t last_transaction;
     uint64_t last_incarnation;

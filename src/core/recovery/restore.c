@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "core/queue/lane.h"
 #include "core/recovery/queue_model.h"
+#include "core/stream/state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -236,6 +237,8 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
     struct lane *lane;
     int rc = 0;
 
+    if (stream_of(queue))
+        return stream_replay_restore(recovery->streams, stream_of(queue), log, error);
     if (recovery_find(recovery,
                       queue->ref.incarnation | (uint64_t)classic->queue.lane_count << LANE_SHIFT))
         (void)classic_delay_lane(classic);

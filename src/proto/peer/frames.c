@@ -198,6 +198,27 @@ int peer_answer_read(struct cursor *in, struct peer_answer *out)
     return cursor_is_done(in) ? 0 : ERR_CORRUPT;
 }
 
+void peer_stream_facts_write(struct writer *w, const struct stream_facts *facts)
+{
+    writer_u64(w, facts->first_offset);
+    writer_u64(w, facts->last_offset);
+    writer_u64(w, facts->last_chunk);
+    for (size_t kind = 0; kind < TRACKED_KINDS; kind++)
+        writer_u64(w, facts->tracked[kind]);
+}
+
+struct stream_facts peer_stream_facts_read(struct str text)
+{
+    struct cursor in = cursor_of_str(text);
+    struct stream_facts facts = {.first_offset = cursor_u64(&in)};
+
+    facts.last_offset = cursor_u64(&in);
+    facts.last_chunk = cursor_u64(&in);
+    for (size_t kind = 0; kind < TRACKED_KINDS; kind++)
+        facts.tracked[kind] = cursor_u64(&in);
+    return facts;
+}
+
 /* ---- notes of replicated queues ---- */
 
 void peer_replica_write(struct writer *w, const struct replica_note *note,

@@ -7,6 +7,7 @@
 #include "cluster/replica/note.h"
 #include "core/message.h"
 #include "core/refusal.h"
+#include "core/stream/requests.h"
 
 /* All numbers are big-endian.
  *
@@ -206,6 +207,9 @@ MUST_CHECK int peer_replica_read(struct cursor *in, struct replica_note *out,
 MUST_CHECK int peer_message_read(struct cursor *in, struct peer_message *out);
 MUST_CHECK int peer_question_read(struct cursor *in, struct peer_question *out);
 MUST_CHECK int peer_answer_read(struct cursor *in, struct peer_answer *out);
+/* The `text` of an answer to FAR_STREAM; since version 4. */
+void peer_stream_facts_write(struct writer *w, const struct stream_facts *facts);
+struct stream_facts peer_stream_facts_read(struct str text);
 
 /* Is `image` one (core/message.h), in all its parts? Who delivers it relies on that. */
 bool peer_image_is_whole(struct str image, uint16_t names_len, uint8_t flags, uint32_t body_bytes);

@@ -269,6 +269,8 @@ static void fill(struct peer_request *question, const struct peer_answer *read)
         .position = question->client->base + read->tag,
     };
     question->answer.consumer = question->consumer;
+    if (question->asked.kind == FAR_STREAM)
+        question->answer.facts = peer_stream_facts_read(read->text);
     /* The answer may wait, and the link break meanwhile: that must find no consumer to cancel. */
     if (question->asked.kind == FAR_CONSUME && (read->code != 0 || read->is_gone))
         drop_consumer(question->client->links, question->consumer);

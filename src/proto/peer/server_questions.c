@@ -4,6 +4,7 @@
 #include "broker/operation_barrier.h"
 #include "broker/operation_consume.h"
 #include "broker/operation_queue.h"
+#include "broker/operation_stream.h"
 #include "proto/peer/server.h"
 
 /* More consumers over one link are none of ours. */
@@ -125,6 +126,24 @@ static void on_got(struct operation *operation, struct broker_shard *here)
                       &get->message, 0);
     message_unref(here->shard, &here->queues.descriptors, &get->message);
     server_question_done(server);
+    mem_free(asked);
+}
+
+static void on_queried(struct operation *operation, struct broker_shard *here)
+{
+    struct asked *asked = operation->context;
+    struct peer_answer out = answer_of(asked->server, asked->id);
+    uint8_t facts[sizeof(struct stream_facts)];
+    struct writer w = writer_of(facts, sizeof facts);
+
+    if (operation->refusal.code != 0) {
+        on_done(operation, here);
+        return;
+    }
+    peer_stream_facts_write(&w, &CONTAINER_OF(operation, struct stream_query, operation)->facts);
+    out.text = writer_text(&w);
+    send_answer(asked->server, &out);
+    server_question_done(asked->server);
     mem_free(asked);
 }
 
@@ -257,6 +276,15 @@ static void get(struct peer_server *server, struct vhost *vhost,
     get_start(server->links->here, &get);
 }
 
+static void query_stream(struct peer_server *server, struct vhost *vhost,
+                         const struct peer_question *question)
+{
+    struct stream_query query = {.vhost = vhost, .stream = question->queue, .name = question->tag};
+
+    query.operation = operation_for(server, question, on_queried);
+    stream_query_start(server->links->here, &query);
+}
+
 static void look_for_requester(struct peer_server *server, struct vhost *vhost,
                                const struct peer_question *question)
 {
@@ -291,6 +319,7 @@ static enum link_progress ask_queue(struct peer_server *server, struct vhost *vh
         [FAR_DELETE] = delete_queue,
         [FAR_GET] = get,
         [FAR_REPLY_ADDRESS] = look_for_requester,
+        [FAR_STREAM] = query_stream,
     };
 
     if (question->kind == FAR_CONSUME)

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the copier's passes: which committed chunks go to which files. Afterwards they leave memory. */
+#include "base/mem.h"
+#include "core/stream/internal.h"
+
+/* So long chunks wait for more: a pass costs by its files, hardly by its bytes. */
+#define GATHER_MS 5000U
+/* When a segment is full they wait only so long, since retention waits for them. */
+#define FULL_SEGMENT_MS 100U
+#define RETRY_MS 1000U
+
+/* A segment as it will be after the pass. */
+struct planned_segment {
+    struct queue_ref stream;
+    struct tape_segment segment;
+};
+
+/* It has a reference to each of its chunks, so a stream may end while the copier reads them. */
+struct copy_pass {
+    struct archive_pass job;
+    struct ring segments; /* of struct planned_segment: one for each append */
+};
+
+/* ---- when ---- */
+
+void copying_note(struct stream_queue *stream)
+{
+    struct stream_host *host = stream_host_of(stream);
+    struct shard *shard = host->queues->shard;
+    uint64_t bytes = stream->tape.committed.position - stream->tape.stored.position;
+    bool fills_segment = bytes >= stream->queue.settings.effective.stream.segment_bytes;
+    uint64_t due_ms = shard->now_ms + (fills_segment ? FULL_SEGMENT_MS : GATHER_MS);
+
+    if (bytes == 0)
+        return;
+    if (!host->must_retry && (list_is_empty(&host->unstored) || due_ms < host->pass_timer.due_ms))
+        timer_start(&shard->timers, &host->pass_timer, due_ms);
+    if (!list_is_linked(&stream->unstored))
+        list_push_back(&host->unstored, &stream->unstored);
+}
+
+bool copying_is_due(const struct stream_host *host)
+{
+    return !list_is_empty(&host->unstored) && !host->pass && !host->must_retry &&
+           (host->totals.unstored_bytes >= host->pass_bytes ||
+            !timer_is_running(&host->pass_timer));
+}
+
+/* ---- what ---- */
+
+static bool is_full(const struct stream_queue *stream, const struct tape_segment *segment)
+{
+    return segment->end.position - segment->start >=
+           MIN(stream->queue.settings.effective.stream.segment_bytes,
+               archive_head_covers(segment->head_bytes));
+}
+
+/* An empty one that will begin with `chunk`. */
+static struct tape_segment new_segment(const struct stream_queue *stream, uint64_t number,
+                                       const struct fresh_chunk *chunk)
+{
+    uint64_t start = chunk->end.position - chunk->bytes;
+
+    return (struct tape_segment){
+        .number = number,
+        .start = start,
+        .first_offset = fresh_chunk_first_offset(chunk),
+        .head_bytes = archive_head_bytes(stream->queue.settings.effective.stream.segment_bytes),
+        .end.position = start};
+}
+
+/* Fill `segment` with the fresh chunks from `first` on. Returns how many it took: at least one. */
+static uint32_t plan_segment(struct copy_pass *pass, const struct stream_queue *stream,
+                             struct tape_segment segment, uint32_t first)
+{
+    const struct tape *tape = &stream->tape;
+    struct archive_append append = {.file = tape_file(tape, &segment)};
+
+    do {
+        struct fresh_chunk *chunk = tape_fresh(tape, first + append.count++);
+        chunk->refs++;
+        *RING_PUSH(&pass->job.chunks, struct str) = str_of(chunk->data, chunk->bytes);
+        segment.end = chunk->end;
+    } while (first + append.count < tape->committed_count && !is_full(stream, &segment));
+    *RING_PUSH(&pass->job.appends, struct archive_append) = append;
+    *RING_PUSH(&pass->segments, struct planned_segment) =
+        (struct planned_segment){stream->queue.ref, segment};
+    return append.count;
+}
+
+static void plan_stream(struct copy_pass *pass, struct stream_queue *stream)
+{
+    const struct tape *tape = &stream->tape;
+    const struct tape_segment *last =
+        tape->segments.count > 0 ? tape_segment(tape, tape->segments.count - 1) : NULL;
+    uint64_t number = tape_files(tape).end;
+    uint32_t taken = 0;
+
+    if (tape->committed_count > 0 && last && !is_full(stream, last))
+        taken = plan_segment(pass, stream, *last, 0);
+    while (taken < tape->committed_count)
+        taken += plan_segment(pass, stream, new_segment(stream, number++, tape_fresh(tape, taken)),
+                              taken);
+    stream->planned_number = MAX(stream->planned_number, number);
+}
+
+void copying_begin(struct stream_host *host)
+{
+    struct list *link;
+
+    host->pass = mem_alloc_zero(sizeof *host->pass);
+    while ((link = list_pop_front(&host->unstored)))
+        plan_stream(host->pass, CONTAINER_OF(link, struct stream_queue, unstored));
+    timer_stop(&host->queues->shard->timers, &host->pass_timer);
+    stream_host_submit(host, &host->pass->job.job, ARCHIVE_PASS);
+}
+
+/* ---- afterwards ---- */
+
+static void store(struct stream_queue *stream, const struct tape_segment *segment)
+{
+    uint32_t before = stream->tape.records.count;
+
+    if (segment->number < stream->tape.first_number)
+        return; /* the stream was reset meanwhile */
+    tape_store(&stream->tape, segment);
+    log_settled(stream->tape.stage->stream, before - stream->tape.records.count);
+    queue_mark_dirty(&stream->queue); /* it may be too long now */
+}
+
+void copying_end(struct stream_host *host)
+{
+    struct shard *shard = host->queues->shard;
+    struct copy_pass *pass = host->pass;
+
+    host->must_retry = pass->job.job.rc != 0;
+    if (host->must_retry)
+        timer_start(&shard->timers, &host->pass_timer, shard->now_ms + RETRY_MS);
+    for (uint32_t i = 0; i < pass->segments.count; i++) {
+        const struct planned_segment *planned = RING_AT(&pass->segments, struct planned_segment, i);
+        struct stream_queue *stream = stream_host_find(host, planned->stream);
+        if (stream && host->must_retry)
+            copying_note(stream);
+        else if (stream)
+            store(stream, &planned->segment);
+    }
+    host->pass = NULL;
+    copying_free(pass);
+}
+
+void copying_free(struct copy_pass *pass)
+{
+    for (uint32_t i = 0; i < pass->job.chunks.count; i++) {
+        uintptr_t data = (uintptr_t)RING_AT(&pass->job.chunks, struct str, i)->data;
+        fresh_chunk_unref((struct fresh_chunk *)(data - offsetof(struct fresh_chunk, data)));
+    }
+    mem_free(pass->job.chunks.items);
+    mem_free(pass->job.appends.items);
+    mem_free(pass->segments.items);
+    mem_free(pass);
+}

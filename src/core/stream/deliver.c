@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A reader gets the committed chunks that it wants: whole, or record by record as messages. */
+#include "base/mem.h"
+#include "core/amqp10/convert.h"
+#include "core/stream/internal.h"
+
+/* Of the tape, for one reader in one dispatch. Then others get their turn. */
+#define DISPATCH_BYTES (1024U * 1024U)
+
+struct found_chunk {
+    const uint8_t *data;
+    struct chunk_header header;
+};
+
+bool reader_is_ready(struct stream_reader *reader)
+{
+    if (LIKELY(consumer_is_ready(reader->consumer)))
+        return true;
+    consumer_block(reader->consumer);
+    return false;
+}
+
+void reader_deliver(struct stream_reader *reader, struct message *message, uint64_t position)
+{
+    struct consumer *consumer = reader->consumer;
+    struct queue_host *host = consumer->queue->host;
+
+    if (consumer->window != CONSUMER_NO_WINDOW)
+        consumer->window--;
+    consumer->unacked++;
+    consumer->events->deliver(consumer, message, position);
+    message_unref(host->shard, &host->descriptors, message);
+}
+
+/* ---- which chunks ---- */
+
+static bool wants(const struct stream_reader *reader, const struct found_chunk *chunk)
+{
+    const struct chunk_header *header = &chunk->header;
+
+    if (header->type != CHUNK_ENTRIES || header->offset + header->records <= reader->from_offset ||
+        header->time_ms < reader->from_ms)
+        return false;
+    for (uint32_t i = 0; i < reader->filter_count; i++)
+        if (chunk_filter_may_have(chunk_filter(chunk->data, header), reader->filters[i]))
+            return true;
+    return reader->filter_count == 0;
+}
+
+/* Move the cursor to the next chunk before `limit` that the reader wants. */
+static enum tape_answer find_chunk(struct stream_reader *reader, uint64_t limit,
+                                   struct found_chunk *out)
+{
+    enum tape_answer answer;
+
+    while ((answer = tape_cursor_peek(&reader->cursor, limit, &out->data)) == TAPE_CHUNK) {
+        out->header = chunk_header_read(out->data);
+        if (wants(reader, out))
+            break;
+        reader->cursor.position += chunk_bytes(&out->header);
+    }
+    return answer;
+}
+
+/* ---- as chunks ---- */
+
+/* `chunk` fits, and is followed by those that fit, too. Returns what the search for one more has found. */
+static enum tape_answer write_chunks(struct stream_reader *reader, struct writer *w,
+                                     struct found_chunk *chunk)
+{
+    struct stream_queue *stream = reader->cursor.stream;
+    uint64_t limit =
+        MIN(stream->tape.committed.position, reader->cursor.position + STREAM_DELIVERY_BYTES);
+    enum tape_answer answer;
+
+    writer_u64(w, stream->tape.committed.last_chunk);
+    do {
+        chunk_write_for_client(w, chunk->data, &chunk->header);
+        stream->queue.stats.delivered_ack += chunk->header.records;
+        reader->cursor.position += chunk_bytes(&chunk->header);
+        answer = find_chunk(reader, limit, chunk);
+    } while (answer == TAPE_CHUNK && chunk_bytes(&chunk->header) <= (size_t)(w->end - w->pos));
+    return answer;
+}
+
+static enum tape_answer deliver_chunks(struct stream_reader *reader, struct found_chunk *chunk)
+{
+    const struct stream_queue *stream = reader->cursor.stream;
+    struct queue_host *host = stream->queue.host;
+    uint64_t ahead = MIN(stream->tape.committed.position - reader->cursor.position,
+                         (uint64_t)STREAM_DELIVERY_BYTES);
+    uint64_t offset = chunk->header.offset;
+    struct message message;
+    struct writer w = image_open(
+        host->shard, sizeof(uint64_t) + MAX(chunk_bytes(&chunk->header), (size_t)ahead), &message);
+    enum tape_answer answer = write_chunks(reader, &w, chunk);
+
+    image_close(host->shard, &host->descriptors, &w, &message);
+    reader_deliver(reader, &message, offset);
+    return answer == TAPE_UNREADABLE ? answer : TAPE_CHUNK;
+}
+
+/* ---- as messages ---- */
+
+/* A compressed batch, or bytes that are no AMQP 1.0 sections, become the body as they are. */
+static struct message message_of_bytes(const struct queue *queue, const struct chunk_entry *entry,
+                                       struct writer *headers)
+{
+    static const char *const encodings[8] = {NULL, "gzip", "snappy", "lz4", "zstd"};
+    struct content_props props = {.flags = CONTENT_HAS_HEADERS};
+    uint8_t properties[128];
+    struct writer w = writer_of(properties, sizeof properties);
+
+    if (entry->is_batch)
+        table_put_i32(headers, STR("x-stream-batch-size"), entry->records);
+    if (encodings[entry->compression]) {
+        props.flags |= CONTENT_HAS_CONTENT_ENCODING;
+        props.content_encoding = str_from_c(encodings[entry->compression]);
+    }
+    props.headers = writer_text(headers);
+    content_props_write(&w, &props);
+    return image_new(queue->host->shard, &queue->host->descriptors,
+                     &(struct message_draft){STR(""), queue->name, writer_text(&w), entry->bytes});
+}
+
+static void deliver_entry(struct stream_reader *reader, const struct chunk_entry *entry,
+                          uint64_t offset)
+{
+    struct queue *queue = reader->consumer->queue;
+    struct amqp10_incoming incoming = {.exchange = STR(""), .routing_key = queue->name};
+    uint8_t table[64];
+    struct writer headers = writer_of(table, sizeof table);
+    struct message message;
+
+    table_put_i64(&headers, STR("x-stream-offset"), (int64_t)offset);
+    incoming.more_headers = writer_text(&headers);
+    if (entry->is_batch || amqp10_message_from_stored(queue->host->shard, &queue->host->descriptors,
+                                                      entry->bytes, &incoming, &message) != 0)
+        message = message_of_bytes(queue, entry, &headers);
+    queue->stats.delivered_ack += entry->records;
+    reader_deliver(reader, &message, offset);
+}
+
+/* The next record of a plain batch. If its publisher has miscounted, all that is left. */
+static struct chunk_entry unpack(struct stream_reader *reader, struct chunk_entry batch)
+{
+    struct str rest = str_of(batch.bytes.data + reader->within.batch_at,
+                             batch.bytes.len - reader->within.batch_at);
+    struct cursor in = cursor_of_str(rest);
+    struct str record = cursor_longstr(&in);
+
+    if (in.failed)
+        return (struct chunk_entry){.is_batch = true,
+                                    .records = (uint16_t)(batch.records - reader->within.records),
+                                    .bytes = rest};
+    reader->within.batch_at += (uint32_t)(rest.len - cursor_left(&in));
+    return (struct chunk_entry){.records = 1, .bytes = record};
+}
+
+static void take_record(struct stream_reader *reader, struct str entries)
+{
+    struct cursor in =
+        cursor_of(entries.data + reader->within.entry_at, entries.len - reader->within.entry_at);
+    struct chunk_entry entry = chunk_entry_read(&in);
+    struct chunk_entry part =
+        entry.is_batch && entry.compression == 0 && !in.failed ? unpack(reader, entry) : entry;
+    uint64_t offset = reader->within.offset;
+
+    reader->within.offset += part.records;
+    reader->within.records += part.records;
+    if (reader->within.records >= entry.records) {
+        reader->within.entry_at = (uint32_t)(entries.len - (in.failed ? 0 : cursor_left(&in)));
+        reader->within.batch_at = reader->within.records = 0;
+    }
+    if (reader->within.offset > reader->from_offset && !in.failed)
+        deliver_entry(reader, &part, offset);
+}
+
+static void deliver_records(struct stream_reader *reader, const struct found_chunk *chunk)
+{
+    struct str entries = chunk_entries(chunk->data, &chunk->header);
+
+    if (reader->within.position != reader->cursor.position) {
+        memset(&reader->within, 0, sizeof reader->within);
+        reader->within.position = reader->cursor.position;
+        reader->within.offset = chunk->header.offset;
+    }
+    while (reader->within.entry_at < entries.len && consumer_is_ready(reader->consumer))
+        take_record(reader, entries);
+    if (reader->within.entry_at == entries.len)
+        reader->cursor.position += chunk_bytes(&chunk->header);
+}
+
+/* ---- a reader's turn ---- */
+
+static enum tape_answer deliver_before(struct stream_reader *reader, uint64_t limit)
+{
+    struct found_chunk chunk;
+    enum tape_answer answer;
+
+    while ((answer = find_chunk(reader, limit, &chunk)) == TAPE_CHUNK && reader_is_ready(reader)) {
+        if (!reader->wants_chunks)
+            deliver_records(reader, &chunk);
+        else if (deliver_chunks(reader, &chunk) == TAPE_UNREADABLE)
+            return TAPE_UNREADABLE;
+    }
+    return answer;
+}
+
+void reader_dispatch(struct stream_reader *reader)
+{
+    struct stream_queue *stream = reader->cursor.stream;
+    uint64_t committed = stream->tape.committed.position;
+    uint64_t limit = MIN(committed, reader->cursor.position + DISPATCH_BYTES);
+
+    if (reader->group)
+        stream_group_dispatch(reader);
+    else if (deliver_before(reader, limit) == TAPE_UNREADABLE)
+        consumer_evict(reader->consumer);
+    else if (reader->cursor.position >= limit && limit < committed)
+        queue_mark_dirty(&stream->queue);
+}

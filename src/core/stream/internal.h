@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of core/stream share. */
+#ifndef TOKKI_CORE_STREAM_INTERNAL_H
+#define TOKKI_CORE_STREAM_INTERNAL_H
+
+#include "core/stream/cursor.h"
+#include "core/stream/reader.h"
+
+struct stream_group;
+
+/* What a consumer of a stream has beside its struct consumer. Freed by: stream_reader_end. */
+struct stream_reader {
+    struct consumer *consumer;
+    struct stream_group *group; /* NULL: it reads; else it only waits for its turn, ... */
+    struct list member;         /* ... on the group's list */
+    struct tape_cursor cursor;
+    uint64_t from_offset; /* it passes over earlier records ... */
+    uint64_t from_ms;     /* ... and chunks */
+    bool wants_chunks;
+    struct {
+        uint64_t position; /* of the chunk of which it has got some entries; else STREAM_NONE */
+        uint64_t offset;   /* of the next entry, ... */
+        uint32_t entry_at; /* ... which begins here; of a batch ... */
+        uint32_t batch_at; /* ... so many bytes ... */
+        uint32_t records;  /* ... and records were delivered */
+    } within;
+    uint32_t filter_count; /* 0: it wants all chunks */
+    uint64_t filters[];    /* chunk_filter_hash */
+};
+
+/* ---- host.c ---- */
+
+/* NULL: it is gone. */
+struct stream_queue *stream_host_find(const struct stream_host *host, struct queue_ref ref);
+/* Commit the tape as it is now, when the log has it. */
+void stream_host_await_log(struct stream_queue *stream);
+/* Remove these files when all that is staged now is durable. */
+void stream_host_remove(struct stream_host *host, struct archive_range files);
+void stream_host_submit(struct stream_host *host, struct archive_job *job,
+                        enum archive_job_kind kind);
+
+/* ---- copying.c ---- */
+
+/* The stream may have more committed chunks. */
+void copying_note(struct stream_queue *stream);
+bool copying_is_due(const struct stream_host *host);
+void copying_begin(struct stream_host *host);
+/* The copier has given host->pass back. */
+void copying_end(struct stream_host *host);
+void copying_free(struct copy_pass *pass);
+
+/* ---- cursor.c ---- */
+
+void tape_cursor_answered(struct stream_host *host, struct archive_job *job);
+
+/* ---- publish.c ---- */
+
+struct enqueue_result stream_enqueue(struct queue *queue, const struct message *message);
+void open_chunk_free(struct open_chunk *open);
+
+/* ---- deliver.c ---- */
+
+/* Deliver what it can take. May cancel its consumer. */
+void reader_dispatch(struct stream_reader *reader);
+/* There is something for it. False: it cannot take that now, and is woken when it can. */
+bool reader_is_ready(struct stream_reader *reader);
+/* Takes the reference of `message`. */
+void reader_deliver(struct stream_reader *reader, struct message *message, uint64_t position);
+
+/* ---- group.c ---- */
+
+void stream_group_join(struct stream_reader *reader, struct str name, uint64_t partition);
+void stream_group_leave(struct stream_reader *reader);
+void stream_group_dispatch(struct stream_reader *reader);
+void stream_groups_end(struct stream_queue *stream);
+
+#endif

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is published to a stream between two dispatches becomes one chunk. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "core/amqp10/convert.h"
+#include "core/stream/internal.h"
+#include "core/table.h"
+
+/* A chunk takes no further entry beyond this size. Two such chunks fit a delivery. */
+#define CHUNK_BYTES (STREAM_DELIVERY_BYTES / 2 - 2048U)
+#define TRAILER_BYTES 1024U
+#define NO_FILTER_VALUE 0xFFFFU
+static_assert(CHUNK_BYTES / 4 < CHUNK_ENTRIES_MAX, "even empty entries can be counted");
+
+struct open_chunk {
+    struct fresh_chunk *chunk; /* its `bytes` are the room that it has */
+    struct chunk_header header;
+    bool has_unfiltered;
+    uint8_t filter[CHUNK_FILTER_MAX];
+    uint8_t trailer[TRAILER_BYTES];
+};
+
+/* ---- the open chunk ---- */
+
+static void resize(struct open_chunk *open, size_t bytes)
+{
+    open->chunk = mem_resize(open->chunk, sizeof *open->chunk + bytes);
+    open->chunk->bytes = (uint32_t)bytes;
+}
+
+static void finish_header(const struct stream_queue *stream, struct chunk_header *header)
+{
+    const struct tape_point *end = &stream->tape.end;
+
+    header->type = header->entries > 0 ? CHUNK_ENTRIES : CHUNK_TRACKING;
+    header->term = stream->term;
+    header->time_ms = MAX(clock_wall_ms(), end->time_ms);
+    header->offset = MAX(end->offset, stream->queue.settings.effective.stream.initial_offset);
+}
+
+void stream_close_chunk(struct stream_queue *stream)
+{
+    struct open_chunk *open = stream->open;
+    struct chunk_header *header;
+    uint8_t *filter;
+
+    if (!open)
+        return;
+    header = &open->header;
+    finish_header(stream, header);
+    if (open->has_unfiltered && header->filter_bytes > 0)
+        chunk_filter_add(open->filter, header->filter_bytes, CHUNK_UNFILTERED);
+    resize(open, chunk_bytes(header));
+    filter = open->chunk->data + CHUNK_HEADER_BYTES + header->entry_bytes;
+    memcpy(filter, open->filter, header->filter_bytes);
+    memcpy(filter + header->filter_bytes, open->trailer, header->trailer_bytes);
+    chunk_seal(open->chunk->data, header, stream->tape.end.position);
+    stream->last_chunk_bytes = MIN(open->chunk->bytes, CHUNK_BYTES);
+    stream->queue.stats.published += header->records;
+    tape_append(&stream->tape, open->chunk);
+    stream->open = NULL;
+    mem_free(open);
+}
+
+void open_chunk_free(struct open_chunk *open)
+{
+    if (open)
+        fresh_chunk_unref(open->chunk);
+    mem_free(open);
+}
+
+static inline bool is_full(const struct open_chunk *open, size_t more_bytes)
+{
+    return open->header.entry_bytes + more_bytes > CHUNK_BYTES ||
+           open->header.trailer_bytes + TRACKING_ENTRY_MAX > TRAILER_BYTES;
+}
+
+/* Room for an entry of at most `bytes`, and for one name in the trailer. */
+static inline uint8_t *reserve(struct stream_queue *stream, size_t bytes)
+{
+    size_t used;
+
+    if (stream->open && is_full(stream->open, bytes))
+        stream_close_chunk(stream);
+    if (UNLIKELY(!stream->open)) {
+        stream->open = mem_alloc_zero(sizeof *stream->open);
+        stream->open->chunk =
+            fresh_chunk_new(MAX((size_t)stream->last_chunk_bytes, CHUNK_HEADER_BYTES + bytes));
+    }
+    used = CHUNK_HEADER_BYTES + stream->open->header.entry_bytes;
+    if (UNLIKELY(used + bytes > stream->open->chunk->bytes))
+        resize(stream->open, MIN(4 * (used + bytes), (size_t)CHUNK_HEADER_BYTES + CHUNK_BYTES));
+    return stream->open->chunk->data + used;
+}
+
+/* The reserved room has an entry now. `filter_value` has no data when there is none. */
+static inline void count_entry(struct stream_queue *stream, size_t bytes, uint32_t records,
+                               struct str filter_value)
+{
+    struct open_chunk *open = stream->open;
+
+    open->header.entry_bytes += (uint32_t)bytes;
+    open->header.entries++;
+    open->header.records += records;
+    if (LIKELY(!filter_value.data)) {
+        open->has_unfiltered = true;
+        return;
+    }
+    if (open->header.filter_bytes == 0)
+        open->header.filter_bytes = (uint8_t)stream->queue.settings.effective.stream.filter_bytes;
+    chunk_filter_add(open->filter, open->header.filter_bytes, chunk_filter_hash(filter_value));
+}
+
+/* After reserve. It holds at once: the next batch may repeat this one. */
+static void track(struct stream_queue *stream, const struct tracked *tracked)
+{
+    struct open_chunk *open = stream->open;
+    struct writer w = writer_of(open->trailer + open->header.trailer_bytes, TRACKING_ENTRY_MAX);
+
+    tracked_write(&w, tracked);
+    open->header.trailer_bytes += (uint32_t)writer_len(&w);
+    tracking_apply(&stream->tape.tracking, writer_text(&w));
+}
+
+/* ---- batches (requests.h) ---- */
+
+struct batch_entry {
+    uint64_t id;
+    struct str filter_value;
+    struct str bytes;
+    uint32_t records;
+};
+
+/* False at the end, and when in->failed. */
+static inline bool next_entry(struct cursor *in, bool is_filtered, struct batch_entry *out)
+{
+    const uint8_t *start;
+    uint16_t length;
+
+    if (cursor_left(in) == 0)
+        return false;
+    out->id = cursor_u64(in);
+    length = is_filtered ? cursor_u16(in) : NO_FILTER_VALUE;
+    out->filter_value = length == NO_FILTER_VALUE ? (struct str){0} : cursor_str(in, length);
+    start = in->pos;
+    out->records = chunk_entry_read(in).records;
+    out->bytes = str_of(start, (size_t)(in->pos - start));
+    return !in->failed;
+}
+
+static bool is_batch(struct str body, bool is_filtered)
+{
+    struct cursor in = cursor_of_str(body);
+    struct batch_entry entry;
+
+    while (next_entry(&in, is_filtered, &entry))
+        ;
+    return !in.failed;
+}
+
+/* A publisher's last id goes into the same chunk as its entry: a crash keeps both or neither. */
+static HOT void add_batch(struct stream_queue *stream, struct str name, struct str body,
+                          bool is_filtered)
+{
+    const struct tracked *known = tracking_find(&stream->tape.tracking, TRACKED_SEQUENCE, name);
+    struct tracked last = {
+        .kind = TRACKED_SEQUENCE, .name = name, .value = known ? known->value : 0};
+    bool has_last = known != NULL;
+    bool must_track = false;
+    struct cursor in = cursor_of_str(body);
+    struct batch_entry entry;
+
+    while (next_entry(&in, is_filtered, &entry)) {
+        if (has_last && entry.id <= last.value)
+            continue;
+        if (must_track && is_full(stream->open, entry.bytes.len))
+            track(stream, &last);
+        memcpy(reserve(stream, entry.bytes.len), entry.bytes.data, entry.bytes.len);
+        count_entry(stream, entry.bytes.len, entry.records, entry.filter_value);
+        last.value = entry.id;
+        has_last = must_track = name.len > 0;
+    }
+    if (must_track)
+        track(stream, &last);
+}
+
+static bool store_offset(struct stream_queue *stream, struct str name, struct str body)
+{
+    if (body.len != sizeof(uint64_t) || name.len == 0)
+        return false;
+    (void)reserve(stream, 0);
+    track(stream,
+          &(struct tracked){.kind = TRACKED_OFFSET, .name = name, .value = load_u64(body.data)});
+    return true;
+}
+
+static bool obey(struct stream_queue *stream, struct str request, struct str name, struct str body)
+{
+    bool is_filtered = str_equals(request, STR(STREAM_BATCH_FILTERED));
+
+    if (str_equals(request, STR(STREAM_OFFSET)))
+        return store_offset(stream, name, body);
+    if ((!is_filtered && !str_equals(request, STR(STREAM_BATCH))) || !is_batch(body, is_filtered))
+        return false;
+    add_batch(stream, name, body, is_filtered);
+    return true;
+}
+
+static bool take_request(struct stream_queue *stream, const struct message *message)
+{
+    struct str body = STR("");
+    uint8_t *joined = NULL;
+    bool is_taken;
+
+    if (body_next(&(struct body_reader){.message = message}, &body) &&
+        body.len < message->body_bytes) {
+        joined = mem_alloc(message->body_bytes);
+        body = body_copy(message, joined);
+    }
+    is_taken = obey(stream, message_exchange(message), message_routing_key(message), body);
+    mem_free(joined);
+    return is_taken;
+}
+
+/* ---- messages ---- */
+
+static struct str filter_value_of(const struct message *message)
+{
+    struct content_props props;
+    struct str value;
+
+    if (content_props_parse(message_properties(message), &props) == 0 &&
+        table_find_longstr(props.headers, STR("x-stream-filter-value"), &value))
+        return value;
+    return (struct str){0};
+}
+
+static void add_message(struct stream_queue *stream, const struct message *message)
+{
+    size_t most = amqp10_sections_max(message);
+    uint8_t *entry = reserve(stream, 4 + most);
+    struct writer w = writer_of(entry + 4, most);
+
+    amqp10_write_sections(&w, message, AMQP10_TO_STORE);
+    BUG_ON(w.failed, "sections outgrew %zu bytes", most);
+    store_u32(entry, (uint32_t)writer_len(&w));
+    count_entry(stream, 4 + writer_len(&w), 1, filter_value_of(message));
+}
+
+/* The transaction's commit record, for which the client waits, must stand behind the chunk. */
+static COLD void join_transaction(struct stream_queue *stream)
+{
+    stream_close_chunk(stream);
+    stream->tape.stage->in_transaction = true;
+    (void)stage_all(stream->tape.stage);
+}
+
+struct enqueue_result stream_enqueue(struct queue *queue, const struct message *message)
+{
+    struct stream_queue *stream = stream_of(queue);
+    bool is_taken = true;
+
+    if (str_starts_with(message_exchange(message), STR(STREAM_REQUEST_PREFIX)))
+        is_taken = take_request(stream, message);
+    else
+        add_message(stream, message);
+    message_unref(queue->host->shard, &queue->host->descriptors, message);
+    if (!is_taken)
+        return (struct enqueue_result){.is_refused = true};
+    if (UNLIKELY(stream->tape.stage->transaction != 0))
+        join_transaction(stream);
+    stream->needs_round = true;
+    queue_mark_dirty(queue);
+    return (struct enqueue_result){.lsn = stream->round + 1};
+}

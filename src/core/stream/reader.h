@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The arguments of a stream's consumer say where it begins and what it wants. */
+#ifndef TOKKI_CORE_STREAM_READER_H
+#define TOKKI_CORE_STREAM_READER_H
+
+#include "core/queue/consumer.h"
+#include "core/table.h"
+
+/* Of x-stream-filter: each chunk is tested for all values. */
+#define STREAM_FILTER_VALUES_MAX 1024U
+
+/* Is this a value of x-stream-offset / of x-stream-filter? */
+bool stream_offset_is_valid(const struct table_value *value);
+bool stream_filter_is_valid(const struct table_value *value);
+
+/* Right after consumer_add. Arguments that are not valid have no effect. */
+void stream_reader_begin(struct consumer *consumer, struct str arguments);
+/* The consumer leaves its stream. */
+void stream_reader_end(struct consumer *consumer);
+
+#endif

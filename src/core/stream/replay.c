@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* At a start each stream gets its records again: those of the checkpoint, then those of the log. */
+#include "base/err.h"
+#include "base/mem.h"
+#include "core/stream/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct kept_record {
+    uint64_t incarnation;
+    uint64_t id;        /* of the record; of a reference: of the record that it names */
+    struct str payload; /* heap; of a reference, later, that of the named record */
+    uint32_t order;
+    bool is_state;
+};
+
+struct stream_replay {
+    struct ring records; /* of struct kept_record; nothing is popped, so it is an array */
+    bool is_sorted;
+};
+
+/* One stream, while it is restored. */
+struct restoring {
+    struct stream_queue *stream;
+    struct tape *tape;
+    struct log *log;
+    struct log_error *error;
+    struct fresh_chunk *chunk; /* of which so many ... */
+    uint32_t pieces;           /* ... pieces ... */
+    uint64_t bytes;            /* ... and bytes have come */
+};
+
+/* ---- keeping ---- */
+
+int stream_replay_add(struct stream_replay **replay, uint64_t id, struct str payload)
+{
+    struct tape_change change;
+    struct kept_record *record;
+
+    if (tape_change_read(payload, &change) != 0)
+        return ERR_CORRUPT;
+    if (!*replay)
+        *replay = mem_alloc_zero(sizeof **replay);
+    record = RING_PUSH(&(*replay)->records, struct kept_record);
+    *record = (struct kept_record){.incarnation = change.incarnation,
+                                   .id = change.kind == CHANGE_REFERENCE ? change.numbers[0] : id,
+                                   .payload = str_dup(payload),
+                                   .order = (*replay)->records.count,
+                                   .is_state = id == 0};
+    return 0;
+}
+
+static struct kept_record *record_at(const struct stream_replay *replay, uint32_t i)
+{
+    return RING_AT(&replay->records, struct kept_record, i);
+}
+
+void stream_replay_free(struct stream_replay *replay)
+{
+    if (!replay)
+        return;
+    for (uint32_t i = 0; i < replay->records.count; i++)
+        str_free(record_at(replay, i)->payload);
+    mem_free(replay->records.items);
+    mem_free(replay);
+}
+
+static int by_id(const void *left, const void *right)
+{
+    const struct kept_record *a = left;
+    const struct kept_record *b = right;
+
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+static int by_stream(const void *left, const void *right)
+{
+    const struct kept_record *a = left;
+    const struct kept_record *b = right;
+
+    if (a->incarnation != b->incarnation)
+        return a->incarnation > b->incarnation ? 1 : -1;
+    return (a->order > b->order) - (a->order < b->order);
+}
+
+/* A reference that cannot be read stays one, and its stream complains. */
+static void resolve(struct kept_record *record, struct log *log)
+{
+    struct record_header header;
+    struct log_error error;
+    const uint8_t *payload;
+
+    if (log_read(log, record->id, &header, &payload, &error) != 0 || header.kind != RECORD_STREAM)
+        return;
+    str_free(record->payload);
+    record->payload = str_dup(str_of(payload, header.bytes));
+}
+
+/* References are read in the order of the log, for all streams at once: else each would read most of it. */
+static void sort(struct stream_replay *replay, struct log *log)
+{
+    qsort(record_at(replay, 0), replay->records.count, sizeof(struct kept_record), by_id);
+    for (uint32_t i = 0; i < replay->records.count; i++)
+        if (record_at(replay, i)->is_state && record_at(replay, i)->id != 0)
+            resolve(record_at(replay, i), log);
+    qsort(record_at(replay, 0), replay->records.count, sizeof(struct kept_record), by_stream);
+    replay->is_sorted = true;
+}
+
+static uint32_t find_first(const struct stream_replay *replay, uint64_t incarnation)
+{
+    uint32_t low = 0;
+
+    for (uint32_t high = replay->records.count; low < high;) {
+        uint32_t middle = low + (high - low) / 2;
+        if (record_at(replay, middle)->incarnation < incarnation)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* ---- chunks ---- */
+
+/* A crash has left only its first pieces. It was never confirmed. */
+static void drop_unfinished(struct restoring *r)
+{
+    if (r->chunk)
+        fresh_chunk_unref(r->chunk);
+    r->tape->records.count -= r->pieces;
+    r->chunk = NULL;
+    r->pieces = 0;
+    r->bytes = 0;
+}
+
+/* Chunks that --recover has dropped keep their room, so that those behind them keep their positions. */
+static bool fill_up_to(struct tape *tape, uint64_t position)
+{
+    uint64_t bytes = position - tape->end.position;
+    struct fresh_chunk *chunk;
+
+    if (bytes < CHUNK_HEADER_BYTES || bytes > CHUNK_BYTES_MAX)
+        return bytes == 0;
+    chunk = fresh_chunk_new(bytes);
+    chunk_write_lost(chunk->data, bytes, tape->end.position);
+    *RING_PUSH(&tape->records, struct tape_record) =
+        (struct tape_record){0, tape->end.position, bytes};
+    tape_append(tape, chunk);
+    return true;
+}
+
+static void begin_chunk(struct restoring *r, uint64_t position, uint64_t bytes)
+{
+    drop_unfinished(r);
+    if (bytes <= CHUNK_BYTES_MAX && fill_up_to(r->tape, position))
+        r->chunk = fresh_chunk_new(bytes);
+}
+
+static bool end_chunk(struct restoring *r)
+{
+    struct str bytes = str_of(r->chunk->data, r->chunk->bytes);
+
+    if (chunk_claimed_bytes(bytes) != bytes.len || !chunk_is_whole(bytes, r->tape->end.position))
+        return false;
+    tape_append(r->tape, r->chunk);
+    r->chunk = NULL;
+    r->pieces = 0;
+    return true;
+}
+
+static bool add_piece(struct restoring *r, const struct tape_change *piece, uint64_t id)
+{
+    uint64_t position = piece->numbers[0];
+    uint64_t at = piece->numbers[2];
+
+    if (at == 0)
+        begin_chunk(r, position, piece->numbers[1]);
+    if (!r->chunk || at != r->bytes || piece->bytes.len > r->chunk->bytes - at)
+        return false;
+    memcpy(r->chunk->data + at, piece->bytes.data, piece->bytes.len);
+    *RING_PUSH(&r->tape->records, struct tape_record) =
+        (struct tape_record){id, position, piece->bytes.len};
+    r->pieces++;
+    r->bytes += piece->bytes.len;
+    return r->bytes < r->chunk->bytes || end_chunk(r);
+}
+
+/* ---- other changes ---- */
+
+/* Does it go on where the files end? If not, its chunks stay fresh, and are copied again. */
+static bool store(struct tape *tape, struct tape_segment segment)
+{
+    uint64_t next = tape_files(tape).end;
+    bool is_last = tape->segments.count > 0 && segment.number == next - 1;
+    uint64_t start =
+        is_last ? tape_segment(tape, tape->segments.count - 1)->start : tape->stored.position;
+
+    if ((!is_last && segment.number != next) || segment.start != start ||
+        segment.end.position <= tape->stored.position)
+        return false;
+    tape_store(tape, &segment);
+    return true;
+}
+
+/* False: it does not fit the tape. */
+static bool apply(struct restoring *r, const struct tape_change *change, uint64_t id)
+{
+    const uint64_t *n = change->numbers;
+
+    if (change->kind != CHANGE_PIECE)
+        drop_unfinished(r);
+    switch (change->kind) {
+    case CHANGE_PIECE:
+        return add_piece(r, change, id);
+    case CHANGE_REFERENCE:
+        return id == 0 && fill_up_to(r->tape, n[1] + n[2]);
+    case CHANGE_STORED:
+        return store(r->tape, tape_segment_of(change));
+    case CHANGE_TRIMMED:
+        tape_trim(r->tape, n[0]);
+        return true;
+    case CHANGE_CUT:
+        tape_cut(r->tape, n[0]);
+        return true;
+    case CHANGE_RESET:
+        tape_reset(r->tape, n[0], n[1]);
+        return true;
+    case CHANGE_TRACKING:
+        tape_inherit(r->tape, change->bytes);
+        return true;
+    case CHANGE_NAMED:
+        r->stream->queue.copy_id = n[0];
+        return true;
+    case CHANGE_TERM:
+        *RING_PUSH(&r->tape->terms, struct tape_term) = (struct tape_term){n[0], n[1]};
+        return true;
+    case CHANGE_KINDS:
+        break;
+    }
+    return false;
+}
+
+/* ---- one stream ---- */
+
+static int complain(struct restoring *r, const struct kept_record *record, const char *what)
+{
+    const struct queue *queue = &r->stream->queue;
+
+    log_locate(r->log, record->id, r->error);
+    snprintf(r->error->reason, sizeof r->error->reason,
+             "stream '%.*s' in vhost '%.*s': %s near offset %llu", STR_ARG(queue->name),
+             STR_ARG(queue->vhost), what, (unsigned long long)r->tape->end.offset);
+    if (!log_recovers(r->log))
+        return ERR_CORRUPT;
+    log_report(r->log, r->error);
+    return 0;
+}
+
+static int take(struct restoring *r, const struct kept_record *record)
+{
+    struct tape_change change;
+    int rc = 0;
+
+    if (tape_change_read(record->payload, &change) != 0)
+        return complain(r, record, "a record is malformed");
+    if (!record->is_state && change.sequence <= r->tape->sequence)
+        return 0; /* the checkpoint has it */
+    if (!record->is_state && change.sequence != r->tape->sequence + 1)
+        rc = complain(r, record, "records are missing");
+    r->tape->sequence = MAX(r->tape->sequence, change.sequence);
+    if (rc == 0 && !apply(r, &change, record->id))
+        rc = complain(r, record, "a record is damaged");
+    return rc;
+}
+
+int stream_replay_restore(struct stream_replay *replay, struct stream_queue *stream,
+                          struct log *log, struct log_error *error)
+{
+    struct restoring r = {.stream = stream, .tape = &stream->tape, .log = log, .error = error};
+    int rc = 0;
+
+    if (!replay)
+        return 0;
+    if (!replay->is_sorted)
+        sort(replay, log);
+    r.tape->stage = NULL;
+    for (uint32_t i = find_first(replay, r.tape->incarnation); rc == 0 && i < replay->records.count;
+         i++) {
+        struct kept_record *record = record_at(replay, i);
+        if (record->incarnation != r.tape->incarnation)
+            break;
+        rc = take(&r, record);
+        str_free(record->payload);
+        record->payload = (struct str){0};
+    }
+    drop_unfinished(&r);
+    r.tape->stage = stream->queue.host->stage;
+    stream->needs_round = true;
+    return rc;
+}

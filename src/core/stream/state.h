@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Streams in checkpoints: written, marked for the cleaner, and replayed with the log at a start. */
+#ifndef TOKKI_CORE_STREAM_STATE_H
+#define TOKKI_CORE_STREAM_STATE_H
+
+#include "core/stream/stream.h"
+
+/* Write the streams in the slots [*slot, slots), until there are about `max_items` records. True: all are written. */
+bool streams_write_state(struct log_gather *gather, const struct queue_host *host, uint32_t *slot,
+                         uint32_t slots, uint64_t max_items);
+/* The log_mark_fn of RECORD_STREAM_STATE. */
+int streams_mark_state(struct log_marker *marker, struct str payload);
+
+/* The records of all streams, kept until the catalog says which streams exist. NULL: there are none. */
+struct stream_replay;
+
+/* A RECORD_STREAM, or with `id` 0 a RECORD_STREAM_STATE. ERR_CORRUPT: it is malformed. */
+MUST_CHECK int stream_replay_add(struct stream_replay **replay, uint64_t id, struct str payload);
+/* After log_replay: give a new stream what it had. Reads its fresh chunks from the log, and opens none of its files.
+ * ERR_CORRUPT: records are damaged or missing; with --recover they are reported and left out. */
+MUST_CHECK int stream_replay_restore(struct stream_replay *replay, struct stream_queue *stream,
+                                     struct log *log, struct log_error *error);
+void stream_replay_free(struct stream_replay *replay);
+
+#endif

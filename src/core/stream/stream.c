@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The life of a stream: commits, retention, and its queue_ops. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "core/image.h"
+#include "core/stream/internal.h"
+
+/* Of a stream that has no other copies. Terms of leaders are higher. */
+#define TERM_ALONE 1U
+/* The wall clock may be set, so the oldest segment's age is looked at at least so often. */
+#define AGE_LOOK_MS 3600000U
+#define DAY_S 86400U
+
+/* ---- retention ---- */
+
+bool stream_parse_age(struct str text, uint64_t *ms)
+{
+    static const char units[] = "YMDhms";
+    static const uint32_t seconds[] = {365 * DAY_S, 30 * DAY_S, DAY_S, 3600, 60, 1};
+    const char *unit =
+        text.len >= 2 ? memchr(units, text.data[text.len - 1], ARRAY_LEN(seconds)) : NULL;
+    uint64_t count = 0;
+
+    if (!unit)
+        return false;
+    for (size_t i = 0; i < text.len - 1; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9')
+            return false;
+        count = MIN(count * 10 + (uint64_t)(text.data[i] - '0'), (uint64_t)UINT32_MAX);
+    }
+    *ms = MIN(count * seconds[unit - units], (uint64_t)UINT32_MAX) * 1000;
+    return true;
+}
+
+static bool must_go(struct stream_queue *stream, const struct tape_segment *oldest)
+{
+    const struct queue_effective *effective = &stream->queue.settings.effective;
+    struct shard *shard = stream->queue.host->shard;
+    uint64_t due_ms = oldest->end.time_ms + effective->stream.max_age_ms;
+    uint64_t now_ms;
+
+    if (stream->tape.stored.position - oldest->start > effective->max_bytes)
+        return true;
+    if (effective->stream.max_age_ms == QUEUE_NO_TTL)
+        return false;
+    now_ms = clock_wall_ms();
+    if (now_ms < due_ms)
+        timer_start(&shard->timers, &stream->age_timer,
+                    shard->now_ms + MIN(due_ms - now_ms, (uint64_t)AGE_LOOK_MS));
+    return now_ms >= due_ms;
+}
+
+/* The newest segment always stays. */
+static void apply_retention(struct stream_queue *stream)
+{
+    struct tape *tape = &stream->tape;
+    struct archive_range files = tape_files(tape);
+    uint32_t count = 0;
+
+    while (count + 1 < tape->segments.count && must_go(stream, tape_segment(tape, count)))
+        count++;
+    if (count == 0)
+        return;
+    files.end = files.first + count;
+    tape_trim(tape, files.end);
+    stream_host_remove(stream_host_of(stream), files);
+}
+
+static void on_age_timer(struct timer *timer)
+{
+    queue_mark_dirty(&CONTAINER_OF(timer, struct stream_queue, age_timer)->queue);
+}
+
+/* ---- commits and roles ---- */
+
+void stream_commit_to(struct stream_queue *stream, uint64_t position)
+{
+    tape_commit(&stream->tape, position);
+    copying_note(stream);
+    queue_mark_dirty(&stream->queue);
+}
+
+void stream_reset(struct stream_queue *stream, uint64_t position)
+{
+    struct archive_range files = tape_files(&stream->tape);
+
+    consumer_cancel_all(&stream->queue);
+    files.end = MAX(files.end, stream->planned_number);
+    log_settled(stream->tape.stage->stream, stream->tape.records.count);
+    tape_reset(&stream->tape, files.end, position);
+    stream_host_remove(stream_host_of(stream), files);
+}
+
+void stream_follow(struct stream_queue *stream)
+{
+    stream_close_chunk(stream);
+    stream_groups_end(stream);
+}
+
+/* ---- questions ---- */
+
+struct stream_facts stream_facts_of(const struct stream_queue *stream, struct str name)
+{
+    const struct tape *tape = &stream->tape;
+    struct stream_facts facts = {STREAM_NONE, STREAM_NONE, tape->committed.last_chunk, {0}};
+
+    if (tape_first_offset(tape) < tape->committed.offset) {
+        facts.first_offset = tape_first_offset(tape);
+        facts.last_offset = tape->committed.offset - 1;
+    }
+    for (enum tracked_kind kind = 0; kind < TRACKED_KINDS; kind++) {
+        const struct tracked *tracked = tracking_find(&tape->tracking, kind, name);
+        facts.tracked[kind] = tracked ? tracked->value : STREAM_NONE;
+    }
+    return facts;
+}
+
+struct enqueue_result stream_barrier(struct stream_queue *stream)
+{
+    struct queue_host *host = stream->queue.host;
+    const struct message_draft empty = {.exchange = STR(STREAM_BATCH), .properties = NO_PROPERTIES};
+    struct message message = image_new(host->shard, &host->descriptors, &empty);
+
+    return queue_enqueue(&stream->queue, &message);
+}
+
+/* ---- queue_ops ---- */
+
+static void stream_dispatch(struct queue *queue)
+{
+    struct stream_queue *stream = stream_of(queue);
+
+    if (queue->state == QUEUE_DELETING)
+        return;
+    stream_close_chunk(stream);
+    if (stream->needs_round && queue->state == QUEUE_LIVE && !queue->copy)
+        stream_host_await_log(stream);
+    stream->needs_round = false;
+    apply_retention(stream);
+    LIST_FOR_EACH_SAFE (link, &queue->consumers)
+        reader_dispatch(CONTAINER_OF(link, struct consumer, link)->reader);
+}
+
+/* A settle only makes room for the next delivery; or for the next member of a group. */
+static lsn_t stream_settle(struct queue *queue, uint64_t first, uint64_t count,
+                           enum queue_settle_how how)
+{
+    (void)first;
+    queue->stats.acked += how == QUEUE_SETTLE_ACK ? count : 0;
+    if (!list_is_empty(&stream_of(queue)->groups))
+        queue_mark_dirty(queue);
+    return 0;
+}
+
+static struct queue_counts stream_count(const struct queue *queue)
+{
+    const struct tape *tape = &stream_of(queue)->tape;
+
+    return (struct queue_counts){.ready = tape->committed.offset - tape_first_offset(tape),
+                                 .ready_bytes = tape->committed.position - tape_start(tape)};
+}
+
+static uint64_t stream_length_of(const struct queue *queue, uint8_t priority)
+{
+    return priority == 0 ? stream_count(queue).ready : 0;
+}
+
+static struct queue *stream_make(struct queue_host *host, uint64_t incarnation,
+                                 const struct queue_settings *settings)
+{
+    struct stream_queue *stream = mem_alloc_zero(sizeof *stream);
+
+    (void)settings;
+    tape_init(&stream->tape, incarnation, host->stage, &host->streams->totals);
+    stream->term = TERM_ALONE;
+    list_init(&stream->unstored);
+    list_init(&stream->groups);
+    timer_init(&stream->age_timer, on_age_timer);
+    return &stream->queue;
+}
+
+static void stream_clear(struct queue *queue)
+{
+    struct stream_queue *stream = stream_of(queue);
+
+    open_chunk_free(stream->open);
+    tape_fini(&stream->tape);
+    list_remove(&stream->unstored);
+    timer_stop(&queue->host->shard->timers, &stream->age_timer);
+}
+
+/* The broker refuses get and purge. */
+const struct queue_ops stream_queue_ops = {
+    .name = "stream",
+    .make = stream_make,
+    .enqueue = stream_enqueue,
+    .settle = stream_settle,
+    .dispatch = stream_dispatch,
+    .count = stream_count,
+    .length_of = stream_length_of,
+    .clear = stream_clear,
+};

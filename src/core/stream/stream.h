@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The queue type `stream`: publishers append to a tape, and each consumer reads it by itself. */
+#ifndef TOKKI_CORE_STREAM_STREAM_H
+#define TOKKI_CORE_STREAM_STREAM_H
+
+#include "core/queue/queue.h"
+#include "core/stream/host.h"
+
+struct open_chunk;
+
+/* Owner, thread and end: as of its queue. */
+struct stream_queue {
+    struct queue queue;
+    struct tape tape;
+    struct open_chunk *open;   /* what was published since the last flush; or NULL */
+    uint32_t last_chunk_bytes; /* the next one begins with as much room */
+    bool needs_round;          /* somebody waits for the next flush to commit */
+    uint64_t round;            /* the last number of queue.commits, while it has no other copies */
+    uint64_t term;             /* of new chunks */
+    uint64_t planned_number;   /* passes may have made files below this number */
+    struct list unstored;      /* on host->unstored */
+    struct timer age_timer;    /* for its oldest segment */
+    struct list groups;        /* group.c */
+};
+
+extern const struct queue_ops stream_queue_ops;
+
+/* NULL: the queue is no stream. */
+static inline struct stream_queue *stream_of(const struct queue *queue)
+{
+    return queue->ref.type == QUEUE_STREAM ? (struct stream_queue *)(uintptr_t)queue : NULL;
+}
+
+static inline struct stream_host *stream_host_of(const struct stream_queue *stream)
+{
+    return stream->queue.host->streams;
+}
+
+/* What it tracks under `name` is committed when the number that stream_barrier returns is. */
+struct stream_facts stream_facts_of(const struct stream_queue *stream, struct str name);
+/* Publishes nothing, and answers like a publish: behind all earlier ones. */
+struct enqueue_result stream_barrier(struct stream_queue *stream);
+/* "7D", "90s": RabbitMQ's notation, with Y, M, D, h, m or s. False: it is none. */
+bool stream_parse_age(struct str text, uint64_t *ms);
+
+/* ---- for who replicates it ---- */
+
+/* What was published becomes a chunk of the tape. */
+void stream_close_chunk(struct stream_queue *stream);
+/* tape_commit; readers and the copier go on. */
+void stream_commit_to(struct stream_queue *stream, uint64_t position);
+/* Drop all chunks and files, and cancel all consumers. The next chunk has `position`. */
+void stream_reset(struct stream_queue *stream, uint64_t position);
+/* It leads no more. Its readers go on, its groups end. */
+void stream_follow(struct stream_queue *stream);
+
+#endif

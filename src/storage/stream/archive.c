@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The archive's threads take jobs, do them, and put them into inboxes. */
+#include "base/err.h"
+#include "base/mem.h"
+#include "storage/stream/archive_internal.h"
+
+#include <stdio.h>
+
+static const struct {
+    const char *thread_name;
+    int (*run)(struct archive *archive, struct archive_job *job);
+} kinds[ARCHIVE_JOB_KINDS] = {
+    [ARCHIVE_PASS] = {"stream-copier", archive_do_pass},
+    [ARCHIVE_READ] = {"stream-reader", archive_do_read},
+    [ARCHIVE_REMOVAL] = {"stream-remover", archive_do_removal},
+};
+
+void archive_file_name(const struct archive_file *file, char name[DISK_NAME_MAX])
+{
+    snprintf(name, DISK_NAME_MAX, FILE_PREFIX "%016llx-%016llx", (unsigned long long)file->stream,
+             (unsigned long long)file->number);
+}
+
+static void finish(struct archive *archive, struct archive_job *job, int rc)
+{
+    struct archive_inbox *inbox = job->inbox;
+
+    job->rc = rc;
+    pthread_mutex_lock(&archive->mutex);
+    list_push_back(&inbox->jobs, &job->link);
+    atomic_store(&inbox->has_jobs, true);
+    pthread_mutex_unlock(&archive->mutex);
+    archive->settings.done(archive->settings.context, inbox->shard);
+}
+
+static bool work_once(struct archive_worker *worker)
+{
+    struct archive *archive = worker->archive;
+    struct archive_job *job;
+    struct list *link;
+
+    pthread_mutex_lock(&archive->mutex);
+    while (!(link = list_pop_front(&worker->jobs)) && worker->is_started && !archive->is_stopping)
+        pthread_cond_wait(&worker->has_work, &archive->mutex);
+    pthread_mutex_unlock(&archive->mutex);
+    if (!link)
+        return false;
+    job = CONTAINER_OF(link, struct archive_job, link);
+    finish(archive, job, archive->is_stopping ? ERR_STOPPED : kinds[job->kind].run(archive, job));
+    return true;
+}
+
+static void *work(void *worker)
+{
+    while (work_once(worker))
+        ;
+    return NULL;
+}
+
+static int start(struct archive_worker *worker, const char *name)
+{
+    int rc = -pthread_create(&worker->thread, NULL, work, worker);
+
+    worker->is_started = rc == 0;
+    if (rc == 0)
+        (void)pthread_setname_np(worker->thread, name);
+    return rc;
+}
+
+void archive_submit(struct archive *archive, struct archive_job *job)
+{
+    struct archive_worker *worker = &archive->workers[job->kind];
+    int rc = 0;
+
+    pthread_mutex_lock(&archive->mutex);
+    if (archive->settings.is_threaded && !worker->is_started)
+        rc = start(worker, kinds[job->kind].thread_name);
+    if (rc == 0)
+        list_push_back(&worker->jobs, &job->link);
+    pthread_mutex_unlock(&archive->mutex);
+    if (rc == 0)
+        pthread_cond_signal(&worker->has_work);
+    else
+        finish(archive, job, rc);
+}
+
+struct archive_job *archive_take(struct archive *archive, struct archive_inbox *inbox)
+{
+    struct list *link;
+
+    if (LIKELY(!atomic_load(&inbox->has_jobs)))
+        return NULL;
+    pthread_mutex_lock(&archive->mutex);
+    link = list_pop_front(&inbox->jobs);
+    atomic_store(&inbox->has_jobs, !list_is_empty(&inbox->jobs));
+    pthread_mutex_unlock(&archive->mutex);
+    return CONTAINER_OF(link, struct archive_job, link);
+}
+
+bool archive_step(struct archive *archive, enum archive_job_kind kind)
+{
+    return work_once(&archive->workers[kind]);
+}
+
+/* ---- life ---- */
+
+struct archive *archive_new(const struct archive_settings *settings)
+{
+    struct archive *archive = mem_alloc_zero(sizeof *archive);
+
+    archive->settings = *settings;
+    pthread_mutex_init(&archive->mutex, NULL);
+    for (size_t i = 0; i < ARCHIVE_JOB_KINDS; i++) {
+        archive->workers[i].archive = archive;
+        list_init(&archive->workers[i].jobs);
+        pthread_cond_init(&archive->workers[i].has_work, NULL);
+    }
+    return archive;
+}
+
+int archive_stop(struct archive *archive)
+{
+    pthread_mutex_lock(&archive->mutex);
+    archive->is_stopping = true;
+    pthread_mutex_unlock(&archive->mutex);
+    for (size_t i = 0; i < ARCHIVE_JOB_KINDS; i++) {
+        struct archive_worker *worker = &archive->workers[i];
+        pthread_cond_signal(&worker->has_work);
+        if (worker->is_started)
+            pthread_join(worker->thread, NULL);
+        else
+            (void)work(worker);
+        worker->is_started = false;
+    }
+    return archive->failure;
+}
+
+void archive_free(struct archive *archive)
+{
+    for (size_t i = 0; i < ARCHIVE_JOB_KINDS; i++)
+        pthread_cond_destroy(&archive->workers[i].has_work);
+    pthread_mutex_destroy(&archive->mutex);
+    mem_free(archive->buffer);
+    mem_free(archive);
+}

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The copier: one pass appends chunks to the files of many streams, and syncs them. */
+#include "base/cursor.h"
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/stream/archive_internal.h"
+
+/* Of one write: larger ones would hold up the log's. The largest index fits. */
+#define BUFFER_BYTES (1024U * 1024U)
+/* From this size on the whole blocks of an append go past the page cache. Smaller appends, and the odd ends of larger
+ * ones, go through it: the kernel completes their blocks, and writes many files at once. */
+#define DIRECT_BYTES (256U * 1024U)
+/* So few files are synced one by one, because syncfs also waits for what other programs have written. */
+#define FEW_FILES 32U
+
+/* One append, while it is written. */
+struct appending {
+    struct archive *archive;
+    const struct archive_file *file;
+    char name[DISK_NAME_MAX];
+    struct disk_file *cached;
+    const struct ring *chunks;
+    uint32_t next; /* its chunks are [next, end) ... */
+    uint32_t end;
+    struct str rest; /* ... and the rest of the one before */
+    uint64_t offset; /* in the file, of `rest` */
+};
+
+static int write_header(struct appending *to)
+{
+    uint8_t header[FILE_HEADER_BYTES];
+    struct writer w = writer_of(header, sizeof header);
+
+    writer_str(&w, STR("TOKKISTR"));
+    writer_u64(&w, to->file->stream);
+    writer_u64(&w, to->file->start);
+    writer_u64(&w, to->file->head_bytes);
+    return disk_write(to->cached, header, sizeof header, 0);
+}
+
+/* Sets `*position` to the file's new end. */
+static int write_index(struct appending *to, uint64_t *position)
+{
+    uint8_t *slots = to->archive->buffer;
+    uint32_t first = index_slots(to->file, to->file->end);
+    size_t count = 0;
+
+    *position = to->file->end;
+    for (uint32_t i = to->next; i < to->end; i++) {
+        struct str chunk = *RING_AT(to->chunks, struct str, i);
+        while (first + count < index_slots(to->file, *position + chunk.len))
+            index_write_slot(slots + count++ * SLOT_BYTES, to->file, (const uint8_t *)chunk.data,
+                             *position);
+        *position += chunk.len;
+    }
+    if (count == 0)
+        return 0;
+    return disk_write(to->cached, slots, count * SLOT_BYTES,
+                      FILE_HEADER_BYTES + (uint64_t)first * SLOT_BYTES);
+}
+
+static void fill_buffer(struct appending *to, size_t bytes)
+{
+    for (size_t used = 0, n; used < bytes; used += n) {
+        if (to->rest.len == 0)
+            to->rest = *RING_AT(to->chunks, struct str, to->next++);
+        n = MIN(to->rest.len, bytes - used);
+        memcpy(to->archive->buffer + used, to->rest.data, n);
+        to->rest = str_of(to->rest.data + n, to->rest.len - n);
+    }
+}
+
+static int write_up_to(struct appending *to, struct disk_file *file, uint64_t end)
+{
+    int rc = 0;
+
+    while (rc == 0 && to->offset < end) {
+        size_t bytes = (size_t)MIN(end - to->offset, (uint64_t)BUFFER_BYTES);
+        fill_buffer(to, bytes);
+        rc = disk_write(file, to->archive->buffer, bytes, to->offset);
+        to->offset += bytes;
+    }
+    return rc;
+}
+
+static int write_whole_blocks(struct appending *to, uint64_t end)
+{
+    struct disk_file *direct = NULL;
+    int rc = disk_reserve(to->cached, end);
+
+    if (rc == 0)
+        rc = write_up_to(to, to->cached, block_above(to->offset));
+    if (rc == 0)
+        rc = disk_open(to->archive->settings.disk, to->name, DISK_DIRECT, &direct);
+    if (rc == 0)
+        rc = write_up_to(to, direct, block_below(end));
+    disk_close(direct);
+    return rc;
+}
+
+static int write_all(struct appending *to)
+{
+    uint64_t position;
+    int rc = write_index(to, &position);
+    uint64_t end = archive_file_offset(to->file, position);
+
+    to->offset = archive_file_offset(to->file, to->file->end);
+    if (rc == 0 && to->file->start == to->file->end)
+        rc = write_header(to);
+    if (rc == 0 && end - to->offset >= DIRECT_BYTES)
+        rc = write_whole_blocks(to, end);
+    return rc == 0 ? write_up_to(to, to->cached, end) : rc;
+}
+
+/* A failed sync is never tried again: the next one could succeed, and the bytes be lost all the same. */
+static int note_sync(struct archive *archive, int rc)
+{
+    if (rc == 0)
+        return 0;
+    archive->failure = rc;
+    log_error("cannot sync the files of streams: the node stops", "error='%s'", err_text(rc));
+    archive->settings.failed(archive->settings.context, rc);
+    return rc;
+}
+
+static int append(struct appending *to, bool syncs)
+{
+    int rc;
+
+    archive_file_name(to->file, to->name);
+    rc = disk_open(to->archive->settings.disk, to->name, DISK_CREATE, &to->cached);
+    if (rc == 0)
+        rc = write_all(to);
+    if (rc != 0)
+        log_warn_rarely("cannot write a stream's file: its chunks stay in the log until this works",
+                        "file=%s error='%s'", to->name, err_text(rc));
+    else if (syncs)
+        rc = note_sync(to->archive, disk_sync(to->cached));
+    disk_close(to->cached);
+    return rc;
+}
+
+int archive_do_pass(struct archive *archive, struct archive_job *job)
+{
+    const struct archive_pass *pass = CONTAINER_OF(job, struct archive_pass, job);
+    struct disk *disk = archive->settings.disk;
+    bool syncs_each = pass->appends.count <= FEW_FILES || !disk->ops->sync_all;
+    bool has_new_files = false;
+    int rc = archive->failure;
+
+    if (!archive->buffer)
+        archive->buffer = mem_alloc_aligned(DISK_ALIGN, BUFFER_BYTES);
+    for (uint32_t i = 0, first = 0; rc == 0 && i < pass->appends.count; i++) {
+        const struct archive_append *one = RING_AT(&pass->appends, struct archive_append, i);
+        struct appending to = {.archive = archive,
+                               .file = &one->file,
+                               .chunks = &pass->chunks,
+                               .next = first,
+                               .end = first + one->count};
+        rc = archive->is_stopping ? ERR_STOPPED : append(&to, syncs_each);
+        has_new_files |= one->file.start == one->file.end;
+        first = to.end;
+    }
+    if (rc == 0 && !syncs_each)
+        return note_sync(archive, disk->ops->sync_all(disk));
+    return rc == 0 && has_new_files ? note_sync(archive, disk_sync_dir(disk)) : rc;
+}
