@@ -92,6 +92,8 @@ void copy_read(const struct sim_copy *copy, struct content *out)
     const struct lane *lane;
 
     memset(out, 0, sizeof *out);
+    if (copy->of->is_stream)
+        streams_read(copy, out);
     for (uint32_t i = 0; (lane = queue_lane(copy->queue, i)); i++) {
         (void)lane_check_sums(copy->node->sim, lane);
         read_lane(copy, lane, out);

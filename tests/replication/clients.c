@@ -89,18 +89,32 @@ static void enqueue(struct sim_copy *copy, struct fate *fate, const struct messa
         await(copy, fate, result.lsn, false);
 }
 
+static void append(struct sim_copy *copy, struct fate *fate)
+{
+    struct enqueue_result result = streams_publish(copy, fate);
+
+    say_of(copy, "appends", fate);
+    if (!result.is_refused)
+        await(copy, fate, result.lsn, false);
+}
+
 void client_publish(struct sim_copy *copy, uint32_t size)
 {
     struct sim *sim = copy->node->sim;
     struct sim_queue *of = copy->of;
     bool is_persistent = !of->has_transients || !one_in(sim, 3);
     struct fate *fate = &of->fates[++of->count];
-    struct message message = body_make(&copy->node->queues, of->count | size, is_persistent);
+    struct message message;
 
     BUG_ON(of->count == MESSAGES_MAX, "too many messages");
     *fate = (struct fate){.number = of->count | size,
                           .published_ms = sim->now_ms,
                           .is_kept = is_persistent && of->settings.durable};
+    if (of->is_stream) {
+        append(copy, fate);
+        return;
+    }
+    message = body_make(&copy->node->queues, fate->number, is_persistent);
     if (of->has_times && one_in(sim, 4))
         choose_times(sim, fate, &message);
     say_of(copy, fate->is_kept ? "takes" : "takes transient", fate);
@@ -112,9 +126,11 @@ void client_publish(struct sim_copy *copy, uint32_t size)
 static void take(struct sim_copy *copy, const struct message *message, struct delivery delivery,
                  bool no_ack)
 {
-    delivery.fate = fate_of(copy, message);
+    delivery.fate = copy->of->is_stream ? streams_check_delivery(copy, message, delivery.position)
+                                        : fate_of(copy, message);
     say_of(copy, no_ack ? "delivers and drops" : "delivers", delivery.fate);
-    check_delivery(copy, delivery.fate, message->flags & MESSAGE_REDELIVERED);
+    if (!copy->of->is_stream)
+        check_delivery(copy, delivery.fate, message->flags & MESSAGE_REDELIVERED);
     if (no_ack)
         delivery.fate->may_go = true;
     else
@@ -141,11 +157,14 @@ void client_consume(struct sim_copy *copy, uint32_t prefetch, bool no_ack)
                                                .gate = &gate,
                                                .window = CONSUMER_NO_WINDOW,
                                                .prefetch = prefetch,
-                                               .no_ack = no_ack};
+                                               .no_ack = no_ack && !copy->of->is_stream};
 
-    if (!copy->consumer && copy_leads(copy))
-        CHECK(copy->node->sim, consumer_add(copy->queue, &settings, &copy->consumer) == 0,
-              "a consumer is refused");
+    if (copy->consumer || !(copy->of->is_stream ? copy_is_in_sync(copy) : copy_leads(copy)))
+        return;
+    CHECK(copy->node->sim, consumer_add(copy->queue, &settings, &copy->consumer) == 0,
+          "a consumer is refused");
+    if (copy->of->is_stream)
+        streams_begin_reading(copy);
 }
 
 void client_cancel(struct sim_copy *copy)
@@ -160,7 +179,7 @@ void client_get(struct sim_copy *copy, bool no_ack)
     struct delivery delivery = {0};
     struct message message;
 
-    if (!queue_serves(copy->queue) ||
+    if (copy->of->is_stream || !queue_serves(copy->queue) ||
         queue_get(copy->queue, no_ack, &message, &delivery.position) != QUEUE_GOT_MESSAGE)
         return;
     take(copy, &message, delivery, no_ack);
@@ -188,7 +207,8 @@ static bool ends_message(const struct queue_effective *rules, const struct fate 
 
 static void settle(struct sim_copy *copy, struct delivery delivery, enum queue_settle_how how)
 {
-    bool ends = copy_leads(copy) && ends_message(&copy->of->settings.effective, delivery.fate, how);
+    bool ends = !copy->of->is_stream && copy_leads(copy) &&
+                ends_message(&copy->of->settings.effective, delivery.fate, how);
     uint64_t round = queue_settle(copy->queue, delivery.position, 1, how,
                                   consumer_find(&copy->node->queues, delivery.consumer));
 
@@ -233,7 +253,7 @@ void client_purge(struct sim_copy *copy)
     struct content after;
     lsn_t round;
 
-    if (!queue_serves(copy->queue))
+    if (copy->of->is_stream || !queue_serves(copy->queue))
         return;
     copy_read(copy, &before);
     (void)queue_purge(copy->queue, &round);

@@ -88,7 +88,9 @@ static void make_queue(struct sim_copy *copy)
     struct queue_ref ref = {.incarnation = of->id + 1,
                             .slot = of->id,
                             .is_durable = of->settings.durable,
-                            .type = of->mode == MODE_QUORUM ? QUEUE_QUORUM : QUEUE_CLASSIC};
+                            .type = of->is_stream             ? QUEUE_STREAM
+                                    : of->mode == MODE_QUORUM ? QUEUE_QUORUM
+                                                              : QUEUE_CLASSIC};
 
     copy->queue =
         queue_new(&copy->node->queues, ref, STR("/"), str_of(name, sizeof name), &of->settings);
@@ -131,6 +133,7 @@ static void restore(struct sim_node *node, const struct recovery *recovery)
               error.reason);
     }
     CHECK(sim, log_start(node->log, &error) == 0, "%s", error.reason);
+    streams_sweep(node);
     recovery_log_undone(recovery, &node->stage);
 }
 

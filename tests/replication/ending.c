@@ -80,7 +80,7 @@ static bool is_empty(const struct queue *queue)
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         if (lane->ready || lane->unacked || lane->dead || lane->held || lane->ready_bytes)
             return false;
-    return true;
+    return queue_count(queue).ready == 0;
 }
 
 /* An earlier leader may have counted returns that nobody else has heard of. */
@@ -91,6 +91,8 @@ static bool equals_leader(const struct sim_copy *copy, const struct sim_copy *le
 
     if (!copy_is_in_sync(copy))
         return false;
+    if (copy->of->is_stream)
+        return streams_are_equal(copy, leader);
     copy_read(copy, &ours);
     copy_read(leader, &theirs);
     for (uint32_t i = 1; i <= copy->of->count; i++)
@@ -136,6 +138,8 @@ static bool drains(struct sim *sim, struct sim_queue *queue)
 {
     struct sim_copy *leader = enter_leader(sim, queue);
 
+    if (queue->is_stream)
+        return streams_are_read(sim, queue);
     if (leader)
         client_consume(leader, 0, false);
     return_deliveries(sim, queue, QUEUE_SETTLE_ACK);

@@ -31,6 +31,17 @@ static void choose_rules(struct sim *sim, struct queue_effective *rules)
     }
 }
 
+static void choose_stream(struct sim *sim, struct sim_queue *queue)
+{
+    struct queue_effective *rules = &queue->settings.effective;
+
+    queue->is_stream = true;
+    queue->was_alone = one_in(sim, 4);
+    rules->stream.segment_bytes = 2000ULL << roll(sim, 10);
+    rules->max_bytes = one_in(sim, 3) ? QUEUE_NO_LIMIT : 4000ULL << roll(sim, 8);
+    say(sim, "q%u is a stream", queue->id);
+}
+
 static void choose_queue(struct sim *sim)
 {
     struct sim_queue *queue = sim_add_queue(sim, (enum queue_mode)roll(sim, QUEUE_MODES));
@@ -42,6 +53,8 @@ static void choose_queue(struct sim *sim)
     queue->has_times = one_in(sim, 3);
     queue->policy.sync_batch = 16U << roll(sim, 8);
     choose_rules(sim, &queue->settings.effective);
+    if (queue->mode == MODE_QUORUM && one_in(sim, 2))
+        choose_stream(sim, queue);
     if (queue->mode != MODE_QUORUM) {
         queue->settings.durable = !one_in(sim, 5);
         queue->has_transients = one_in(sim, 2);

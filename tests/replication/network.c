@@ -2,6 +2,9 @@
 /* Links as TCP has them: late, held up or ended, but in order. A leader's notes go over its own link, and the answers come back on it. */
 #include "sim.h"
 
+#include "base/mem.h"
+#include "core/image.h"
+
 /* A link that is silent for so long is given up. */
 #define TIMEOUT_MS 5000U
 #define DIAL_MS 100U
@@ -12,6 +15,7 @@ struct packet {
     uint32_t number; /* of its message; 0: none */
     bool is_persistent;
     uint64_t ttl_ms;
+    struct str body; /* of a note of a stream */
 };
 
 static bool is_held(const struct sim *sim, const struct wire *wire)
@@ -29,7 +33,10 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
     struct sim_link *link = is_forth ? &sim->links[host->node][to] : &sim->links[to][host->node];
     struct packet packet = {.due_ms = sim_soon(sim), .note = *note, .ttl_ms = QUEUE_NO_TTL};
 
-    if (message) {
+    if (message && sim->queues[note->queue - 1].is_stream) {
+        packet.body =
+            body_copy(message, *RING_PUSH(&sim->bodies, void *) = mem_alloc(message->body_bytes));
+    } else if (message) {
         packet.number = body_number(sim, message);
         body_check(sim, message, packet.number);
         packet.is_persistent = message->flags & MESSAGE_PERSISTENT;
@@ -66,10 +73,14 @@ static void receive(struct sim_node *node, uint32_t from, const struct packet *p
     say_packet(node, from, packet);
     if (packet->number != 0)
         message = body_make(&node->queues, packet->number, packet->is_persistent);
+    if (packet->body.data)
+        message =
+            image_new(shard_current, &node->queues.descriptors,
+                      &(struct message_draft){.properties = NO_PROPERTIES, .body = packet->body});
     if (packet->ttl_ms != QUEUE_NO_TTL)
         message.expires_ms = shard_current->now_ms + packet->ttl_ms;
     replica_host_receive(&node->replicas, from, queue ? replica_of(queue) : NULL, &packet->note,
-                         packet->number != 0 ? &message : NULL);
+                         packet->note.kind == NOTE_ADD ? &message : NULL);
 }
 
 static void read_wire(struct sim_node *node, uint32_t from, struct wire *wire)

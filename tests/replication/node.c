@@ -6,6 +6,7 @@
 #include "core/recovery/marks.h"
 #include "core/recovery/recovery.h"
 #include "core/recovery/state.h"
+#include "core/stream/state.h"
 #include "storage/disk_memory.h"
 
 #define LEAVE_MS 5000U
@@ -36,7 +37,9 @@ static void gather_checkpoint(struct sim_node *node, uint64_t items, bool is_cle
 {
     if (!node->checkpoint.open)
         node->checkpoint.open = log_checkpoint_begin(node->log);
-    if (!state_write_queues(&node->checkpoint.gather, &node->queues, &node->checkpoint.walk,
+    if (!streams_write_state(&node->checkpoint.gather, &node->queues, &node->checkpoint.stream_slot,
+                             QUEUES_MAX, items) ||
+        !state_write_queues(&node->checkpoint.gather, &node->queues, &node->checkpoint.walk,
                             QUEUES_MAX, items))
         return;
     (void)stage_submit(&node->stage, true);
@@ -95,6 +98,7 @@ static void start(struct sim_node *node)
     shard_current = node->set->shards[0];
     node->stage = (struct stage){.stream = log_stream(node->log, 0)};
     queue_host_init(&node->queues, shard_current, &node->stage, &client_events);
+    streams_open(node);
     copies_open(node, &recovery);
     recovery_free(&recovery);
 }
@@ -117,11 +121,14 @@ static void end_process(struct sim_node *node, enum node_end how)
     if (how == END_STOP)
         stop_in_good_order(node);
     node->span.calls_left = node->sim->scenario ? 1 : 1 + roll(node->sim, 3);
+    if (!node->sim->scenario)
+        streams_use_disk(node);
     (void)log_step(node->log);
     log_stop(node->log);
     network_drop_node(node);
     for (uint32_t i = 0; i < QUEUES_MAX; i++)
         copy_close(&node->copies[i]);
+    streams_close(node);
     replica_host_fini(&node->replicas);
     still_host_fini(node->sim, &node->queues);
     still_shards_free(node->sim, node->set);
@@ -186,6 +193,9 @@ void node_turn(struct sim_node *node)
     timer_wheel_advance(&shard_current->timers, shard_current->now_ms);
     agreement_follow(node);
     network_turn(node);
+    if (!node->sim->scenario)
+        streams_use_disk(node);
+    stream_host_turn(node->queues.streams, false);
     queue_host_dispatch(&node->queues);
     (void)dead_hand_over(&node->queues, 16);
     replica_host_turn(&node->replicas);

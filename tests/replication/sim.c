@@ -124,6 +124,9 @@ void sim_free(struct sim *sim)
         }
     }
     mem_free(sim->proposals.items);
+    for (uint32_t i = 0; i < sim->bodies.count; i++)
+        mem_free(*RING_AT(&sim->bodies, void *, i));
+    mem_free(sim->bodies.items);
     mem_free(sim->agreed.items);
     mem_free(sim);
 }

@@ -33,6 +33,10 @@ struct fate {
     bool may_go;     /* a copy has a reason not to have it */
     bool is_settled; /* and a client was told so */
     bool needs_flag;
+    /* Of an entry of a stream. */
+    uint64_t term;
+    uint64_t offset;
+    uint64_t end; /* the position behind its chunk */
 };
 
 enum queue_mode { MODE_QUORUM, MODE_SYNCED, MODE_ALWAYS, QUEUE_MODES };
@@ -40,6 +44,7 @@ enum queue_mode { MODE_QUORUM, MODE_SYNCED, MODE_ALWAYS, QUEUE_MODES };
 struct sim_queue {
     uint32_t id;
     enum queue_mode mode;
+    bool is_stream; /* with MODE_QUORUM */
     struct queue_settings settings;
     struct replica_policy policy;
     uint32_t home;   /* the node that founds it */
@@ -75,6 +80,7 @@ struct sim_copy {
     struct sim_queue *of;
     struct queue *queue; /* NULL: the node does not run, or does not know the queue */
     struct consumer *consumer;
+    uint64_t next_offset;   /* that it reads of a stream */
     struct ring deliveries; /* clients.c: not settled yet */
     struct ring letters;    /* dead letters that are not safe yet */
     struct ring replies;    /* that wait for a commit */
@@ -122,6 +128,7 @@ struct sim_node {
         struct log_checkpoint *open;
         struct log_gather gather;
         struct queue_walk walk;
+        uint32_t stream_slot;
     } checkpoint;
 };
 
@@ -162,6 +169,7 @@ struct sim {
     struct sim_queue queues[QUEUES_MAX];
     struct ring proposals; /* agreement.c */
     struct ring agreed;
+    struct ring bodies; /* of void *: the bytes that notes of streams have carried */
 };
 
 struct totals {
@@ -272,6 +280,20 @@ void check_delivery(const struct sim_copy *copy, struct fate *fate, bool is_flag
 void check_proposal(const struct sim_copy *copy, const struct replica_group *next);
 /* Does `next` give the lead to a copy that is not in sync? */
 bool wins_by_claim(const struct replica_group *group, const struct replica_group *next);
+
+/* streams.c */
+void streams_open(struct sim_node *node);
+void streams_sweep(struct sim_node *node);
+void streams_use_disk(struct sim_node *node);
+void streams_close(struct sim_node *node);
+struct enqueue_result streams_publish(struct sim_copy *copy, struct fate *fate);
+void streams_begin_reading(struct sim_copy *copy);
+struct fate *streams_check_delivery(struct sim_copy *copy, const struct message *message,
+                                    uint64_t offset);
+void streams_read(const struct sim_copy *copy, struct content *out);
+bool streams_are_equal(const struct sim_copy *copy, const struct sim_copy *leader);
+/* Reads each copy. True: all readers are at the end. */
+bool streams_are_read(struct sim *sim, const struct sim_queue *queue);
 
 /* ending.c: all faults end, and the cluster must recover. */
 void ending_run(struct sim *sim);

@@ -129,7 +129,7 @@ def wrong_arguments_of_consumers(ch):
     for queue, value, rest in (
         (classic, "first", " of queue type rabbit_classic_queue"),
         (name, "soon", ': {invalid_stream_offset_arg,{longstr,<<"soon">>}}'),
-    ):
+    )[: by_target(1, 2)]:  # RabbitMQ answers the second with 541
         ch.rpc("basic.qos", prefetch_count=1)
         text = f"PRECONDITION_FAILED - invalid arg 'x-stream-offset' for queue '{queue}' in vhost '/'{rest}"
         ch.refused(406, text, "basic.consume", queue=queue, arguments={"x-stream-offset": value})

@@ -17,12 +17,9 @@
 static void print_done(const struct invocation *invocation, const struct command *command,
                        const json_t *answer)
 {
-    const char *keys = json_string_value(json_object_get(answer, "warning"));
     const char *settings = json_string_value(json_object_get(answer, "needs_restart"));
 
     print_result(invocation, command);
-    if (keys) /* admin/api/policies.c */
-        fprintf(stderr, "Warning: this version does not follow these keys yet: %s\n", keys);
     if (settings) /* admin/api/node.c */
         fprintf(stderr, "Warning: only a restart brings these settings into effect: %s\n",
                 settings);

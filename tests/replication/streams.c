@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Streams in a history: their entries, readers and files, and what must hold for them. */
+#include "sim.h"
+
+#include "base/mem.h"
+#include "core/image.h"
+#include "core/stream/reader.h"
+#include "core/stream/stream.h"
+
+#define ENTRY_MAX 300000U
+/* The first publisher writes only at the beginning, so retention takes all that tells of it. */
+#define PUBLISHERS "eabc"
+
+/* ---- a node's archive ---- */
+
+static void on_done(void *context, uint16_t shard)
+{
+    (void)context;
+    (void)shard;
+}
+
+static void on_failed(void *node, int error)
+{
+    (void)node;
+    (void)error; /* the process is just ending */
+}
+
+void streams_open(struct sim_node *node)
+{
+    const struct archive_settings settings = {
+        .disk = log_disk(node->log), .context = node, .done = on_done, .failed = on_failed};
+
+    stream_host_new(&node->queues, archive_new(&settings), 4096ULL << roll(node->sim, 8));
+}
+
+void streams_sweep(struct sim_node *node)
+{
+    struct archive_range kept[QUEUES_MAX];
+    size_t count = 0;
+
+    for (uint32_t i = 0; i < QUEUES_MAX; i++)
+        if (node->copies[i].queue && node->copies[i].of->is_stream)
+            kept[count++] = tape_files(&stream_of(node->copies[i].queue)->tape);
+    archive_sweep(node->queues.streams->archive, kept, count, false);
+}
+
+void streams_use_disk(struct sim_node *node)
+{
+    for (enum archive_job_kind kind = 0; kind < ARCHIVE_JOB_KINDS; kind++)
+        if (!node_is(node, NODE_STALLED) && one_in(node->sim, 2))
+            (void)archive_step(node->queues.streams->archive, kind);
+}
+
+void streams_close(struct sim_node *node)
+{
+    struct archive *archive = node->queues.streams->archive;
+
+    (void)archive_stop(archive);
+    stream_host_free(node->queues.streams);
+    archive_free(archive);
+}
+
+/* ---- clients ---- */
+
+static struct str publisher_of(uint32_t index)
+{
+    return str_of(&PUBLISHERS[index < 10 ? 0 : 1 + index % 3], 1);
+}
+
+static struct enqueue_result send_entry(struct sim_copy *copy, uint32_t index)
+{
+    uint32_t bytes = index % 199 == 0 ? ENTRY_MAX : 4 + index * 37 % 500;
+    struct queue_host *host = &copy->node->queues;
+    uint8_t *batch = mem_alloc_zero(12 + bytes);
+    struct message message;
+
+    store_u64(batch, index);
+    store_u32(batch + 8, bytes);
+    store_u32(batch + 12, index);
+    message = image_new(host->shard, &host->descriptors,
+                        &(struct message_draft){STR(STREAM_BATCH), publisher_of(index),
+                                                NO_PROPERTIES, str_of(batch, 12 + bytes)});
+    mem_free(batch);
+    return queue_enqueue(copy->queue, &message);
+}
+
+/* Its publisher also sends a confirmed entry again, which must not come twice. */
+struct enqueue_result streams_publish(struct sim_copy *copy, struct fate *fate)
+{
+    struct stream_queue *stream = stream_of(copy->queue);
+    uint32_t index = fate->number & ~NUMBER_BITS;
+    uint32_t again = (uint32_t)roll(copy->node->sim, index);
+    const struct fate *old = &copy->of->fates[again];
+    uint64_t before = stream->tape.end.offset;
+    struct enqueue_result result = send_entry(copy, index);
+
+    if (old->is_confirmed && old->term <= stream->term && copy->of->claimed_epoch == 0)
+        (void)send_entry(copy, again);
+    stream_close_chunk(stream);
+    CHECK(copy->node->sim, stream->tape.end.offset == before + !result.is_refused,
+          "q%u n%u takes m%u twice", copy->of->id, copy->node->id, again);
+    fate->term = stream->term;
+    fate->offset = before;
+    fate->end = stream->tape.end.position;
+    return result;
+}
+
+void streams_begin_reading(struct sim_copy *copy)
+{
+    uint8_t arguments[64];
+    struct writer w = writer_of(arguments, sizeof arguments);
+
+    copy->next_offset =
+        one_in(copy->node->sim, 2)
+            ? 0
+            : roll(copy->node->sim, stream_of(copy->queue)->tape.committed.offset + 1);
+    table_put_i64(&w, STR("x-stream-offset"), (int64_t)copy->next_offset);
+    stream_reader_begin(copy->consumer, writer_text(&w));
+}
+
+/* What a reader has seen must stay, as if it were confirmed. */
+struct fate *streams_check_delivery(struct sim_copy *copy, const struct message *message,
+                                    uint64_t offset)
+{
+    uint64_t wanted = MAX(copy->next_offset, tape_first_offset(&stream_of(copy->queue)->tape));
+    struct str body = {0};
+    struct fate *fate;
+
+    CHECK(copy->node->sim, body_next(&(struct body_reader){.message = message}, &body),
+          "an empty entry");
+    fate = &copy->of->fates[load_u32(body.data)];
+    CHECK(copy->node->sim, offset == wanted && offset == fate->offset,
+          "(c) q%u n%u reads m%u at offset %llu", copy->of->id, copy->node->id, load_u32(body.data),
+          U(offset));
+    copy->next_offset = offset + 1;
+    fate->is_confirmed |= copy->of->claimed_epoch == 0;
+    totals.deliveries++;
+    return fate;
+}
+
+/* ---- copies ---- */
+
+static bool has_entry(const struct tape *tape, const struct fate *fate)
+{
+    uint32_t i = tape->terms.count;
+
+    while (i > 0 && tape_term(tape, i - 1)->position >= fate->end)
+        i--;
+    return i > 0 && fate->end <= tape->end.position && tape_term(tape, i - 1)->term == fate->term;
+}
+
+/* Entries that retention has taken count as there. */
+void streams_read(const struct sim_copy *copy, struct content *out)
+{
+    const struct tape *tape = &stream_of(copy->queue)->tape;
+
+    for (uint32_t i = 1; i <= copy->of->count; i++)
+        out->has[i] = copy->of->fates[i].end <= tape_start(tape)
+                          ? !copy->of->awaits_winner
+                          : has_entry(tape, &copy->of->fates[i]);
+}
+
+bool streams_are_equal(const struct sim_copy *copy, const struct sim_copy *leader)
+{
+    for (const char *name = PUBLISHERS; *name; name++) {
+        struct stream_facts ours = stream_facts_of(stream_of(copy->queue), str_of(name, 1));
+        struct stream_facts theirs = stream_facts_of(stream_of(leader->queue), str_of(name, 1));
+        ours.first_offset = theirs.first_offset;
+        if (memcmp(&ours, &theirs, sizeof ours) != 0)
+            return false;
+    }
+    return true;
+}
+
+bool streams_are_read(struct sim *sim, const struct sim_queue *queue)
+{
+    bool are_read = true;
+
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        struct sim_copy *copy = &sim->nodes[i].copies[queue->id];
+        if (!group_find(&queue->group, i) || !node_enter(copy->node))
+            continue;
+        client_settle(copy, UINT64_MAX, QUEUE_SETTLE_ACK);
+        client_consume(copy, 0, false);
+        are_read &= copy->consumer && copy->next_offset == stream_of(copy->queue)->tape.end.offset;
+    }
+    return are_read;
+}
