@@ -15,6 +15,8 @@
 /* A bridge that ran so long begins with the shortest pause again. */
 #define STEADY_S 5U
 #define DRAIN_MS 5000U
+/* An end may take one connection_timeout each to connect, to log in and to answer. */
+#define SETUP_TIMEOUTS 3ULL
 
 struct broker_shard *bridge_broker(const struct bridge *bridge)
 {
@@ -43,16 +45,9 @@ static void tell(const struct bridge *bridge, enum log_level level, const char *
     log_to(bridge->plan.kind->log, level, "%s %s%s", title_of(bridge, title).data, what, detail);
 }
 
-static bool has_ends(enum bridge_state state)
-{
-    return state != BRIDGE_WAITING && state != BRIDGE_GONE;
-}
-
 static void set_state(struct bridge *bridge, enum bridge_state state)
 {
     BUG_ON(bridge->state == BRIDGE_GONE, "a bridge that is gone gets state %d", state);
-    if (has_ends(bridge->state) && !has_ends(state))
-        mover_close(&bridge->mover);
     timer_stop(&bridge_broker(bridge)->shard->timers, &bridge->timer);
     bridge->state = state;
     bridge->since_s = clock_wall_s();
@@ -89,6 +84,7 @@ static void finish_stop(struct bridge *bridge)
 {
     enum bridge_stop why = bridge->stop;
 
+    mover_close(&bridge->mover);
     if (why >= BRIDGE_LEAVES) {
         tell(bridge, LOG_INFO, "has stopped", "");
         set_state(bridge, BRIDGE_GONE);
@@ -98,6 +94,8 @@ static void finish_stop(struct bridge *bridge)
     set_state(bridge, BRIDGE_WAITING);
     bridge->stop = BRIDGE_STAYS;
     bridge->failures = 0;
+    if (why == BRIDGE_GIVES_UP)
+        return;
     snprintf(bridge->error, sizeof bridge->error, "%s", why == BRIDGE_FINISHES ? "autodelete" : "");
     if (why == BRIDGE_FINISHES)
         bridge->plan.kind->finished(bridge);
@@ -113,7 +111,7 @@ static void on_cleaned_up(void *bridge, const struct end_reply *reply)
 
 static void stop_if_drained(struct bridge *bridge)
 {
-    if (bridge->state != BRIDGE_DRAINING || bridge->mover.pending > 0)
+    if (bridge->state != BRIDGE_DRAINING || mover_in_flight(&bridge->mover) > 0)
         return;
     if (bridge->stop != BRIDGE_IS_DELETED || !bridge->plan.kind->clean_up) {
         finish_stop(bridge);
@@ -148,9 +146,27 @@ static uint64_t retry_pause_ms(const struct bridge *bridge)
     return ms - token_generate() % (ms / 4 + 1);
 }
 
-static void fail(struct bridge *bridge, bool at_source, const char *reason)
+static void set_error(struct bridge *bridge, bool at_source, const char *reason, bool retries)
 {
     char error[sizeof bridge->error];
+
+    snprintf(error, sizeof error, "%s %s: %s", at_source ? "source" : "destination",
+             at_source ? bridge->source_uri : bridge->destination_uri, reason);
+    if (strcmp(error, bridge->error) != 0)
+        tell(bridge, LOG_WARN,
+             retries ? "has failed and will reconnect: " : "has failed and stays down: ", error);
+    memcpy(bridge->error, error, sizeof error);
+}
+
+/* While the destination is out of reach, other consumers of the source may have its messages. */
+static bool source_outlives_destination(const struct bridge *bridge)
+{
+    return bridge->mover.mode == ACK_ON_CONFIRM && bridge->state != BRIDGE_STARTING &&
+           (bridge->state == BRIDGE_RUNNING || bridge->owns_source_queue);
+}
+
+static void fail(struct bridge *bridge, bool at_source, const char *reason)
+{
     uint64_t pause_ms;
 
     if (bridge->state == BRIDGE_DRAINING) {
@@ -159,16 +175,14 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
     }
     if (bridge->state == BRIDGE_RUNNING && clock_wall_s() >= bridge->since_s + STEADY_S)
         bridge->failures = 0;
-    if (!at_source && bridge->failures > 0 && bridge->mover.pending > 1)
-        bridge->careful_until = bridge->mover.forwarded + bridge->mover.pending;
     pause_ms = retry_pause_ms(bridge);
-    snprintf(error, sizeof error, "%s %s: %s", at_source ? "source" : "destination",
-             at_source ? bridge->source_uri : bridge->destination_uri, reason);
-    if (strcmp(error, bridge->error) != 0)
-        tell(bridge, LOG_WARN,
-             pause_ms > 0 ? "has failed and will reconnect: " : "has failed and stays down: ",
-             error);
-    memcpy(bridge->error, error, sizeof error);
+    set_error(bridge, at_source, reason, pause_ms > 0);
+    if (pause_ms == 0)
+        mover_close(&bridge->mover);
+    else if (!at_source && source_outlives_destination(bridge))
+        mover_close_destination(&bridge->mover);
+    else
+        mover_close_ends(&bridge->mover);
     bridge->turns[at_source]++;
     bridge->failures++;
     set_state(bridge, BRIDGE_WAITING);
@@ -180,7 +194,7 @@ bool bridge_begin_rewrite(struct bridge *bridge, const struct parcel *parcel, si
 {
     if (rewrite_begin(&bridge->rewrite, parcel->message.properties, BRIDGE_TABLE_MAX + more_bytes))
         return true;
-    fail(bridge, true, "a message has malformed properties");
+    end_set_stuck(bridge->mover.source, "a message has malformed properties");
     return false;
 }
 
@@ -193,7 +207,7 @@ static void on_delivered(void *context, struct parcel *parcel, uint64_t tag)
 
     if (bridge->state == BRIDGE_STARTING)
         fail(bridge, true, "a message came before the consumer had started");
-    else if (bridge->state == BRIDGE_RUNNING || bridge->mover.mode == ACK_NEVER)
+    else if (bridge->state != BRIDGE_DRAINING || bridge->mover.mode == ACK_NEVER)
         bridge->plan.kind->forward(bridge, parcel, tag);
 }
 
@@ -204,48 +218,66 @@ static void on_confirmed(void *context, uint64_t number, bool multiple, enum que
     mover_confirmed(&bridge->mover, number, multiple, how);
     if (bridge->state == BRIDGE_RUNNING && bridge->plan.kind->confirmed)
         bridge->plan.kind->confirmed(bridge);
+    else if (bridge->state == BRIDGE_PROBING && bridge->mover.pending == 0)
+        start_timer(bridge, 0);
     else
         stop_if_drained(bridge);
-    if (bridge->state == BRIDGE_RUNNING && bridge->is_careful &&
-        bridge->mover.forwarded >= bridge->careful_until)
-        bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 
 static void on_flow(void *context)
 {
-    mover_update_flow(&((struct bridge *)context)->mover);
+    struct bridge *bridge = context;
+
+    if (bridge->state != BRIDGE_STARTING) /* a paused source would not read its replies */
+        mover_update_flow(&bridge->mover);
 }
 
 static void on_failed(void *context, struct end *end, const char *reason)
 {
     struct bridge *bridge = context;
 
-    fail(bridge, end == bridge->mover.source, reason);
+    fail(bridge, bridge->mover.has_source && end == bridge->mover.source, reason);
+}
+
+/* Each new connection would meet the same message, and use up its delivery limit. */
+static void on_stuck(void *bridge, const char *reason)
+{
+    set_error(bridge, true, reason, false);
+    bridge_stop(bridge, BRIDGE_GIVES_UP);
 }
 
 /* ---- starting ---- */
 
+static struct str uri_of(const struct bridge *bridge, bool is_source)
+{
+    const struct bridge_plan *plan = &bridge->plan;
+    const char *key = is_source ? plan->kind->source_key : plan->kind->destination_key;
+
+    return key ? definition_uri(plan->definition, key, bridge->turns[is_source]) : STR("amqp://");
+}
+
 static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_ERROR_MAX])
 {
     static const struct end_events of_source = {
-        .delivered = on_delivered, .flow = on_flow, .failed = on_failed};
+        .delivered = on_delivered, .stuck = on_stuck, .flow = on_flow, .failed = on_failed};
     static const struct end_events of_destination = {
         .confirmed = on_confirmed, .flow = on_flow, .failed = on_failed};
     const struct bridge_plan *plan = &bridge->plan;
     const struct end_owner owner = {&bridge->host->site, is_source ? &of_source : &of_destination,
                                     bridge};
-    const char *key = is_source ? plan->kind->source_key : plan->kind->destination_key;
-    struct str uri =
-        key ? definition_uri(plan->definition, key, bridge->turns[is_source]) : STR("amqp://");
+    struct str uri = uri_of(bridge, is_source);
     char title[BRIDGE_TITLE_MAX];
     struct address address;
 
-    address_show(uri, is_source ? bridge->source_uri : bridge->destination_uri);
     if (address_is_http(uri))
         return end_open_http(&owner, uri, plan->definition, why);
     if (address_parse(uri, &address, why) != 0)
         return NULL;
-    if (!key)
+    bridge->answers = 0;
+    bridge->patience_ms = SETUP_TIMEOUTS * address.timeout_ms;
+    if (bridge->patience_ms > 0)
+        start_timer(bridge, bridge->patience_ms);
+    if (!is_source && !plan->kind->destination_key)
         snprintf(address.uri.vhost, sizeof address.uri.vhost, "%.*s", STR_ARG(plan->vhost->name));
     if (address_is_local(&address))
         return end_open_local(&owner, &address, title_of(bridge, title), why);
@@ -265,37 +297,69 @@ static bool check_definition(struct bridge *bridge)
     return false;
 }
 
-static void connect_ends(struct bridge *bridge)
+static void open_source(struct bridge *bridge)
 {
     char why[END_ERROR_MAX];
-    struct end *source = open_end(bridge, true, why);
-    struct end *destination = source ? open_end(bridge, false, why) : NULL;
+    struct end *source;
 
-    if (!destination) {
-        if (source)
-            end_close(source);
-        fail(bridge, !source, why);
+    set_state(bridge, BRIDGE_STARTING);
+    if (!(source = open_end(bridge, true, why))) {
+        fail(bridge, true, why);
         return;
     }
-    mover_open(&bridge->mover, source, destination);
-    set_state(bridge, BRIDGE_STARTING);
+    mover_set_source(&bridge->mover, source);
     bridge->plan.kind->prepare(bridge);
 }
 
-void bridge_open_destination(struct bridge *bridge, end_replied *then)
+static void on_destination_ready(void *context, const struct end_reply *reply)
 {
+    struct bridge *bridge = context;
+
+    if (bridge->mover.has_source) {
+        bridge_run(bridge, reply);
+    } else if (bridge->mover.pending > 0) {
+        set_state(bridge, BRIDGE_PROBING);
+        mover_start(&bridge->mover);
+    } else {
+        open_source(bridge);
+    }
+}
+
+static void open_destination(struct bridge *bridge)
+{
+    char why[END_ERROR_MAX];
+    struct end *destination;
+
+    set_state(bridge, BRIDGE_OPENING);
+    address_show(uri_of(bridge, true), bridge->source_uri);
+    address_show(uri_of(bridge, false), bridge->destination_uri);
+    if (!(destination = open_end(bridge, false, why))) {
+        fail(bridge, false, why);
+        return;
+    }
+    mover_set_destination(&bridge->mover, destination);
+    if (bridge->plan.kind->prepare_destination)
+        bridge->plan.kind->prepare_destination(bridge);
     if (bridge->mover.mode == ACK_ON_CONFIRM)
-        end_ask(bridge->mover.destination, AMQP_CONFIRM_SELECT, &(struct amqp_confirm_select){0},
-                then);
-    else
-        end_then(bridge->mover.destination, then);
+        end_ask(destination, AMQP_CONFIRM_SELECT, &(struct amqp_confirm_select){0}, NULL);
+    end_then(destination, on_destination_ready);
+}
+
+/* Many bindings may take any time, but a server that only sends heartbeats is given up. */
+static void check_progress(struct bridge *bridge, struct end *end)
+{
+    if (end->answers == bridge->answers) {
+        end_fail(end, "timeout: a request got no answer");
+        return;
+    }
+    bridge->answers = end->answers;
+    start_timer(bridge, bridge->patience_ms);
 }
 
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then)
 {
-    bridge->is_careful = bridge->mover.forwarded < bridge->careful_until;
     end_ask(bridge->mover.source, AMQP_BASIC_QOS,
-            &(struct amqp_basic_qos){.prefetch_count = bridge->is_careful ? 1 : prefetch}, then);
+            &(struct amqp_basic_qos){.prefetch_count = prefetch}, then);
 }
 
 void bridge_run(void *context, const struct end_reply *reply)
@@ -306,8 +370,7 @@ void bridge_run(void *context, const struct end_reply *reply)
     set_state(bridge, BRIDGE_RUNNING);
     bridge->error[0] = '\0';
     tell(bridge, LOG_INFO, "is running, source ", bridge->source_uri);
-    mover_update_flow(
-        &bridge->mover); /* the destination may have been full before the source had a socket */
+    mover_start(&bridge->mover);
     if (bridge->plan.kind->tick)
         bridge_tick_in(bridge, 1);
 }
@@ -320,8 +383,14 @@ static void on_timer(struct timer *timer)
         bridge->plan.kind->tick(bridge);
     else if (bridge->state == BRIDGE_DRAINING)
         finish_stop(bridge);
+    else if (bridge->state == BRIDGE_OPENING)
+        check_progress(bridge, bridge->mover.destination);
+    else if (bridge->state == BRIDGE_PROBING)
+        open_source(bridge);
+    else if (bridge->state == BRIDGE_STARTING)
+        check_progress(bridge, bridge->mover.source);
     else if (check_definition(bridge))
-        connect_ends(bridge);
+        open_destination(bridge);
 }
 
 static enum ack_mode ack_mode_of(struct str definition)
@@ -354,13 +423,22 @@ struct bridge *bridge_new(struct bridge_host *host, const struct bridge_plan *pl
 
 /* ---- status ---- */
 
+const char *bridge_trouble(const struct bridge *bridge)
+{
+    if (bridge->mover.has_destination && bridge->mover.destination->trouble)
+        return bridge->mover.destination->trouble;
+    if (bridge->state == BRIDGE_PROBING)
+        return "the destination has not taken the oldest message yet";
+    return bridge->error[0] ? bridge->error : NULL;
+}
+
 static const char *flow_name(const struct bridge *bridge)
 {
     const struct mover *mover = &bridge->mover;
 
     if (mover->destination->is_blocked)
         return "blocked";
-    return mover->destination->is_full || timer_is_running(&mover->rest) ? "flow" : "running";
+    return mover->destination->is_full || mover->rest_ms > 0 ? "flow" : "running";
 }
 
 void bridge_describe(const struct bridge *bridge, struct writer *row)

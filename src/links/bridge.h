@@ -25,16 +25,17 @@ struct bridge_kind {
     const char *source_key;      /* of the URIs in the definition */
     const char *destination_key; /* NULL: the bridge's own vhost */
     void (*check)(struct str definition, struct mistakes *mistakes);
-    /* The ends are new: ask them for what is needed, and call bridge_run at last. */
+    /* The source is new, and the destination is set up: ask the source for what is needed, and call bridge_run at last. */
     void (*prepare)(struct bridge *bridge);
     /* Give a delivery to the mover. */
     void (*forward)(struct bridge *bridge, struct parcel *parcel, uint64_t tag);
     /* Add to its row of the status. */
     void (*describe)(const struct bridge *bridge, struct writer *row);
     /* The rest may be NULL. */
-    void (*confirmed)(struct bridge *bridge);       /* the mover's counts have changed */
-    void (*tick)(struct bridge *bridge);            /* bridge_tick_in */
-    void (*catalog_changed)(struct bridge *bridge); /* while it runs */
+    void (*prepare_destination)(struct bridge *bridge); /* ask a new one for declarations */
+    void (*confirmed)(struct bridge *bridge);           /* the mover's counts have changed */
+    void (*tick)(struct bridge *bridge);                /* bridge_tick_in */
+    void (*catalog_changed)(struct bridge *bridge);     /* while it runs */
     void (*clean_up)(
         struct bridge *bridge); /* ask the source to delete what was made for this bridge */
     void (*finished)(struct bridge *bridge); /* after BRIDGE_FINISHES */
@@ -55,17 +56,27 @@ struct bridge_plan {
     uint64_t incarnation; /* of the exchange or queue; of a shovel's vhost */
 };
 
-/*           timer                bridge_run           bridge_stop             confirms are in, or timeout
- * WAITING --------> STARTING ---------------> RUNNING -----------> DRAINING ---------------------------> as the reason says
- *    ^                 |                         |
- *    '--- a failure ---'-------------------------'
+/*          timer           destination is set up          probe is confirmed           bridge_run          bridge_stop
+ * WAITING ------> OPENING ----------------------> PROBING ------------------> STARTING ---------> RUNNING -----------> DRAINING
+ *                    '-------------------------------- it still has its source ---------------------^
  *
- * It has ends in STARTING, RUNNING and DRAINING. A bridge that has given up or finished is WAITING without a timer. */
-enum bridge_state { BRIDGE_WAITING, BRIDGE_STARTING, BRIDGE_RUNNING, BRIDGE_DRAINING, BRIDGE_GONE };
+ * A failure leads to WAITING; when the destination of a running bridge fails, the source stays. Mostly there is no probe
+ * (mover.h). DRAINING ends when the confirms are in, or by a timeout. A bridge that has given up or finished is WAITING
+ * without a timer. */
+enum bridge_state {
+    BRIDGE_WAITING,
+    BRIDGE_OPENING,
+    BRIDGE_PROBING,
+    BRIDGE_STARTING,
+    BRIDGE_RUNNING,
+    BRIDGE_DRAINING,
+    BRIDGE_GONE
+};
 
 /* Of two reasons the later one counts. */
 enum bridge_stop {
     BRIDGE_STAYS,
+    BRIDGE_GIVES_UP, /* until an operator restarts it */
     BRIDGE_RESTARTS,
     BRIDGE_FINISHES,   /* it has moved all that it should */
     BRIDGE_LEAVES,     /* it goes on later, on another node or with another definition */
@@ -84,12 +95,13 @@ struct bridge {
     enum bridge_stop stop;
     struct mover mover;
     struct rewrite rewrite;
-    struct timer timer; /* the next attempt, the kind's tick, or the limit of draining */
+    struct timer timer; /* the next attempt, the kind's tick, or a timeout */
     struct deferred end;
     uint32_t turns[2];      /* choose among several URIs: of the destination, of the source */
     uint32_t failures;      /* in a row */
-    uint64_t careful_until; /* of mover.forwarded: see bridge_set_prefetch */
-    bool is_careful;        /* this connection */
+    uint64_t patience_ms;   /* with the end that is being set up ... */
+    uint64_t answers;       /* ... and its count at the last look */
+    bool owns_source_queue; /* its messages go when the source is closed */
     uint64_t since_s;       /* in this state; since 1970 */
     char error[ADDRESS_SHOWN_MAX + END_ERROR_MAX +
                20]; /* why it does not run; "": it does, or never has */
@@ -108,16 +120,14 @@ void bridge_describe(const struct bridge *bridge, struct writer *row);
 /* ---- for kinds ---- */
 
 struct broker_shard *bridge_broker(const struct bridge *bridge);
-/* Call `then` when the destination takes messages. It comes behind all declarations there. */
-void bridge_open_destination(struct bridge *bridge, end_replied *then);
-/* Ask the source for this prefetch, or for 1 while a message is suspected to fail the destination: else those in front
- * of it would be published again with each attempt, and never confirmed. */
+/* Why it does not move messages; NULL: it does, or is starting for the first time. */
+const char *bridge_trouble(const struct bridge *bridge);
 void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *then);
 /* An end_replied: all is set up. */
 void bridge_run(void *bridge, const struct end_reply *reply);
 /* While it runs, have `tick` called within `ms`. Bridges with the same period wake the shard together. */
 void bridge_tick_in(struct bridge *bridge, uint32_t ms);
-/* rewrite_begin for a delivery. False: the bridge has failed. */
+/* rewrite_begin for a delivery. False: the bridge gives up. */
 MUST_CHECK bool bridge_begin_rewrite(struct bridge *bridge, const struct parcel *parcel,
                                      size_t more_bytes);
 

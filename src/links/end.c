@@ -62,6 +62,27 @@ void end_set_full(struct end *end, bool is_full)
     end->owner.events->flow(end->owner.context);
 }
 
+void end_set_stuck(struct end *end, const char *reason)
+{
+    if (end->is_stuck || end->is_closed)
+        return;
+    end->is_stuck = true;
+    end->owner.events->stuck(end->owner.context, reason);
+}
+
+bool end_admits(struct end *end, uint64_t body_bytes)
+{
+    uint64_t most = node_limits(end->owner.site->broker->node)->message_max_bytes;
+    char reason[END_ERROR_MAX];
+
+    if (body_bytes > most) {
+        snprintf(reason, sizeof reason, "message size %llu is larger than max_message_size %llu",
+                 (unsigned long long)body_bytes, (unsigned long long)most);
+        end_set_stuck(end, reason);
+    }
+    return !end->is_stuck;
+}
+
 /* ---- requests ---- */
 
 static struct end_request *first_request(const struct end *end)
@@ -113,6 +134,7 @@ void end_answer(struct end *end, const struct end_reply *reply)
     struct end_request *request = first_request(end);
 
     end->is_asking = false;
+    end->answers++;
     if (end->is_closed)
         return;
     if (reply->code == AMQP_NOT_FOUND && request->mode == REQUEST_PASSIVE_FIRST) {

@@ -37,12 +37,14 @@ typedef void end_replied(void *context, const struct end_reply *reply);
  * Each may call any function of any end, end_close included. */
 struct end_events {
     void (*delivered)(void *context, struct parcel *parcel, uint64_t tag);
-    /* Publishes count from 1. `how` is what the source should do with the message: ACK, REQUEUE or REJECT. */
+    /* Publishes count from 1. `how` is ACK, REQUEUE (try it again) or REJECT (give it up). */
     void (*confirmed)(void *context, uint64_t number, bool multiple, enum queue_settle_how how);
     /* `is_full` has changed. */
     void (*flow)(void *context);
     /* The end is of no more use: close it. */
     void (*failed)(void *context, struct end *end, const char *reason);
+    /* A source has met a message that it can never deliver. It delivers no more, but still settles. */
+    void (*stuck)(void *context, const char *reason);
 };
 
 /* An implementation. One that cannot be a source has neither `settle` nor `pause`. */
@@ -51,8 +53,8 @@ struct end_ops {
     void (*request)(struct end *end, uint32_t method, const union amqp_args *args);
     void (*publish)(struct end *end, const struct parcel *parcel);
     void (*settle)(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
-    /* Stop or resume deliveries. Those that were read already may still come. */
-    void (*pause)(struct end *end, bool is_paused);
+    /* `is_paused` has changed. Deliveries that were read already may still come. */
+    void (*pause)(struct end *end);
     /* Leave in good order and free the end, but not before this turn ends. */
     void (*close)(struct end *end);
 };
@@ -76,10 +78,13 @@ struct end {
     const struct end_ops *ops;
     struct end_owner owner;
     struct list requests; /* oldest first */
-    bool is_open;         /* it takes requests */
-    bool is_asking;       /* the first request is under way */
+    uint64_t answers;
+    bool is_open;   /* it takes requests */
+    bool is_asking; /* the first request is under way */
     bool is_starting_requests;
-    bool is_closed;      /* the owner hears nothing more */
+    bool is_closed; /* the owner hears nothing more */
+    bool is_paused;
+    bool is_stuck;
     bool is_full;        /* publish no more than is at hand */
     bool is_blocked;     /* by a resource alarm */
     const char *trouble; /* what it retries by itself; NULL: nothing */
@@ -109,6 +114,14 @@ void end_ensure(struct end *end, uint32_t method, const void *args, end_replied 
 /* Call `then` when the end is open and all earlier requests are done. */
 void end_then(struct end *end, end_replied *then);
 
+static inline void end_pause(struct end *end, bool is_paused)
+{
+    if (end->is_paused == is_paused)
+        return;
+    end->is_paused = is_paused;
+    end->ops->pause(end);
+}
+
 /* Unsettled deliveries go back to their queue. Until the turn ends, requests to the end are ignored. */
 void end_close(struct end *end);
 
@@ -119,6 +132,9 @@ void end_fini(struct end *end);
 void end_set_open(struct end *end);
 void end_answer(struct end *end, const struct end_reply *reply);
 void end_set_full(struct end *end, bool is_full);
+void end_set_stuck(struct end *end, const char *reason);
+/* May a source take a message of this size in? If not, it is stuck. */
+MUST_CHECK bool end_admits(struct end *end, uint64_t body_bytes);
 PRINTF_LIKE(2, 3) void end_fail(struct end *end, const char *format, ...);
 
 static inline struct shard *end_shard(const struct end *end)

@@ -95,7 +95,7 @@ static void hand_over(struct local_end *self, const struct message *message, uin
 
 static void take_arrived(struct local_end *self)
 {
-    while (self->arrived.count > 0 && (!self->is_paused || self->end.is_closed)) {
+    while (self->arrived.count > 0 && (!self->end.is_paused || self->end.is_closed)) {
         struct arrived first = *RING_AT(&self->arrived, struct arrived, 0);
         ring_pop(&self->arrived);
         self->arrived_bytes -= bytes_of(&first.message);
@@ -104,7 +104,7 @@ static void take_arrived(struct local_end *self)
         release(self, &first.message);
     }
     connection_note_traffic(self->session.broker, &self->connection);
-    session_set_gate(&self->session, GATE_OUTPUT_FULL, self->is_paused || self->end.is_closed);
+    session_set_gate(&self->session, GATE_OUTPUT_FULL, self->end.is_paused || self->end.is_closed);
 }
 
 static void local_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how)
@@ -116,9 +116,8 @@ static void local_settle(struct end *end, uint64_t tag, bool multiple, enum queu
     connection_note_traffic(self->session.broker, &self->connection);
 }
 
-static void local_pause(struct end *end, bool is_paused)
+static void local_pause(struct end *end)
 {
-    local_end_of(end)->is_paused = is_paused;
     local_end_wake(local_end_of(end));
 }
 

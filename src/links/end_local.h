@@ -16,8 +16,7 @@ struct local_end {
     struct ring arrived;   /* deliveries that the owner has not seen yet */
     uint64_t arrived_bytes;
     struct deferred work;
-    bool has_work; /* `work` is deferred */
-    bool is_paused;
+    bool has_work;        /* `work` is deferred */
     bool has_operation;   /* the close waits for it */
     char last_queue[256]; /* what an empty queue name stands for */
 };

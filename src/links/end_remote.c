@@ -76,9 +76,11 @@ static bool take_header(struct remote_end *self, struct str payload)
     struct amqp_content_header header;
     char *at;
 
-    if (amqp_content_header_decode(payload, &header) != 0 || header.body_size > AMQP_CONTENT_MAX ||
+    if (amqp_content_header_decode(payload, &header) != 0 ||
         content_origin_len(header.properties) > 0)
         return false;
+    if (!end_admits(&self->end, header.body_size))
+        return true;
     if (payload.len > arrival->properties_room) {
         arrival->properties_room = payload.len;
         arrival->properties = mem_resize(arrival->properties, payload.len);
@@ -118,6 +120,8 @@ static void on_content(struct amqp_client *client, const struct amqp_frame *fram
 {
     struct remote_end *self = remote_of(client);
 
+    if (self->end.is_stuck)
+        return;
     if (frame->type != self->arrival.expects ||
         !(frame->type == AMQP_FRAME_HEADER ? take_header(self, frame->payload)
                                            : take_body(self, frame->payload)))
@@ -125,6 +129,18 @@ static void on_content(struct amqp_client *client, const struct amqp_frame *fram
 }
 
 /* ---- methods ---- */
+
+static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver *deliver)
+{
+    if (self->end.is_stuck)
+        return;
+    if (self->arrival.expects != AMQP_FRAME_METHOD || !self->end.owner.events->delivered)
+        amqp_client_fail(&self->client, "unexpected basic.deliver");
+    else if (self->client.stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
+        amqp_client_fail(&self->client, "the server delivers messages, but does not read the acks");
+    else
+        begin_arrival(&self->arrival, deliver);
+}
 
 static void on_channel_closed(struct remote_end *self, const struct amqp_channel_close *close)
 {
@@ -168,12 +184,7 @@ static void on_method(struct amqp_client *client, uint32_t method, const union a
 
     switch (method) {
     case AMQP_BASIC_DELIVER:
-        if (self->arrival.expects != AMQP_FRAME_METHOD || !end->owner.events->delivered)
-            amqp_client_fail(client, "unexpected basic.deliver");
-        else if (client->stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
-            amqp_client_fail(client, "the server delivers messages, but does not read the acks");
-        else
-            begin_arrival(&self->arrival, &args->basic_deliver);
+        on_deliver(self, &args->basic_deliver);
         break;
     case AMQP_BASIC_ACK:
         end_confirm(end, args->basic_ack.delivery_tag, args->basic_ack.multiple, QUEUE_SETTLE_ACK);
@@ -271,9 +282,9 @@ static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum que
                          &(struct amqp_basic_nack){tag, multiple, how == QUEUE_SETTLE_REQUEUE});
 }
 
-static void remote_pause(struct end *end, bool is_paused)
+static void remote_pause(struct end *end)
 {
-    if (is_paused)
+    if (end->is_paused)
         stream_pause(&client_of(end)->stream);
     else
         stream_resume(&client_of(end)->stream);

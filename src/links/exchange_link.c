@@ -23,7 +23,8 @@ struct exchange_link {
     struct federation_link link;
     struct binding_mirror mirror;
     struct hop_target here;
-    bool uses_fanout; /* the upstream lacks the type x-federation-upstream */
+    char cluster_name[CLUSTER_NAME_MAX + 1]; /* of `here` */
+    bool uses_fanout;                        /* the upstream lacks the type x-federation-upstream */
     char queue[QUEUE_NAME_MAX + 1];
     char collector[256];
     char old_collector[256];
@@ -196,7 +197,8 @@ static void prepare(struct bridge *bridge)
 
     federation_prepare(&self->link, "exchange");
     binding_mirror_clear(&self->mirror);
-    self->here = (struct hop_target){str_from_c(here->cluster_name), str_from_c(here->vhost),
+    memcpy(self->cluster_name, here->cluster_name, sizeof self->cluster_name);
+    self->here = (struct hop_target){str_from_c(self->cluster_name), bridge->plan.vhost->name,
                                      definition_number(bridge->plan.definition, "max-hops", 1)};
     /* A RabbitMQ without the plugin has closed the last connection for it. */
     self->uses_fanout |= strstr(bridge->error, "exchange type 'x-federation-upstream'") != NULL;
@@ -206,7 +208,6 @@ static void prepare(struct bridge *bridge)
                           : "the exchange is gone");
         return;
     }
-    bridge_open_destination(bridge, NULL);
     ensure_exchange(self, exchange);
     declare_queue(self);
 }

@@ -45,6 +45,6 @@ void federation_describe(const struct bridge *bridge, const char *type, struct w
     table_put_longstr(row, STR("upstream"), plan->upstream);
     table_put_longstr(row, STR("uri"), str_from_c(bridge->source_uri));
     table_put_longstr(row, STR("status"), status_of(bridge));
-    if (bridge->error[0])
-        table_put_longstr(row, STR("error"), str_from_c(bridge->error));
+    if (bridge_trouble(bridge))
+        table_put_longstr(row, STR("error"), str_from_c(bridge_trouble(bridge)));
 }

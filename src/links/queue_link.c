@@ -171,7 +171,6 @@ static void prepare(struct bridge *bridge)
     declare = (struct amqp_queue_declare){.queue = self->link.upstream_name,
                                           .durable = record->durable,
                                           .arguments = record->arguments};
-    bridge_open_destination(bridge, NULL);
     end_ensure(bridge->mover.source, AMQP_QUEUE_DECLARE, &declare, NULL);
     bridge_set_prefetch(bridge, self->link.prefetch, bridge_run);
 }

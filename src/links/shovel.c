@@ -96,13 +96,13 @@ static void change_address(const struct shovel *self, struct parcel *parcel)
         parcel->message.routing_key = self->to_key;
 }
 
-/* If a message was refused, the shovel needs a skipped delivery to reach its limit. Only a new connection gets that again. */
+/* If a message was given up, the shovel needs a skipped delivery to reach its limit. Only a new connection gets that again. */
 static void check_limit(struct bridge *bridge)
 {
     if (bridge->mover.forwarded >= shovel_of(bridge)->limit)
         bridge_stop(bridge, BRIDGE_FINISHES);
     else if (shovel_of(bridge)->has_skipped && bridge->mover.pending == 0)
-        end_fail(bridge->mover.destination, "a message was refused");
+        bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 
 static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
@@ -162,9 +162,6 @@ static void consume(struct shovel *self)
     };
 
     check_limit(bridge);
-    if (definition_bytes(definition, "src-queue").len ==
-        0) /* a new queue lacks the message that failed */
-        bridge->careful_until = 0;
     bridge_set_prefetch(bridge, (uint16_t)MIN(prefetch, self->limit - bridge->mover.forwarded),
                         NULL);
     end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, bridge_run);
@@ -230,16 +227,15 @@ static void declare_queue(struct end *end, struct str name, struct str arguments
         end_ensure(end, AMQP_QUEUE_DECLARE, &declare, NULL);
 }
 
-static void prepare_source(void *context, const struct end_reply *reply)
+static void prepare_source(struct bridge *bridge)
 {
-    struct bridge *bridge = context;
     struct end *source = bridge->mover.source;
     struct str definition = bridge->plan.definition;
     const struct amqp_queue_bind bind = {.exchange = definition_bytes(definition, "src-exchange"),
                                          .routing_key =
                                              definition_bytes(definition, "src-exchange-key")};
 
-    (void)reply;
+    bridge->owns_source_queue = definition_bytes(definition, "src-queue").len == 0;
     declare_all(source, definition_bytes(definition, "src-declarations"), on_source_declared);
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),
@@ -296,7 +292,6 @@ static void read_definition(struct shovel *self, struct str definition)
 static void prepare(struct bridge *bridge)
 {
     struct shovel *self = shovel_of(bridge);
-    struct end *destination = bridge->mover.destination;
     struct str definition = bridge->plan.definition;
 
     read_definition(self, definition);
@@ -304,10 +299,18 @@ static void prepare(struct bridge *bridge)
     self->has_skipped = false;
     if (definition_flag(definition, "dest-add-forward-headers"))
         sign(bridge);
+    prepare_source(bridge);
+}
+
+static void prepare_destination(struct bridge *bridge)
+{
+    struct end *destination = bridge->mover.destination;
+    struct str definition = bridge->plan.definition;
+
     declare_all(destination, definition_bytes(definition, "dest-declarations"), NULL);
-    declare_queue(destination, self->to_queue, definition_bytes(definition, "dest-queue-args"),
+    declare_queue(destination, definition_bytes(definition, "dest-queue"),
+                  definition_bytes(definition, "dest-queue-args"),
                   definition_flag(definition, "dest-predeclared"));
-    bridge_open_destination(bridge, prepare_source);
 }
 
 /* The same parameter may be set again before the next scan, which would then see no change. */
@@ -349,8 +352,6 @@ static void describe_running(const struct shovel *self, struct writer *row)
         table_put_i64(row, STR("remaining"), (int64_t)(self->limit - mover->forwarded));
     if (self->length >= 0)
         table_put_i64(row, STR("src_messages"), self->length);
-    if (mover->destination->trouble)
-        table_put_longstr(row, STR("reason"), str_from_c(mover->destination->trouble));
 }
 
 static void describe(const struct bridge *bridge, struct writer *row)
@@ -370,8 +371,8 @@ static void describe(const struct bridge *bridge, struct writer *row)
         table_put_longstr(row, STR("state"),
                           bridge->error[0] || bridge->stop > BRIDGE_RESTARTS ? STR("terminated")
                                                                              : STR("starting"));
-    if (bridge->error[0])
-        table_put_longstr(row, STR("reason"), str_from_c(bridge->error));
+    if (bridge_trouble(bridge))
+        table_put_longstr(row, STR("reason"), str_from_c(bridge_trouble(bridge)));
 }
 
 const struct bridge_kind shovel_kind = {
@@ -384,6 +385,7 @@ const struct bridge_kind shovel_kind = {
     .prepare = prepare,
     .forward = forward,
     .describe = describe,
+    .prepare_destination = prepare_destination,
     .confirmed = check_limit,
     .tick = tick,
     .finished = delete_parameter,

@@ -103,6 +103,48 @@ def a_message_that_fails_the_destination_does_not_double_others_for_ever():
 
 
 @check
+def retries_do_not_use_up_a_delivery_limit():
+    for here, source, uri in ends():
+        target = Site(ours)
+        source.queue("in", x_queue_type="quorum", x_delivery_limit=1)
+        source.fill("in", numbers(6))
+        here.shovel(state=None, src_uri=uri, src_queue="in", dest_uri=target.local, dest_exchange="x")
+        until(lambda: ours.log().count(f"no exchange 'x' in vhost '{target.vhost}'".encode()) >= 3)
+        target.queue("out", x_max_length=1, x_overflow="reject-publish")
+        target.ch.bind("out", "amq.fanout")
+        target.ch.exchange("x", arguments={"alternate-exchange": "amq.fanout"})
+        here.status(forwarded=1, blocked_status="flow")
+        eq(sorted(until(lambda: target.ch.get("out", no_ack=True)).body.decode() for _ in range(6)), numbers(6))
+
+
+@check
+def a_lost_source_is_not_consumed_until_the_destination_takes_messages():
+    here, there, cable = Site(ours), Site(other), Cable(other.port)
+    here.queue("out", x_max_length=1, x_overflow="reject-publish")
+    there.fill(there.queue("in"), numbers(4))
+    here.shovel(src_uri=there.uri_at(cable.port) + "?heartbeat=1", src_queue="in", dest_uri=here.local, dest_queue="out")
+    here.status(forwarded=1, blocked_status="flow")
+    cable.cut()
+    here.status(reason="has not taken the oldest message")
+    until(lambda: there.consumers("in") == 0)
+    seen = set()
+    while len(seen) < 4:
+        seen.add(until(lambda: here.ch.get("out", no_ack=True)).body)
+    here.delete_shovel()
+
+
+@check
+def the_queue_of_a_source_exchange_outlives_the_destination():
+    here, target = Site(ours), Site(ours)
+    here.shovel(src_uri=here.local, src_exchange="amq.fanout", dest_uri=target.uri, dest_queue="out")
+    here.api.delete(f"/vhosts/{target.vhost}")
+    here.status(reason="NOT_ALLOWED")
+    here.fill("", numbers(5), "amq.fanout")
+    target = Site(ours, target.vhost)
+    eq(target.bodies(target.queue("out"), 5), numbers(5))
+
+
+@check
 def queues_are_declared_unless_predeclared():
     for here, source, uri in ends():
         shovel = {"src_uri": uri, "src_queue": "in", "dest_uri": here.local, "dest_queue": "out"}

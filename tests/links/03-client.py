@@ -106,18 +106,19 @@ def a_bad_server_fails_only_its_shovel():
         (b"HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak AMQP"),
         (method(0, "connection.open-ok"), "in the handshake"),
         (method(0, "connection.start", mechanisms="PLAIN") * 2, "unexpected connection.start"),
+        (opened, "a request got no answer"),
         (opened + frame(1, b"\0\x3c"), "malformed method"),
         (opened + method(1, "basic.ack", delivery_tag=9) + method(1, "tx.select-ok"), "unexpected tx.select-ok"),
         (opened + deliver + header(0), "before the consumer"),
         (running + frame(3, b"body"), "malformed message"),
         (running + deliver + deliver, "unexpected basic.deliver"),
-        (running + deliver + header(1 << 60), "malformed message"),
+        (running + deliver + header(400 << 20), "larger than max_message_size"),
         (running + deliver + header(5) + frame(3, b"abc") * 2, "malformed message"),
         (running + deliver + header(0, 0x8000), "malformed content properties"),
         (running + deliver + frame(2, struct.pack(">HHQ", 60, 0, 0) + bytes(300000)), "the headers of a message"),
     ):
         with socket.create_server(("127.0.0.1", 0)) as listener:
-            uri = here.uri_at(listener.getsockname()[1])
+            uri = here.uri_at(listener.getsockname()[1]) + ("?connection_timeout=700" if raw == opened else "")
             here.shovel(state=None, src_uri=uri, src_queue="in", dest_uri=here.local, reconnect_delay=0)
             listener.settimeout(SLOW)
             with listener.accept()[0] as peer:

@@ -194,7 +194,7 @@ static const json_t *status_of(const struct move *move, const json_t *shovels)
     return NULL;
 }
 
-/* NULL: there is none. Endless retries would use up the delivery limit of a quorum queue. */
+/* NULL: there is none. */
 static const char *trouble_of(const json_t *status)
 {
     if (!status)
