@@ -57,24 +57,28 @@ def mistakes_are_refused():
 
 
 @check
-def a_policymaker_reaches_only_open_vhosts():
+def a_policymaker_gets_no_more_than_their_permissions():
     here, closed = Site(ours), Site(ours)
     here.api.put("/users/maker", {"password": "p", "tags": "policymaker"})
     here.api.put(f"/permissions/{here.vhost}/maker", {"configure": ".*", "write": ".*", "read": "^$"})
-    maker = here.api.as_user("maker", "p")
+    maker, own = here.api.as_user("maker", "p"), f"amqp://maker@/{here.vhost}"
     for component, value, status in (
-        ("shovel", keys(plain(here, src_uri=[here.local, closed.local])), 400),
+        ("shovel", keys(plain(here, src_uri=[own, closed.local], dest_uri=own)), 400),
         (
             "shovel",
-            {"src-uri": here.local, "src-queue": "q", "dest-protocol": "http", "dest-uri": "http://127.0.0.1"},
+            {"src-uri": own, "src-queue": "q", "dest-protocol": "http", "dest-uri": "http://127.0.0.1"},
             400,
         ),
         ("federation-upstream", {"uri": closed.local}, 400),
         ("federation-upstream-set", [{"upstream": "u", "uri": closed.local}], 400),
-        ("shovel", keys(plain(here, src_uri=f"amqp://maker@/{here.vhost}")), 201),
+        ("shovel", keys(plain(here)), 400),
+        ("shovel", keys(plain(here, src_uri=own.replace("maker", "guest"), dest_uri=own)), 400),
+        ("shovel", keys(plain(here, src_uri=own, dest_uri=own)), 201),
     ):
         maker.put(f"/parameters/{component}/{here.vhost}/s", {"value": value}, status)
     here.status(reason="ACCESS_REFUSED")
+    here.api.put(f"/permissions/{here.vhost}/maker", dict.fromkeys(("configure", "write", "read"), ".*"))
+    maker.put(f"/parameters/shovel/{here.vhost}/s", {"value": keys(plain(here))}, 204)
     closed.set("federation-upstream", "up", uri="amqp://u:sesame@127.0.0.1")
     assert "sesame" not in str(maker.get("/parameters") + maker.get("/parameters/federation-upstream"))
 
@@ -86,6 +90,24 @@ def passwords_are_not_told():
     assert "ACCESS_REFUSED" in here.shovel(state="terminated", **plain(here, src_uri=uri, reconnect_delay=0))["reason"]
     until(lambda: f"{here.vhost}: ACCESS_REFUSED".encode() in ours.log())
     assert "sesame" not in ours.log().decode() + ctl(ours, "shovel_status") + str(here.api.get("/shovels"))
+    assert "sesame" not in ctl(ours, "list_parameters", "-p", here.vhost) + ctl(ours, "report")
+
+
+@check
+def a_parameter_that_is_written_back_keeps_its_secrets():
+    here, uri = Site(ours), "amqp://u:sesame@127.0.0.1:1/v?password=sesame2&heartbeat=3"
+    hook = {"dest-protocol": "http", "dest-uri": "http://u:sesame3@127.0.0.1:1/a@b", "dest-secret": "sesame4"}
+    for component, value in (
+        ("shovel", {"src-uri": ["amqp://127.0.0.1:1", uri], "src-queue": "q", "reconnect-delay": 0, **hook}),
+        ("federation-upstream-set", [{"upstream": "u", "uri": uri}]),
+    ):
+        path = f"/parameters/{component}/{here.vhost}/kept"
+        here.api.put(path, {"value": value})
+        shown = json.dumps(here.api.get(path))
+        assert "sesame" not in shown and "amqp://u:***@127.0.0.1:1/v?password=***&heartbeat=3" in shown, shown
+        here.api.put(path, json.loads(shown))
+        assert "***" in here.api.put(path, json.loads(shown.replace(":1/v", ":2/v")), 400)["reason"]
+        assert value in [row["value"] for row in here.api.get("/definitions")["parameters"]]
 
 
 STATIC = """[{rabbitmq_shovel, [{shovels, [

@@ -182,7 +182,7 @@ check("a shovel is added and changed, and its password is not shown", async ({ o
   await picture(page, "shovel");
   await button(page, "Save").click();
   await button(page, "Save").waitFor({ state: "detached" });
-  const { value } = await api("GET", "parameters/shovel/%2F/mover");
+  const { value } = (await api("GET", "definitions")).parameters.find(({ name }) => name === "mover");
   if (value["src-uri"] !== "amqp://guest:sesame@" || value["src-prefetch-count"] !== 7) throw new Error(JSON.stringify(value));
   if ((await page.content()).includes("sesame")) throw new Error("the password is shown");
   await button(page, "Remove mover").click();

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runtime parameters, of a component in a vhost or global. Limits and policies are such, too. */
 #include "admin/operations.h"
+#include "admin/parameter_secrets.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/catalog/catalog.h"
@@ -72,7 +73,7 @@ static bool may_read(const struct request *request, const json_t *row)
            !json_object_get(json_object_get(row, "value"), "internal_owner");
 }
 
-/* Those of shovels and federation. */
+/* Those of shovels and federation, with their secrets. */
 static void add_others(const struct request *request, const struct str *component,
                        const struct str *vhost, const struct str *name, json_t *all)
 {
@@ -108,6 +109,7 @@ static json_t *list(const struct request *request, const struct str *component,
         json_decref(rows);
     }
     add_others(request, component, vhost, name, all);
+    parameter_secrets_hide(all);
     return all;
 }
 
@@ -139,8 +141,38 @@ void get_parameter(struct request *request)
                          list(request, &request->names[0], &request->names[1], &request->names[2]));
 }
 
-/* A URI without a host needs no password, so a policymaker may name only vhosts that are open to them. Webhooks are
- * for administrators: they reach whatever the broker's machine reaches. */
+static bool has_all_permissions(const struct vhost_view *view, struct str user)
+{
+    const struct setting *setting =
+        settings_find(view->settings, SETTING_PERMISSION, user, STR(""));
+    struct permission_patterns patterns;
+    struct hamt_iter iter;
+
+    if (!setting)
+        return false;
+    permission_patterns_read(setting->value, &patterns);
+    for (size_t i = 0; i < PERMISSIONS; i++)
+        if (!str_has_word(STR(".* ^.* ^.*$"), patterns.of[i]))
+            return false;
+    settings_iter_init(&iter, view->settings, SETTING_TOPIC_PERMISSION);
+    while ((setting = setting_next(&iter)))
+        if (str_equals(setting->name, user))
+            return false;
+    return true;
+}
+
+/* A URI without a host needs no password, so it must not give a policymaker more than their own permissions. */
+static bool may_act_as(const struct identity *caller, const struct uri *uri,
+                       const struct vhost *vhost)
+{
+    if (caller->rights) /* a link knows only the catalog's permissions */
+        return false;
+    if (uri->has_user && strcmp(uri->user, caller->name) == 0)
+        return grants_exist(catalog_view(vhost), identity_name(caller));
+    return has_all_permissions(catalog_view(vhost), identity_name(caller));
+}
+
+/* Webhooks are for administrators: they reach whatever the broker's machine reaches. */
 static bool may_use_uri(void *context, struct str uri)
 {
     const struct request *request = context;
@@ -158,7 +190,7 @@ static bool may_use_uri(void *context, struct str uri)
         return true;
     reclaim_pin(request->node->reclaim, &pin);
     vhost = catalog_find_vhost(request->node->catalog, str_from_c(address.uri.vhost));
-    may = vhost && caller_may_enter(&request->caller, vhost);
+    may = vhost && may_act_as(&request->caller.identity, &address.uri, vhost);
     reclaim_unpin(request->node->reclaim, &pin);
     return may;
 }
@@ -174,7 +206,8 @@ static int put_of_component(struct request *request, const struct component *com
         return ERR_REFUSED;
     if (!component_uris_pass(setting, may_use_uri, request))
         return refuse(refusal, REFUSAL_ACCESS_REFUSED,
-                      "user '%s' may not connect to this vhost or URL",
+                      "user '%s' may not connect to this vhost or URL; with limited permissions, a "
+                      "URI without a host must name the user: amqp://USER@/VHOST",
                       request->caller.identity.name);
     return setting_put(request->node, caller_identity(&request->caller), names[1], &parameter,
                        was_there);
@@ -212,6 +245,21 @@ static bool may_change(struct request *request)
     return false;
 }
 
+/* Tools read a parameter, change a part and write it back. False: the request is refused. */
+static bool restore_secrets(struct request *request)
+{
+    json_t *stored = json_array();
+    bool is_complete;
+
+    add_others(request, &request->names[0], &request->names[1], &request->names[2], stored);
+    is_complete = parameter_secrets_restore(json_object_get(request->body, "value"), stored);
+    json_decref(stored);
+    if (!is_complete)
+        request_refuse(request, REQUEST_BAD,
+                       "A new or changed URI needs its password in place of ***");
+    return is_complete;
+}
+
 /* Names are component, vhost and parameter. */
 void put_parameter(struct request *request)
 {
@@ -226,7 +274,8 @@ void put_parameter(struct request *request)
         request_refuse(request, REQUEST_BAD, "[{key_missing,value}]");
         return;
     }
-    if (!request_finds_vhost(request, request->names[1]))
+    if (!request_finds_vhost(request, request->names[1]) ||
+        (component && !restore_secrets(request)))
         return;
     rc = put(request, component, &was_there, &refusal);
     if (rc == ERR_REFUSED)
