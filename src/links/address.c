@@ -72,6 +72,7 @@ static bool take_parameter(struct address *address, struct str name, const char 
     if (str_equals(name, STR("auth_mechanism")))
         return take_mechanism(address, value);
     if (str_equals(name, STR("verify"))) {
+        address->has_verify = true;
         address->trusts_anyone = strcmp(value, "verify_none") == 0;
         return address->trusts_anyone || strcmp(value, "verify_peer") == 0;
     }
@@ -102,6 +103,22 @@ int address_parse(struct str text, struct address *out, char why[URI_ERROR_MAX])
     if (out->uri.vhost[0] == '\0') /* whoever writes amqp://host/ means the usual vhost */
         memcpy(out->uri.vhost, "/", 2);
     return 0;
+}
+
+static void default_to(char field[URI_PART_MAX + 1], const char *text)
+{
+    if (field[0] == '\0' && text)
+        snprintf(field, URI_PART_MAX + 1, "%s", text);
+}
+
+void address_add_defaults(struct address *address, const struct link_tls_defaults *defaults)
+{
+    default_to(address->ca_file, defaults->ca_file);
+    default_to(address->certificate_file, defaults->cert_file);
+    default_to(address->key_file, defaults->key_file);
+    default_to(address->key_password, defaults->key_password);
+    if (!address->has_verify && defaults->verify)
+        address->trusts_anyone = strcmp(defaults->verify, "verify_none") == 0;
 }
 
 bool address_is_http(struct str text)

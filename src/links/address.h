@@ -3,6 +3,7 @@
 #ifndef TOKKI_LINKS_ADDRESS_H
 #define TOKKI_LINKS_ADDRESS_H
 
+#include "links/settings.h"
 #include "proto/amqp091/uri.h"
 
 #define ADDRESS_SHOWN_MAX 300U
@@ -24,6 +25,9 @@ struct address {
     uint32_t depth;      /* of the server's certificate chain */
     unsigned mechanisms; /* enum address_mechanism */
     bool trusts_anyone;  /* verify=verify_none */
+    bool has_verify;
+    bool
+        has_command_channel; /* set by the bridge: a second channel, for exchanges and their bindings */
     char ca_file[URI_PART_MAX + 1];
     char certificate_file[URI_PART_MAX + 1];
     char key_file[URI_PART_MAX + 1];
@@ -33,6 +37,8 @@ struct address {
 
 /* ERR_USAGE fills `why`, without any part of `text`. */
 MUST_CHECK int address_parse(struct str text, struct address *out, char why[URI_ERROR_MAX]);
+
+void address_add_defaults(struct address *address, const struct link_tls_defaults *defaults);
 
 /* A URI without a host means this broker. */
 static inline bool address_is_local(const struct address *address)

@@ -201,7 +201,7 @@ static void on_handshake(struct amqp_client *client, const struct amqp_method *m
     }
 }
 
-static void on_method(struct amqp_client *client, struct str payload)
+static void on_method(struct amqp_client *client, uint16_t channel, struct str payload)
 {
     struct cursor in = cursor_of_str(payload);
     const struct amqp_method *method = amqp_method_find(cursor_u32(&in));
@@ -213,7 +213,7 @@ static void on_method(struct amqp_client *client, struct str payload)
         amqp_client_send(client, 0, AMQP_CONNECTION_CLOSE_OK, NULL);
         amqp_client_fail(client, "%.*s", STR_ARG(args.connection_close.reply_text));
     } else if (client->state == CLIENT_OPEN) {
-        client->events->method(client, method->id, &args);
+        client->events->method(client, channel, method->id, &args);
     } else if (client->state == CLIENT_GREETING) {
         on_handshake(client, method, &args);
     } else if (method->id == AMQP_CONNECTION_CLOSE_OK) {
@@ -239,7 +239,7 @@ static void parse(struct amqp_client *client)
         }
         input->start += (uint32_t)used;
         if (frame.type == AMQP_FRAME_METHOD)
-            on_method(client, frame.payload);
+            on_method(client, frame.channel, frame.payload);
         else if (frame.type != AMQP_FRAME_HEARTBEAT && client->state == CLIENT_OPEN)
             client->events->content(client, &frame);
     }

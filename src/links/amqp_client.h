@@ -17,7 +17,8 @@ struct amqp_client_events {
     void (*greeted)(struct amqp_client *client, struct str properties);
     void (*opened)(struct amqp_client *client);
     /* A method on a channel, connection.blocked or connection.unblocked. */
-    void (*method)(struct amqp_client *client, uint32_t method, const union amqp_args *args);
+    void (*method)(struct amqp_client *client, uint16_t channel, uint32_t method,
+                   const union amqp_args *args);
     /* A content header or body frame. */
     void (*content)(struct amqp_client *client, const struct amqp_frame *frame);
     /* The socket has taken some output. */

@@ -281,6 +281,9 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
         snprintf(address.uri.vhost, sizeof address.uri.vhost, "%.*s", STR_ARG(plan->vhost->name));
     if (address_is_local(&address))
         return end_open_local(&owner, &address, title_of(bridge, title), why);
+    address_add_defaults(&address, &owner.site->settings->amqp091_tls);
+    address.has_command_channel = plan->kind == &exchange_link_kind &&
+                                  !definition_says(plan->definition, "channel-use-mode", "single");
     return end_open_remote(&owner, &address, title_of(bridge, title), why);
 }
 

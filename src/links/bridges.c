@@ -14,7 +14,6 @@
 /* Owner: the node, as its watcher. Thread: see struct bridge_host. Freed by: bridges_detach. */
 struct bridges {
     struct node_watcher watcher;
-    struct str static_shovels; /* heap */
     uint16_t count;
     struct bridge_host hosts[];
 };
@@ -124,16 +123,15 @@ static void on_changed(struct node_watcher *watcher)
         host_wake(&bridges->hosts[i]);
 }
 
-void bridges_attach(struct node *node, struct str static_shovels)
+void bridges_attach(struct node *node, const struct link_settings *settings)
 {
     struct bridges *bridges =
         mem_alloc_zero(sizeof *bridges + node->settings.shards * sizeof *bridges->hosts);
 
     bridges->watcher.changed = on_changed;
-    bridges->static_shovels = str_dup(static_shovels);
     bridges->count = node->settings.shards;
     for (uint16_t i = 0; i < bridges->count; i++)
-        host_init(&bridges->hosts[i], node->brokers[i], bridges->static_shovels);
+        host_init(&bridges->hosts[i], node->brokers[i], settings);
     node->watcher = &bridges->watcher;
 }
 
@@ -176,6 +174,5 @@ void bridges_detach(struct node *node)
             workers_free(workers);
         }
     }
-    mem_free((void *)(uintptr_t)bridges->static_shovels.data);
     mem_free(bridges);
 }

@@ -4,9 +4,10 @@
 #define TOKKI_LINKS_BRIDGES_H
 
 #include "broker/node.h"
+#include "links/settings.h"
 
-/* Before node_start. `static_shovels` (static_shovels.h) is copied. */
-void bridges_attach(struct node *node, struct str static_shovels);
+/* Before node_start. `settings` outlive the node. */
+void bridges_attach(struct node *node, const struct link_settings *settings);
 /* The node serves: from now on bridges follow the catalog. */
 void bridges_start(struct node *node);
 /* Before node_stop. Waits some seconds at most for outstanding confirms. */

@@ -6,6 +6,7 @@
 #include "broker/messages.h"
 #include "broker/node.h"
 #include "core/queue/queue.h"
+#include "links/settings.h"
 #include "proto/amqp091/codec.h"
 
 #define END_ERROR_MAX 400U
@@ -62,6 +63,7 @@ struct end_ops {
 /* What the ends of one shard share. Owner: the bridge host. Thread: that shard. */
 struct end_site {
     struct broker_shard *broker;
+    const struct link_settings *settings;
     struct workers *http_workers; /* NULL until the first HTTP end */
     uint32_t outside_ends; /* with a socket or a thread: the node waits for them before it stops */
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An end at another broker: one channel of an AMQP 0-9-1 connection. */
+/* An end at another broker: the channels of an AMQP 0-9-1 connection. */
 #include "base/mem.h"
 #include "core/content.h"
 #include "core/table.h"
@@ -10,6 +10,8 @@
 #include <stdio.h>
 
 #define CHANNEL 1
+/* A channel of RabbitMQ delivers nothing while it binds. */
+#define COMMAND_CHANNEL 2
 /* Of output to a source: more acks than any prefetch allows. */
 #define UNREAD_ACKS_MAX_BYTES (16U * 1024U * 1024U)
 
@@ -32,6 +34,8 @@ struct remote_end {
     struct amqp_client client;
     struct arrival arrival;
     uint32_t awaited; /* the method that answers the request under way */
+    uint16_t asked_channel;
+    uint32_t opening; /* channels without their open-ok */
 };
 
 static struct remote_end *remote_of(struct amqp_client *client)
@@ -142,17 +146,24 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
         begin_arrival(&self->arrival, deliver);
 }
 
-static void on_channel_closed(struct remote_end *self, const struct amqp_channel_close *close)
+static void open_channel(struct remote_end *self, uint16_t channel)
 {
-    amqp_client_send(&self->client, CHANNEL, AMQP_CHANNEL_CLOSE_OK, NULL);
+    self->opening++;
+    amqp_client_send(&self->client, channel, AMQP_CHANNEL_OPEN, NULL);
+}
+
+static void on_channel_closed(struct remote_end *self, uint16_t channel,
+                              const struct amqp_channel_close *close)
+{
+    amqp_client_send(&self->client, channel, AMQP_CHANNEL_CLOSE_OK, NULL);
     self->end.is_open = false;
-    if (self->end.is_asking && close->reply_code != 0)
+    if (self->end.is_asking && channel == self->asked_channel && close->reply_code != 0)
         end_answer(&self->end,
                    &(struct end_reply){.code = close->reply_code, .text = close->reply_text});
     else
         end_fail(&self->end, "%.*s", STR_ARG(close->reply_text));
     if (!self->end.is_closed)
-        amqp_client_send(&self->client, CHANNEL, AMQP_CHANNEL_OPEN, NULL);
+        open_channel(self, channel);
 }
 
 static void on_reply(struct remote_end *self, uint32_t method, const union amqp_args *args)
@@ -177,7 +188,8 @@ static void update_flow(struct amqp_client *client)
     end_set_full(end, end->is_blocked || client->stream.out_bytes > END_BUFFER_BYTES);
 }
 
-static void on_method(struct amqp_client *client, uint32_t method, const union amqp_args *args)
+static void on_method(struct amqp_client *client, uint16_t channel, uint32_t method,
+                      const union amqp_args *args)
 {
     struct remote_end *self = remote_of(client);
     struct end *end = &self->end;
@@ -205,10 +217,11 @@ static void on_method(struct amqp_client *client, uint32_t method, const union a
         update_flow(client);
         break;
     case AMQP_CHANNEL_OPEN_OK:
-        end_set_open(end);
+        if (--self->opening == 0)
+            end_set_open(end);
         break;
     case AMQP_CHANNEL_CLOSE:
-        on_channel_closed(self, &args->channel_close);
+        on_channel_closed(self, channel, &args->channel_close);
         break;
     default:
         on_reply(self, method, args);
@@ -228,7 +241,9 @@ static void on_greeted(struct amqp_client *client, struct str properties)
 
 static void on_opened(struct amqp_client *client)
 {
-    amqp_client_send(client, CHANNEL, AMQP_CHANNEL_OPEN, NULL);
+    open_channel(remote_of(client), CHANNEL);
+    if (client->address.has_command_channel)
+        open_channel(remote_of(client), COMMAND_CHANNEL);
 }
 
 static void on_failed(struct amqp_client *client, const char *reason)
@@ -251,10 +266,14 @@ static void on_closed(struct amqp_client *client)
 
 static void remote_request(struct end *end, uint32_t method, const union amqp_args *args)
 {
+    struct remote_end *self = remote_of(client_of(end));
+    bool is_command =
+        self->client.address.has_command_channel && method >> 16 == AMQP_CLASS_EXCHANGE;
+
+    self->asked_channel = is_command ? COMMAND_CHANNEL : CHANNEL;
     /* With this one exception the id of a reply is that of its request plus 1. */
-    remote_of(client_of(end))->awaited =
-        method == AMQP_EXCHANGE_UNBIND ? AMQP_EXCHANGE_UNBIND_OK : method + 1;
-    amqp_client_send(client_of(end), CHANNEL, method, args);
+    self->awaited = method == AMQP_EXCHANGE_UNBIND ? AMQP_EXCHANGE_UNBIND_OK : method + 1;
+    amqp_client_send(&self->client, self->asked_channel, method, args);
     if ((method == AMQP_EXCHANGE_BIND && args->exchange_bind.nowait) ||
         (method == AMQP_EXCHANGE_UNBIND && args->exchange_unbind.nowait))
         end_answer(end, &(struct end_reply){0});

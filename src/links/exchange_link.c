@@ -12,6 +12,7 @@
 #include "core/routing/hops.h"
 #include "links/binding_mirror.h"
 #include "links/component.h"
+#include "links/host.h"
 
 #include <stdio.h>
 
@@ -221,8 +222,9 @@ static void tick(struct bridge *bridge)
     struct exchange_link *self = exchange_link_of(bridge);
     struct amqp_exchange_declare check = {
         .exchange = self->link.upstream_name, .type = STR("fanout"), .passive = true};
+    uint32_t check_ms = bridge->host->site.settings->exchange_check_ms;
 
-    bridge_tick_in(bridge, CHECK_MS);
+    bridge_tick_in(bridge, check_ms != 0 ? check_ms : CHECK_MS);
     mirror_bindings(bridge); /* those that came while it was starting */
     end_ask(bridge->mover.source, AMQP_EXCHANGE_DECLARE, &check, NULL);
     check.exchange = str_from_c(self->collector);

@@ -117,10 +117,11 @@ void host_stop(struct bridge_host *host)
     stop_unwanted(host, BRIDGE_LEAVES);
 }
 
-void host_init(struct bridge_host *host, struct broker_shard *broker, struct str static_shovels)
+void host_init(struct bridge_host *host, struct broker_shard *broker,
+               const struct link_settings *settings)
 {
     host->site.broker = broker;
-    host->static_shovels = static_shovels;
+    host->site.settings = settings;
     for (uint32_t i = 0; i < HOST_BUCKETS; i++)
         list_init(&host->buckets[i]);
     timer_init(&host->timer, on_scan);

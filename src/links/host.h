@@ -10,7 +10,6 @@
 /* Owner: struct bridges. Thread: its shard, but for host_wake. Freed by: bridges_free. */
 struct bridge_host {
     struct end_site site;
-    struct str static_shovels;         /* a table: a definition for each name */
     struct list buckets[HOST_BUCKETS]; /* struct bridge, by id */
     uint32_t count;
     uint32_t started; /* by the scan at hand */
@@ -23,7 +22,8 @@ struct bridge_host {
 };
 
 /* It scans from host_start on. */
-void host_init(struct bridge_host *host, struct broker_shard *broker, struct str static_shovels);
+void host_init(struct bridge_host *host, struct broker_shard *broker,
+               const struct link_settings *settings);
 void host_start(struct bridge_host *host);
 /* All bridges leave, and no other starts. */
 void host_stop(struct bridge_host *host);

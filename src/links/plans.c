@@ -240,7 +240,7 @@ void plans_walk(struct bridge_host *host)
 
     if (host->site.broker->node->settings.is_witness)
         return;
-    table_iter_init(&shovels, host->static_shovels);
+    table_iter_init(&shovels, host->site.settings->static_shovels);
     while (table_next(&shovels, &name, &definition))
         want_shovel(host, NULL, name, definition.bytes);
     hamt_iter_init(&vhosts, catalog_vhosts(host->site.broker->node->catalog));

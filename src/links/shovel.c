@@ -215,6 +215,15 @@ static void declare_all(struct end *end, struct str methods, end_replied *then)
     }
 }
 
+static bool expects_queue(const struct bridge *bridge, const char *key)
+{
+    struct table_value value;
+
+    return definition_find(bridge->plan.definition, key, &value)
+               ? value.boolean
+               : bridge->host->site.settings->is_predeclared;
+}
+
 static void declare_queue(struct end *end, struct str name, struct str arguments,
                           bool is_predeclared)
 {
@@ -239,7 +248,7 @@ static void prepare_source(struct bridge *bridge)
     declare_all(source, definition_bytes(definition, "src-declarations"), on_source_declared);
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),
-                  definition_flag(definition, "src-predeclared"));
+                  expects_queue(bridge, "src-predeclared"));
     if (bind.exchange.data) {
         end_ask(source, AMQP_QUEUE_DECLARE, &(struct amqp_queue_declare){.exclusive = true},
                 on_source_declared);
@@ -310,7 +319,7 @@ static void prepare_destination(struct bridge *bridge)
     declare_all(destination, definition_bytes(definition, "dest-declarations"), NULL);
     declare_queue(destination, definition_bytes(definition, "dest-queue"),
                   definition_bytes(definition, "dest-queue-args"),
-                  definition_flag(definition, "dest-predeclared"));
+                  expects_queue(bridge, "dest-predeclared"));
 }
 
 /* The same parameter may be set again before the next scan, which would then see no change. */

@@ -191,7 +191,7 @@ static int serve(struct node *node, const struct settings *settings,
     replicas_configure(node, &settings->replicas);
     control_start(node);
     mqtt_service_init(node, &settings->mqtt);
-    bridges_attach(node, settings->static_shovels);
+    bridges_attach(node, &settings->links);
     if (seat->cookie)
         peers_start(node, seat->cookie);
     if (rc == 0)

@@ -359,8 +359,8 @@ static int take_static_shovels(struct settings *settings, struct lines *errors)
         config_items_find(&settings->items, STR("rabbitmq_shovel.shovels"));
     struct refusal refusal;
 
-    if (!item || static_shovels_read(&settings->items.arena, item->value, &settings->static_shovels,
-                                     &refusal) == 0)
+    if (!item || static_shovels_read(&settings->items.arena, item->value,
+                                     &settings->links.static_shovels, &refusal) == 0)
         return 0;
     config_complain(errors, item->file, item->line, "%s", refusal.text);
     return ERR_USAGE;

@@ -15,6 +15,7 @@
 #include "cluster/discovery/discovery.h"
 #include "core/limits.h"
 #include "io/tls.h"
+#include "links/settings.h"
 #include "main/port_settings.h"
 #include "proto/stomp/stomp.h"
 #include "proto/mqtt/settings.h"
@@ -94,8 +95,8 @@ struct settings {
     uint32_t mechanisms;        /* as sasl_settings has them */
     const char *anonymous_user; /* NULL: guest, if that mechanism is named */
     const char *anonymous_password;
-    struct str server_properties;  /* a table */
-    struct str static_shovels;     /* links/static_shovels.h */
+    struct str server_properties; /* a table */
+    struct link_settings links;
     struct auth_settings backends; /* who says who users are */
 
     /* Definitions that are imported at each start: files, or directories of them. NULL: none. */

@@ -65,6 +65,34 @@ def tls_checks_the_server():
 
 
 @check
+def settings_for_all_links():
+    with open(authority.path("links.conf"), "w") as file:
+        file.write(
+            f"""
+amqp_client.ssl_options.cacertfile = {authority.file}
+amqp_client.ssl_options.certfile = {client[0]}
+amqp_client.ssl_options.keyfile = {client[1]}
+shovel.topology.predeclared = true
+federation.internal_exchange_check_interval = 100
+"""
+        )
+    with start_ours(options=["--config", file.name]) as broker:
+        near, far = Site(broker), Site(ours)
+        uri = f"amqps://localhost:{tls_port}/{far.vhost}?auth_mechanism=external"
+        near.shovel(state=None, src_uri=uri, src_queue="in", dest_uri=near.local, reconnect_delay=0)
+        near.status(reason="no queue 'in'")
+        near.ch.exchange("x")
+        channels = lambda: [c["channels"] for c in far.api.get(f"/vhosts/{far.vhost}/connections") if c["ssl"]]
+        for mode, count in ("multiple", 2), ("single", 1):
+            near.set("federation-upstream", "up", uri=uri, channel_use_mode=mode)
+            near.federate("^x$")
+            until(lambda: channels() == [count], mode)
+        far.ch.rpc("exchange.delete", exchange="x")
+        until(lambda: "x" in far.names("exchanges"))
+        near.ch.c.end(), far.ch.c.end()
+
+
+@check
 def parameters_and_lists():
     works(here.uri + "?auth_mechanism=amqplain&frame_max=8192&channel_max=1")
     works([here.uri_at(free_port()), here.uri, here.uri_at(free_port())])
