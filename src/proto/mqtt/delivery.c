@@ -16,7 +16,7 @@ static bool is_own(const struct mqtt_conn *conn, const struct mqtt_delivery *del
     return str_equals(delivery->marks.publisher, conn->client_id);
 }
 
-/* Has this subscription of the session brought the message into its queue? */
+/* Has this matching subscription brought the message into its queue? */
 static bool applies(const struct mqtt_conn *conn, const struct mqtt_filter *filter,
                     const struct mqtt_delivery *delivery)
 {
@@ -24,25 +24,36 @@ static bool applies(const struct mqtt_conn *conn, const struct mqtt_filter *filt
         return false;
     if (delivery->marks.retained_for.len > 0)
         return str_equals(filter->key, delivery->marks.retained_for);
-    return !(filter->options.no_local && is_own(conn, delivery)) &&
-           mqtt_key_matches(filter->key, message_routing_key(delivery->message));
+    return !(filter->options.no_local && is_own(conn, delivery));
+}
+
+struct match {
+    const struct mqtt_conn *conn;
+    const struct mqtt_delivery *delivery;
+    struct mqtt_options *options;
+    struct writer *ids;
+    bool is_found;
+};
+
+static void merge_one(void *context, const struct mqtt_filter *filter)
+{
+    struct match *match = context;
+
+    if (!applies(match->conn, filter, match->delivery))
+        return;
+    match->is_found = true;
+    match->options->qos = (uint8_t)MAX(match->options->qos, filter->options.qos);
+    match->options->retain_as_published |= filter->options.retain_as_published;
 }
 
 /* Merge all that apply into `options`. False: none does. */
 static bool merge_options(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery,
                           struct mqtt_options *options)
 {
-    bool has_match = false;
+    struct match match = {.conn = conn, .delivery = delivery, .options = options};
 
-    for (uint32_t i = 0; i < conn->filters.count; i++) {
-        const struct mqtt_filter *filter = &conn->filters.all[i];
-        if (!applies(conn, filter, delivery))
-            continue;
-        has_match = true;
-        options->qos = (uint8_t)MAX(options->qos, filter->options.qos);
-        options->retain_as_published |= filter->options.retain_as_published;
-    }
-    return has_match;
+    mqtt_filters_match(&conn->filters, message_routing_key(delivery->message), merge_one, &match);
+    return match.is_found;
 }
 
 /* A message without a matching subscription is delivered, too: it came before UNSUBSCRIBE, or by an operator's binding. */
@@ -124,6 +135,14 @@ static bool write_packet(struct mqtt_conn *conn, const struct mqtt_publish *publ
     return true;
 }
 
+static void put_subscription_id(void *context, const struct mqtt_filter *filter)
+{
+    const struct match *match = context;
+
+    if (filter->options.id != 0 && applies(match->conn, filter, match->delivery))
+        mqtt_property_put_number(match->ids, MQTT_SUBSCRIPTION_ID, filter->options.id);
+}
+
 static void put_subscription_ids(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery,
                                  struct writer *w)
 {
@@ -131,11 +150,8 @@ static void put_subscription_ids(const struct mqtt_conn *conn, const struct mqtt
         mqtt_property_put_number(w, MQTT_SUBSCRIPTION_ID, delivery->source->options.id);
     if (delivery->source->is_shared || conn->filters.with_id == 0)
         return;
-    for (uint32_t i = 0; i < conn->filters.count; i++) {
-        const struct mqtt_filter *filter = &conn->filters.all[i];
-        if (filter->options.id != 0 && applies(conn, filter, delivery))
-            mqtt_property_put_number(w, MQTT_SUBSCRIPTION_ID, filter->options.id);
-    }
+    mqtt_filters_match(&conn->filters, message_routing_key(delivery->message), put_subscription_id,
+                       &(struct match){.conn = conn, .delivery = delivery, .ids = w});
 }
 
 static void put_properties(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery,

@@ -4,10 +4,33 @@
 
 #include "base/mem.h"
 #include "core/table.h"
+#include "proto/mqtt/topic.h"
+
+#include <stdlib.h>
 
 #define OPTIONS STR("x-mqtt-subscription-opts")
 
-void mqtt_filters_add(struct mqtt_filters *filters, struct str key, struct mqtt_options options)
+/* The place of the first key that is not below `key`. */
+static uint32_t find_place(const struct mqtt_filters *filters, struct str key)
+{
+    uint32_t low = 0;
+
+    for (uint32_t high = filters->count; low < high;) {
+        uint32_t middle = low + (high - low) / 2;
+        if (str_compare(filters->all[middle].key, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static bool has_at(const struct mqtt_filters *filters, uint32_t place, struct str key)
+{
+    return place < filters->count && str_equals(filters->all[place].key, key);
+}
+
+void mqtt_filters_append(struct mqtt_filters *filters, struct str key, struct mqtt_options options)
 {
     filters->all = mem_resize(filters->all, (filters->count + 1) * sizeof *filters->all);
     filters->all[filters->count++] = (struct mqtt_filter){str_dup(key), options};
@@ -15,25 +38,45 @@ void mqtt_filters_add(struct mqtt_filters *filters, struct str key, struct mqtt_
     filters->with_no_local += options.no_local;
 }
 
+static int compare_keys(const void *a, const void *b)
+{
+    return str_compare(((const struct mqtt_filter *)a)->key, ((const struct mqtt_filter *)b)->key);
+}
+
+void mqtt_filters_sort(struct mqtt_filters *filters)
+{
+    if (filters->count > 1)
+        qsort(filters->all, filters->count, sizeof *filters->all, compare_keys);
+}
+
+void mqtt_filters_add(struct mqtt_filters *filters, struct str key, struct mqtt_options options)
+{
+    uint32_t place = find_place(filters, key);
+    struct mqtt_filter added;
+
+    mqtt_filters_append(filters, key, options);
+    added = filters->all[filters->count - 1];
+    memmove(&filters->all[place + 1], &filters->all[place],
+            (filters->count - 1 - place) * sizeof added);
+    filters->all[place] = added;
+}
+
 void mqtt_filters_remove(struct mqtt_filters *filters, struct str key)
 {
-    for (uint32_t i = filters->count; i-- > 0;) {
-        struct mqtt_filter *filter = &filters->all[i];
-        if (!str_equals(filter->key, key))
-            continue;
+    uint32_t place = find_place(filters, key);
+
+    while (has_at(filters, place, key)) {
+        struct mqtt_filter *filter = &filters->all[place];
         filters->with_id -= filter->options.id != 0;
         filters->with_no_local -= filter->options.no_local;
         str_free(filter->key);
-        *filter = filters->all[--filters->count];
+        memmove(filter, filter + 1, (--filters->count - place) * sizeof *filter);
     }
 }
 
 bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key)
 {
-    for (uint32_t i = 0; i < filters->count; i++)
-        if (str_equals(filters->all[i].key, key))
-            return true;
-    return false;
+    return has_at(filters, find_place(filters, key), key);
 }
 
 void mqtt_filters_fini(struct mqtt_filters *filters)
@@ -41,6 +84,58 @@ void mqtt_filters_fini(struct mqtt_filters *filters)
     for (uint32_t i = 0; i < filters->count; i++)
         str_free(filters->all[i].key);
     mem_free(filters->all);
+}
+
+/* ---- matching ----
+ *
+ * The search builds the filters that could match, level by level, and leaves a path with which no key begins. */
+
+struct search {
+    const struct mqtt_filters *filters;
+    mqtt_filter_visit *visit;
+    void *context;
+    char path[2 * UINT8_MAX + 1]; /* the beginning of a key, a dot, a level */
+};
+
+static void search_from(struct search *search, size_t len, struct str rest);
+
+/* Add `level` to the first `len` bytes of the path. `rest` is what the topic has behind it. */
+static void try_level(struct search *search, size_t len, struct str level, struct str rest)
+{
+    const struct mqtt_filters *filters = search->filters;
+    struct str path = str_of(search->path, len + level.len);
+    uint32_t place;
+
+    memcpy(search->path + len, level.data, level.len);
+    place = find_place(filters, path);
+    for (; !rest.data && has_at(filters, place, path); place++)
+        search->visit(search->context, &filters->all[place]);
+    if (place == filters->count || !str_starts_with(filters->all[place].key, path))
+        return;
+    search->path[path.len] = '.';
+    search_from(search, path.len + 1, rest);
+}
+
+static void search_from(struct search *search, size_t len, struct str rest)
+{
+    bool takes_wildcard = len > 0 || !str_starts_with(rest, STR("$"));
+    struct str level;
+
+    if (takes_wildcard)
+        try_level(search, len, STR("#"), str_of(NULL, 0));
+    if (!rest.data)
+        return;
+    level = mqtt_key_next_level(&rest);
+    if (takes_wildcard)
+        try_level(search, len, STR("*"), rest);
+    if (!str_equals(level, STR("*")) && !str_equals(level, STR("#")))
+        try_level(search, len, level, rest);
+}
+
+void mqtt_filters_match(const struct mqtt_filters *filters, struct str key,
+                        mqtt_filter_visit *visit, void *context)
+{
+    search_from(&(struct search){.filters = filters, .visit = visit, .context = context}, 0, key);
 }
 
 /* ---- options ---- */

@@ -5,7 +5,7 @@
 
 #include "proto/mqtt/codec.h"
 
-/* Some deliveries look at every subscription of their connection. */
+/* A SUBSCRIBE looks at every binding of its session. */
 #define MQTT_FILTERS_MAX 10000U
 
 struct mqtt_filter {
@@ -15,16 +15,24 @@ struct mqtt_filter {
 
 /* All 0: empty. Owner: the connection. Thread: its shard. Freed by: mqtt_filters_fini. */
 struct mqtt_filters {
-    struct mqtt_filter *all;
+    struct mqtt_filter *all; /* sorted by key */
     uint32_t count;
     uint32_t with_id;
     uint32_t with_no_local;
 };
 
 void mqtt_filters_add(struct mqtt_filters *filters, struct str key, struct mqtt_options options);
+/* To add many: append each, then sort. */
+void mqtt_filters_append(struct mqtt_filters *filters, struct str key, struct mqtt_options options);
+void mqtt_filters_sort(struct mqtt_filters *filters);
 void mqtt_filters_remove(struct mqtt_filters *filters, struct str key);
 bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key);
 void mqtt_filters_fini(struct mqtt_filters *filters);
+
+/* Visit the subscriptions that match the key of a topic, without a look at the others. */
+typedef void mqtt_filter_visit(void *context, const struct mqtt_filter *filter);
+void mqtt_filters_match(const struct mqtt_filters *filters, struct str key,
+                        mqtt_filter_visit *visit, void *context);
 
 /* Options as the arguments of a binding, in RabbitMQ's form. Retain Handling matters only at SUBSCRIBE and is not kept. */
 #define MQTT_OPTIONS_ROOM 128U

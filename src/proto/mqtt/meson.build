@@ -7,6 +7,7 @@ sources += files('acks.c', 'aliases.c', 'codec_read.c', 'codec_write.c', 'conn.c
   'session.c', 'session_record.c', 'session_steps.c', 'shared.c', 'subscribe.c', 'sys.c', 'topic.c', 'will.c')
 
 unit_tests += {
+  'mqtt-filters': files('filters_test.c'),
   'mqtt-flights': files('flights_test.c'),
   'mqtt-retained-index': files('retained_index_test.c'),
 }

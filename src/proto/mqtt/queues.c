@@ -164,7 +164,8 @@ void mqtt_bindings_load(struct mqtt_conn *conn)
 
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++)
         for (walk_begin(&walk, conn, kind); (binding = walk_next(&walk));)
-            mqtt_filters_add(&conn->filters, binding->routing_key, options_of(binding, kind));
+            mqtt_filters_append(&conn->filters, binding->routing_key, options_of(binding, kind));
+    mqtt_filters_sort(&conn->filters);
 }
 
 int mqtt_bindings_check(struct mqtt_conn *conn, uint32_t variant)
