@@ -20,6 +20,7 @@
 #define SWEEP_INTERVAL_MS 10000U
 /* Levels of the index that a search visits in one turn. */
 #define SEARCH_STEPS 1024U
+#define SWEEP_STEPS 128U
 
 struct piece {
     struct retained_facts facts;
@@ -269,39 +270,69 @@ static void add_expired(void *context, struct str key, const struct retained_fac
         add_key(context, key);
 }
 
-static void sweep_vhost(struct retained_index *index, struct broker_shard *here,
-                        const struct vhost *vhost)
-{
-    struct key_list expired = {0};
+/* Removes expired messages, and those of deleted vhosts, a slice in each turn. */
+struct sweep {
+    struct operation operation;
+    struct retained_index *index;
+    struct ring vhosts; /* still to do */
+    struct retained_cursor cursor;
+    struct deferred slice;
+};
 
-    retained_index_find(index, vhost, STR("#"), add_expired, &expired);
-    for (struct cursor in = cursor_of(expired.data, expired.len); cursor_left(&in) > 0;)
-        delete_piece(here, vhost, cursor_shortstr(&in), STR(""));
-    mem_free(expired.data);
+/* False: the vhost is done. */
+static bool sweep_some(struct sweep *sweep, struct broker_shard *here, const struct vhost *vhost)
+{
+    bool is_deleted = catalog_view(vhost)->deleted;
+    uint64_t bytes_before = sweep->index->bytes;
+    struct key_list keys = {0};
+    bool has_more;
+
+    sweep->cursor.vhost = vhost;
+    has_more = retained_index_continue(sweep->index, &sweep->cursor, SWEEP_STEPS,
+                                       is_deleted ? add_any : add_expired, &keys);
+    count_change(sweep->index, vhost, bytes_before);
+    for (struct cursor in = cursor_of(keys.data, keys.len); cursor_left(&in) > 0;)
+        if (is_deleted)
+            retained_index_set(sweep->index, vhost, cursor_shortstr(&in),
+                               &(struct retained_facts){0});
+        else
+            delete_piece(here, vhost, cursor_shortstr(&in), STR(""));
+    mem_free(keys.data);
+    return has_more;
 }
 
-static void sweep(struct operation *operation, struct broker_shard *here)
+static void sweep_slice(struct deferred *work, struct shard *shard)
 {
-    struct retained_index *index = operation->context;
-    const struct vhost *vhost;
-    struct hamt_iter iter;
+    struct sweep *sweep = CONTAINER_OF(work, struct sweep, slice);
 
-    retained_index_prune(index);
-    hamt_iter_init(&iter, catalog_vhosts(here->node->catalog));
-    while ((vhost = catalog_next_vhost(&iter)))
-        sweep_vhost(index, here, vhost);
-    operation_return(operation, here);
-    calls_release(here->shard);
+    if (sweep->vhosts.count == 0) {
+        mem_free(sweep->vhosts.items);
+        operation_return(&sweep->operation, broker_of(shard));
+        calls_release(shard);
+        return;
+    }
+    if (!sweep_some(sweep, broker_of(shard), *RING_AT(&sweep->vhosts, const struct vhost *, 0)))
+        ring_pop(&sweep->vhosts);
+    shard_defer(shard, work, sweep_slice);
+}
+
+static void begin_sweep(struct operation *operation, struct broker_shard *here)
+{
+    struct sweep *sweep = CONTAINER_OF(operation, struct sweep, operation);
+
+    retained_index_list_vhosts(sweep->index, &sweep->vhosts);
+    sweep_slice(&sweep->slice, here->shard);
 }
 
 static void sweep_if_due(struct retained_index *index, struct broker_shard *here)
 {
-    const struct operation request = {.context = index};
+    const struct sweep request = {.index = index, .cursor.pattern = STR("#")};
 
     if (here->shard->now_ms < index->next_sweep_ms || !calls_try_hold(here->shard))
         return;
     index->next_sweep_ms = here->shard->now_ms + SWEEP_INTERVAL_MS;
-    operation_send(operation_new(here, &request, sizeof request, 0), here, CATALOG_SHARD, sweep);
+    operation_send(operation_new(here, &request, sizeof request, 0), here, CATALOG_SHARD,
+                   begin_sweep);
 }
 
 bool retained_has_room(struct mqtt_shard *shard, const struct vhost *vhost, struct str key,

@@ -103,11 +103,10 @@ struct retained_facts retained_index_set(struct retained_index *index, const str
     return before;
 }
 
-void retained_index_prune(struct retained_index *index)
+void retained_index_list_vhosts(const struct retained_index *index, struct ring *vhosts)
 {
-    LIST_FOR_EACH_SAFE (link, &index->roots)
-        if (catalog_view(level_at(link)->vhost)->deleted)
-            remove_level(index, level_at(link));
+    LIST_FOR_EACH (link, &index->roots)
+        *RING_PUSH(vhosts, const struct vhost *) = level_at(link)->vhost;
 }
 
 void retained_index_init(struct retained_index *index, uint64_t seed)
@@ -214,12 +213,4 @@ bool retained_index_continue(struct retained_index *index, struct retained_curso
     cursor->depth = walk.depth;
     move_cursor(index, cursor, level);
     return level != NULL;
-}
-
-void retained_index_find(struct retained_index *index, const struct vhost *vhost,
-                         struct str pattern, retained_visit *visit, void *context)
-{
-    struct retained_cursor cursor = {.vhost = vhost, .pattern = pattern};
-
-    retained_index_continue(index, &cursor, UINT64_MAX, visit, context);
 }

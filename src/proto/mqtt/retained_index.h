@@ -5,6 +5,7 @@
 
 #include "base/hamt.h"
 #include "base/list.h"
+#include "base/ring.h"
 
 #include <stdatomic.h>
 
@@ -46,13 +47,11 @@ void retained_index_fini(struct retained_index *index);
 /* Returns what the key had before. */
 struct retained_facts retained_index_set(struct retained_index *index, const struct vhost *vhost,
                                          struct str key, const struct retained_facts *facts);
-/* Visit the keys that match `pattern`. A leading '$' is not special here. */
-void retained_index_find(struct retained_index *index, const struct vhost *vhost,
-                         struct str pattern, retained_visit *visit, void *context);
-/* The same for at most `steps` levels. True: more is left, and the caller must call again. */
+/* Visit the keys that match the pattern, for at most `steps` levels. A leading '$' is not special here.
+ * True: more is left, and the caller must call again. */
 bool retained_index_continue(struct retained_index *index, struct retained_cursor *cursor,
                              uint64_t steps, retained_visit *visit, void *context);
-/* Forget the vhosts that were deleted. */
-void retained_index_prune(struct retained_index *index);
+/* Push a pointer to each vhost that has keys, also if it was deleted. */
+void retained_index_list_vhosts(const struct retained_index *index, struct ring *vhosts);
 
 #endif

@@ -24,7 +24,9 @@ static void check_patterns(struct retained_index *index, unsigned present)
     for (size_t p = 0; p < ARRAY_LEN(patterns); p++) {
         unsigned found = 0;
         unsigned matching = 0;
-        retained_index_find(index, NULL, str_from_c(patterns[p]), note_key, &found);
+        retained_index_continue(index,
+                                &(struct retained_cursor){.pattern = str_from_c(patterns[p])},
+                                UINT64_MAX, note_key, &found);
         for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
             matching |= (unsigned)mqtt_key_matches(str_from_c(patterns[p]), str_from_c(keys[k]))
                         << k;
