@@ -68,6 +68,7 @@ sources += files(
   'message_stats.c',
   'message_filter.c',
   'message_json.c',
+  'metrics_bridges.c',
   'metrics_figures.c',
   'metrics_gathering.c',
   'metrics_page.c',

@@ -112,8 +112,8 @@ static void label_row(const struct node *node, struct listing *listing, struct f
     keep_labels(listing, row, &labels);
 }
 
-static void add_named(struct listing *listing, enum metric_subject subject, const void *numbers,
-                      const struct labels *labels)
+void gathering_add_named(struct listing *listing, enum metric_subject subject, const void *numbers,
+                         const struct labels *labels)
 {
     keep_labels(listing, gathering_add_row(listing, subject, numbers), labels);
 }
@@ -127,14 +127,33 @@ static void add_build(const struct node *node, struct listing *listing, const ch
     labels_add(&build, "rabbitmq_version", STR(RABBITMQ_VERSION));
     labels_add(&build, "product_name", STR("TokkiMQ"));
     labels_add(&build, "product_version", STR(TOKKIMQ_VERSION));
-    add_named(listing, OF_BUILD, NULL, &build);
+    gathering_add_named(listing, OF_BUILD, NULL, &build);
     labels_add(&identity, "rabbitmq_node", node->settings.name);
     reclaim_pin(node->reclaim, &pin);
     labels_add(&identity, "rabbitmq_cluster", node_cluster_name(node));
     labels_add(&identity, "rabbitmq_cluster_permanent_id", node_cluster_id(node));
     reclaim_unpin(node->reclaim, &pin);
     labels_add(&identity, "rabbitmq_endpoint", str_from_c(endpoint));
-    add_named(listing, OF_IDENTITY, NULL, &identity);
+    gathering_add_named(listing, OF_IDENTITY, NULL, &identity);
+}
+
+static uint64_t count_delivered(const struct counters *counted)
+{
+    return counted->values[COUNTER_DELIVER] + counted->values[COUNTER_DELIVER_NO_ACK] +
+           counted->values[COUNTER_GET] + counted->values[COUNTER_GET_NO_ACK];
+}
+
+static void add_protocols(struct listing *listing, struct gathering *all)
+{
+    static const char *const names[PROTOCOL_LABELS] = {"amqp091", "amqp10", "mqtt310", "mqtt311",
+                                                       "mqtt50",  "stomp",  "stream"};
+
+    for (uint32_t i = 0; i < PROTOCOL_LABELS; i++) {
+        struct labels labels = {0};
+        all->protocols[i].delivered = count_delivered(&all->protocols[i].counted);
+        labels_add(&labels, "protocol", str_from_c(names[i]));
+        gathering_add_named(listing, OF_PROTOCOL, &all->protocols[i], &labels);
+    }
 }
 
 /* Those of one type differ in what is done with dead messages. */
@@ -147,18 +166,16 @@ static void add_queue_types(struct listing *listing, struct gathering *all)
         for (; i < QUEUE_KINDS && strcmp(queue_kinds[i].type, type) == 0; i++)
             for (uint32_t k = 0; k < COUNTER_COUNT; k++)
                 sum->counted.values[k] += all->kinds[i].counted.values[k];
-        sum->delivered = sum->counted.values[COUNTER_DELIVER] +
-                         sum->counted.values[COUNTER_DELIVER_NO_ACK] +
-                         sum->counted.values[COUNTER_GET] + sum->counted.values[COUNTER_GET_NO_ACK];
+        sum->delivered = count_delivered(&sum->counted);
         labels_add(&labels, "protocol", PROTOCOL);
         labels_add(&labels, "queue_type", str_from_c(type));
-        add_named(listing, OF_QUEUE_TYPE, sum, &labels);
+        gathering_add_named(listing, OF_QUEUE_TYPE, sum, &labels);
     }
     for (uint32_t i = 0; i < QUEUE_KINDS; i++) {
         struct labels labels = {0};
         labels_add(&labels, "queue_type", str_from_c(queue_kinds[i].type));
         labels_add(&labels, "dead_letter_strategy", str_from_c(queue_kinds[i].strategy));
-        add_named(listing, OF_DEAD_LETTERS, &all->kinds[i], &labels);
+        gathering_add_named(listing, OF_DEAD_LETTERS, &all->kinds[i], &labels);
     }
 }
 
@@ -177,7 +194,7 @@ static void add_login_sources(const struct node *node, struct listing *listing)
         labels_add(&labels, "remote_address", str_from_c(sources[i].address));
         labels_add(&labels, "username", str_from_c(sources[i].user));
         labels_add(&labels, "protocol", PROTOCOL);
-        add_named(listing, OF_LOGIN_SOURCE, figures, &labels);
+        gathering_add_named(listing, OF_LOGIN_SOURCE, figures, &labels);
     }
     mem_free(sources);
 }
@@ -207,7 +224,7 @@ static void add_declared_exchanges(struct listing *listing, const struct vhost *
         labels_add(&labels, "vhost", vhost->name);
         labels_add(&labels, "exchange", exchange->name);
         labels_add(&labels, "type", str_from_c(exchange_type_name(exchange->type)));
-        add_named(listing, OF_DECLARED_EXCHANGE, figures, &labels);
+        gathering_add_named(listing, OF_DECLARED_EXCHANGE, figures, &labels);
     }
 }
 
@@ -234,18 +251,19 @@ static void add_single_rows(struct listing *listing, struct gathering *all)
     struct labels protocol = {0};
 
     labels_add(&protocol, "protocol", PROTOCOL);
-    add_named(listing, OF_NODE, &all->node, &none);
-    add_named(listing, OF_PROTOCOL, &all->node, &protocol);
-    add_named(listing, OF_MESSAGE_SIZES, &all->sizes, &protocol);
-    add_named(listing, OF_SYNC_TIMES, &all->syncs, &none);
+    gathering_add_named(listing, OF_NODE, &all->node, &none);
+    gathering_add_named(listing, OF_LOGINS, &all->node, &protocol);
+    gathering_add_named(listing, OF_MESSAGE_SIZES, &all->sizes, &protocol);
+    gathering_add_named(listing, OF_SYNC_TIMES, &all->syncs, &none);
+    add_protocols(listing, all);
     add_queue_types(listing, all);
     if (!all->sums)
         return;
     gathering_sum_up(all);
-    add_named(listing, OF_CONNECTION, &all->connections, &none);
-    add_named(listing, OF_CHANNEL, &all->channels, &none);
-    add_named(listing, OF_EXCHANGE, &all->exchanges, &none);
-    add_named(listing, OF_QUEUE, &all->queues, &none);
+    gathering_add_named(listing, OF_CONNECTION, &all->connections, &none);
+    gathering_add_named(listing, OF_CHANNEL, &all->channels, &none);
+    gathering_add_named(listing, OF_EXCHANGE, &all->exchanges, &none);
+    gathering_add_named(listing, OF_QUEUE, &all->queues, &none);
 }
 
 /* ---- rows in order ---- */
@@ -334,6 +352,8 @@ bool figures_collect(struct request *request, const struct figures_wish *wish, s
     add_declared(node, listing, wish->subjects);
     if (wish->subjects & SUBJECT_BIT(OF_LOGIN_SOURCE))
         add_login_sources(node, listing);
+    if (wish->subjects & (SUBJECT_BIT(OF_DYNAMIC_SHOVELS) | SUBJECT_BIT(OF_BRIDGE)))
+        gathering_add_bridges(request->node, listing);
     *out = (struct figures){.listing = listing, .rows = listing->rows};
     put_in_order(wish, out);
     for (size_t i = 0; i < out->first[METRIC_SUBJECTS]; i++)

@@ -12,7 +12,8 @@ enum metric_subject {
     OF_BUILD,    /* no figures */
     OF_IDENTITY, /* likewise */
     OF_NODE,
-    OF_PROTOCOL,     /* the node's figures again, with the label "protocol" */
+    OF_PROTOCOL,
+    OF_LOGINS,       /* the node's figures again, with the label "protocol" */
     OF_QUEUE_TYPE,   /* struct kind_figures */
     OF_DEAD_LETTERS, /* likewise */
     OF_MESSAGE_SIZES,
@@ -25,6 +26,10 @@ enum metric_subject {
     OF_VHOST,
     OF_DECLARED_EXCHANGE,
     OF_LOGIN_SOURCE,
+    OF_DYNAMIC_SHOVELS, /* of one status: a count, like the next two */
+    OF_STATIC_SHOVELS,
+    OF_FEDERATION_LINKS,
+    OF_BRIDGE,
     METRIC_SUBJECTS,
 };
 #define SUBJECT_BIT(subject) (1U << (subject))
@@ -37,7 +42,6 @@ struct node_figures {
     uint64_t channels;
     uint64_t consumers;
     uint64_t queues;
-    uint64_t publishers;
     uint64_t open_files;
     uint64_t open_sockets;
     uint64_t files_max;
@@ -69,6 +73,20 @@ struct node_figures {
     uint64_t passing_bytes;    /* ... what is on its way: input, output, records of the log ... */
     uint64_t connection_bytes; /* ... connections and channels themselves ... */
     uint64_t other_bytes;      /* ... and the rest */
+};
+
+struct protocol_figures {
+    struct counters counted;
+    uint64_t delivered;
+    uint64_t connections;
+    uint64_t publishers;
+    uint64_t consumers;
+};
+
+struct bridge_figures {
+    uint64_t running;
+    uint64_t forwarded;
+    uint64_t pending;
 };
 
 struct kind_figures {

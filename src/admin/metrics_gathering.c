@@ -34,6 +34,9 @@ static void add_shard(struct listing *listing, const struct broker_shard *here)
     for (uint32_t i = 0; i < QUEUE_KINDS; i++)
         for (uint32_t k = 0; k < COUNTER_COUNT; k++)
             all->kinds[i].counted.values[k] += here->sampler.of_kinds[i].values[k];
+    for (uint32_t i = 0; i < PROTOCOL_LABELS; i++)
+        for (uint32_t k = 0; k < COUNTER_COUNT; k++)
+            all->protocols[i].counted.values[k] += here->sampler.of_protocols[i].values[k];
 }
 
 static void add_exchange(struct listing *listing, const struct tally *tally)
@@ -74,6 +77,7 @@ static void add_connection(struct listing *listing, struct connection *connectio
     if (!connection->vhost) /* it has not logged in yet */
         return;
     all->node.connections++;
+    all->protocols[connection->label].connections++;
     all->node.channels += connection->session_count;
     if (!all->sums && (all->subjects & SUBJECT_BIT(OF_CONNECTION))) {
         figures = listing_reserve(listing, sizeof *figures);
@@ -124,7 +128,8 @@ static void add_session(struct listing *listing, const struct session *session)
 
     if (session->is_closing)
         return;
-    all->node.publishers += session->route != NULL;
+    all->protocols[session->connection->label].publishers += session->route != NULL;
+    all->protocols[session->connection->label].consumers += session->places.count;
     if (!(all->subjects & SUBJECT_BIT(OF_CHANNEL)))
         return;
     session->events->describe(session, &about);
@@ -252,7 +257,7 @@ struct gathering *gathering_new(const struct figures_wish *wish)
         all->collector.connection = add_connection;
     if (wish->subjects & (SUBJECT_BIT(OF_PROTOCOL) | SUBJECT_BIT(OF_CHANNEL)))
         all->collector.session = add_session;
-    if (wish->subjects & (SUBJECT_BIT(OF_NODE) | SUBJECT_BIT(OF_PROTOCOL) | SUBJECT_BIT(OF_QUEUE)))
+    if (wish->subjects & (SUBJECT_BIT(OF_NODE) | SUBJECT_BIT(OF_QUEUE)))
         all->collector.queue = add_queue;
     if (wish->walks_messages)
         all->collector.queue_goes_on = measure_queue;

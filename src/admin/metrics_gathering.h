@@ -4,6 +4,7 @@
 #define TOKKI_ADMIN_METRICS_GATHERING_H
 
 #include "admin/metrics_figures.h"
+#include "admin/metrics_page.h"
 #include "broker/listing.h"
 #include "core/queue/measure.h"
 
@@ -17,6 +18,7 @@ struct gathering {
     struct queue_figures *queue;  /* its; NULL: it is hidden */
     struct node_figures node;
     struct kind_figures kinds[QUEUE_KINDS];
+    struct protocol_figures protocols[PROTOCOL_LABELS];
     struct histogram_counts sizes;
     struct histogram_counts syncs;
     struct connection_figures connections; /* these: sums */
@@ -31,6 +33,13 @@ __attribute__((returns_nonnull)) struct gathering *gathering_new(const struct fi
 __attribute__((returns_nonnull)) struct figures_row *gathering_add_row(struct listing *listing,
                                                                        enum metric_subject subject,
                                                                        const void *numbers);
+
+/* metrics_figures.c: the same with labels. */
+void gathering_add_named(struct listing *listing, enum metric_subject subject, const void *numbers,
+                         const struct labels *labels);
+
+/* metrics_bridges.c, behind the listing: the rows of shovels and federation links. */
+void gathering_add_bridges(struct node *node, struct listing *listing);
 
 /* Behind the listing: what counts for the node. Levels are of what is there now, counters of all that ever was. */
 void gathering_sum_up(struct gathering *all);

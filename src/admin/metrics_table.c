@@ -20,9 +20,9 @@
 #define CHURN(title, counter, text)                                                                \
     ROW("connection_churn_metrics", title, "counter", OF_NODE, COUNTED(node_figures, counter), text)
 #define PROTOCOL(title, counter, text)                                                             \
-    ROW(NULL, title, "counter", OF_PROTOCOL, COUNTED(node_figures, counter), text)
+    ROW(NULL, title, "counter", OF_PROTOCOL, COUNTED(protocol_figures, counter), text)
 #define LOGINS(title, member, text)                                                                \
-    ROW("auth_attempt_metrics", title, "counter", OF_PROTOCOL, AT(node_figures, member), text)
+    ROW("auth_attempt_metrics", title, "counter", OF_LOGINS, AT(node_figures, member), text)
 #define LOGINS_BY_SOURCE(title, member, text)                                                      \
     ROW("auth_attempt_detailed_metrics", title, "counter", OF_LOGIN_SOURCE,                        \
         AT(login_figures, member), text, .flags = METRIC_ONLY_IN_ROWS)
@@ -44,6 +44,12 @@
 #define OURS(title, kind, member, text, ...)                                                       \
     ROW("tokkimq_metrics", title, kind, OF_NODE, AT(node_figures, member), text,                   \
         .flags = METRIC_OURS, ##__VA_ARGS__)
+#define OURS_BY_PROTOCOL(title, kind, member, text)                                                \
+    ROW("tokkimq_metrics", title, kind, OF_PROTOCOL, AT(protocol_figures, member), text,           \
+        .flags = METRIC_OURS)
+#define BRIDGE(title, kind, member, text)                                                          \
+    ROW("tokkimq_link_metrics", title, kind, OF_BRIDGE, AT(bridge_figures, member), text,          \
+        .flags = METRIC_OURS | METRIC_ONLY_IN_ROWS)
 #define MEMORY(title, member, text)                                                                \
     ROW(NULL, title, "gauge", OF_NODE, AT(node_figures, member), text, .flags = METRIC_OF_MEMORY)
 
@@ -105,9 +111,10 @@ const struct metric metrics[] = {
     PROTOCOL("global_messages_unroutable_returned_total", RETURN_UNROUTABLE,
              "Messages that were for no queue and returned, since they were mandatory"),
     PROTOCOL("global_messages_confirmed_total", CONFIRM, "Messages confirmed to clients"),
-    ROW(NULL, "global_publishers", "gauge", OF_PROTOCOL, AT(node_figures, publishers),
+    ROW(NULL, "global_publishers", "gauge", OF_PROTOCOL, AT(protocol_figures, publishers),
         "Channels that have published"),
-    ROW(NULL, "global_consumers", "gauge", OF_PROTOCOL, AT(node_figures, consumers), "Consumers"),
+    ROW(NULL, "global_consumers", "gauge", OF_PROTOCOL, AT(protocol_figures, consumers),
+        "Consumers"),
     LOGINS("auth_attempts_total", logins, "Logins tried"),
     LOGINS("auth_attempts_succeeded_total", logins_succeeded, "Logins that succeeded"),
     LOGINS("auth_attempts_failed_total", logins_failed, "Logins that were refused"),
@@ -259,7 +266,21 @@ const struct metric metrics[] = {
     ROW("exchange_names", "exchange_name", "gauge", OF_DECLARED_EXCHANGE, 0,
         "Exchanges that are declared", .flags = METRIC_OF_CLUSTER | METRIC_IS_1),
 
+    /* Shovels and federation. */
+    ROW(NULL, "shovel_dynamic", "gauge", OF_DYNAMIC_SHOVELS, 0, "Dynamic shovels on this node"),
+    ROW(NULL, "shovel_static", "gauge", OF_STATIC_SHOVELS, 0, "Static shovels on this node"),
+    ROW(NULL, "federation_links", "gauge", OF_FEDERATION_LINKS, 0, "Federation links on this node"),
+    BRIDGE("link_running", "gauge", running, "1: the shovel or federation link runs"),
+    BRIDGE("link_messages_forwarded_total", "counter", forwarded, "Messages that it has moved"),
+    BRIDGE("link_messages_pending", "gauge", pending,
+           "Messages that its destination has not confirmed"),
+
     /* Ours. */
+    OURS_BY_PROTOCOL("protocol_connections", "gauge", connections, "Open connections"),
+    OURS_BY_PROTOCOL("protocol_messages_delivered_total", "counter", delivered,
+                     "Messages sent to clients"),
+    OURS_BY_PROTOCOL("protocol_messages_acknowledged_total", "counter", counted.values[COUNTER_ACK],
+                     "Messages that consumers acknowledged"),
     ROW("tokkimq_metrics", "log_sync_duration_seconds", "histogram", OF_SYNC_TIMES, 0,
         "How long syncs of the log took: who waits for a confirm waits for one",
         .flags = METRIC_OURS, .per_unit = 1000000000, .ranges = &log_sync_ranges),

@@ -211,6 +211,7 @@ struct connection {
     struct port *port;           /* where it came in; NULL: it is no client */
     struct list sessions;
     uint32_t session_count;
+    enum protocol_label label;
     struct list changed;     /* on the sampler's list */
     struct history *history; /* of its bytes; NULL: it had no traffic */
 };

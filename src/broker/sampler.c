@@ -96,6 +96,12 @@ void sampler_count(struct broker_shard *here, enum counter counter)
     tally_add(table, tally_of(table, &(struct tally_key){.name = STR("")}), counter, 1);
 }
 
+static struct counters *protocol_sum(const struct session *session)
+{
+    return &session->broker->sampler
+                .of_protocols[session->connection ? session->connection->label : LABEL_AMQP091];
+}
+
 void sampler_add_publishes(struct session *session)
 {
     struct tally_table *table = &session->broker->sampler.tallies;
@@ -114,6 +120,7 @@ void sampler_add_publishes(struct session *session)
     tally_add(table, tally, COUNTER_PUBLISH_OUT, route->exchange_out);
     tally_add(table, tally_of(table, &(struct tally_key){.name = STR("")}), COUNTER_PUBLISH_OUT,
               route->exchange_out);
+    protocol_sum(session)->values[COUNTER_PUBLISH_OUT] += route->exchange_out;
     route->exchange_in = 0;
     route->exchange_out = 0;
 }
@@ -167,6 +174,9 @@ static void add_session(struct session *session, struct counters *now)
     sampler_add_publishes(session);
     message_sizes_count(session);
     session_read_counters(session, now);
+    COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)
+        protocol_sum(session)->values[counter] +=
+            now->values[counter] - history_last(session->history, counter);
     add_changes(session->broker, &of, session->history, now,
                 counters_in_use(now) & ~COUNTER_LEVELS);
 }

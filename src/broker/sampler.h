@@ -20,6 +20,18 @@ extern const struct queue_kind {
     const char *strategy;
 } queue_kinds[QUEUE_KINDS];
 
+/* The label "protocol" of metrics. A connection is of the first until its protocol says otherwise. */
+enum protocol_label {
+    LABEL_AMQP091,
+    LABEL_AMQP10,
+    LABEL_MQTT310,
+    LABEL_MQTT311,
+    LABEL_MQTT50,
+    LABEL_STOMP,
+    LABEL_STREAM,
+    PROTOCOL_LABELS
+};
+
 /* What is counted is counted by its owner, without a thought of samples. Who is seen at work is put on a list, once:
  * a queue when it is dispatched, a connection when it reads or writes. The timer runs only while there is somebody.
  * Owner: the shard. Thread: its own. */
@@ -29,6 +41,7 @@ struct sampler {
     struct history_store histories;
     struct tally_table tallies;
     struct counters of_kinds[QUEUE_KINDS]; /* of all queues that there were, but for levels */
+    struct counters of_protocols[PROTOCOL_LABELS]; /* likewise of sessions */
 
     /* The walk, in slices of at most 200 us. */
     uint32_t step; /* what it is at */

@@ -4,6 +4,7 @@
 import json
 import os
 
+import metrics
 from harness import *
 from links import *
 
@@ -34,6 +35,25 @@ def status_restart_and_delete():
     here.shovel(**plain(here))
     here.api.delete(f"/vhosts/{here.vhost}")
     until(lambda: here.api.get("/shovels") == [])
+
+
+@check
+def metrics_count_links_and_their_messages():
+    here = Site(ours)
+    id = here.shovel(**plain(here))["id"]
+    here.fill("in", numbers(3))
+    here.status(forwarded=3)
+    here.set("federation-upstream", "up", uri="amqp:///missing")
+    here.api.put(f"/policies/{here.vhost}/p", {"pattern": "^out$", "definition": {"federation-upstream": "up"}})
+    here.links(1, "error")
+    wanted = {
+        'rabbitmq_shovel_dynamic{status="running"}': 1,
+        'rabbitmq_shovel_dynamic{status="terminated"}': 0,
+        'rabbitmq_federation_links{status="error"}': 1,
+        f'tokkimq_link_messages_forwarded_total{{id="{id}",vhost="{here.vhost}",name="s"}}': 3,
+    }
+    values = metrics.read("/metrics/per-object", ours.http_port("metrics"))
+    eq({name: values.get(name) for name in wanted}, wanted)
 
 
 @check

@@ -2,6 +2,7 @@
 # A device reports over MQTT, an AMQP worker converts, a dashboard sees it over STOMP and WebSocket, and sends a command back.
 import subprocess
 
+import metrics
 from broker import free_port
 from harness import *
 from stomp_client import Client, Server
@@ -38,5 +39,12 @@ def from_the_dashboard_to_a_sleeping_device():
     eq(device(*heater, "-C", "1"), "heat/kitchen a/b on\n")
 
 
-with Server(f"mqtt.listeners.tcp.1 = {MQTT_PORT}", plugins="rabbitmq_mqtt,rabbitmq_web_stomp") as server:
+@check
+def metrics_tell_the_protocols_apart():
+    names = "rabbitmq_global_messages_received_total", "tokkimq_protocol_messages_delivered_total"
+    wanted = {f'{name}{{protocol="{protocol}"}}': 1 for name in names for protocol in ("amqp091", "mqtt50", "stomp")}
+    until(lambda: wanted.items() <= metrics.read(port=server.broker.http_port("metrics")).items())
+
+
+with Server(f"mqtt.listeners.tcp.1 = {MQTT_PORT}", plugins="rabbitmq_prometheus,rabbitmq_mqtt,rabbitmq_web_stomp") as server:
     main()

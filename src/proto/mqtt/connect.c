@@ -262,6 +262,7 @@ int mqtt_on_connect(struct mqtt_conn *conn, const struct mqtt_packet *packet)
     conn->version = connect.version;
     if (fault || (fault = check_connect(&connect)))
         return mqtt_fail_for(conn, fault);
+    conn->client.base.label = (enum protocol_label)(LABEL_MQTT310 + (conn->version - MQTT_3_1));
     return conn->client.state == CLIENT_STARTING ? move_or_login(conn, &connect)
                                                  : take_steps(conn, &connect);
 }
