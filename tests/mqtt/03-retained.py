@@ -97,6 +97,20 @@ def their_memory_is_limited():
 
 
 @ours
+def expired_ones_and_those_of_deleted_vhosts_make_room():
+    with MqttNode("mqtt.max_retained_bytes = 1MB", "small") as small:
+        small.ctl("add_vhost", "other")
+        small.ctl("set_permissions", "-p", "other", "guest", ".*", ".*", ".*")
+        c, other = small.client(), small.client(login=("other:guest", "guest"))
+        for one, props in (c, {"expiry": 0}), (other, {}):
+            for i in range(300):
+                one.publish(f"t/{i}", bytes(500), qos=0, retain=True, **props)
+            one.ping()
+        small.ctl("delete_vhost", "other")
+        until(lambda: c.publish("large", bytes(990_000), retain=True) == 0x10)
+
+
+@ours
 def a_search_that_takes_several_turns_finds_all():
     c = b.client()
     for i in range(30):
