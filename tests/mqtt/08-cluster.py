@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 120
 # Sessions, client ids and retained messages belong to the whole cluster.
+from mqtt_accounting import account
 from mqtt_brokers import *
 
-a, b, c = (MqttNode(name=name, options=["--shards=2"]) for name in "abc")
+SETTINGS = "mqtt.durable_queue_type = " + os.environ.get("MQTT_QUEUE_TYPE", "classic")
+a, b, c = (MqttNode(SETTINGS, name, options=["--shards=2"]) for name in "abc")
 b.join(a)
 c.join(a)
 
@@ -75,6 +77,11 @@ def a_client_of_a_dead_node_goes_to_another():
     c.start()
     c.client().subscribe("+/y").gets("while c was down")
     new.ping()
+
+
+@check
+def qos_2_is_exactly_once_when_nodes_are_killed():
+    account([c, b, a], 2, int(os.environ.get("MQTT_KILLS", "2")))
 
 
 run(c, b, a)

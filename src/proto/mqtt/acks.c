@@ -118,6 +118,7 @@ void mqtt_acks_on_confirm(struct session *channel, uint64_t tag, enum confirm_an
 {
     struct mqtt_conn *conn = mqtt_conn_of_channel(channel);
 
+    mqtt_qos2_on_confirm(conn, answer == CONFIRM_REFUSED);
     if (answer == CONFIRM_REFUSED) {
         mark_refused(conn, find_ack(conn, tag));
         mqtt_schedule(conn); /* `low` passes it after this call */

@@ -237,6 +237,7 @@ static void on_free(struct client *client)
     mqtt_aliases_fini(&conn->sent_aliases);
     id_set_fini(&conn->qos2.received);
     id_set_fini(&conn->qos2.refused);
+    mem_free(conn->qos2.repeats.all);
     mem_free(conn->acks.items);
     str_free(conn->client_properties);
     mem_free(conn);

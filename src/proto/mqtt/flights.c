@@ -3,6 +3,7 @@
 #include "proto/mqtt/flights.h"
 
 #include "proto/mqtt/id_set.h"
+#include "proto/mqtt/repeats.h"
 
 /* How many ids in a row are free behind `last_id`. */
 static uint16_t count_free_ids(const struct flights *flights)
@@ -39,10 +40,18 @@ struct flight *flights_find_awaiting(const struct flights *flights, uint64_t tok
 {
     for (uint32_t i = 0; flights->awaiting_message > 0 && i < flights->ring.count; i++) {
         struct flight *flight = flight_at(flights, i);
-        if (flight->state == FLIGHT_AWAITS_MESSAGE && flight->token == token)
+        if (flight->state == FLIGHT_AWAITS_MESSAGE && tokens_equal(flight->token, token))
             return flight;
     }
     return NULL;
+}
+
+bool flights_have_fingerprint(const struct flights *flights, uint64_t fingerprint)
+{
+    for (uint32_t i = 0; i < flights->ring.count; i++)
+        if (flight_at(flights, i)->fingerprint == fingerprint)
+            return true;
+    return false;
 }
 
 void flights_set_state(struct flights *flights, struct flight *flight, enum flight_state state)

@@ -19,8 +19,9 @@ enum flight_state {
 };
 
 struct flight {
-    uint64_t tag;   /* of the delivery */
-    uint64_t token; /* mqtt_marks.qos2_token */
+    uint64_t tag;         /* of the delivery */
+    uint64_t token;       /* mqtt_marks.qos2_token */
+    uint64_t fingerprint; /* of QoS 2 in a cluster (repeats.h); else 0 */
     uint16_t id;
     enum flight_state state;
 };
@@ -46,6 +47,7 @@ uint16_t flights_add(struct flights *flights, struct flight flight);
 /* NULL: there is none. */
 struct flight *flights_find(const struct flights *flights, uint16_t id);
 struct flight *flights_find_awaiting(const struct flights *flights, uint64_t token);
+bool flights_have_fingerprint(const struct flights *flights, uint64_t fingerprint);
 void flights_set_state(struct flights *flights, struct flight *flight, enum flight_state state);
 void flights_remove(struct flights *flights, const struct flight *flight);
 

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/image.h"
+#include "proto/mqtt/repeats.h"
 
 /* Enough for most messages, which then need no allocation. */
 #define STACK_BYTES 4096U
@@ -22,7 +23,8 @@ HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqt
     struct message image;
 
     marks->retain = message->retain;
-    marks->qos2_token = message->qos == 2 ? ++shard->last_token : 0;
+    if (message->qos == 2 && marks->qos2_token == 0)
+        marks->qos2_token = ++shard->last_token | TOKEN_BEGINS_BATCH;
     if (memchr(message->topic.data, '.', message->topic.len))
         marks->topic = message->topic;
     mqtt_map_to_amqp(message, marks, &values, &props);

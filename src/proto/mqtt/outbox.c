@@ -6,6 +6,14 @@
 #include "proto/mqtt/conn.h"
 #include "proto/mqtt/delivery.h"
 
+/* So many acknowledgements beyond a window may be on their way to a disk. */
+#define RECENT_ACKS 128U
+
+struct received {
+    uint64_t tag;
+    uint64_t commit; /* mqtt_qos2_needed */
+};
+
 struct outgoing {
     struct message message; /* one reference */
     struct mqtt_source source;
@@ -14,6 +22,7 @@ struct outgoing {
     uint16_t id;     /* from the admission on, like the two below */
     uint8_t qos;
     bool is_duplicate;
+    bool is_repeat; /* the client has had it */
 };
 
 static bool has_place(const struct mqtt_outbox *outbox)
@@ -55,7 +64,8 @@ static void admit_again(struct flights *flights, struct flight *flight, struct o
     outgoing->is_duplicate = true;
 }
 
-static void admit(struct mqtt_conn *conn, struct outgoing *outgoing)
+/* False: it repeats a message in flight, and waits for the outcome. */
+static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
 {
     struct flights *flights = &conn->outbox.flights;
     struct mqtt_delivery delivery;
@@ -64,9 +74,17 @@ static void admit(struct mqtt_conn *conn, struct outgoing *outgoing)
 
     mqtt_delivery_read(conn, &outgoing->source, &outgoing->message, &delivery);
     flight.token = delivery.marks.qos2_token;
+    if (delivery.publish.message.qos == 2 && mqtt_is_in_cluster(conn->shard)) {
+        flight.fingerprint = repeats_fingerprint(&outgoing->message, flight.token);
+        outgoing->is_repeat = repeats_have(&conn->qos2.repeats, flight.fingerprint);
+        outgoing->commit = mqtt_qos2_needed(&conn->qos2);
+        if (outgoing->is_repeat || flights_have_fingerprint(flights, flight.fingerprint))
+            return outgoing->is_repeat;
+    }
     if (!outgoing->source.is_shared && (earlier = flights_find_awaiting(flights, flight.token))) {
+        earlier->fingerprint = flight.fingerprint;
         admit_again(flights, earlier, outgoing);
-        return;
+        return true;
     }
     outgoing->qos = delivery.publish.message.qos;
     outgoing->is_duplicate = delivery.publish.is_duplicate;
@@ -78,6 +96,7 @@ static void admit(struct mqtt_conn *conn, struct outgoing *outgoing)
     }
     if (outgoing->qos > 0)
         outgoing->id = flights_add(flights, flight);
+    return true;
 }
 
 /* ---- sending ---- */
@@ -95,10 +114,10 @@ static void send_outgoing(struct mqtt_conn *conn, struct outgoing *outgoing)
     delivery.publish.is_duplicate = outgoing->is_duplicate;
     is_sent = mqtt_delivery_send(conn, &delivery);
     if (outgoing->qos > 0) {
+        flight = is_sent ? NULL : flights_find(flights, outgoing->id);
         /* A client that guesses ids may have acknowledged it already. */
-        if (is_sent || !ledger_has(&conn->channel.ledger, outgoing->tag))
+        if (!flight || flight->tag != outgoing->tag || flight->state == FLIGHT_AWAITS_PUBCOMP)
             return;
-        flight = flights_find(flights, outgoing->id);
         flights_remove(flights, flight);
     }
     settle(conn, outgoing->tag,
@@ -116,16 +135,31 @@ static void drop_first(struct mqtt_outbox *outbox, struct broker_shard *here)
     ring_pop(&outbox->waiting);
 }
 
+static void settle_received(struct mqtt_conn *conn)
+{
+    for (struct ring *all = &conn->outbox.received; all->count > 0; ring_pop(all)) {
+        const struct received *first = RING_AT(all, struct received, 0);
+        if (first->commit > conn->qos2.committed)
+            return;
+        settle(conn, first->tag, QUEUE_SETTLE_ACK);
+    }
+}
+
 void mqtt_outbox_flush(struct mqtt_conn *conn)
 {
     struct mqtt_outbox *outbox = &conn->outbox;
 
+    settle_received(conn);
     for (;;) {
-        while (outbox->admitted < outbox->waiting.count && has_place(outbox))
-            admit(conn, outgoing_at(outbox, outbox->admitted++));
+        while (outbox->admitted < outbox->waiting.count && has_place(outbox) &&
+               admit(conn, outgoing_at(outbox, outbox->admitted)))
+            outbox->admitted++;
         if (outbox->admitted == 0 || outgoing_at(outbox, 0)->commit > conn->qos2.committed)
             return;
-        send_outgoing(conn, outgoing_at(outbox, 0));
+        if (outgoing_at(outbox, 0)->is_repeat)
+            settle(conn, outgoing_at(outbox, 0)->tag, QUEUE_SETTLE_ACK);
+        else
+            send_outgoing(conn, outgoing_at(outbox, 0));
         drop_first(outbox, conn->client.broker);
         outbox->admitted--;
     }
@@ -171,13 +205,24 @@ HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *
 
 /* ---- acknowledgements ---- */
 
+static void settle_after_commit(struct mqtt_conn *conn, const struct flight *flight)
+{
+    repeats_add(&conn->qos2.repeats, flight->fingerprint, flight->token,
+                conn->outbox.window + RECENT_ACKS);
+    *RING_PUSH(&conn->outbox.received, struct received) =
+        (struct received){flight->tag, mqtt_qos2_needed(&conn->qos2)};
+}
+
 static void on_received(struct mqtt_conn *conn, struct flight *flight, const struct mqtt_ack *ack)
 {
     bool is_refused = ack->reason >= MQTT_UNSPECIFIED;
 
     if (flight && flight->state == FLIGHT_AWAITS_PUBREC) {
         mqtt_qos2_begin(conn);
-        settle(conn, flight->tag, is_refused ? QUEUE_SETTLE_REJECT : QUEUE_SETTLE_ACK);
+        if (flight->fingerprint != 0 && !is_refused)
+            settle_after_commit(conn, flight);
+        else
+            settle(conn, flight->tag, is_refused ? QUEUE_SETTLE_REJECT : QUEUE_SETTLE_ACK);
         flights_set_state(&conn->outbox.flights, flight, FLIGHT_AWAITS_PUBCOMP);
     }
     if (flight && flight->state != FLIGHT_AWAITS_PUBCOMP)
@@ -221,6 +266,7 @@ void mqtt_outbox_fini(struct mqtt_outbox *outbox, struct broker_shard *here)
     while (outbox->waiting.count > 0)
         drop_first(outbox, here);
     mem_free(outbox->waiting.items);
+    mem_free(outbox->received.items);
     mem_free(outbox->flights.ring.items);
     *outbox = (struct mqtt_outbox){0};
 }

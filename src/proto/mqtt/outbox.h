@@ -18,6 +18,7 @@ struct mqtt_outbox {
     uint32_t admitted; /* so many of the first have their packet id, or need none */
     uint32_t window;   /* flights at a time */
     struct flights flights;
+    struct ring received; /* in a cluster: deliveries that are settled after a commit (qos2.h) */
 };
 
 /* session_events.deliver */

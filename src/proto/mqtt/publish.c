@@ -79,17 +79,14 @@ static int prepare(struct mqtt_conn *conn, const struct mqtt_message *message, s
 
     if (rc == 0 && message->retain && !conn->has_retained && conn->shard->settings->keeps_retained)
         rc = retain(conn, message, key, refusal);
-    if (rc == 0 && message->qos == 2)
-        rc = mqtt_qos2_prepare(conn);
-    if (rc == 0 && message->qos == 2)
-        mqtt_qos2_begin(conn);
     return rc;
 }
 
 /* Returns the number of queues, ERR_AGAIN or ERR_REFUSED. */
-static int route_message(struct mqtt_conn *conn, const struct mqtt_message *message, struct str key,
+static int route_message(struct mqtt_conn *conn, const struct mqtt_publish *publish, struct str key,
                          struct refusal *refusal)
 {
+    const struct mqtt_message *message = &publish->message;
     struct mqtt_marks marks = {0};
     struct message image;
     int rc;
@@ -97,6 +94,9 @@ static int route_message(struct mqtt_conn *conn, const struct mqtt_message *mess
     if (UNLIKELY(message->retain || message->qos == 2 || conn->qos2.has_transaction) &&
         (rc = prepare(conn, message, key, refusal)) != 0)
         return rc;
+    if (UNLIKELY(message->qos == 2) &&
+        mqtt_qos2_begin_publish(conn, publish->id, &marks.qos2_token) != 0)
+        return ERR_AGAIN;
     if (conn->filters.with_no_local > 0)
         marks.publisher = conn->client_id;
     image = mqtt_message_image(conn->shard, message, key, &marks);
@@ -131,7 +131,7 @@ static COLD int reject(struct mqtt_conn *conn, const struct mqtt_publish *publis
 static int take(struct mqtt_conn *conn, const struct mqtt_publish *publish, struct str key)
 {
     struct refusal refusal;
-    int queues = route_message(conn, &publish->message, key, &refusal);
+    int queues = route_message(conn, publish, key, &refusal);
 
     if (queues == ERR_AGAIN)
         return ERR_AGAIN;
@@ -142,7 +142,7 @@ static int take(struct mqtt_conn *conn, const struct mqtt_publish *publish, stru
     if (queues < 0)
         return reject(conn, publish, &refusal);
     if (publish->message.qos == 2)
-        id_set_add(&conn->qos2.received, publish->id);
+        mqtt_qos2_note_published(conn, publish->id);
     mqtt_count(conn->shard, MQTT_RECEIVED, 1);
     return acknowledge(conn, publish, queues > 0 ? MQTT_SUCCESS : MQTT_NO_SUBSCRIBERS);
 }

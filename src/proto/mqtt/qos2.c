@@ -4,14 +4,16 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/names.h"
 #include "broker/operation_consume.h"
 #include "broker/transaction.h"
 #include "proto/mqtt/conn.h"
 #include "core/image.h"
 #include "proto/mqtt/queues.h"
 
-/* The body of a state: this version u8 | the received ids (id_set.h) | the flights (flights.h). */
-#define STATE_VERSION 1
+/* The body of a state: this version u8 | last token u64 | repeats | received ids (id_set.h) | flights.
+ * Version 1 has no token and no repeats. */
+#define STATE_VERSION 2
 #define STATE_MAX (128U * 1024U)
 
 static bool is_lasting(const struct mqtt_conn *conn)
@@ -39,7 +41,7 @@ static bool end_request(const struct operation *operation)
 
     client_go_on(&conn->client);
     if (operation->refusal.code != 0) {
-        mqtt_fail(conn, MQTT_UNAVAILABLE, "the state of QoS 2 is not available: %s",
+        mqtt_fail(conn, MQTT_UNAVAILABLE, "a queue for QoS 2 is not available: %s",
                   operation->refusal.text);
         return false;
     }
@@ -57,12 +59,17 @@ static void read_state(struct mqtt_conn *conn, struct message *message)
     struct body_reader reader = {.message = message};
     struct cursor in;
     struct str part;
+    uint8_t version;
 
     while (body_next(&reader, &part))
         writer_str(&w, part);
     in = cursor_of(w.start, writer_len(&w));
-    if (cursor_u8(&in) != STATE_VERSION)
-        in.failed = true;
+    version = cursor_u8(&in);
+    in.failed |= version == 0 || version > STATE_VERSION;
+    if (version > 1) {
+        conn->qos2.last_token = cursor_u64(&in);
+        repeats_read(&conn->qos2.repeats, &in);
+    }
     id_set_read(&conn->qos2.received, &in);
     flights_read(&conn->outbox.flights, &in);
     if (!cursor_is_done(&in))
@@ -130,7 +137,7 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
     end_request(operation);
 }
 
-int mqtt_qos2_prepare(struct mqtt_conn *conn)
+static int declare_queue(struct mqtt_conn *conn)
 {
     struct operation operation;
     struct mqtt_name name;
@@ -157,18 +164,48 @@ void mqtt_qos2_begin(struct mqtt_conn *conn)
     transaction_begin(&conn->channel);
 }
 
+/* ERR_AGAIN without a request ends the parse, and its commit follows. */
+int mqtt_qos2_begin_publish(struct mqtt_conn *conn, uint16_t id, uint64_t *token)
+{
+    struct mqtt_qos2 *qos2 = &conn->qos2;
+
+    if (declare_queue(conn) != 0 || qos2->is_batch_closed || qos2->batch == REPEATS_BATCH_MAX)
+        return ERR_AGAIN;
+    mqtt_qos2_begin(conn);
+    if (qos2->last_token == 0 && is_lasting(conn) && mqtt_is_in_cluster(conn->shard)) {
+        qos2->last_token = token_generate() >> 2 | UINT64_C(1) << 62;
+        return ERR_AGAIN;
+    }
+    if (qos2->last_token != 0 && qos2->has_transaction)
+        *token = token_after(qos2->last_token, id) | (qos2->batch == 0 ? TOKEN_BEGINS_BATCH : 0);
+    return 0;
+}
+
+void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id)
+{
+    struct mqtt_qos2 *qos2 = &conn->qos2;
+
+    id_set_add(&qos2->received, id);
+    if (qos2->last_token == 0 || !qos2->has_transaction)
+        return;
+    qos2->last_token = token_after(qos2->last_token, id);
+    qos2->batch++;
+}
+
 static void publish_state(struct mqtt_conn *conn, const struct queue_record *queue)
 {
     static const uint8_t persistent[] = {CONTENT_HAS_DELIVERY_MODE >> 8, 0, CONTENT_PERSISTENT};
     struct message_draft draft = {.routing_key = queue->name,
                                   .properties = str_of(persistent, sizeof persistent)};
     struct broker_shard *here = conn->client.broker;
-    size_t room =
-        1 + id_set_size(&conn->qos2.received) + FLIGHT_BYTES * conn->outbox.flights.ring.count;
+    size_t room = 9 + repeats_size(&conn->qos2.repeats) + id_set_size(&conn->qos2.received) +
+                  FLIGHT_BYTES * conn->outbox.flights.ring.count;
     struct writer w = writer_of(mem_alloc(room), room);
     struct message image;
 
     writer_u8(&w, STATE_VERSION);
+    writer_u64(&w, conn->qos2.last_token);
+    repeats_write(&conn->qos2.repeats, &w);
     id_set_write(&conn->qos2.received, &w);
     flights_write(&conn->outbox.flights, &w);
     draft.body = str_of(w.start, writer_len(&w));
@@ -190,27 +227,74 @@ static void on_committed(struct operation *operation, struct broker_shard *here)
     get_oldest(conn, on_trimmed);
 }
 
+static bool is_all_confirmed(const struct mqtt_conn *conn)
+{
+    return conn->channel.confirms.low == conn->channel.confirms.next;
+}
+
+/* A barrier passes a node that has just died. Only the confirms say that all queues have the messages. */
+static void on_batch_passed(struct operation *operation, struct broker_shard *here)
+{
+    struct mqtt_conn *conn = operation->context;
+
+    (void)here;
+    if (!end_request(operation) || conn->qos2.has_failed || is_all_confirmed(conn))
+        return;
+    client_wait(&conn->client);
+    conn->qos2.awaits_confirms = true;
+}
+
+/* Other queues may have a refused message. Without a new state its retry gets the same token. */
+void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool is_refused)
+{
+    struct mqtt_qos2 *qos2 = &conn->qos2;
+
+    if (is_refused && qos2->batch > 0 && !qos2->has_failed) {
+        qos2->has_failed = true;
+        mqtt_fail(conn, MQTT_QUOTA_EXCEEDED, "a queue is full or its node is down");
+    }
+    if (!qos2->awaits_confirms || (!qos2->has_failed && !is_all_confirmed(conn)))
+        return;
+    qos2->awaits_confirms = false;
+    client_go_on(&conn->client);
+    mqtt_schedule(conn);
+}
+
 /* Queues deliver a message before its publisher's transaction is committed. If a crash undid that transaction after we
  * sent the message, the publisher would repeat it. So our commit is ordered behind all that began earlier. */
+static void end_transaction(struct mqtt_conn *conn, operation_step done)
+{
+    struct barrier barrier = {.operation = begin_request(conn, done),
+                              .session = &conn->channel,
+                              .is_ordered = conn->outbox.admitted > 0};
+
+    conn->qos2.has_transaction = false;
+    transaction_end(&conn->channel, &barrier);
+    barrier_start(conn->client.broker, &barrier);
+}
+
 void mqtt_qos2_commit(struct mqtt_conn *conn)
 {
     struct mqtt_qos2 *qos2 = &conn->qos2;
     const struct queue_record *queue;
-    struct barrier barrier;
 
-    if (LIKELY(!qos2->is_changed) || qos2->is_busy || mqtt_qos2_prepare(conn) != 0)
+    if (LIKELY(!qos2->is_changed) || qos2->is_busy || declare_queue(conn) != 0)
+        return;
+    if (qos2->batch > 0 && !qos2->is_batch_closed) {
+        qos2->is_batch_closed = true;
+        end_transaction(conn, on_batch_passed);
+        return;
+    }
+    if (qos2->awaits_confirms || qos2->has_failed)
         return;
     mqtt_qos2_begin(conn);
     queue = mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2);
     if (queue) /* else it was just deleted, and trimming closes the connection */
         publish_state(conn, queue);
     qos2->written++;
-    qos2->is_changed = qos2->has_transaction = false;
-    barrier = (struct barrier){.operation = begin_request(conn, on_committed),
-                               .session = &conn->channel,
-                               .is_ordered = conn->outbox.admitted > 0};
-    transaction_end(&conn->channel, &barrier);
-    barrier_start(conn->client.broker, &barrier);
+    qos2->is_changed = qos2->is_batch_closed = false;
+    qos2->batch = 0;
+    end_transaction(conn, on_committed);
 }
 
 void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id)

@@ -41,6 +41,11 @@ static inline struct mqtt_service *mqtt_service_of(const struct node *node)
     return CONTAINER_OF(node->settings_watcher, struct mqtt_service, watcher);
 }
 
+static inline bool mqtt_is_in_cluster(const struct mqtt_shard *shard)
+{
+    return atomic_load(&shard->broker->node->catalog_place) != 0;
+}
+
 /* The one shard that serves a client id. */
 static inline uint16_t mqtt_shard_for(const struct mqtt_service *service, struct str client_id)
 {

@@ -58,9 +58,8 @@ static bool write_record(struct mqtt_session *session, const struct session_reco
 /* On a single node most clean sessions never touch the catalog. */
 static bool store(struct mqtt_session *session)
 {
-    bool is_in_cluster = atomic_load(&session->shard->broker->node->catalog_place) != 0;
-    bool needs_record = session->is_stored || is_in_cluster || session->record.expiry_s > 0 ||
-                        session->record.shares.len > 0;
+    bool needs_record = session->is_stored || mqtt_is_in_cluster(session->shard) ||
+                        session->record.expiry_s > 0 || session->record.shares.len > 0;
     bool was_dirty = session->is_dirty;
 
     session->is_dirty = false;

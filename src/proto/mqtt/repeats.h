@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Repeats: how a subscriber in a cluster knows a message of QoS 2 that it has had. */
+#ifndef TOKKI_SRC_PROTO_MQTT_REPEATS_H
+#define TOKKI_SRC_PROTO_MQTT_REPEATS_H
+
+#include "base/cursor.h"
+#include "core/message.h"
+
+/* A token (mqtt_marks.qos2_token) is, from its highest bit:
+ *
+ *     publisher 23 bits | TOKEN_BEGINS_BATCH | packet id 8 bits | sequence number 32 bits
+ *
+ * After a crash a client repeats its packets in their order, so they get the same tokens again. A batch is what one commit
+ * covers. When the next one begins, the publisher repeats nothing of the earlier ones, so a subscriber mostly has to
+ * remember one message of each publisher. */
+#define TOKEN_BEGINS_BATCH (UINT64_C(1) << 40)
+#define REPEATS_BATCH_MAX 256U
+#define REPEATS_MAX 2048U
+
+static inline uint64_t token_after(uint64_t last, uint16_t packet_id)
+{
+    return last >> 41 << 41 | (uint64_t)(packet_id & 0xFF) << 32 | (uint32_t)(last + 1);
+}
+
+/* Repeats may be cut into other batches. */
+static inline bool tokens_equal(uint64_t a, uint64_t b)
+{
+    return (a | TOKEN_BEGINS_BATCH) == (b | TOKEN_BEGINS_BATCH);
+}
+
+/* Messages that the client has received, oldest first. All 0: empty. Owner: who embeds it. Freed by: mem_free(all). */
+struct repeats {
+    struct received_message *all;
+    uint32_t count;
+};
+
+/* It covers key and body, too: an AMQP worker may publish another message with the headers of the first. */
+uint64_t repeats_fingerprint(const struct message *message, uint64_t token);
+bool repeats_have(const struct repeats *repeats, uint64_t fingerprint);
+/* The `recent` newest stay in any case: a crash may undo their acknowledgements. */
+void repeats_add(struct repeats *repeats, uint64_t fingerprint, uint64_t token, uint32_t recent);
+
+/* As bytes: count u16, then fingerprint u64 and publisher u32 of each. */
+size_t repeats_size(const struct repeats *repeats);
+void repeats_write(const struct repeats *repeats, struct writer *w);
+void repeats_read(struct repeats *repeats, struct cursor *in);
+
+#endif
