@@ -177,6 +177,11 @@ struct node {
     _Atomic(struct checkpoint_run *) checkpoint; /* under way between the shards */
     _Atomic uint32_t event_listeners;            /* event.h */
     struct recent_events *recent_events;
+    struct quotas *quotas;             /* throttle.h */
+    struct biography_log *biographies; /* biography_log.h */
+    _Atomic uint32_t
+        undo_halvings; /* how often the undo window was halved for lack of room (undo.h) */
+    _Atomic uint32_t kept_queues; /* deleted queues that can be brought back */
     _Atomic uint64_t next_connection;
     _Atomic uint64_t open_connections;
     _Atomic uint32_t open_channels;

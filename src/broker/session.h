@@ -135,6 +135,7 @@ struct session {
     uint8_t gate; /* enum consumer_gate bits */
     bool is_confirming;
     bool is_closing;
+    bool is_throttled; /* a pause or a quota may concern its publishes (throttle.h) */
     uint32_t next_subscription;
     uint32_t prefetch; /* of new consumers */
     uint64_t next_tag; /* delivery tags given out so far */
@@ -150,10 +151,12 @@ struct session {
     uint64_t reply_token;
     struct route_cache *route; /* heap; NULL until the first publish */
     struct session_counts counts;
-    struct published *published; /* published.h; NULL: nothing was sampled */
-    struct history *history;     /* of what it has counted; NULL: it never did anything */
-    struct list link;            /* on connection->sessions */
-    struct session_trace *trace; /* trace.h; NULL: nobody wants copies */
+    struct published *published;  /* published.h; NULL: nothing was sampled */
+    struct history *history;      /* of what it has counted; NULL: it never did anything */
+    struct list link;             /* on connection->sessions */
+    struct session_trace *trace;  /* trace.h; NULL: nobody wants copies */
+    struct leases *leases;        /* lease.h; NULL: none */
+    uint64_t over_quota_until_ms; /* throttle.h */
 };
 
 /* Begin a session in the caller's storage. */

@@ -41,6 +41,9 @@ struct limits {
     uint64_t memory_bytes;       /* messages and buffers above it raise the memory alarm */
     uint64_t queue_memory_bytes; /* waiting messages above it leave memory (core/queue/page.c) */
     uint64_t disk_free_bytes;    /* less free than this raises the disk alarm */
+    uint64_t undo_window_ms;     /* purged messages and deleted queues are kept so long */
+    uint64_t
+        alarm_headroom_bytes; /* light publishers go on until memory is so far above its limit */
 };
 
 /* What RabbitMQ 3.13 does without a configuration; the resources are 0. */

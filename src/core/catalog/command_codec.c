@@ -98,6 +98,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
         return 5;
     case CATALOG_SETTING_PUT:
     case CATALOG_SETTING_DELETE:
+        if (command->setting.kind >= SETTING_QUEUE)
+            return 6;
         if (command->setting.kind >= SETTING_MQTT_SESSION)
             return 5;
         return command->setting.kind == SETTING_IMPORT ? 3 : 2;

@@ -99,6 +99,16 @@ void apply_queue_declare(struct catalog *catalog, struct vhost *vhost,
     observe_queue_declare(catalog, vhost, out->queue);
 }
 
+static void remove_setting(struct catalog *catalog, struct vhost *vhost, uint64_t incarnation)
+{
+    uint8_t name[8];
+    struct catalog_setting setting = {.kind = SETTING_QUEUE,
+                                      .name = queue_setting_name(incarnation, name)};
+    struct catalog_result ignored;
+
+    apply_setting_delete(catalog, vhost, &setting, &ignored);
+}
+
 /* Take the queue and the bindings to it out of the working view. */
 static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct hamt_item name,
                          struct catalog_result *out)
@@ -110,6 +120,7 @@ static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct ha
     BUG_ON(!queue || queue->bindings_to.count, "queue to remove is missing or bound");
     view->hidden_queues -= queue->is_hidden;
     replicated_remove(catalog, view, queue->ref.incarnation);
+    remove_setting(catalog, vhost, queue->ref.incarnation);
     marks_give(vhost->marks, queue->mark);
     edit_dispose(&catalog->edit, queue->body, queue->body->stamp);
     edit_dispose(&catalog->edit, queue, queue->stamp);

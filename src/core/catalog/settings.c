@@ -31,6 +31,12 @@ const struct setting *settings_find(const struct setting_set *settings, enum set
     return (const struct setting *)hamt_find(entries, key.hash, key.key);
 }
 
+struct str queue_setting_name(uint64_t incarnation, uint8_t bytes[8])
+{
+    store_u64(bytes, incarnation);
+    return str_of(bytes, 8);
+}
+
 /* --- The writer --- */
 
 struct setting_set *settings_new(const struct catalog *catalog)

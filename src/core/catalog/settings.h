@@ -28,8 +28,13 @@ enum setting_kind {
     /* Of a vhost (proto/mqtt). */
     SETTING_MQTT_SESSION = 14,  /* name: the client id; with a second name: a request for it */
     SETTING_MQTT_RETAINED = 15, /* name: the routing key, second: which piece of the message */
+    /* Of a vhost. */
+    SETTING_QUEUE =
+        16, /* name: queue_setting_name; deleted with the queue (broker/queue_controls.h) */
+    SETTING_BIOGRAPHY =
+        17, /* name: "vhost", "queue" or "user", second: which one (broker/biography.h) */
 };
-#define SETTING_KINDS 16U /* numbers are below */
+#define SETTING_KINDS 18U /* numbers are below */
 
 /* Of the entries of a setting's table. Bounds the size of a record. */
 #define SETTING_VALUE_MAX (128U * 1024)
@@ -37,13 +42,14 @@ enum setting_kind {
 static inline bool setting_kind_is_of_vhost(enum setting_kind kind)
 {
     return (kind >= SETTING_VHOST && kind <= SETTING_OPERATOR_POLICY) ||
-           kind == SETTING_MQTT_SESSION || kind == SETTING_MQTT_RETAINED;
+           (kind >= SETTING_MQTT_SESSION && kind <= SETTING_BIOGRAPHY);
 }
 
 static inline bool setting_kind_has_second(enum setting_kind kind)
 {
     return kind == SETTING_TOPIC_PERMISSION || kind == SETTING_PARAMETER ||
-           kind == SETTING_MQTT_SESSION || kind == SETTING_MQTT_RETAINED;
+           kind == SETTING_MQTT_SESSION || kind == SETTING_MQTT_RETAINED ||
+           kind == SETTING_BIOGRAPHY;
 }
 
 /* One setting. Immutable. Owner: the catalog. Freed by: the catalog, by way of reclaim. */
@@ -70,6 +76,9 @@ struct setting_set {
 /* The setting of these names (at most 255 bytes each; "" for none), or NULL. */
 const struct setting *settings_find(const struct setting_set *settings, enum setting_kind kind,
                                     struct str name, struct str second);
+
+/* The name of a SETTING_QUEUE, in `bytes`. It is the incarnation, because routes know queues only by that. */
+struct str queue_setting_name(uint64_t incarnation, uint8_t bytes[8]);
 
 static inline uint64_t settings_generation(const struct setting_set *settings,
                                            enum setting_kind kind)

@@ -16,6 +16,7 @@ struct consumer;
 struct queue;
 struct queue_host;
 struct stream_host;
+struct story_event;
 
 /* Why a queue gives a message up. */
 enum queue_death {
@@ -59,6 +60,10 @@ struct queue_host_events {
     /* The queue, which has a commit source of its own, has committed all changes up to `number`, or
      * those that it had not committed before have failed. */
     void (*committed)(struct queue *queue, uint64_t number, bool has_failed);
+    /* How long purged messages and deleted queues are kept now. NULL: not at all. */
+    uint64_t (*undo_window_ms)(const struct queue_host *host);
+    /* Something has happened to a marked message (stories.h). */
+    void (*traced)(struct queue *queue, const struct story_event *event);
 };
 
 /* Commits changes in the order of their numbers: they are safe then. The replies that wait for it

@@ -24,8 +24,10 @@ struct lane {
     struct positions set_aside; /* messages that cannot be read (set_aside.h) */
     uint64_t ready;
     uint64_t unacked;
-    uint64_t dead; /* of the unacknowledged ones: given up, and the dead letter is on its way */
-    uint64_t held; /* of the unacknowledged ones: they wait for their time (classic_hold.c) */
+    uint64_t dead;    /* of the unacknowledged ones: given up, and the dead letter is on its way */
+    uint64_t held;    /* of the unacknowledged ones: they wait for their time (classic_hold.c) */
+    uint64_t retired; /* of the unacknowledged ones: gone for clients, but kept (past.h) */
+    struct lane_past *past;    /* NULL: none is retired */
     uint64_t ready_bytes;      /* body bytes of ready messages */
     uint64_t unmoved_from;     /* no entry before it is in a receive block (relocate.h) */
     uint64_t ahead_from;       /* chunks [ahead_from, ahead_to) were requested (load.h) ... */

@@ -43,6 +43,12 @@ struct stream_effective {
     bool skips_damage;       /* readers pass over damaged chunks */
 };
 
+/* How much of something is kept: a time or a size. Both 0: nothing. */
+struct retention {
+    uint64_t ms;
+    uint64_t bytes;
+};
+
 /* What holds for a queue now: its arguments and the policies, taken together. */
 struct queue_effective {
     uint64_t ttl_ms;     /* of new messages; QUEUE_NO_TTL: they do not expire */
@@ -67,6 +73,17 @@ struct queue_effective {
     enum dead_letter_strategy dead_letter_strategy;
     uint64_t
         ack_timeout_ms; /* of its deliveries; QUEUE_NO_LIMIT: that of the node (queue_table.ack_limits) */
+
+    /* docs/beyond.md. 0, or a string without data: the feature is off. */
+    bool is_paused;           /* it delivers nothing */
+    bool is_traced;           /* it reports what happens to marked messages */
+    struct retention history; /* of acknowledged messages */
+    uint64_t rate_limit;      /* deliveries in a period */
+    uint64_t rate_period_ms;
+    uint64_t rate_burst;
+    struct str group_header;
+    struct str rate_header;
+    struct str fair_header;
 };
 
 #define QUEUE_EFFECTIVE_DEFAULTS                                                                   \
@@ -160,6 +177,7 @@ struct queue {
     bool
         is_plain; /* no time to live, length limit, priorities, keys, delays: enqueueing only appends */
     bool is_hidden;       /* its exchange routes what is ready (DEATH_DUE) */
+    bool is_steered;      /* deliveries and settles go through steering.h */
     bool tells_consumers; /* how many it has is in queue_table.consumers, too */
     enum queue_state state;
     struct str name;       /* heap */
@@ -185,6 +203,8 @@ struct queue {
     struct capacity capacity;
     uint64_t
         copy_id; /* random: tells this copy from an earlier one on the same node; 0: none yet */
+    struct steering *steering; /* steering.h; NULL: not needed so far */
+    struct remains *remains;   /* remains.h; NULL: it is not kept after its deletion */
 };
 
 /* A walk over all entries of a host's queues that takes several turns. Between two turns everything
