@@ -6,12 +6,14 @@
 #include "admin/operations.h"
 #include "admin/reach.h"
 #include "admin/row.h"
+#include "broker/queue_controls.h"
 
 json_t *declared_queue_describe(const struct request *request, struct policy_cache *policies,
                                 struct str vhost, const struct vhost_view *view,
                                 const struct queue_record *record)
 {
     json_t *row = json_object();
+    struct queue_controls controls = queue_controls_read(view, record->ref.incarnation);
     struct copies copies;
 
     row_add_text(request, row, "name", record->name);
@@ -19,6 +21,8 @@ json_t *declared_queue_describe(const struct request *request, struct policy_cac
     row_add_flag(request, row, "durable", record->durable);
     row_add_flag(request, row, "auto_delete", record->auto_delete);
     row_add_flag(request, row, "exclusive", record->exclusive);
+    row_add_flag(request, row, CONTROL_DELIVERY_PAUSED, controls.is_delivery_paused);
+    row_add_flag(request, row, CONTROL_PUBLISHING_PAUSED, controls.is_publishing_paused);
     request_add_arguments(request, row, record->arguments);
     copies_read(request->node, policies, view, record, &copies);
     row_add_copies(request, row, &copies, record->ref.incarnation);

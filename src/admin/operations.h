@@ -228,6 +228,9 @@ operation_handler put_queue, purge_queue, delete_queue, put_exchange, delete_exc
 /* browse.c */
 operation_handler browse_queue;
 
+/* queue_controls.c */
+operation_handler put_queue_pause, delete_queue_pause;
+
 /* jobs.c */
 operation_handler post_job, return_dead_letters, get_jobs, get_job, delete_job;
 

@@ -8,6 +8,7 @@
 #include "io/call.h"
 
 #include <errno.h>
+#include "broker/throttle.h"
 
 #define TIMEOUT_MS 30000U
 /* When the log has failed no confirm comes: look for that. */
@@ -95,6 +96,9 @@ static bool send_message(struct publish_call *ask, struct message *message)
     }
     if (rc == 0)
         rc = session_route(session, &publication, &result, &ask->refusal);
+    if (rc == 0 && throttle_is_paused(session))
+        rc = refuse(&ask->refusal, REFUSAL_RESOURCE_LOCKED,
+                    "publishing to one of the message's queues is paused");
     if (rc != 0 || result.is_unroutable) {
         message_unref(here->shard, &here->queues.descriptors, message);
         return false;

@@ -8,6 +8,7 @@
 #include "broker/replicas.h"
 
 #include <stdio.h>
+#include "broker/throttle.h"
 
 /* On each shard, one after the other. They see that the user is gone: no connection begins behind this. */
 static void end_user(struct operation *operation, struct broker_shard *here)
@@ -93,6 +94,28 @@ static void follow_rest(struct deferred *rest, struct shard *shard)
     follow_all(&CONTAINER_OF(rest, struct setting_change, rest)->operation, broker_of(shard));
 }
 
+/* ---- sessions ---- */
+
+/* On each shard, one after the other. Then the queues follow. */
+static void follow_sessions(struct operation *operation, struct broker_shard *here)
+{
+    for (uint32_t i = 0; i < here->session_capacity; i++) {
+        struct session *session = here->session_slots[i].session;
+        if (!session)
+            continue;
+        throttle_follow(session);
+    }
+    if (here->shard->id + 1U < here->shard->count)
+        operation_next_shard(operation, here, follow_sessions);
+    else
+        operation_send(operation, here, 0, follow_all);
+}
+
+static bool concerns_sessions(enum setting_kind kind)
+{
+    return kind == SETTING_QUEUE;
+}
+
 /* ---- the change ---- */
 
 static void change_applied(struct operation *operation, struct broker_shard *here,
@@ -113,6 +136,8 @@ static void change_applied(struct operation *operation, struct broker_shard *her
         operation_after_commit(operation, here, end_user);
     else if (is_policy && result->status == CATALOG_DONE)
         operation_after_commit(operation, here, follow_all);
+    else if (concerns_sessions(change->setting.kind) && result->status == CATALOG_DONE)
+        operation_after_commit(operation, here, follow_sessions);
     else
         operation_return(operation, here);
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 
 #include <stdlib.h>
+#include "broker/queue_controls.h"
 
 struct policy {
     struct str name; /* the catalog's, like the definition */
@@ -270,10 +271,15 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
                                               struct str arguments)
 {
     enum type_bit type = type_bit_of(queue_arguments_type(arguments));
+    const struct queue_record *queue = view_find_queue(view, name);
+    struct queue_effective effective;
     struct policy_match match;
 
     (void)policy_find(cache, view, type, name, &match);
-    return queue_effective_of(arguments, match.definition, match.operator_definition);
+    effective = queue_effective_of(arguments, match.definition, match.operator_definition);
+    effective.is_paused =
+        queue && queue_controls_read(view, queue->ref.incarnation).is_delivery_paused;
+    return effective;
 }
 
 static struct str find_alternate(struct policy_cache *cache, const struct vhost_view *view,

@@ -11,6 +11,7 @@
 #include "broker/places.h"
 #include "broker/published.h"
 #include "broker/trace.h"
+#include "broker/throttle.h"
 
 #define NO_SLOT UINT32_MAX
 
@@ -51,6 +52,7 @@ void session_attach(struct session *session, struct broker_shard *broker)
     }
     ack_timeout_watch(broker);
     trace_follow(session);
+    throttle_follow(session);
 }
 
 void session_detach(struct session *session)

@@ -15,6 +15,7 @@
 #include "links/address.h"
 
 #include <stdio.h>
+#include "broker/throttle.h"
 
 /* Unless frame_max lets clients send more. In a loop of shovels x-shovelled grows with each round. */
 #define PROPERTIES_MAX (256U * 1024U)
@@ -143,7 +144,8 @@ static void update_flow(struct connection *connection)
     if (self->end.is_closed)
         return;
     self->end.is_blocked = node_alarms(broker->node) != 0;
-    end_set_full(&self->end, self->end.is_blocked || session_is_congested(&self->session));
+    end_set_full(&self->end, self->end.is_blocked || session_is_congested(&self->session) ||
+                                 throttle_is_paused(&self->session));
     if (self->end.is_full)
         broker_block(broker, connection);
 }

@@ -85,6 +85,7 @@ struct client {
     enum client_end_step end_step;
     struct login *login;
     struct inquiry *inquiry;
+    bool awaits_resume;      /* its next frame publishes to a paused queue (broker/throttle.h) */
     struct str wanted_vhost; /* heap, during the login */
     const char *mechanism;
     uint16_t move_to;

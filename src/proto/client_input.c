@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "io/transport.h"
+#include "broker/throttle.h"
 
 /* More unparsed bytes than this go to the backlog. */
 #define BACKLOG_FROM (32U * 1024U)
@@ -237,7 +238,20 @@ static void on_resume(struct flow *flow)
     struct client *client = CONTAINER_OF(flow, struct client, flow);
 
     client->unread_ms = client->broker->shard->now_ms;
+    client->awaits_resume = false;
     client_schedule(client);
 }
 
-const struct flow_ops client_flow_ops = {.resume = on_resume};
+static bool is_paused(const struct flow *flow)
+{
+    if (LIKELY(!CONTAINER_OF(flow, const struct client, flow)->awaits_resume))
+        return false;
+    if (!(flow->stops & STOP_CONGESTION))
+        return true; /* stop even if the pause has just ended: only on_resume parses the frame again */
+    LIST_FOR_EACH (link, &flow->connection->sessions)
+        if (throttle_is_paused(CONTAINER_OF(link, struct session, link)))
+            return true;
+    return false;
+}
+
+const struct flow_ops client_flow_ops = {.resume = on_resume, .is_congested = is_paused};

@@ -6,6 +6,7 @@
 #include "broker/delayed.h"
 #include "broker/trace.h"
 #include "core/image.h"
+#include "broker/throttle.h"
 
 void client_open_session(struct client *client, struct session *session,
                          const struct session_events *events)
@@ -69,6 +70,10 @@ int client_route(struct client *client, struct session *session, const struct me
         return ERR_AGAIN;
     }
     rc = session_route(session, publication, &result, refusal);
+    if (rc == 0 && throttle_is_paused(session)) {
+        client->awaits_resume = true;
+        return ERR_AGAIN;
+    }
     if (LIKELY(rc == 0) || refusal->code != REFUSAL_LATER)
         return rc;
     client_ask(client);

@@ -24,6 +24,7 @@ static struct sim_rules random_rules(struct sim *sim)
     if (hits(sim, 2, 3))
         effective->dead_letter_exchange = STR("");
     rules.dead_to = (uint8_t)roll(sim, SIM_QUEUES);
+    effective->is_paused = hits(sim, 1, 10);
     return rules;
 }
 

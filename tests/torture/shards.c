@@ -248,6 +248,8 @@ struct live_message *queue_gives(struct sim_queue *queue, const struct message *
     struct live_message *live = queue_message(queue, position);
 
     body_check(sim, message, live->number);
+    CHECK(sim, !queue->queue->settings.effective.is_paused, "queue %u delivers in a pause",
+          queue->name);
     CHECK(sim, !live->is_unacked && !live->must_go, "queue %u gives message %u twice", queue->name,
           live->number);
     CHECK(sim, ((message->flags & MESSAGE_REDELIVERED) != 0) == live->is_redelivered,

@@ -18,6 +18,7 @@ import { Mark } from "../parts/icons.jsx";
 import { Messages } from "../parts/messages.jsx";
 import { Publish } from "../parts/publish.jsx";
 import { Publishers } from "../parts/publishers.jsx";
+import { QueueControls } from "../parts/queue_controls.jsx";
 import { Replicas } from "../parts/replicas.jsx";
 import { act } from "../parts/tray.jsx";
 
@@ -135,6 +136,7 @@ export const Queue = live(sources, ({ queue, replicas, into, query, refresh }) =
     {hasCounts(queue) && <Figures queue={queue} />}
     <Because queue={queue} />
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
+    {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}
     <Replicas queue={queue} replicas={replicas} refresh={refresh} />
     <Consumers consumers={queue.consumer_details} />
     <Publishers publishers={queue.publishers} vhost={queue.vhost} />

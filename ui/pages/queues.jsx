@@ -12,6 +12,7 @@ import { t } from "../lib/text.js";
 import { AddQueue } from "./add_queue.jsx";
 import { AddButton, Chip, Count, NameLink, Rate } from "../parts/basics.jsx";
 import { List } from "../parts/list.jsx";
+import { pauseChip } from "../parts/queue_controls.jsx";
 import { replicaTrouble } from "../parts/replicas.jsx";
 import { Spark } from "../parts/spark.jsx";
 
@@ -36,7 +37,7 @@ const Features = ({ queue }) => <span>{features(queue).map((name) => <abbr title
 
 export function State({ queue }) {
   const cause = shortCause(queue);
-  const trouble = replicaTrouble(queue);
+  const trouble = replicaTrouble(queue) || pauseChip(queue);
   if (trouble) return trouble;
   if (cause) return <Chip kind="watch">{cause}</Chip>;
   if (queue.consumers === 0 && queue.messages_ready > 0) return <span class="quiet">{t("no consumer")}</span>;

@@ -133,6 +133,10 @@ static void dispatch_by_rules(struct classic_queue *classic)
         classic_hand_over_due(classic);
         return;
     }
+    if (classic->queue.settings.effective.is_paused) {
+        classic_keep_length(classic, false);
+        return;
+    }
     if (classic->queue.delayed)
         (void)dispatch_lane(classic->queue.delayed);
     while (number > 0 && dispatch_lane(&classic->lanes[number - 1]))
@@ -161,7 +165,8 @@ static COLD bool deliver_at_once(struct lane *lane, const struct message *messag
 
     classic_dispatch(lane->queue);
     consumer = consumer_next(lane->queue);
-    if (queue_count(lane->queue).ready > 0 || !consumer || !queue_serves(lane->queue))
+    if (queue_count(lane->queue).ready > 0 || !consumer || !queue_serves(lane->queue) ||
+        lane->queue->settings.effective.is_paused)
         return false;
     position = entries_push(&lane->entries, &lane->host->store, message);
     lane->ready++;
@@ -384,7 +389,7 @@ static enum queue_got get_from_lane(struct lane *lane, bool no_ack, struct messa
     uint64_t first;
 
     expire_head(lane);
-    if (!first_ready(lane, &first))
+    if (lane->queue->settings.effective.is_paused || !first_ready(lane, &first))
         return QUEUE_GOT_NONE;
     if (UNLIKELY(lane->queue->copy != NULL) && must_wait_for_copies(lane, first))
         return QUEUE_GOT_LATER;

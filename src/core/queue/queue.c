@@ -43,7 +43,7 @@ static void copy_effective(struct queue *queue, const struct queue_effective *ef
     queue->is_plain = queue->ref.type != QUEUE_STREAM && queue->settings.max_priority == 0 &&
                       !queue->delayed && !queue->copy && !queue->is_hidden &&
                       to->ttl_ms == QUEUE_NO_TTL && to->max_length == QUEUE_NO_LIMIT &&
-                      to->max_bytes == QUEUE_NO_LIMIT && !to->deduplicates;
+                      to->max_bytes == QUEUE_NO_LIMIT && !to->deduplicates && !to->is_paused;
 }
 
 static void free_effective(const struct queue_effective *effective)

@@ -57,6 +57,7 @@ struct command_table {
 extern const struct command_table access_commands;
 extern const struct command_table policy_commands;
 extern const struct command_table message_commands;
+extern const struct command_table beyond_commands;
 extern const struct command_table live_commands;
 extern const struct command_table definitions_commands;
 extern const struct command_table link_commands;

@@ -12,6 +12,7 @@ ctl_sources += files(
   'cluster_offline.c',
   'commands.c',
   'commands_access.c',
+  'commands_beyond.c',
   'commands_links.c',
   'commands_live.c',
   'commands_policies.c',

@@ -44,6 +44,7 @@ struct amqp_channel {
     struct transaction *transaction;
     struct postponed *postponed; /* a publish that waits for a queue or a permission (publish.c) */
     struct inquiry *inquiry;     /* what the user may do is being found out; NULL: it is not */
+    struct timer pause_timer;    /* runs while a publish waits for a paused queue */
     struct str server_name;      /* heap: of a queue whose declaration will be repeated */
     struct str last_queue;       /* heap: last declared */
     uint8_t *parked;             /* whole frames, in order */
@@ -105,6 +106,8 @@ void channel_add_to_pipeline(struct amqp_channel *channel, struct operation *ope
  * or the message that waits is published. */
 void channel_repeat(struct amqp_channel *channel, const struct amqp_frame *frame);
 void channel_ask(struct amqp_channel *channel);
+/* The same while publishing to a queue is paused (broker/throttle.h). Other channels go on. */
+void channel_await_resume(struct amqp_channel *channel);
 /* The channel ends: nobody wants the answer. */
 void channel_stop_asking(struct amqp_channel *channel);
 

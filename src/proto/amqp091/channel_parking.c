@@ -154,6 +154,22 @@ void channel_ask(struct amqp_channel *channel)
                                      channel->session.broker->shard, on_known, channel);
 }
 
+#define PAUSE_POLL_MS 50U
+
+static void on_pause_timer(struct timer *timer)
+{
+    on_known(CONTAINER_OF(timer, struct amqp_channel, pause_timer));
+}
+
+void channel_await_resume(struct amqp_channel *channel)
+{
+    struct shard *shard = channel->session.broker->shard;
+
+    channel->busy++;
+    timer_init(&channel->pause_timer, on_pause_timer);
+    timer_start(&shard->timers, &channel->pause_timer, shard->now_ms + PAUSE_POLL_MS);
+}
+
 void channel_repeat(struct amqp_channel *channel, const struct amqp_frame *frame)
 {
     if (channel->is_unparking)
@@ -165,9 +181,12 @@ void channel_repeat(struct amqp_channel *channel, const struct amqp_frame *frame
 
 void channel_stop_asking(struct amqp_channel *channel)
 {
-    if (!channel->inquiry)
+    if (channel->inquiry)
+        inquiry_forget(channel->inquiry);
+    else if (timer_is_running(&channel->pause_timer))
+        timer_stop(&channel->session.broker->shard->timers, &channel->pause_timer);
+    else
         return;
-    inquiry_forget(channel->inquiry);
     channel->inquiry = NULL;
     channel->busy--;
     publish_postponed_drop(channel);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/delayed.h"
 #include "proto/amqp091/deliver.h"
+#include "broker/throttle.h"
 
 static void return_message(struct amqp_channel *channel, struct message *message)
 {
@@ -72,6 +73,18 @@ static void refuse_message(struct amqp_channel *channel, const struct message *m
     channel_refuse(channel, refusal, AMQP_BASIC_PUBLISH);
 }
 
+/* False: the channel keeps the message until its queues are resumed. */
+static bool pass_throttle(struct amqp_channel *channel, const struct message *message,
+                          const struct publication *publication)
+{
+    if (throttle_is_paused(&channel->session)) {
+        keep(channel, message, publication);
+        channel_await_resume(channel);
+        return false;
+    }
+    return true;
+}
+
 /* May the same bytes take the same way again, without a look at them? */
 static bool may_repeat(const struct amqp_channel *channel, const struct publication *publication)
 {
@@ -103,6 +116,9 @@ static bool route_and_send(struct amqp_channel *channel, struct message *message
         return false;
     }
     channel->conn->is_settled = true;
+    if (UNLIKELY(session->is_throttled) && source != PUBLISH_FROM_COMMIT &&
+        !pass_throttle(channel, message, publication))
+        return false;
     /* In a transaction it was seen when the client sent it. */
     if (UNLIKELY(session->trace != NULL) && source != PUBLISH_FROM_COMMIT)
         trace_apply(session, publication, message);
@@ -126,6 +142,8 @@ static void keep_for_commit(struct amqp_channel *channel, struct message *messag
         refuse_message(channel, message, publication, &refusal);
         return;
     }
+    if (!pass_throttle(channel, message, publication))
+        return;
     if (UNLIKELY(channel->session.trace != NULL))
         trace_publish(&channel->session, publication, message);
     transaction_publish(channel, message, publication->mandatory);

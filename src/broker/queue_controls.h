@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What an operator has set for one queue by hand. It is a setting of the catalog, so all nodes have it and it survives restarts. */
+#ifndef TOKKI_BROKER_QUEUE_CONTROLS_H
+#define TOKKI_BROKER_QUEUE_CONTROLS_H
+
+#include "core/catalog/catalog.h"
+
+/* Entries of a SETTING_QUEUE. */
+#define CONTROL_DELIVERY_PAUSED "delivery_paused"
+#define CONTROL_PUBLISHING_PAUSED "publishing_paused"
+
+struct queue_controls {
+    bool is_delivery_paused;
+    bool is_publishing_paused;
+};
+
+/* The table of the queue with this incarnation, borrowed; empty when nothing is set. Thread: any reader of the view. */
+struct str queue_controls_table(const struct vhost_view *view, uint64_t incarnation);
+struct queue_controls queue_controls_read(const struct vhost_view *view, uint64_t incarnation);
+
+#endif

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Publishers that must wait because an operator says so. */
+#ifndef TOKKI_BROKER_THROTTLE_H
+#define TOKKI_BROKER_THROTTLE_H
+
+#include "broker/session.h"
+
+/* This is decided on the publisher's node, after session_route. What the broker publishes itself (dead letters, delayed
+ * messages, jobs) never waits: it was confirmed before, and must not be lost. */
+
+/* The session is new, or settings have changed: set session->is_throttled. */
+void throttle_follow(struct session *session);
+
+bool throttle_finds_pause(const struct session *session);
+
+/* Is publishing paused for a queue of the session's last route? Then keep the message, and route it again later. */
+static inline bool throttle_is_paused(const struct session *session)
+{
+    return UNLIKELY(session->is_throttled) && throttle_finds_pause(session);
+}
+
+#endif

@@ -1,0 +1,31 @@
+#!/usr/bin/env node
+// SPDX-License-Identifier: Apache-2.0
+// timeout: 120
+// The features of docs/beyond.md, clicked through.
+import { check, main, picture, publish, waitForMessages } from "./lib.mjs";
+
+const button = (page, name) => page.getByRole("button", { name, exact: true });
+const take = (api, queue) => api("POST", `queues/%2F/${queue}/get`, { count: 9, ackmode: "ack_requeue_false", encoding: "auto" });
+
+// The page of a new queue with one message.
+async function openQueue({ open, api }, name, args = {}) {
+  await api("PUT", `queues/%2F/${name}`, { durable: true, arguments: args });
+  await publish(api, name);
+  const page = await open();
+  await page.goto(`/#/queues/%2F/${name}`);
+  return page;
+}
+
+check("pause and resume", async ({ open, api }) => {
+  const page = await openQueue({ open, api }, "paused");
+  await button(page, "Pause delivery").click();
+  await page.getByText("delivery paused").waitFor();
+  await picture(page, "queue-paused");
+  if ((await take(api, "paused")).length) throw new Error("a paused queue delivers");
+  await button(page, "Resume delivery").click();
+  await button(page, "Pause delivery").waitFor();
+  await take(api, "paused");
+  await waitForMessages(api, "paused", 0);
+});
+
+await main();
