@@ -108,7 +108,7 @@ void receive_delivery(struct subscription *subscription, struct message *message
 {
     bool is_closing = (subscription->session->gate & GATE_CLOSING) != 0;
 
-    places_arrived(subscription);
+    places_arrived(subscription, message);
     if (!subscription->no_ack && (subscription->is_cancelling || is_closing)) {
         give_back(subscription, position);
         return;

@@ -5,6 +5,10 @@
 #include "broker/mail.h"
 #include "core/queue/consumer.h"
 
+/* A stream makes a new copy of each message for each consumer, so its window is limited in bytes, too. */
+#define STREAM_WINDOW_BYTES (4U * 1024U * 1024U)
+#define STREAM_WINDOW_MIN 2U
+
 static bool is_full(const struct places *places)
 {
     return places->limit > 0 && places->taken + places->lent >= places->limit;
@@ -14,6 +18,11 @@ static bool is_remote(const struct subscription *subscription)
 {
     return !subscription->is_reply &&
            subscription->queue.shard != subscription->session->broker->shard->id;
+}
+
+static bool is_on_other_node(const struct subscription *subscription)
+{
+    return subscription->queue.shard == node_link_shard(subscription->session->broker->node);
 }
 
 void places_look(struct session *session)
@@ -41,7 +50,7 @@ static void adapt_window(struct subscription *subscription)
 {
     const struct session *session = subscription->session;
 
-    if (subscription->queue.shard != node_link_shard(session->broker->node))
+    if (!is_on_other_node(subscription) || subscription->queue.type == QUEUE_STREAM)
         return;
     if (subscription->pauses == session->places.pauses)
         subscription->window = MIN(2 * subscription->window, FAR_WINDOW);
@@ -133,8 +142,20 @@ void places_returned(struct subscription *subscription, uint32_t count)
         places_look(subscription->session);
 }
 
-void places_arrived(struct subscription *subscription)
+/* The window grows by one with each delivery, and shrinks at once with a large one. */
+static void adapt_stream_window(struct subscription *subscription, const struct message *message)
 {
+    uint32_t most = is_on_other_node(subscription) ? FAR_WINDOW : REMOTE_WINDOW;
+    uint32_t fitting = STREAM_WINDOW_BYTES / MAX(message->body_bytes, STREAM_WINDOW_BYTES / most);
+
+    if (subscription->window > 0)
+        subscription->window = MIN(subscription->window + 1, MAX(fitting, STREAM_WINDOW_MIN));
+}
+
+void places_arrived(struct subscription *subscription, const struct message *message)
+{
+    if (UNLIKELY(subscription->queue.type == QUEUE_STREAM))
+        adapt_stream_window(subscription, message);
     subscription->lent--;
     subscription->session->places.lent--;
 }
@@ -253,7 +274,8 @@ void places_join(struct subscription *subscription)
 
     session->places.count++;
     session->places.remote_count += is_remote(subscription);
-    subscription->window = REMOTE_WINDOW;
+    subscription->window =
+        subscription->queue.type == QUEUE_STREAM ? STREAM_WINDOW_MIN : REMOTE_WINDOW;
     LIST_FOR_EACH (link, &session->subscriptions) {
         struct subscription *other = CONTAINER_OF(link, struct subscription, link);
         if (other != subscription && queue_ref_equals(other->queue, subscription->queue)) {

@@ -35,7 +35,7 @@ void places_ask(struct subscription *subscription);
 void places_returned(struct subscription *subscription, uint32_t count);
 
 /* A delivery came from another shard; then, when it was handled. */
-void places_arrived(struct subscription *subscription);
+void places_arrived(struct subscription *subscription, const struct message *message);
 void places_refill(struct subscription *subscription);
 
 /* For a session with GATE_RELAYING, which lends nothing by itself: another node lends its consumer `count` places / wants those

@@ -7,11 +7,18 @@
 
 #define READ_BYTES_FIRST (64U * 1024U)
 #define READ_BYTES_MAX (1024U * 1024U)
+/* So many reads of a shard are with the archive at once. The others wait, and get no buffer yet. */
+#define READS_UNDER_WAY 8U
+/* The read buffers of a shard may take as much memory as so many passes of the copier. */
+#define READ_MEMORY_PASSES 4U
+
+enum read_state { READ_WAITING, READ_UNDER_WAY, READ_DONE };
 
 struct cursor_read {
     struct archive_read read;
     struct tape_cursor *cursor; /* NULL: it was closed while this was under way */
-    bool is_under_way;
+    enum read_state state;
+    struct list link;     /* on host->reads.waiting or .done */
     size_t counted_bytes; /* in the host's totals */
 };
 
@@ -58,15 +65,50 @@ void tape_cursor_seek(struct tape_cursor *cursor, enum archive_seek seek, uint64
 
 /* ---- reads ---- */
 
+static uint64_t read_memory_max(const struct stream_host *host)
+{
+    return READ_MEMORY_PASSES * host->pass_bytes;
+}
+
+static void count_buffer(struct stream_host *host, struct cursor_read *read)
+{
+    host->totals.memory_bytes += read->read.capacity - read->counted_bytes;
+    host->reads.bytes += read->read.capacity - read->counted_bytes;
+    read->counted_bytes = read->read.capacity;
+}
+
+static void free_buffer(struct stream_host *host, struct cursor_read *read)
+{
+    mem_free(read->read.buffer);
+    read->read.buffer = NULL;
+    read->read.capacity = 0;
+    count_buffer(host, read);
+}
+
+static void submit_read(struct stream_host *host, struct cursor_read *read)
+{
+    list_remove(&read->link);
+    if (host->reads.under_way < READS_UNDER_WAY) {
+        host->reads.under_way++;
+        read->state = READ_UNDER_WAY;
+        stream_host_submit(host, &read->read.job, ARCHIVE_READ);
+        return;
+    }
+    read->state = READ_WAITING;
+    list_push_back(&host->reads.waiting, &read->link);
+    if (host->reads.bytes > read_memory_max(host) / 2)
+        free_buffer(host, read);
+}
+
 static void drop_read(struct stream_host *host, struct cursor_read *read)
 {
     if (!read)
         return;
     read->cursor = NULL;
-    if (read->is_under_way)
+    if (read->state == READ_UNDER_WAY)
         return;
-    host->totals.memory_bytes -= read->counted_bytes;
-    mem_free(read->read.buffer);
+    list_remove(&read->link);
+    free_buffer(host, read);
     mem_free(read);
 }
 
@@ -81,13 +123,48 @@ void tape_cursor_answered(struct stream_host *host, struct archive_job *job)
 {
     struct cursor_read *read = CONTAINER_OF(job, struct cursor_read, read.job);
 
-    read->is_under_way = false;
-    host->totals.memory_bytes += read->read.capacity - read->counted_bytes;
-    read->counted_bytes = read->read.capacity;
+    read->state = READ_DONE;
+    list_push_back(&host->reads.done, &read->link);
+    count_buffer(host, read);
+    host->reads.under_way--;
     if (read->cursor)
         queue_mark_dirty(&read->cursor->stream->queue);
     else
         drop_read(host, read);
+}
+
+static bool has_chunk_at_hand(const struct tape_cursor *cursor)
+{
+    return cursor->now &&
+           cursor->position - cursor->now->read.position < cursor->now->read.chunks.len;
+}
+
+/* The cursor reads these chunks again when it needs them. A read that its owner waits for stays. */
+static void evict(struct stream_host *host, struct cursor_read *read)
+{
+    struct tape_cursor *cursor = read->cursor;
+
+    cursor->read_bytes = 0;
+    if (read == cursor->ahead || has_chunk_at_hand(cursor)) {
+        tape_cursor_close(cursor);
+        return;
+    }
+    drop_read(host, read);
+    cursor->now = NULL;
+}
+
+void tape_cursors_evict(struct stream_host *host)
+{
+    struct list *link;
+
+    while (host->reads.bytes > read_memory_max(host) && (link = list_pop_front(&host->reads.done)))
+        evict(host, CONTAINER_OF(link, struct cursor_read, link));
+}
+
+void tape_cursors_submit(struct stream_host *host)
+{
+    while (host->reads.under_way < READS_UNDER_WAY && !list_is_empty(&host->reads.waiting))
+        submit_read(host, CONTAINER_OF(host->reads.waiting.next, struct cursor_read, link));
 }
 
 /* `read` is used again, if it is not NULL. */
@@ -100,10 +177,13 @@ static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uin
         drop_read(stream_host_of(stream), read);
         return;
     }
-    cursor->ahead = read = read ? read : mem_alloc_zero(sizeof *read);
+    if (!read) {
+        read = mem_alloc_zero(sizeof *read);
+        list_init(&read->link);
+    }
+    cursor->ahead = read;
     cursor->read_bytes = MIN(MAX(2 * cursor->read_bytes, READ_BYTES_FIRST), READ_BYTES_MAX);
     read->cursor = cursor;
-    read->is_under_way = true;
     read->read = (struct archive_read){
         .file = tape_file(tape, tape_segment(tape, search(tape, SEEK_POSITION, position))),
         .seek = cursor->seek,
@@ -113,7 +193,7 @@ static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uin
         .skips_damage = stream->queue.settings.effective.stream.skips_damage,
         .buffer = read->read.buffer,
         .capacity = read->read.capacity};
-    stream_host_submit(stream_host_of(stream), &read->read.job, ARCHIVE_READ);
+    submit_read(stream_host_of(stream), read);
 }
 
 static COLD void name_damage(const struct queue *queue, const struct archive_read *read)
@@ -141,7 +221,7 @@ static enum tape_answer take_ahead(struct tape_cursor *cursor)
 
     if (!cursor->ahead)
         read_ahead(cursor, NULL, cursor->position);
-    if (cursor->ahead->is_under_way)
+    if (cursor->ahead->state != READ_DONE)
         return TAPE_WAIT;
     read = &cursor->ahead->read;
     if (UNLIKELY(read->job.rc != 0 || read->has_skipped))
@@ -160,11 +240,8 @@ static enum tape_answer take_ahead(struct tape_cursor *cursor)
 
 static enum tape_answer peek_in_file(struct tape_cursor *cursor, const uint8_t **chunk)
 {
-    enum tape_answer answer = TAPE_CHUNK;
+    enum tape_answer answer = has_chunk_at_hand(cursor) ? TAPE_CHUNK : take_ahead(cursor);
 
-    if (!cursor->now ||
-        cursor->position - cursor->now->read.position >= cursor->now->read.chunks.len)
-        answer = take_ahead(cursor);
     if (answer == TAPE_CHUNK)
         *chunk = (const uint8_t *)cursor->now->read.chunks.data +
                  (cursor->position - cursor->now->read.position);

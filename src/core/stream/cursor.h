@@ -27,7 +27,7 @@ enum tape_answer {
 
 /* Go to the committed chunk with this offset or time, or a little before it; else behind all committed ones. */
 void tape_cursor_seek(struct tape_cursor *cursor, enum archive_seek seek, uint64_t target);
-/* The chunk at the cursor, if it begins before `limit`. Borrowed until the next call, or a change of the tape. */
+/* The chunk at the cursor, if it begins before `limit`. Borrowed until the next call, the next turn, or a change of the tape. */
 enum tape_answer tape_cursor_peek(struct tape_cursor *cursor, uint64_t limit,
                                   const uint8_t **chunk);
 void tape_cursor_close(struct tape_cursor *cursor);

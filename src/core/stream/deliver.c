@@ -4,8 +4,14 @@
 #include "core/amqp10/convert.h"
 #include "core/stream/internal.h"
 
-/* Of the tape, for one reader in one dispatch. Then others get their turn. */
-#define DISPATCH_BYTES (1024U * 1024U)
+/* The work of a dispatch is counted in bytes of the tape. One reader may do so much ... */
+#define READER_WORK (1024U * 1024U)
+/* ... and all readers of a stream so much. Then the shard serves others. */
+#define STREAM_WORK (8U * READER_WORK)
+/* A delivery counts as so many more bytes. */
+#define DELIVERY_WORK 256U
+/* Each byte counts once more for so many filter values, since each chunk is tested for all of them. */
+#define FILTERS_PER_WEIGHT 16U
 
 struct found_chunk {
     const uint8_t *data;
@@ -207,16 +213,41 @@ static enum tape_answer deliver_before(struct stream_reader *reader, uint64_t li
     return answer;
 }
 
-void reader_dispatch(struct stream_reader *reader)
+/* Returns the work done. May cancel its consumer. */
+static uint64_t dispatch_one(struct stream_reader *reader)
 {
     struct stream_queue *stream = reader->cursor.stream;
-    uint64_t committed = stream->tape.committed.position;
-    uint64_t limit = MIN(committed, reader->cursor.position + DISPATCH_BYTES);
+    uint32_t weight = 1 + reader->filter_count / FILTERS_PER_WEIGHT;
+    uint32_t unacked = reader->consumer->unacked;
+    uint64_t from = reader->cursor.position;
+    uint64_t limit = MIN(stream->tape.committed.position, from + READER_WORK / weight);
 
-    if (reader->group)
-        stream_group_dispatch(reader);
-    else if (deliver_before(reader, limit) == TAPE_UNREADABLE)
+    if (deliver_before(reader, limit) == TAPE_UNREADABLE) {
         consumer_evict(reader->consumer);
-    else if (reader->cursor.position >= limit && limit < committed)
+        return 0;
+    }
+    if (reader->cursor.position >= limit && limit < stream->tape.committed.position)
         queue_mark_dirty(&stream->queue);
+    return (reader->cursor.position - from) * weight +
+           (uint64_t)(reader->consumer->unacked - unacked) * DELIVERY_WORK;
+}
+
+void readers_dispatch(struct queue *queue)
+{
+    uint64_t work = 0;
+
+    LIST_FOR_EACH_SAFE (link, &queue->consumers) {
+        struct stream_reader *reader = CONTAINER_OF(link, struct consumer, link)->reader;
+        if (work >= STREAM_WORK) {
+            /* Move the head of the list, so that the next dispatch begins with this reader. */
+            list_remove(&queue->consumers);
+            list_insert_before(link, &queue->consumers);
+            queue_mark_dirty(queue);
+            return;
+        }
+        if (reader->group)
+            stream_group_dispatch(reader);
+        else
+            work += dispatch_one(reader);
+    }
 }

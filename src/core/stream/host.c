@@ -113,8 +113,10 @@ void stream_host_turn(struct stream_host *host, bool has_failed)
         end_round(host, false);
     while (UNLIKELY(has_failed) && host->rounds.count > 0)
         end_round(host, true);
+    tape_cursors_evict(host); /* first, so that each new buffer lasts for one dispatch */
     if (take_jobs(host))
         copying_end(host);
+    tape_cursors_submit(host);
     submit_removals(host);
     if (copying_is_due(host))
         copying_begin(host);
@@ -145,6 +147,8 @@ void stream_host_new(struct queue_host *queues, struct archive *archive, uint64_
     host->pass_bytes = pass_bytes;
     list_init(&host->inbox.jobs);
     list_init(&host->unstored);
+    list_init(&host->reads.waiting);
+    list_init(&host->reads.done);
     timer_init(&host->pass_timer, on_pass_timer);
     queues->streams = host;
 }

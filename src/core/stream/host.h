@@ -21,7 +21,13 @@ struct stream_host {
     uint64_t pass_bytes;     /* a pass begins when so much waits ... */
     struct timer pass_timer; /* ... or this has run out */
     bool must_retry;         /* the last pass has failed: only the timer counts */
-    bool is_behind;          /* the copier is: publishers wait */
+    bool is_behind;          /* too much is not copied yet: publishers wait */
+    struct {
+        struct list waiting; /* for the archive to finish others */
+        struct list done;    /* the oldest first */
+        uint32_t under_way;
+        uint64_t bytes; /* of their buffers */
+    } reads;            /* cursor.c */
 };
 
 /* Sets queues->streams. The shard must have a log. */

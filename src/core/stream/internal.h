@@ -52,6 +52,10 @@ void copying_free(struct copy_pass *pass);
 /* ---- cursor.c ---- */
 
 void tape_cursor_answered(struct stream_host *host, struct archive_job *job);
+/* Free the oldest read buffers while they take too much memory. */
+void tape_cursors_evict(struct stream_host *host);
+/* Give waiting reads to the archive. */
+void tape_cursors_submit(struct stream_host *host);
 
 /* ---- publish.c ---- */
 
@@ -60,9 +64,9 @@ void open_chunk_free(struct open_chunk *open);
 
 /* ---- deliver.c ---- */
 
-/* Deliver what it can take. May cancel its consumer. */
-void reader_dispatch(struct stream_reader *reader);
-/* There is something for it. False: it cannot take that now, and is woken when it can. */
+/* Deliver what the stream's consumers can take. May cancel some of them. */
+void readers_dispatch(struct queue *queue);
+/* Ask only when there is something to deliver. False: the consumer is blocked now, until it has room. */
 bool reader_is_ready(struct stream_reader *reader);
 /* Takes the reference of `message`. */
 void reader_deliver(struct stream_reader *reader, struct message *message, uint64_t position);

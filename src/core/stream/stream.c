@@ -137,8 +137,7 @@ static void stream_dispatch(struct queue *queue)
         stream_host_await_log(stream);
     stream->needs_round = false;
     apply_retention(stream);
-    LIST_FOR_EACH_SAFE (link, &queue->consumers)
-        reader_dispatch(CONTAINER_OF(link, struct consumer, link)->reader);
+    readers_dispatch(queue);
 }
 
 /* A settle only makes room for the next delivery; or for the next member of a group. */
