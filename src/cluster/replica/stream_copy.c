@@ -183,7 +183,7 @@ bool stream_copy_obey(struct stream_queue *stream, const struct replica_note *no
         return note->first == tape->end.position && add_chunk(tape, message);
     case NOTE_CUT:
         if (note->first < tape->end.position)
-            tape_cut(tape, note->first); /* rule 7 */
+            stream_cut(stream, note->first); /* rule 7 */
         return note->first == tape->end.position;
     case NOTE_DROP:
         stream_reset(stream, note->first);

@@ -80,6 +80,22 @@ void stream_commit_to(struct stream_queue *stream, uint64_t position)
     queue_mark_dirty(&stream->queue);
 }
 
+static void limit_first_offsets(struct list *consumers, uint64_t offset)
+{
+    LIST_FOR_EACH (link, consumers) {
+        struct stream_reader *reader = CONTAINER_OF(link, struct consumer, link)->reader;
+        reader->from_offset = MIN(reader->from_offset, offset);
+    }
+}
+
+/* New entries get the offsets that are cut off. A reader that began at the old end must not skip them. */
+void stream_cut(struct stream_queue *stream, uint64_t position)
+{
+    tape_cut(&stream->tape, position);
+    limit_first_offsets(&stream->queue.consumers, stream->tape.end.offset);
+    limit_first_offsets(&stream->queue.blocked, stream->tape.end.offset);
+}
+
 void stream_reset(struct stream_queue *stream, uint64_t position)
 {
     struct archive_range files = tape_files(&stream->tape);

@@ -49,6 +49,8 @@ bool stream_parse_age(struct str text, uint64_t *ms);
 void stream_close_chunk(struct stream_queue *stream);
 /* tape_commit; readers and the copier go on. */
 void stream_commit_to(struct stream_queue *stream, uint64_t position);
+/* Drop the uncommitted chunks that end behind `position`. */
+void stream_cut(struct stream_queue *stream, uint64_t position);
 /* Drop all chunks and files, and cancel all consumers. The next chunk has `position`. */
 void stream_reset(struct stream_queue *stream, uint64_t position);
 /* It leads no more. Its readers go on, its groups end. */
