@@ -22,6 +22,7 @@ enum change_kind {
     /* In checkpoints only. */
     CHANGE_TERM,      /* the fields of struct tape_term */
     CHANGE_REFERENCE, /* the fields of struct tape_record */
+    CHANGE_END,       /* position and offset behind the fresh chunks, for --recover */
     CHANGE_KINDS,
 };
 

@@ -189,7 +189,35 @@ static bool add_piece(struct restoring *r, const struct tape_change *piece, uint
 
 /* ---- other changes ---- */
 
-/* Does it go on where the files end? If not, its chunks stay fresh, and are copied again. */
+/* If --recover has dropped the last chunks, their offsets must not be given again: consumers may have seen them. */
+static bool end_at(struct tape *tape, uint64_t position, uint64_t offset)
+{
+    if (!fill_up_to(tape, position) || tape->fresh.count == 0)
+        return false;
+    tape->end.offset = MAX(tape->end.offset, offset);
+    tape_fresh(tape, tape->fresh.count - 1)->end = tape->end;
+    return true;
+}
+
+/* One CHUNK_LOST may stand for several chunks, of which the file has the first ones. Keep only the rest, or the copier
+ * would put all later chunks in the wrong place. */
+static void shorten_lost(struct tape *tape)
+{
+    struct fresh_chunk *chunk = tape_fresh(tape, 0);
+    uint64_t bytes = chunk->end.position - tape->stored.position;
+
+    if (bytes == chunk->bytes || bytes < CHUNK_HEADER_BYTES)
+        return;
+    tape->totals->memory_bytes -= chunk->bytes - bytes;
+    tape->committed = tape->stored;
+    chunk->end.offset = MAX(chunk->end.offset, tape->stored.offset);
+    chunk->end.time_ms = tape->stored.time_ms;
+    chunk->end.last_chunk = tape->stored.last_chunk;
+    chunk->bytes = (uint32_t)bytes;
+    chunk_write_lost(chunk->data, bytes, tape->stored.position);
+}
+
+/* False: the segment does not continue the files. Its chunks stay fresh then, and are copied again. */
 static bool store(struct tape *tape, struct tape_segment segment)
 {
     uint64_t next = tape_files(tape).end;
@@ -201,6 +229,8 @@ static bool store(struct tape *tape, struct tape_segment segment)
         segment.end.position <= tape->stored.position)
         return false;
     tape_store(tape, &segment);
+    if (tape->fresh.count > 0)
+        shorten_lost(tape);
     return true;
 }
 
@@ -216,6 +246,8 @@ static bool apply(struct restoring *r, const struct tape_change *change, uint64_
         return add_piece(r, change, id);
     case CHANGE_REFERENCE:
         return id == 0 && fill_up_to(r->tape, n[1] + n[2]);
+    case CHANGE_END:
+        return end_at(r->tape, n[0], n[1]);
     case CHANGE_STORED:
         return store(r->tape, tape_segment_of(change));
     case CHANGE_TRIMMED:

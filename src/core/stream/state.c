@@ -53,6 +53,9 @@ static void put_stream(struct state_writer *to, const struct stream_queue *strea
     tracking_emit(&tape->stored_tracking, put_tracking, to);
     for (uint32_t i = 0; i < tape->records.count; i++)
         put_reference(to, RING_AT(&tape->records, struct tape_record, i));
+    if (tape->fresh.count > 0)
+        put(to, (struct tape_change){.kind = CHANGE_END,
+                                     .numbers = {tape->end.position, tape->end.offset}});
 }
 
 /* These records are vital: without them nobody knows what is in the files. */
