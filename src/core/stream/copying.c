@@ -133,17 +133,21 @@ void copying_end(struct stream_host *host)
     struct shard *shard = host->queues->shard;
     struct copy_pass *pass = host->pass;
 
-    host->must_retry = pass->job.job.rc != 0;
-    if (host->must_retry)
-        timer_start(&shard->timers, &host->pass_timer, shard->now_ms + RETRY_MS);
     for (uint32_t i = 0; i < pass->segments.count; i++) {
         const struct planned_segment *planned = RING_AT(&pass->segments, struct planned_segment, i);
         struct stream_queue *stream = stream_host_find(host, planned->stream);
-        if (stream && host->must_retry)
-            copying_note(stream);
-        else if (stream)
+        if (!stream)
+            continue;
+        if (pass->job.job.rc == 0 &&
+            RING_AT(&pass->job.appends, struct archive_append, i)->is_written) {
             store(stream, &planned->segment);
+        } else {
+            host->must_retry = true;
+            copying_note(stream);
+        }
     }
+    if (host->must_retry)
+        timer_start(&shard->timers, &host->pass_timer, shard->now_ms + RETRY_MS);
     host->pass = NULL;
     copying_free(pass);
 }

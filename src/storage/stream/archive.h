@@ -57,9 +57,10 @@ struct archive_job {
 struct archive_append {
     struct archive_file file;
     uint32_t count;
+    bool is_written; /* result; false also for the later appends of a stream whose append failed */
 };
 
-/* Write and sync. After -errno the same chunks may be tried again. */
+/* Write and sync. With rc 0 the written appends are durable. The others may be tried again. */
 struct archive_pass {
     struct archive_job job;
     struct ring appends; /* of struct archive_append */

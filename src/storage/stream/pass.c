@@ -141,28 +141,44 @@ static int append(struct appending *to, bool syncs)
     return rc;
 }
 
-int archive_do_pass(struct archive *archive, struct archive_job *job)
+/* A file that cannot be written holds up only its own stream. Returns whether files were made. */
+static bool append_all(struct archive *archive, struct archive_pass *pass, bool syncs_each)
 {
-    const struct archive_pass *pass = CONTAINER_OF(job, struct archive_pass, job);
-    struct disk *disk = archive->settings.disk;
-    bool syncs_each = pass->appends.count <= FEW_FILES || !disk->ops->sync_all;
+    const struct archive_append *last = NULL;
     bool has_new_files = false;
-    int rc = archive->failure;
 
-    if (!archive->buffer)
-        archive->buffer = mem_alloc_aligned(DISK_ALIGN, BUFFER_BYTES);
-    for (uint32_t i = 0, first = 0; rc == 0 && i < pass->appends.count; i++) {
-        const struct archive_append *one = RING_AT(&pass->appends, struct archive_append, i);
+    for (uint32_t i = 0, first = 0;
+         i < pass->appends.count && archive->failure == 0 && !archive->is_stopping; i++) {
+        struct archive_append *one = RING_AT(&pass->appends, struct archive_append, i);
         struct appending to = {.archive = archive,
                                .file = &one->file,
                                .chunks = &pass->chunks,
                                .next = first,
                                .end = first + one->count};
-        rc = archive->is_stopping ? ERR_STOPPED : append(&to, syncs_each);
-        has_new_files |= one->file.start == one->file.end;
+        if (!last || last->is_written || last->file.stream != one->file.stream)
+            one->is_written = append(&to, syncs_each) == 0;
+        has_new_files |= one->is_written && one->file.start == one->file.end;
         first = to.end;
+        last = one;
     }
-    if (rc == 0 && !syncs_each)
+    return has_new_files;
+}
+
+int archive_do_pass(struct archive *archive, struct archive_job *job)
+{
+    struct archive_pass *pass = CONTAINER_OF(job, struct archive_pass, job);
+    struct disk *disk = archive->settings.disk;
+    bool syncs_each = pass->appends.count <= FEW_FILES || !disk->ops->sync_all;
+    bool has_new_files;
+
+    if (!archive->buffer)
+        archive->buffer = mem_alloc_aligned(DISK_ALIGN, BUFFER_BYTES);
+    has_new_files = append_all(archive, pass, syncs_each);
+    if (archive->failure != 0)
+        return archive->failure;
+    if (archive->is_stopping)
+        return ERR_STOPPED;
+    if (!syncs_each)
         return note_sync(archive, disk->ops->sync_all(disk));
-    return rc == 0 && has_new_files ? note_sync(archive, disk_sync_dir(disk)) : rc;
+    return has_new_files ? note_sync(archive, disk_sync_dir(disk)) : 0;
 }
