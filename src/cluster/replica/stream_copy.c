@@ -15,7 +15,7 @@
  *
  * Each copy has its own files, and applies retention by itself. */
 #define TRACKING_LANE 1U
-/* So often a feed tries a chunk that cannot be read. */
+/* A feed waits this long before it retries a chunk that cannot be read. */
 #define UNREADABLE_MS 10000U
 
 /* ---- the leader compares ---- */
@@ -50,7 +50,8 @@ static void send_tracking(void *feed, struct str trailer)
     send_bytes(feed, (struct replica_note){.lane = TRACKING_LANE}, trailer);
 }
 
-/* The tracking is newer than the first chunks that follow. When the member has them all, it is right again. */
+/* The member drops its copy. It gets the tracking first, since retention may have removed the chunks that set it.
+ * Old chunks then set some values back; they are right again when the member has caught up. */
 static void start_afresh(struct feed *feed, const struct tape *tape)
 {
     feed->cursor.position = tape_start(tape);

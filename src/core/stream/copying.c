@@ -3,9 +3,9 @@
 #include "base/mem.h"
 #include "core/stream/internal.h"
 
-/* So long chunks wait for more: a pass costs by its files, hardly by its bytes. */
+/* Chunks wait this long for more, because the cost of a pass depends mostly on its number of files. */
 #define GATHER_MS 5000U
-/* When a segment is full they wait only so long, since retention waits for them. */
+/* The shorter wait when they fill a segment: retention sees only what is in files. */
 #define FULL_SEGMENT_MS 100U
 #define RETRY_MS 1000U
 
@@ -55,7 +55,7 @@ static bool is_full(const struct stream_queue *stream, const struct tape_segment
                archive_head_covers(segment->head_bytes));
 }
 
-/* An empty one that will begin with `chunk`. */
+/* An empty segment that will begin with `chunk`. */
 static struct tape_segment new_segment(const struct stream_queue *stream, uint64_t number,
                                        const struct fresh_chunk *chunk)
 {

@@ -37,7 +37,7 @@ static bool is_behind(const struct tape_point *point, enum archive_seek seek, ui
     return (seek == SEEK_OFFSET ? point->offset : point->position) > target;
 }
 
-/* The first that ends behind the target. */
+/* The index of the first segment or fresh chunk that ends behind the target. */
 static uint32_t search(const struct tape *tape, enum archive_seek seek, uint64_t target)
 {
     uint32_t low = 0;
@@ -213,7 +213,7 @@ static COLD void name_damage(const struct queue *queue, const struct archive_rea
                   STR_ARG(queue->vhost), file, byte, err_text(read->job.rc));
 }
 
-/* What was read ahead is at hand from now on. */
+/* Make cursor->ahead the current buffer, and start the next read. */
 static enum tape_answer take_ahead(struct tape_cursor *cursor)
 {
     struct cursor_read *used = cursor->now;

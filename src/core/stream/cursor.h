@@ -22,7 +22,7 @@ struct tape_cursor {
 enum tape_answer {
     TAPE_CHUNK,
     TAPE_WAIT, /* there is none yet, or it is being read; the stream becomes dirty when it is there */
-    TAPE_UNREADABLE, /* the log for people says why */
+    TAPE_UNREADABLE, /* the reason was logged */
 };
 
 /* Go to the committed chunk with this offset or time, or a little before it; else behind all committed ones. */

@@ -70,7 +70,7 @@ static enum tape_answer find_chunk(struct stream_reader *reader, uint64_t limit,
 
 /* ---- as chunks ---- */
 
-/* `chunk` fits, and is followed by those that fit, too. Returns what the search for one more has found. */
+/* Write `chunk`, and as many of the next ones as fit. Returns the answer of the last find_chunk. */
 static enum tape_answer write_chunks(struct stream_reader *reader, struct writer *w,
                                      struct found_chunk *chunk)
 {

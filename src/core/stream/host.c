@@ -88,7 +88,7 @@ static void submit_removals(struct stream_host *host)
     }
 }
 
-/* True: the pass was among them. */
+/* Take all finished jobs. True: host->pass was among them. */
 static bool take_jobs(struct stream_host *host)
 {
     struct archive_job *job;

@@ -111,7 +111,7 @@ static inline void count_entry(struct stream_queue *stream, size_t bytes, uint32
     chunk_filter_add(open->filter, open->header.filter_bytes, chunk_filter_hash(filter_value));
 }
 
-/* After reserve. It holds at once: the next batch may repeat this one. */
+/* Call reserve first. The value counts before the chunk is closed, since the next batch may be a duplicate. */
 static void track(struct stream_queue *stream, const struct tracked *tracked)
 {
     struct open_chunk *open = stream->open;

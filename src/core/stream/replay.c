@@ -84,7 +84,7 @@ static int by_stream(const void *left, const void *right)
     return (a->order > b->order) - (a->order < b->order);
 }
 
-/* A reference that cannot be read stays one, and its stream complains. */
+/* Replace a reference by the record that it names. If that cannot be read, apply reports the damage. */
 static void resolve(struct kept_record *record, struct log *log)
 {
     struct record_header header;
@@ -124,7 +124,7 @@ static uint32_t find_first(const struct stream_replay *replay, uint64_t incarnat
 
 /* ---- chunks ---- */
 
-/* A crash has left only its first pieces. It was never confirmed. */
+/* Drop a chunk of which a crash has left only the first pieces. It was never confirmed. */
 static void drop_unfinished(struct restoring *r)
 {
     if (r->chunk)

@@ -5,7 +5,7 @@
 #include "core/image.h"
 #include "core/stream/internal.h"
 
-/* Of a stream that has no other copies. Terms of leaders are higher. */
+/* The term of a stream that has no other copies. Terms of leaders are higher. */
 #define TERM_ALONE 1U
 /* The wall clock may be set, so the oldest segment's age is looked at at least so often. */
 #define AGE_LOOK_MS 3600000U

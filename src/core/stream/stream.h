@@ -12,9 +12,9 @@ struct open_chunk;
 struct stream_queue {
     struct queue queue;
     struct tape tape;
-    struct open_chunk *open;   /* what was published since the last flush; or NULL */
-    uint32_t last_chunk_bytes; /* the next one begins with as much room */
-    bool needs_round;          /* somebody waits for the next flush to commit */
+    struct open_chunk *open;   /* what was published since the last dispatch; or NULL */
+    uint32_t last_chunk_bytes; /* the first size of the next open chunk */
+    bool needs_round;          /* the next dispatch must start a commit */
     uint64_t round;            /* the last number of queue.commits, while it has no other copies */
     uint64_t term;             /* of new chunks */
     uint64_t planned_number;   /* passes may have made files below this number */
@@ -36,14 +36,14 @@ static inline struct stream_host *stream_host_of(const struct stream_queue *stre
     return stream->queue.host->streams;
 }
 
-/* What it tracks under `name` is committed when the number that stream_barrier returns is. */
+/* The values tracked under `name` may be uncommitted: wait for stream_barrier before a client sees them. */
 struct stream_facts stream_facts_of(const struct stream_queue *stream, struct str name);
 /* Publishes nothing, and answers like a publish: behind all earlier ones. */
 struct enqueue_result stream_barrier(struct stream_queue *stream);
 /* "7D", "90s": RabbitMQ's notation, with Y, M, D, h, m or s. False: it is none. */
 bool stream_parse_age(struct str text, uint64_t *ms);
 
-/* ---- for who replicates it ---- */
+/* ---- for replication ---- */
 
 /* What was published becomes a chunk of the tape. */
 void stream_close_chunk(struct stream_queue *stream);

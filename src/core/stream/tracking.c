@@ -7,7 +7,7 @@
 
 #include <search.h>
 
-/* Of a name's node in the tree, and of the heap. */
+/* What the tree and the heap add to each name. */
 #define OVERHEAD_BYTES 48U
 
 static int compare(const void *left, const void *right)

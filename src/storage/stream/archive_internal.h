@@ -26,8 +26,8 @@ struct archive {
     pthread_mutex_t mutex; /* of the workers and all inboxes */
     struct archive_worker workers[ARCHIVE_JOB_KINDS];
     _Atomic bool is_stopping;
-    int failure;     /* the copier's, like ... */
-    uint8_t *buffer; /* ... this; NULL until the first pass */
+    int failure;     /* of a sync; only the copier uses it */
+    uint8_t *buffer; /* the copier's; NULL until the first pass */
 };
 
 static inline uint64_t block_below(uint64_t offset)

@@ -6,12 +6,12 @@
 #include "base/mem.h"
 #include "storage/stream/archive_internal.h"
 
-/* Of one write: larger ones would hold up the log's. The largest index fits. */
+/* The size of one write: larger ones would delay the writes of the log. The largest index fits. */
 #define BUFFER_BYTES (1024U * 1024U)
 /* From this size on the whole blocks of an append go past the page cache. Smaller appends, and the odd ends of larger
  * ones, go through it: the kernel completes their blocks, and writes many files at once. */
 #define DIRECT_BYTES (256U * 1024U)
-/* So few files are synced one by one, because syncfs also waits for what other programs have written. */
+/* Up to this many files are synced one by one, because syncfs also waits for what other programs have written. */
 #define FEW_FILES 32U
 
 /* One append, while it is written. */
