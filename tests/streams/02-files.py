@@ -110,18 +110,56 @@ def damage_in_the_log_needs_recover():
     with Node(OPTIONS) as node:
         ch = node.channel()
         declare(ch, "s")
-        for body in entries(0, 3):
+        for body in entries(0, 4):
             append(ch, "s", [body])
         node.halt()
         if files(node.broker):
             return  # this machine is so slow that the copier was faster
         segment = next(path for path in Path(node.broker.data).glob("segment-*") if entry(1) in path.read_bytes())
-        segment.write_bytes(segment.read_bytes().replace(entry(1), entry(2)))
+        segment.write_bytes(segment.read_bytes().replace(entry(1), entry(2)).replace(entry(3), entry(2)))
         assert "stream 's'" in str(node.broker.refused())
         for node.broker.options in OPTIONS + ["--recover"], OPTIONS:
             eq(read(node.up(), "s", "first", 2), [(0, entry(0)), (2, entry(2))])
             node.halt()
-        node.up()
+        ch = node.up()
+        append(ch, "s", [b"new"])
+        eq(read(ch, "s", 3, 1), [(4, b"new")], "the offset of the last, dropped entry is not given again")
+
+
+@after("kill", options=OPTIONS)
+def a_pass_with_many_files(node):
+    """Above 32 files the copier syncs the whole file system."""
+    ch = node.channel()
+    names = [declare(ch, f"s{i}", segment=100) for i in range(80)]
+    for name in names:
+        ch.bind(name, "amq.fanout", "")
+    for i in range(2):
+        ch.publish("amq.fanout", "", entry(i))
+        until(lambda: len(files(node.broker)) == (i + 1) * len(names), "files")
+    ch = node.again()
+    for name in names:
+        subscribe(ch, name, "first")
+        eq(receive(ch, 2), list(enumerate(entries(0, 2))))
+
+
+@check
+def stalled_readers_take_little_memory():
+    with Node(OPTIONS + ["--memory-limit=96MiB"]) as node:
+        ch, bodies = node.channel(), entries(0, 40, 500_000)
+        for name in "a", "b":  # one on each shard
+            append(ch, declare(ch, name, segment=100), bodies)
+        until(lambda: len(files(node.broker)) == 80, "files")
+        for name in "ab" * 50:  # they do not acknowledge
+            subscribe(ch, name, "first", prefetch=1)
+            first = ch.delivery()
+        for name in "ab" * 4:  # they do not read their sockets
+            deaf = node.channel()
+            deaf.count("a")  # the connection moves to the shard of its first queue
+            subscribe(deaf, name, "first")
+        ch.ack(first.delivery_tag - 90)
+        assert ch.delivery().body == bodies[1]
+        assert read(ch, "b", "first", 40) == list(enumerate(bodies))
+        assert b"memory resource limit alarm" not in node.broker.log()
 
 
 main()
