@@ -17,6 +17,21 @@ uint64_t job_body_max(const struct job_choice *choice)
     return choice->action != JOB_DELETE || message_filter_reads_bodies(&filter) ? UINT64_MAX : 0;
 }
 
+struct queue_scope job_scope(const struct job_choice *choice)
+{
+    const json_t *order = choice->order;
+
+    if (choice->action != JOB_UNDO)
+        return (struct queue_scope){0};
+    return (struct queue_scope){
+        .has_delay_lane = true,
+        .is_past = true,
+        .reason = PAST_PURGED,
+        .from_s = (uint32_t)json_count(order, "from"),
+        .to_s = json_object_get(order, "to") ? (uint32_t)json_count(order, "to") : UINT32_MAX,
+    };
+}
+
 static bool is_meant(const struct job_choice *choice, const struct browsed_message *message)
 {
     struct message_filter filter = message_filter_read(text_of(choice, "filter"));

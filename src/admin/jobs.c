@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 #include <time.h>
+#include "broker/undo.h"
 
 #define RUNNING_MAX 16U
 #define REMEMBERED_MAX 100U
@@ -122,8 +123,8 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 
 static json_t *describe(const struct job *job)
 {
-    static const char *const actions[] = {"delete", "copy", "move", "requeue",
-                                          "return-dead-letters"};
+    static const char *const actions[] = {
+        "delete", "copy", "move", "requeue", "return-dead-letters", "undo"};
     static const char *const states[] = {"running", "done", "stopped", "failed"};
     json_t *json = json_deep_copy(job->order);
     const char *user = job->caller.is_local ? "" : job->caller.identity.name;
@@ -197,11 +198,13 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                                      [JOB_COPY] = MESSAGES_COPY,
                                                      [JOB_MOVE] = MESSAGES_MOVE,
                                                      [JOB_REQUEUE] = MESSAGES_MOVE,
-                                                     [JOB_RETURN_DEAD_LETTERS] = MESSAGES_MOVE};
+                                                     [JOB_RETURN_DEAD_LETTERS] = MESSAGES_MOVE,
+                                                     [JOB_UNDO] = MESSAGES_RESTORE};
     struct message_change change = {.kind = kinds[job->choice.action],
                                     .by = caller_identity(&job->caller),
                                     .vhost = json_text(json_object_get(job->order, "vhost")),
                                     .queue = browsing->queue,
+                                    .is_of_past = browsing->scope.is_past,
                                     .list = list,
                                     .count = count};
     int rc;
@@ -237,6 +240,26 @@ static int change_batch(struct job *job, const struct browsing *browsing)
     return rc == 0 ? change_part(job, browsing, list, count) : rc;
 }
 
+/* The messages may be in a deleted queue, and not in the one that has its name now. */
+static int find_undone(const struct job *job, struct queue_ref *out)
+{
+    struct listing *listing;
+    int rc = undo_list(job->node, &listing);
+
+    if (rc != 0)
+        return rc;
+    rc = ERR_NOT_FOUND;
+    for (size_t i = 0; i < listing->count; i++) {
+        const struct undo_row *row = (const struct undo_row *)listing->rows + i;
+        if (row->id != json_count(job->order, "queue_id"))
+            continue;
+        *out = row->queue;
+        rc = 0;
+    }
+    listing_free(listing);
+    return rc;
+}
+
 static int work(struct job *job, struct refusal *refusal)
 {
     struct browsing browsing;
@@ -245,12 +268,17 @@ static int work(struct job *job, struct refusal *refusal)
                      json_text(json_object_get(job->order, "vhost")), job->choice.queue, refusal);
 
     browsing.is_bounded = true;
+    browsing.scope = job_scope(&job->choice);
     browsing.body_max = job_body_max(&job->choice);
+    if (rc == 0 && job->choice.action == JOB_UNDO)
+        rc = find_undone(job, &browsing.queue);
     while (rc == 0 && !browsing.is_over && wait_until(job, 0)) {
         rc = browse_next(&browsing);
         if (rc == 0)
             rc = change_batch(job, &browsing);
     }
+    if (rc == 0 && job->choice.action == JOB_UNDO)
+        rc = undo_forget(job->node, browsing.queue, true);
     browse_end(&browsing);
     return rc;
 }
@@ -307,6 +335,17 @@ static struct job *make_job(struct jobs *jobs, struct node *node, const struct c
     return job;
 }
 
+/* Two undos of the same messages would bring each back twice. Under the mutex. */
+static bool is_running_already(const struct jobs *jobs, const struct job *wanted)
+{
+    uint64_t id = json_count(wanted->order, "queue_id");
+
+    for (const struct job *job = jobs->newest; job && id != 0; job = job->next)
+        if (job->state == JOB_RUNS && json_count(job->order, "queue_id") == id)
+            return true;
+    return false;
+}
+
 uint64_t jobs_start(struct jobs *jobs, struct node *node, const struct caller *caller,
                     enum job_action action, const json_t *order)
 {
@@ -315,7 +354,7 @@ uint64_t jobs_start(struct jobs *jobs, struct node *node, const struct caller *c
     pthread_t thread;
 
     pthread_mutex_lock(&jobs->mutex);
-    if (!jobs->is_closed && jobs->running < RUNNING_MAX &&
+    if (!jobs->is_closed && jobs->running < RUNNING_MAX && !is_running_already(jobs, job) &&
         pthread_create(&thread, NULL, job_main, job) == 0) {
         pthread_detach(thread);
         /* Another one than on all other nodes of a cluster, which may be asked for it. */

@@ -29,6 +29,7 @@ enum job_action {
     JOB_MOVE,
     JOB_REQUEUE,             /* to the end of the same queue */
     JOB_RETURN_DEAD_LETTERS, /* to the queues in which they died first */
+    JOB_UNDO,                /* purged messages, or those of a deleted queue */
 };
 
 void jobs_init(struct jobs *jobs);
@@ -43,6 +44,8 @@ void jobs_open(struct jobs *jobs);
  *     positions                 or these: an array of texts
  *     to_queue                  where to ...
  *     to_exchange routing_key   ... or how; without a key: each with its own
+ *     from to                   of retired messages: between which seconds since 1970
+ *     queue_id                  JOB_UNDO: the id of a row of undo_list
  *     rate                      messages in a second
  * Its values were checked. Returns the job's number; 0: there are too many, or the node stops. */
 uint64_t jobs_start(struct jobs *jobs, struct node *node, const struct caller *caller,
@@ -65,5 +68,7 @@ bool job_chooses(const struct job_choice *choice, const struct browsed_message *
                  struct chosen_message *out);
 /* How much of each body it needs. */
 uint64_t job_body_max(const struct job_choice *choice);
+/* Which messages of the queue it reads. */
+struct queue_scope job_scope(const struct job_choice *choice);
 
 #endif

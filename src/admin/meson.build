@@ -41,6 +41,7 @@ sources += files(
   'api/source_ranges.c',
   'api/statistics.c',
   'api/traces.c',
+  'api/undo.c',
   'api/unresponsive.c',
   'api/users.c',
   'api/vhosts.c',

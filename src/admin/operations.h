@@ -231,6 +231,9 @@ operation_handler browse_queue;
 /* queue_controls.c */
 operation_handler put_queue_pause, delete_queue_pause;
 
+/* undo.c */
+operation_handler get_deleted_queues, merge_deleted_queues, undelete_queue, forget_deleted_queue;
+
 /* jobs.c */
 operation_handler post_job, return_dead_letters, get_jobs, get_job, delete_job;
 

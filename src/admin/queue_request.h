@@ -5,6 +5,7 @@
 
 #include "admin/request.h"
 #include "broker/access.h"
+#include "admin/jobs.h"
 
 /* Each returns false when it has refused the request. */
 
@@ -14,5 +15,12 @@ bool request_may_use_queue(struct request *request, enum permission what);
 bool request_finds_queue(struct request *request, enum permission what, struct queue_ref *out);
 /* Do all nodes of the cluster know these settings? An older one could not follow the catalog any more. */
 bool request_finds_no_old_node(struct request *request);
+
+/* ---- api/jobs.c ---- */
+
+/* The order of a job with retired messages, from the body; the caller's. NULL: the request is refused. */
+json_t *job_request_read_past(struct request *request);
+/* Check the caller's permissions, start the job, and answer. */
+void job_request_start(struct request *request, enum job_action action, const json_t *order);
 
 #endif

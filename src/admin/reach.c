@@ -286,6 +286,22 @@ json_t *reach_collect(const struct request *request, const char *path)
     return rows;
 }
 
+void reach_add_rows(const struct request *request, json_t *rows)
+{
+    char path[PATH_MAX_BYTES];
+
+    if (request->node->agreed && write_path(request, "tool", "", path))
+        add_rows_of_others(request, path, rows);
+}
+
+void reach_delete(const struct request *request, const char *address)
+{
+    const struct request deletion = {.program = request->program, .address = address};
+
+    if (request->node->agreed)
+        json_decref(send_as(&(struct operation){.method = "DELETE"}, &deletion, NULL, "tool", ""));
+}
+
 static void gather(const struct operation *operation, struct request *request)
 {
     char path[PATH_MAX_BYTES];

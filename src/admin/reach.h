@@ -28,4 +28,9 @@ void reach_finish(const struct operation *operation, struct request *request);
  * caller's. NULL outside a cluster, and when a tool asks: tools show no figures of the cluster. */
 json_t *reach_collect(const struct request *request, const char *path);
 
+/* GET the request's own address from all other nodes, as a tool, and add their rows. */
+void reach_add_rows(const struct request *request, json_t *rows);
+/* DELETE `address` on all other nodes, as a tool. */
+void reach_delete(const struct request *request, const char *address);
+
 #endif

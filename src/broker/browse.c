@@ -8,6 +8,8 @@
 #include "io/call.h"
 
 #include <errno.h>
+#include "core/queue/past.h"
+#include "core/queue/remains.h"
 
 #define TIMEOUT_MS 30000U
 
@@ -16,6 +18,7 @@ struct browse_call {
     struct call call;
     struct queue_ref queue;
     struct queue_place place;
+    struct queue_scope scope;
     uint64_t body_max;
     uint64_t bytes;
     struct message message; /* a chained one, being copied; its block is NULL when none is */
@@ -51,7 +54,8 @@ static void add_entry(struct browse_call *ask, struct broker_shard *here,
     struct browsed_message *to = &ask->batch[ask->count++];
 
     *to = (struct browsed_message){.place = ask->place,
-                                   .is_unacked = entry->state == MESSAGE_UNACKED,
+                                   .is_unacked =
+                                       entry->state == MESSAGE_UNACKED && !ask->scope.is_past,
                                    .is_redelivered = entry->flags & MESSAGE_REDELIVERED,
                                    .body = sight->body,
                                    .body_bytes = entry->body_bytes};
@@ -65,14 +69,16 @@ static void add_entry(struct browse_call *ask, struct broker_shard *here,
     ask->next_part = 0;
 }
 
-static void note_page(struct browse_call *ask, const struct entry_page *page)
+static void note_page(struct browse_call *ask, const struct queue_sight *sight)
 {
+    const struct entry_page *page = sight->page;
+
     ask->page = (struct browsed_page){
         .id = page->id,
         .lane = ask->place.lane,
         .first = ask->place.position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK,
-        .live = page->live,
-        .unacked = page->unacked,
+        .live = sight->meant,
+        .unacked = ask->scope.is_past ? (struct entry_bits){0} : page->unacked,
         .redelivered = page->redelivered,
     };
 }
@@ -92,7 +98,7 @@ static bool add_next(struct browse_call *ask, struct broker_shard *here, const s
 
     if (ask->count == BROWSE_BATCH || ask->bytes >= BROWSE_BYTES)
         return false;
-    if (!queue_look(queue, &ask->place, &sight)) {
+    if (!queue_look_in(queue, &ask->scope, &ask->place, &sight)) {
         ask->is_over = true;
         return false;
     }
@@ -102,7 +108,7 @@ static bool add_next(struct browse_call *ask, struct broker_shard *here, const s
         return true;
     }
     if (ask->count == 0)
-        note_page(ask, sight.page);
+        note_page(ask, &sight);
     return false;
 }
 
@@ -111,20 +117,23 @@ static void look(struct call *call, struct shard *shard)
     struct browse_call *ask = CONTAINER_OF(call, struct browse_call, call);
     struct broker_shard *here = broker_of(shard);
     const struct queue *queue = queue_find(&here->queues, ask->queue);
+    bool is_readable = queue && (queue->state == QUEUE_LIVE || queue_is_remains(queue));
     bool goes_on = true;
 
+    if (queue && ask->scope.is_past)
+        queue_pin_past(queue);
     if (queue && ask->ends && ask->count == 0)
         queue_ends(queue, ask->ends);
     while (goes_on && call_has_time(shard)) {
         if (ask->message.block)
             copy_part(ask, here);
         else
-            goes_on = queue && queue->state == QUEUE_LIVE && add_next(ask, here, queue);
+            goes_on = is_readable && add_next(ask, here, queue);
     }
     if (goes_on)
         call_go_on(call, shard, look);
     else
-        call_end(call, queue && queue->state == QUEUE_LIVE ? 0 : ERR_NOT_FOUND);
+        call_end(call, is_readable ? 0 : ERR_NOT_FOUND);
 }
 
 /* ---- the thread that browses ---- */
@@ -230,6 +239,7 @@ int browse_next(struct browsing *browsing)
         ask->ends = mem_alloc_zero(QUEUE_LANES_MAX * sizeof *ask->ends);
     ask->queue = browsing->queue;
     ask->place = browsing->next;
+    ask->scope = browsing->scope;
     ask->body_max = browsing->body_max;
     rc = call_wait(&ask->call, browsing->node->shards->shards[ask->queue.shard], look, TIMEOUT_MS);
     if (rc == -ETIMEDOUT)

@@ -34,9 +34,10 @@ struct browsed_message {
 struct browsing {
     struct node *node;
     struct queue_ref queue;
-    struct queue_place next; /* may be set to go on elsewhere */
-    uint64_t body_max;       /* bytes of each body that are copied */
-    bool is_over;            /* nothing is behind the batch */
+    struct queue_place next;  /* may be set to go on elsewhere */
+    struct queue_scope scope; /* may be set before the first batch */
+    uint64_t body_max;        /* bytes of each body that are copied */
+    bool is_over;             /* nothing is behind the batch */
     /* Only what is there at the first batch: who puts messages into the same queue would never come to an end. */
     bool is_bounded;
     uint64_t *ends;                /* of its lanes then; heap, or NULL */

@@ -49,7 +49,8 @@ void browse_read_page(struct browsing *browsing, const struct browsed_page *page
     struct record_page_entry entries[ENTRIES_PER_CHUNK] = {0};
     struct log_fetched record = {.id = page->id};
     struct log_fetch request;
-    uint64_t incarnation = browsing->queue.incarnation | (uint64_t)page->lane << LANE_SHIFT;
+    uint64_t incarnation = (browsing->queue.incarnation & LANE_REST) | (uint64_t)page->lane
+                                                                           << LANE_SHIFT;
     int rc;
 
     fetch(browsing->node, &request, &record, 1);

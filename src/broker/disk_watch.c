@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <sys/statvfs.h>
+#include "broker/undo.h"
 
 /* RabbitMQ looks every 10 s, oftener when little is left. A disk takes gigabytes in that time. */
 #define LOOK_MS 500
@@ -88,6 +89,7 @@ static void *watch_main(void *arg)
         pthread_mutex_unlock(&watch->mutex);
         look(watch);
         count_files(watch);
+        undo_adapt_window(watch->node);
         forecast_sample(&watch->forecast, watch->node);
         pthread_mutex_lock(&watch->mutex);
         if (!watch->is_stopping)

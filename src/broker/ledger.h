@@ -81,6 +81,8 @@ void ledger_forget(struct ledger *ledger);
 
 /* The delivery with the lowest unacknowledged tag. There is one. */
 struct ledger_run ledger_lowest(const struct ledger *ledger);
+/* Move on from an unacknowledged delivery to the next. False: it is the last. */
+bool ledger_next(const struct ledger *ledger, struct ledger_run *delivery);
 
 /* Is this tag unacknowledged? */
 bool ledger_has(const struct ledger *ledger, uint64_t tag);

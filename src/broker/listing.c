@@ -7,6 +7,7 @@
 #include "base/mem.h"
 
 #include <errno.h>
+#include "core/queue/remains.h"
 
 /* Objects between two looks at the clock. */
 #define OBJECTS_PER_LOOK 16U
@@ -144,6 +145,8 @@ static bool next_queue(struct listing *listing, struct broker_shard *here)
         listing->slot >= atomic_load(&here->node->slots[here->shard->id].used))
         return false;
     queue = queue_table_get(here->queues.table, listing->slot++);
+    if (queue && queue_is_remains(queue) && listing->collector->deleted_queue)
+        listing->collector->deleted_queue(listing, queue);
     if (queue && queue->state == QUEUE_LIVE) {
         listing->collector->queue(listing, queue);
         listing->unfinished = listing->collector->queue_goes_on ? queue->ref.incarnation : 0;

@@ -27,6 +27,8 @@ struct collector {
     void (*consumer)(struct listing *listing,
                      struct consumer *consumer); /* may look at what it consumed */
     void (*queue)(struct listing *listing, const struct queue *queue);
+    void (*deleted_queue)(struct listing *listing,
+                          const struct queue *queue); /* undo.h; only with `queue` */
     void (*tally)(struct listing *listing, const struct broker_shard *broker,
                   const struct tally *tally); /* the shard's part of a sum */
     /* For a queue that takes long: called again and again behind `queue`, perhaps in later turns, as long as it returns

@@ -113,6 +113,8 @@ sources += files(
   'trace.c',
   'transaction.c',
   'trend.c',
+  'undo.c',
+  'undo_window.c',
   'usage.c',
 )
 

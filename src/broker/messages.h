@@ -77,7 +77,12 @@ struct chosen_message {
         publish; /* messages_change.c: its number among the publishes that wait for a confirm; 0: none */
 };
 
-enum message_change_kind { MESSAGES_DELETE, MESSAGES_COPY, MESSAGES_MOVE };
+enum message_change_kind {
+    MESSAGES_DELETE,
+    MESSAGES_COPY,
+    MESSAGES_MOVE,
+    MESSAGES_RESTORE, /* move purged ones (core/queue/past.h) */
+};
 
 /* Owner: who asks, on its stack. Strings are borrowed. */
 struct message_change {
@@ -85,6 +90,7 @@ struct message_change {
     const struct identity *by; /* NULL: the broker itself; else exchanges ask for his permissions */
     struct str vhost;
     struct queue_ref queue;
+    bool is_of_past; /* the messages are retired ones */
     struct chosen_message *list;
     uint32_t count;
     struct refusal

@@ -7,6 +7,8 @@
 #include "broker/draft.h"
 #include "broker/session.h"
 #include "io/call.h"
+#include "core/queue/past.h"
+#include "core/queue/remains.h"
 
 /* When the log has failed no confirm comes: look for that. */
 #define WATCH_MS 200U
@@ -54,7 +56,12 @@ static void on_watch(struct timer *timer)
 static struct queue *queue_of(const struct change_call *ask)
 {
     struct queue *queue = queue_find(&ask->session.broker->queues, ask->change->queue);
-    return queue && queue->state != QUEUE_DELETING ? queue : NULL;
+    return queue && (queue->state != QUEUE_DELETING || queue_is_remains(queue)) ? queue : NULL;
+}
+
+static bool picks(const struct message_change *change)
+{
+    return change->kind == MESSAGES_DELETE || change->kind == MESSAGES_MOVE;
 }
 
 static void finish_message(const struct change_call *ask, struct chosen_message *chosen,
@@ -64,7 +71,9 @@ static void finish_message(const struct change_call *ask, struct chosen_message 
 
     chosen->result = is_safe ? CHOSEN_IS_DONE : CHOSEN_STAYS;
     chosen->publish = 0;
-    if (!queue || ask->change->kind == MESSAGES_COPY)
+    if (queue && is_safe && ask->change->kind == MESSAGES_RESTORE)
+        lane_forget(queue_lane(queue, chosen->place.lane), chosen->place.position);
+    if (!queue || !picks(ask->change))
         return;
     if (is_safe)
         queue_drop_picked(queue, chosen->place);
@@ -157,7 +166,7 @@ static bool change_next(struct change_call *ask, struct queue *queue, struct vho
     struct message_change *change = ask->change;
     struct chosen_message *chosen = &change->list[ask->next];
 
-    if (change->kind != MESSAGES_COPY && !ask->is_picked && !queue_pick(queue, chosen->place)) {
+    if (picks(change) && !ask->is_picked && !queue_pick(queue, chosen->place)) {
         chosen->result = CHOSEN_IS_GONE;
         ask->next++;
         return true;
@@ -185,6 +194,8 @@ static void go_on(struct call *call, struct shard *shard)
         end(ask, ERR_NOT_FOUND);
         return;
     }
+    if (ask->change->is_of_past)
+        queue_pin_past(queue);
     while (ask->next < ask->change->count)
         if (!call_has_time(shard) || !change_next(ask, queue, vhost)) {
             call_go_on(call, shard, go_on);

@@ -36,6 +36,7 @@
 #include <signal.h>
 #include <sys/random.h>
 #include <unistd.h>
+#include "broker/undo.h"
 
 /* ---- views ---- */
 
@@ -448,6 +449,7 @@ static const struct queue_host_events host_events = {
     .set_aside = on_set_aside,
     .dead_letter = dead_letter_publish,
     .committed = durable_committed,
+    .undo_window_ms = undo_window_ms,
 };
 
 static struct str find_alternate(struct route_result *route, const struct vhost_view *view,

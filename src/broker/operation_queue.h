@@ -41,6 +41,7 @@ struct queue_delete {
     /* On the way. */
     struct queue_ref queue;
     struct queue *dying;
+    struct str description; /* of a queue that another node has deleted (undo.h) */
 };
 
 struct queue_purge {

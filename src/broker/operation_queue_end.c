@@ -24,6 +24,7 @@
 #include "core/catalog/replicated.h"
 #include "core/queue/consumer.h"
 #include "core/stream/stream.h"
+#include "broker/undo.h"
 
 /* Its connection may end now, and those who wait for it look again. */
 static void release_queue(struct broker_shard *here, struct queue *queue)
@@ -59,7 +60,10 @@ static void end_queue(struct broker_shard *here, struct queue *queue)
     sampler_end_queue(here, queue);
     if (stream_of(queue))
         stream_reset(stream_of(queue), 0); /* its record stands behind that of the deletion */
-    queue_free(queue);
+    if (queue->remains)
+        undo_keep(queue);
+    else
+        queue_free(queue);
     operation_run_all(waiters, here);
 }
 
@@ -77,7 +81,10 @@ static void delete_committed(struct operation *operation, struct broker_shard *h
 {
     struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
 
-    slot_give(here->node, delete->queue.shard, delete->queue.slot);
+    if (delete->dying->remains)
+        undo_keep_slot(here->node, delete->queue);
+    else
+        slot_give(here->node, delete->queue.shard, delete->queue.slot);
     operation_send(operation, here, delete->queue.shard, delete_end);
 }
 
@@ -122,6 +129,14 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
 static void delete_decided(struct queue_delete *delete, struct broker_shard *here,
                            struct queue *queue)
 {
+    const struct queue_record *record =
+        view_find_queue(broker_view(here, delete->vhost), queue->name);
+
+    if (record && record->ref.incarnation == queue->ref.incarnation) {
+        struct str description = undo_describe(here->node, delete->vhost, record);
+        undo_prepare(queue, description);
+        str_free(description);
+    }
     delete->dying = queue;
     delete->queue = queue->ref;
     queue_begin_delete(queue);
@@ -353,6 +368,7 @@ static void delete_follow(struct operation *operation, struct broker_shard *here
         operation_return(operation, here);
         return;
     }
+    undo_prepare(queue, delete->description);
     delete->dying = queue;
     queue_begin_delete(queue);
     operation_send(operation, here, CATALOG_SHARD, delete_committed);
@@ -362,6 +378,7 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
 {
     const struct vhost *vhost = catalog_find_working_vhost(here->node->catalog, command->vhost);
     struct queue_ref own[CATALOG_RECORD_QUEUES_MAX];
+    struct str descriptions[CATALOG_RECORD_QUEUES_MAX];
     struct catalog_result result;
     size_t count = 0;
 
@@ -371,12 +388,15 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
             view_find_any_queue(catalog_working_view(vhost), id->name);
         if (queue && queue->ref.incarnation == id->incarnation &&
             slot_find(here->node, catalog_working_view(vhost), queue, &own[count]))
-            count++;
+            descriptions[count++] = undo_describe(here->node, vhost, queue);
     }
     catalog_apply(here->node->catalog, command, &result);
     for (size_t i = 0; i < count; i++) {
-        struct queue_delete request = {.queue = own[i]};
-        struct queue_delete *delete = operation_new(here, &request, sizeof request, 0);
+        struct queue_delete request = {.queue = own[i], .description = descriptions[i]};
+        struct queue_delete *delete =
+            operation_new(here, &request, sizeof request, descriptions[i].len);
+        operation_keep(&delete->operation, &delete->description);
+        str_free(descriptions[i]);
         operation_send(&delete->operation, here, own[i].shard, delete_follow);
     }
 }

@@ -15,6 +15,7 @@
 #include "core/recovery/restore.h"
 
 #include <stdio.h>
+#include "broker/undo.h"
 
 struct recover {
     struct node *node;
@@ -268,6 +269,8 @@ int node_recover(struct node *node, struct log_error *error)
         restore_catalog(&recover);
         rc = recover.rc;
         attach_queues(node);
+        if (rc == 0)
+            rc = undo_restore(node, &recover.recovery, error);
         memories_restore(node, &recover.recovery);
     }
     shard_current = NULL;

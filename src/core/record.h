@@ -34,6 +34,10 @@
  *                 back
  *     SPAN        command copy id:64 first sequence:64 position:64
  *                 A copy of a replicated queue begins a span (core/queue/spans.h); its term is the command's epoch
+ *     RETIRE      command first:64 count:32 reason:32 second:32
+ *                 Purged or acknowledged, and kept for a while (core/queue/past.h)
+ *     REMAINS     incarnation:64 second:32 description
+ *                 The queue is kept after its deletion (core/queue/remains.h); second 0: no longer. In checkpoints, too
  *     DELIVERED   incarnation:64 upto:64
  *                 Messages below `upto` may have been delivered
  *     COMMIT      transaction:64
@@ -79,6 +83,8 @@
  *                   `held` a number of `width` bytes, milliseconds after the earliest time
  *     SPAN_STATE    incarnation:64 copy id:64 term:64 first sequence:64 end:64 position:64
  *                   One for each span of a lane, in their order, as they were at its first QUEUE_STATE
+ *     PAST_STATE    incarnation:64 chunk:64 retired:128 reason:32 second:32
+ *                   One for each stamp (core/queue/stamps.h)
  *     CATALOG_STATE captured:64 last incarnation:64 last transaction:64
  *
  * A long queue has several QUEUE_STATE records, written at different times. Replay goes on after
@@ -108,6 +114,9 @@ enum record_kind {
     RECORD_HOLD_STATE = 20,
     RECORD_SPAN = 21,
     RECORD_SPAN_STATE = 22,
+    RECORD_RETIRE = 23,
+    RECORD_PAST_STATE = 24,
+    RECORD_REMAINS = 25,
     RECORD_STREAM = 32, /* core/stream/change.h draws these two */
     RECORD_STREAM_STATE = 33,
 };
@@ -127,7 +136,8 @@ static const uint8_t record_versions[] = {
     [RECORD_KEY_STATE] = 4,    [RECORD_HOLD] = 4,
     [RECORD_HOLD_STATE] = 4,   [RECORD_SPAN] = 5,
     [RECORD_SPAN_STATE] = 5,   [RECORD_STREAM] = 6,
-    [RECORD_STREAM_STATE] = 6,
+    [RECORD_RETIRE] = 6,       [RECORD_PAST_STATE] = 6,
+    [RECORD_REMAINS] = 6,      [RECORD_STREAM_STATE] = 6,
 };
 
 #define RECORD_COMMAND_BYTES 32U
@@ -145,6 +155,8 @@ static const uint8_t record_versions[] = {
 #define RECORD_KEY_BYTES 24U
 #define RECORD_HOLDS_FIXED 64U
 #define RECORD_SPAN_STATE_BYTES 48U
+#define RECORD_PAST_STATE_BYTES 40U
+#define RECORD_REMAINS_FIXED 12U
 #define RECORD_RETURN_MAX 65536U /* messages in one record */
 #define RECORD_REDELIVERED (1ULL << 63)
 

@@ -221,6 +221,34 @@ void stage_span(struct stage *stage, const struct queue_identity *queue, uint64_
     (void)end_record(stage, &w);
 }
 
+lsn_t stage_retire(struct stage *stage, const struct queue_identity *queue, uint64_t first,
+                   uint32_t count, uint32_t reason, uint32_t second)
+{
+    uint64_t id;
+    struct writer w = begin_record(stage, RECORD_RETIRE, RECORD_COMMAND_BYTES + 20, &id);
+
+    write_command(stage, &w, queue);
+    writer_u64(&w, first);
+    writer_u32(&w, count);
+    writer_u32(&w, reason);
+    writer_u32(&w, second);
+    return end_record(stage, &w);
+}
+
+void stage_remains(struct stage *stage, uint64_t incarnation, uint32_t second,
+                   struct str description)
+{
+    uint64_t id;
+    struct writer w =
+        begin_record(stage, RECORD_REMAINS, RECORD_REMAINS_FIXED + (uint32_t)description.len, &id);
+
+    writer_u64(&w, incarnation);
+    writer_u32(&w, second);
+    writer_str(&w, description);
+    (void)end_record(stage, &w);
+    stage->is_urgent = true; /* it must stand before the catalog's record */
+}
+
 void stage_delivered(struct stage *stage, uint64_t incarnation, uint64_t upto)
 {
     uint64_t id;

@@ -49,6 +49,9 @@ void stage_body(struct stage *stage, struct message *message);
  * chunks of a chained body are written before it. */
 lsn_t stage_enqueue(struct stage *stage, const struct queue_identity *queue, uint64_t position,
                     const struct message *message, uint64_t *body);
+/* Like stage_enqueue, for a message that is in the log already and need not be in memory. It never expires. */
+lsn_t stage_reference(struct stage *stage, const struct queue_identity *queue, uint64_t position,
+                      const struct record_page_entry *entry);
 /* The messages [first, first + count) are gone. `kind`: RECORD_SETTLE or RECORD_EXPIRE. */
 lsn_t stage_settle(struct stage *stage, const struct queue_identity *queue, enum record_kind kind,
                    uint64_t first, uint64_t count);
@@ -67,6 +70,12 @@ void stage_hold(struct stage *stage, const struct queue_identity *queue,
 /* A copy of a replicated queue begins a span, of the term queue->epoch. */
 void stage_span(struct stage *stage, const struct queue_identity *queue, uint64_t copy_id,
                 uint64_t first, uint64_t position);
+/* The messages [first, first + count) are retired (queue/past.h). `count` is at most RECORD_RETURN_MAX. */
+lsn_t stage_retire(struct stage *stage, const struct queue_identity *queue, uint64_t first,
+                   uint32_t count, uint32_t reason, uint32_t second);
+/* The queue is kept after its deletion (queue/remains.h); with `second` 0 no longer. */
+void stage_remains(struct stage *stage, uint64_t incarnation, uint32_t second,
+                   struct str description);
 /* Messages below `upto` may have been delivered. */
 void stage_delivered(struct stage *stage, uint64_t incarnation, uint64_t upto);
 /* A chunk of a queue leaves memory: write its PAGE record. Returns the id. It can be read back from

@@ -30,6 +30,7 @@ static const struct {
     {"spin", "tokkimq.spin", required_argument},
     {"memory-limit", "vm_memory_high_watermark.absolute", required_argument},
     {"queue-memory", "tokkimq.queue_memory", required_argument},
+    {"undo-window", "undo_window", required_argument},
     {"disk-free-limit", "disk_free_limit.absolute", required_argument},
     {"log-segment-size", "tokkimq.log_segment_size", required_argument},
     {"log", "log.file", required_argument},
@@ -71,6 +72,7 @@ static const char usage[] =
     "                      finds some (default: 50; 0: none)\n"
     "  --memory-limit X    watermark that blocks publishers: bytes, 512MiB, 2GB, or a fraction of\n"
     "                      the memory such as 0.4 (the default)\n"
+    "  --undo-window MS    how long purged and deleted queues are kept (600000)\n"
     "  --queue-memory X    memory of waiting messages, 1MiB or more; what is beyond it waits on "
     "the\n"
     "                      disk (default: 40MiB)\n"

@@ -574,6 +574,7 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
     };
     settings->limits.memory_bytes = total_bytes / 10 * 4;
     settings->limits.queue_memory_bytes = 40ULL << 20;
+    settings->limits.undo_window_ms = 600000;
     settings->limits.disk_free_bytes = 50000000;
     for (size_t i = 0; i < items.count; i++)
         if (take_item(settings, &items.all[i], total_bytes, is_lenient, errors) != 0)

@@ -310,6 +310,7 @@ const struct setting_key setting_keys[] = {
     /* Queues. */
     WORKS("default_queue_type", SETTING_TEXT, default_queue_type, 0, 0),
     WORKS("consumer_timeout", SETTING_NUMBER, limits.ack_timeout_ms, 0, 315360000000),
+    WORKS("undo_window", SETTING_NUMBER, limits.undo_window_ms, 0, 315360000000),
     ITEM("default_policies.operator.*", rule_any),
     ITEM("default_limits.vhosts.$.pattern", rule_pattern),
     ITEM("default_limits.vhosts.$.max_connections", rule_count),

@@ -28,4 +28,17 @@ check("pause and resume", async ({ open, api }) => {
   await waitForMessages(api, "paused", 0);
 });
 
+check("a deleted queue is brought back", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/oops", { durable: true });
+  await publish(api, "oops");
+  await api("DELETE", "queues/%2F/oops");
+  const page = await open();
+  await page.goto("/#/queues");
+  await button(page, "Bring back").waitFor();
+  await picture(page, "queues-deleted");
+  await button(page, "Bring back").click();
+  await page.getByRole("link", { name: "oops" }).waitFor();
+  await waitForMessages(api, "oops", 1);
+});
+
 await main();

@@ -3,6 +3,7 @@
 #include "sim.h"
 
 #include "core/content.h"
+#include "core/queue/past.h"
 
 #define CHECK_FATE(copy, fate, condition, text)                                                    \
     CHECK((copy)->node->sim, condition, text ": q%u n%u m%u", (copy)->of->id, (copy)->node->id,    \
@@ -67,8 +68,8 @@ static void read_lane(const struct sim_copy *copy, const struct lane *lane, stru
     const struct entries *entries = &lane->entries;
     const struct fate *last = NULL;
 
-    for (uint64_t p = entries_next_live(entries, 0); p < entries->tail;
-         p = entries_next_live(entries, p + 1)) {
+    for (uint64_t p = lane_next_current(lane, 0); p < entries->tail;
+         p = lane_next_current(lane, p + 1)) {
         const struct span *span = spans_at(&lane->spans, p);
         const struct message *message = entries_at(entries, p);
         const struct fate *fate;

@@ -297,9 +297,17 @@ static void on_set_aside(struct queue *queue, uint32_t count, uint64_t id, int r
                  copy_of(queue)->node->id, count, U(id), rc);
 }
 
+static uint64_t on_undo_window(const struct queue_host *host)
+{
+    (void)host;
+    return 5000;
+}
+
 /* No queue is deleted when it is idle, and no get waits. */
-const struct queue_host_events client_events = {
-    .set_aside = on_set_aside, .dead_letter = on_dead_letter, .committed = on_committed};
+const struct queue_host_events client_events = {.set_aside = on_set_aside,
+                                                .dead_letter = on_dead_letter,
+                                                .committed = on_committed,
+                                                .undo_window_ms = on_undo_window};
 
 void clients_vanish(struct sim_copy *copy)
 {

@@ -78,6 +78,7 @@ static void delete_queue(struct sim *sim, uint8_t name, struct str text)
     struct catalog_result result;
 
     say(sim, "queue %u is deleted", name);
+    past_prepare_remains(sim, sim->queues[name].queue);
     apply(sim, &event, &command, &result);
     CHECK(sim, result.queues_deleted == 1, "queue %.*s is not there", STR_ARG(text));
     queue_end(sim, name);

@@ -145,7 +145,7 @@ static bool live_on(struct sim *sim, uint64_t writes_of_8)
         return false;
     if (hits(sim, 3, 4))
         fetched(sim);
-    if (hits(sim, 1, is_bulk ? 12 : 400) && !bound_look(sim))
+    if (hits(sim, 1, is_bulk ? 12 : 400) && !sim->remains && !bound_look(sim))
         return false;
     return !sim->is_unreadable && !sim->spill.has_failed;
 }
@@ -202,6 +202,8 @@ void history_run(uint64_t seed, bool is_verbose)
     if (hits(&sim, 1, 10))
         sim.style = (enum sim_style)roll(&sim, STYLES);
     sim.transient_of_60 = hits(&sim, 1, 2) ? 0 : hits(&sim, 1, 2) ? 60 : roll(&sim, 61);
+    if (sim.style == STYLE_MIXED && hits(&sim, 1, 2))
+        sim.undo_window_ms = 1 + roll(&sim, 3000);
     sim.disk = disk_memory_new();
     for (uint64_t i = 0; i <= lives; i++) {
         choose_settings(&sim);

@@ -88,6 +88,11 @@ static void take_message(struct model_queue *queue, const struct event *event)
         if (message->position != event->position)
             continue;
         BUG_ON(message->is_gone, "the history takes a message twice");
+        if (event->kind == EVENT_RETIRE) {
+            message->is_retired = true;
+            message->retired_by = event->transaction;
+            return;
+        }
         message->is_gone = true;
         message->gone_by = event->transaction;
         return;
@@ -140,7 +145,7 @@ static void on_queue_event(struct model_queue *queue, const struct event *event)
     lane = &queue->lanes[lane_number(event->position)];
     if (event->kind == EVENT_ADD)
         add_message(queue, event);
-    else if (event->kind == EVENT_GONE)
+    else if (event->kind == EVENT_GONE || event->kind == EVENT_RETIRE)
         take_message(queue, event);
     else if (event->kind == EVENT_RETURN)
         return_message(queue, event);
@@ -177,6 +182,7 @@ void model_step(struct model *model)
         break;
     case EVENT_ADD:
     case EVENT_GONE:
+    case EVENT_RETIRE:
     case EVENT_MARK:
     case EVENT_RETURN:
         on_queue_event(find_queue(model, event), event);
@@ -220,6 +226,11 @@ static const char *message_differs(const struct model *model, const struct model
                  "queue q%u: message %u at %llu is expected, message %u at %llu is there",
                  queue->name, message->number, (unsigned long long)message->position, there->number,
                  (unsigned long long)there->position);
+    else if (there->is_retired != (message->is_retired && counts(model, message->retired_by)))
+        snprintf(text, 256, "queue q%u: message %u is %sretired", queue->name, message->number,
+                 there->is_retired ? "" : "not ");
+    else if (there->is_retired)
+        return NULL;
     else if (there->expires_ms != message->expires_ms)
         snprintf(text, 256, "queue q%u: message %u expires at %llu instead of %llu", queue->name,
                  message->number, (unsigned long long)there->expires_ms,
@@ -312,6 +323,8 @@ static void settle_queue(const struct model *model, struct model_queue *queue,
         message.is_gone = false;
         message.added_by = 0;
         message.gone_by = 0;
+        message.retired_by = 0;
+        message.is_retired = found->messages[kept].is_retired;
         message.was_redelivered = found->messages[kept].is_redelivered;
         queue->messages[kept++] = message;
     }

@@ -359,11 +359,15 @@ static void purge(struct sim *sim, struct sim_queue *queue)
     say(sim, "queue %u is purged", queue->name);
     shard_make_room(sim, queue->queue->ref.shard);
     for (size_t i = 0; i < queue->count; i++)
-        queue->messages[i].must_go = !queue->messages[i].is_unacked && !queue->messages[i].is_dead;
+        if (!queue->messages[i].is_unacked && !queue->messages[i].is_dead &&
+            !queue->messages[i].is_retired)
+            past_expect(queue, &queue->messages[i], PAST_PURGED);
     (void)queue_purge(queue->queue, &lsn);
     /* Those at the head whose time was over have died before. */
     for (size_t i = 0; i < queue->count && rules_keep_letters(queue); i++)
-        if (queue_state_at(queue->queue, queue->messages[i].position) == MESSAGE_UNACKED)
+        if (queue_state_at(queue->queue, queue->messages[i].position) == MESSAGE_UNACKED &&
+            !lane_is_retired(queue_lane(queue->queue, lane_number(queue->messages[i].position)),
+                             queue->messages[i].position & LANE_REST))
             queue->messages[i].must_go = false;
     queue_observe(sim, queue);
 }

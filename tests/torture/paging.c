@@ -118,6 +118,8 @@ void queue_look(const struct sim *sim, const struct sim_queue *at)
         return;
     for (size_t i = 0; i < at->count; i++) {
         const struct live_message *live = &at->messages[i];
+        if (live->is_retired)
+            continue;
         lane = queue_lane(queue, lane_number(live->position));
         unacked += live->is_unacked;
         dead += live->is_dead;
@@ -161,7 +163,7 @@ static void look_at_bytes(const struct sim *sim, const struct sim_queue *at)
         if (lane->entries.page_count > 0)
             return;
     for (size_t i = 0; i < at->count; i++)
-        bytes += at->messages[i].is_unacked || at->messages[i].is_dead
+        bytes += at->messages[i].is_unacked || at->messages[i].is_dead || at->messages[i].is_retired
                      ? 0
                      : body_bytes(at->messages[i].number);
     CHECK(sim, bytes == counted, "queue %u: %llu octets are ready, counted %llu", at->name,
@@ -180,6 +182,9 @@ static void look_at_host(const struct sim *sim, uint16_t shard)
         messages += sim->queues[i].count;
         look_at_bytes(sim, &sim->queues[i]);
     }
+    for (enum past_reason reason = 0; reason < PAST_REASONS; reason++)
+        if (sim->remains && sim->remains->ref.shard == shard)
+            messages += queue_past_totals(sim->remains, reason).count;
     CHECK(sim, sim->shards[shard].host.messages == messages, "a shard has %llu messages, not %llu",
           (unsigned long long)sim->shards[shard].host.messages, (unsigned long long)messages);
 }

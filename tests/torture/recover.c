@@ -126,8 +126,12 @@ static int find_message(struct search *search, const struct recovered_entry *ent
     body_check(sim, &message, number);
     message_unref(search->at->shard, &search->at->host.descriptors, &message);
     search->found->messages[search->found->count++] =
-        (struct found_message){position_with_lane(search->lane, entry->position), entry->expires_ms,
-                               number, returns, entry->is_redelivered || is_marked || returns > 0};
+        (struct found_message){position_with_lane(search->lane, entry->position),
+                               entry->expires_ms,
+                               number,
+                               returns,
+                               entry->is_redelivered || is_marked || returns > 0,
+                               false};
     return 0;
 }
 
@@ -219,7 +223,7 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
         sim->queues[name].marked[i] = lane->marked;
     }
     for (size_t i = 0; i < found->count; i++) {
-        const struct found_message *message = &found->messages[i];
+        struct found_message *message = &found->messages[i];
         struct live_message live = {
             .position = message->position,
             .number = message->number,
@@ -228,7 +232,9 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
             .returns = message->returns,
             .expires_ms = message->expires_ms ? message->expires_ms - SIM_WALL_OFFSET : 0,
         };
-        CHECK(sim, queue_state_at(queue, message->position) == MESSAGE_READY,
+        live.is_retired = message->is_retired = lane_is_retired(
+            queue_lane(queue, lane_number(live.position)), live.position & LANE_REST);
+        CHECK(sim, queue_state_at(queue, message->position) == MESSAGE_READY || live.is_retired,
               "queue %u has no message at %llu", name, (unsigned long long)message->position);
         (void)queue_remember(&sim->queues[name], &live);
     }
@@ -273,6 +279,19 @@ static void restore_command(void *context, const struct catalog_command *command
         catalog_apply(restoring->sim->catalog, command, &result);
 }
 
+/* Every message of a deleted queue that is kept can be read. The new life does not keep it any longer. */
+static void read_remains(struct found_state *restoring, const struct recovered_queue *model)
+{
+    struct found_queue found = {0};
+    struct lane lane = {0};
+    struct search search = {restoring, &restoring->sim->shards[0], model, &lane, &found};
+
+    shard_current = search.at->shard;
+    want(restoring, find_in_lane(&search));
+    mem_free(found.messages);
+    torture_counts.remains++;
+}
+
 int restore(struct found_state *restoring)
 {
     struct sim *sim = restoring->sim;
@@ -281,6 +300,9 @@ int restore(struct found_state *restoring)
     restoring->found.is_clean = log_was_clean(sim->log);
     catalog_set_replaying(sim->catalog, true);
     catalog_emit(recovery->catalog, restore_command, restoring);
+    for (size_t i = 0; i < recovery->queue_capacity; i++)
+        if (recovery->queues[i] && recovery->queues[i]->deleted_s != 0 && restoring->rc == 0)
+            read_remains(restoring, recovery->queues[i]);
     catalog_set_replaying(sim->catalog, false);
     catalog_reserve_incarnations(
         sim->catalog, MAX(recovery->last_incarnation, catalog_last_incarnation(recovery->catalog)));

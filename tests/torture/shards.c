@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include "core/queue/remains.h"
 
 /* ---- what was staged, and when it is handed over ---- */
 
@@ -89,7 +90,8 @@ void open_shards(struct sim *sim)
     static const struct queue_host_events events = {.idle = ignore_idle,
                                                     .loaded = on_loaded,
                                                     .set_aside = on_set_aside,
-                                                    .dead_letter = on_dead_letter};
+                                                    .dead_letter = on_dead_letter,
+                                                    .undo_window_ms = on_undo_window};
 
     sim->set = still_shards_new(sim->shard_count, sim->now_ms);
     for (uint16_t i = 0; i < sim->shard_count; i++) {
@@ -123,12 +125,12 @@ struct live_message *queue_remember(struct sim_queue *queue, const struct live_m
 /* What left, left by the operation that ended just now, and its record is in the part in which that began, since it
  * began with room (shard_make_room). The last part may be another: a full queue first gives consumers what waits, then
  * takes a message that is too large for the same part. A power cut may come between the two. */
-static void note_gone(struct sim *sim, const struct sim_queue *queue,
-                      const struct live_message *live)
+void shard_note_change(struct sim *sim, const struct sim_queue *queue,
+                       const struct live_message *live, enum event_kind kind)
 {
     uint16_t shard = queue->queue->ref.shard;
     struct event event = {
-        .kind = EVENT_GONE,
+        .kind = kind,
         .transaction = sim->shards[shard].stage.transaction,
         .incarnation = queue->queue->ref.incarnation,
         .position = live->position,
@@ -195,6 +197,10 @@ void queue_observe(struct sim *sim, struct sim_queue *queue)
     for (size_t i = 0; i < queue->count; i++) {
         struct live_message live = queue->messages[i];
         enum message_state state = queue_state_at(queue->queue, live.position);
+        if (past_observe(sim, queue, &live)) {
+            queue->messages[kept++] = live;
+            continue;
+        }
         CHECK(sim, state == MESSAGE_GONE || !live.must_go, "queue %u keeps message %u at %llu",
               queue->name, live.number, (unsigned long long)live.position);
         if (state != MESSAGE_READY && !live.must_go && !live.is_unacked && !live.is_dead &&
@@ -204,7 +210,7 @@ void queue_observe(struct sim *sim, struct sim_queue *queue)
             CHECK(sim, live.must_go || !(live.is_unacked || live.is_dead),
                   "queue %u has lost message %u at %llu, which somebody has", queue->name,
                   live.number, (unsigned long long)live.position);
-            note_gone(sim, queue, &live);
+            shard_note_change(sim, queue, &live, EVENT_GONE);
             continue;
         }
         has_ready |= state == MESSAGE_READY;
@@ -250,8 +256,8 @@ struct live_message *queue_gives(struct sim_queue *queue, const struct message *
     body_check(sim, message, live->number);
     CHECK(sim, !queue->queue->settings.effective.is_paused, "queue %u delivers in a pause",
           queue->name);
-    CHECK(sim, !live->is_unacked && !live->must_go, "queue %u gives message %u twice", queue->name,
-          live->number);
+    CHECK(sim, !live->is_unacked && !live->must_go && !live->is_retired,
+          "queue %u gives message %u twice", queue->name, live->number);
     CHECK(sim, ((message->flags & MESSAGE_REDELIVERED) != 0) == live->is_redelivered,
           "queue %u: message %u is %sflagged redelivered", queue->name, live->number,
           live->is_redelivered ? "not " : "");
@@ -298,8 +304,13 @@ void queue_end(struct sim *sim, uint8_t name)
             consumer_settled(&shard->host, consumer_find(&shard->host, at->messages[i].consumer),
                              1);
     at->queue->getters = NULL; /* they find that it goes */
-    queue_table_set(shard->host.table, at->queue->ref.slot, NULL);
-    queue_free(at->queue);
+    if (at->queue->remains) {
+        remains_keep(at->queue);
+        sim->remains = at->queue;
+    } else {
+        queue_table_set(shard->host.table, at->queue->ref.slot, NULL);
+        queue_free(at->queue);
+    }
     mem_free(at->messages);
     *at = (struct sim_queue){0};
 }
@@ -309,6 +320,7 @@ void close_shards(struct sim *sim)
     for (uint8_t name = 0; name < SIM_QUEUES; name++)
         if (sim->queues[name].queue)
             queue_end(sim, name);
+    past_end_remains(sim, true);
     catalog_free(sim->catalog);
     reclaim_free(sim->reclaim);
     for (uint16_t i = 0; i < sim->shard_count; i++) {

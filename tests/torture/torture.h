@@ -11,6 +11,7 @@
 #include "core/recovery/restore.h"
 #include "storage/chance.h"
 #include "storage/disk_memory.h"
+#include "core/queue/past.h"
 
 #define SIM_SHARDS_MAX 3
 #define SIM_QUEUES 6
@@ -34,6 +35,7 @@ enum event_kind {
     EVENT_QUEUE_GONE,
     EVENT_ADD,
     EVENT_GONE,
+    EVENT_RETIRE,
     EVENT_MARK,
     EVENT_RETURN,
     EVENT_COMMIT,
@@ -68,6 +70,8 @@ struct model_message {
     uint32_t returns;
     uint64_t added_by; /* transaction */
     uint64_t gone_by;
+    uint64_t retired_by;
+    bool is_retired;
     bool is_gone;
     bool was_redelivered; /* when it was last recovered: that may never be forgotten */
 };
@@ -112,6 +116,7 @@ struct found_message {
     uint32_t number;
     uint32_t returns;
     bool is_redelivered;
+    bool is_retired;
 };
 
 struct found_queue {
@@ -169,6 +174,10 @@ struct live_message {
     bool must_go;                 /* the present operation takes it away */
     bool is_paged;                /* it is in a page when timers fire */
     bool is_dead;                 /* the queue has given it up; its dead letter is not safe yet */
+    bool is_retired;              /* it is in the past of its queue ... */
+    enum past_reason reason;      /* ... or will be, for this reason */
+    bool must_retire;             /* with must_go */
+    uint64_t retired_ms;          /* 0: in an earlier life */
     uint32_t deaths;              /* the reasons that there are, a bit for each */
     uint64_t expires_ms;          /* shard clock */
     struct consumer_ref consumer; /* who has it, when it was a consumer */
@@ -305,6 +314,8 @@ struct sim {
     size_t messages_max; /* in one queue */
     bool counts_returns; /* as quorum queues do */
     bool has_rules;
+    uint64_t undo_window_ms;
+    struct queue *remains;              /* the queue that was deleted last; or NULL */
     struct sim_rules rules[SIM_QUEUES]; /* by name */
     uint64_t now_ms;
     uint64_t lives;
@@ -339,6 +350,9 @@ void close_shards(struct sim *sim);
 void journal(void *context, const struct catalog_command *command);
 /* An effect that was staged last on `shard`. */
 void shard_note(struct sim *sim, uint16_t shard, struct event event);
+/* The operation that has just ended has done this to a message. */
+void shard_note_change(struct sim *sim, const struct sim_queue *queue,
+                       const struct live_message *live, enum event_kind kind);
 /* Effects in parts that were handed over go to the model. After everything that stages. */
 void shard_settled(struct sim *sim, uint16_t shard);
 /* Hand over, as the end of a turn does. */
@@ -409,6 +423,17 @@ void rules_enqueued(struct sim *sim, struct sim_queue *queue, struct live_messag
 /* The host's event. */
 void on_dead_letter(struct queue *queue, struct message *message, uint64_t position,
                     enum queue_death reason);
+
+/* past.c */
+uint64_t on_undo_window(const struct queue_host *host);
+/* The present operation takes the message away, for this reason. */
+void past_expect(const struct sim_queue *queue, struct live_message *live, enum past_reason reason);
+/* True: the message is retired, and stays in the list. */
+bool past_observe(struct sim *sim, const struct sim_queue *queue, struct live_message *live);
+/* The queue is about to be deleted, and may be kept. */
+void past_prepare_remains(struct sim *sim, struct queue *queue);
+/* In good order; or with `is_crash` without a record. */
+void past_end_remains(struct sim *sim, bool is_crash);
 
 /* paging.c */
 /* Where the message at `position` is; NULL as of the functions of entries.h. */
@@ -534,6 +559,9 @@ struct torture_counts {
     uint64_t expired_returned; /* of them, had been delivered */
     uint64_t cut;              /* by the length of their queue */
     uint64_t refused;
+    uint64_t retired;
+    uint64_t forgotten;
+    uint64_t remains;                           /* deleted queues that a start found */
     uint64_t letters[DEATH_DELIVERY_LIMIT + 1]; /* by reason */
     uint64_t unread_times;                      /* pages of a start whose times were not known */
     uint64_t spilled_pages;  /* pages with transient messages that left memory, ... */

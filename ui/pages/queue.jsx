@@ -14,6 +14,7 @@ import { Bindings, bindingSources } from "../parts/bindings.jsx";
 import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
 import { Consumers } from "../parts/consumers.jsx";
 import { Danger } from "../parts/danger.jsx";
+import { DeletedQueues } from "../parts/deleted_queues.jsx";
 import { Mark } from "../parts/icons.jsx";
 import { Messages } from "../parts/messages.jsx";
 import { Publish } from "../parts/publish.jsx";
@@ -137,6 +138,7 @@ export const Queue = live(sources, ({ queue, replicas, into, query, refresh }) =
     <Because queue={queue} />
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}
+    <DeletedQueues vhost={queue.vhost} name={queue.name} />
     <Replicas queue={queue} replicas={replicas} refresh={refresh} />
     <Consumers consumers={queue.consumer_details} />
     <Publishers publishers={queue.publishers} vhost={queue.vhost} />

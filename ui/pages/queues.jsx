@@ -11,6 +11,7 @@ import { state } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { AddQueue } from "./add_queue.jsx";
 import { AddButton, Chip, Count, NameLink, Rate } from "../parts/basics.jsx";
+import { DeletedQueues } from "../parts/deleted_queues.jsx";
 import { List } from "../parts/list.jsx";
 import { pauseChip } from "../parts/queue_controls.jsx";
 import { replicaTrouble } from "../parts/replicas.jsx";
@@ -117,6 +118,7 @@ export const Queues = live(listSources, class extends Component {
           none={({ name, view }) => (name ? t("No queue contains “{name}”.", { name }) : t(NONE[view] || "No queue yet."))}
           views={(answer) => <Views counts={answer.views} open={query.view || ""} />}
           end={() => !isAdding && <AddButton title={t("Add queue")} onClick={open(true)} />} />
+        <DeletedQueues vhost={state.vhost} />
       </div>
     );
   }

@@ -40,6 +40,7 @@ const JOB_TEXTS = {
   move: "Moving messages of {queue}",
   requeue: "Moving messages to the end of {queue}",
   "return-dead-letters": "Returning dead letters of {queue}",
+  undo: "Bringing back messages of {queue}",
 };
 
 const Job = ({ job, onStop }) => {

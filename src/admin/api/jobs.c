@@ -7,6 +7,7 @@
 #include "admin/operations.h"
 #include "base/err.h"
 #include "broker/access.h"
+#include "admin/queue_request.h"
 
 #define RATE_MAX 10000000
 
@@ -105,7 +106,7 @@ static int check_source(const struct request *request, struct refusal *refusal)
 
 /* ---- start ---- */
 
-static void start(struct request *request, enum job_action action, const json_t *order)
+void job_request_start(struct request *request, enum job_action action, const json_t *order)
 {
     struct refusal refusal;
     struct reclaim_pin pin;
@@ -124,7 +125,8 @@ static void start(struct request *request, enum job_action action, const json_t 
     }
     id = jobs_start(request->jobs, request->node, &request->caller, action, order);
     if (id == 0) {
-        request_refuse(request, REQUEST_UNAVAILABLE, "There are too many jobs, or the node stops");
+        request_refuse(request, REQUEST_UNAVAILABLE,
+                       "There are too many jobs, this one runs already, or the node stops");
         return;
     }
     jobs = jobs_describe(request->jobs, id);
@@ -136,6 +138,32 @@ static json_t *new_order(const struct request *request)
 {
     return json_pack("{s:o, s:o}", "vhost", json_of_text(request->names[0]), "queue",
                      json_of_text(request->names[1]));
+}
+
+static bool read_second(struct request *request, const char *name, json_t *order)
+{
+    json_t *second = json_object_get(request->body, name);
+
+    if (second && (!json_is_integer(second) || (uint64_t)json_integer_value(second) > UINT32_MAX)) {
+        request_refuse(request, REQUEST_BAD, "'%s' is a number of seconds since 1970", name);
+        return false;
+    }
+    json_object_set(order, name, second);
+    return true;
+}
+
+json_t *job_request_read_past(struct request *request)
+{
+    json_t *order = new_order(request);
+    bool has_destination = json_object_get(request->body, "destination") != NULL;
+
+    if (!has_destination)
+        json_object_set(order, "to_queue", json_object_get(order, "queue"));
+    if (read_choice(request, order) && read_second(request, "from", order) &&
+        read_second(request, "to", order) && (!has_destination || read_destination(request, order)))
+        return order;
+    json_decref(order);
+    return NULL;
 }
 
 void post_job(struct request *request)
@@ -158,7 +186,7 @@ void post_job(struct request *request)
     else if (read_choice(request, order) &&
              (actions[i].action == JOB_DELETE || actions[i].action == JOB_REQUEUE ||
               read_destination(request, order)))
-        start(request, actions[i].action, order);
+        job_request_start(request, actions[i].action, order);
     json_decref(order);
 }
 
@@ -167,7 +195,7 @@ void return_dead_letters(struct request *request)
     json_t *order = new_order(request);
 
     if (read_choice(request, order))
-        start(request, JOB_RETURN_DEAD_LETTERS, order);
+        job_request_start(request, JOB_RETURN_DEAD_LETTERS, order);
     json_decref(order);
 }
 

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
 #include "core/queue/load.h"
+#include "core/queue/past.h"
 
 /* Bytes that one shard sends to one node before that must answer. Members that catch up get half: the others never wait for
  * them. */
@@ -160,7 +161,7 @@ bool feed_misses_messages(const struct feed *feed)
 
     for (uint32_t i = 0; (lane = queue_lane(feed->replica->queue, i)); i++)
         if (feed->lanes[i].missing_below > 0 &&
-            entries_next_live(&lane->entries, 0) < feed->lanes[i].missing_below)
+            lane_next_current(lane, 0) < feed->lanes[i].missing_below)
             return true;
     return false;
 }
@@ -189,8 +190,7 @@ static HOT bool send_lane(struct feed *feed, struct lane *lane, uint64_t *budget
 {
     struct feed_lane *at = &feed->lanes[lane->number];
 
-    while (at->next < at->goal &&
-           (at->next = entries_next_live(&lane->entries, at->next)) < at->goal) {
+    while (at->next < at->goal && (at->next = lane_next_current(lane, at->next)) < at->goal) {
         struct message *message = entries_at(&lane->entries, at->next);
         if (*budget == 0 || !feed_has_room(feed))
             return false;

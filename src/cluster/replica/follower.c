@@ -153,7 +153,7 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
         lane_copy_cut(lane, note->first); /* rule 7 */
         break;
     case NOTE_DROP:
-        on_edit(lane, LANE_DROPPED, note, 0);
+        on_edit(lane, LANE_DROPPED, note, note->value);
         break;
     case NOTE_RETURN:
         on_edit(lane, LANE_RETURNED, note, note->value);

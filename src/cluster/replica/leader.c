@@ -121,7 +121,8 @@ void leader_edited(struct leader *leader, struct lane *lane, const struct lane_e
 {
     if (edit->kind != LANE_DROPPED) {
         send_edit(leader, lane, edit);
-    } else if (leader->dropped_in == lane && leader->dropped.end == edit->first) {
+    } else if (leader->dropped_in == lane && leader->dropped.end == edit->first &&
+               leader->dropped.value == edit->value) {
         leader->dropped.end = edit->end;
     } else {
         send_dropped(leader);

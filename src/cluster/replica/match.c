@@ -10,6 +10,7 @@
  * A copy in sync got every message, so its holes are settles of an earlier leader that this one has missed. It takes them over
  * (rule 23). Any other copy may just lack the message: it is cut at its first hole, and gets the rest again. */
 #include "cluster/replica/replica_internal.h"
+#include "core/queue/past.h"
 
 #define NO_HOLE UINT64_MAX
 
@@ -140,7 +141,7 @@ static void start_lane(struct comparison *c, bool syncs)
                                              .lane = (uint16_t)c->lane->number,
                                              .first = syncs ? from : c->common});
     c->feed->lanes[c->lane->number].next = position;
-    if (!syncs && entries_next_live(&c->lane->entries, position) < c->lane->entries.tail)
+    if (!syncs && lane_next_current(c->lane, position) < c->lane->entries.tail)
         feed_pass_over(c->feed, c->lane);
     send_returns(c->feed, c->lane);
 }

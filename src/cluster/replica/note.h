@@ -14,7 +14,7 @@ enum note_kind {
     NOTE_HELLO,    /* I lead; what do you have? value: the revision of my group */
     NOTE_CUT,      /* forget everything from `first` on */
     NOTE_ADD,      /* the message (value, first), which comes with the note */
-    NOTE_DROP,     /* [first, end) are gone */
+    NOTE_DROP,     /* [first, end) are gone. value not 0: keep them as past (core/queue/past.h) */
     NOTE_RETURN,   /* they came back for the `value`th time */
     NOTE_HOLD,     /* they wait for `value` more milliseconds; first == end: the next ADD does */
     NOTE_MARK,     /* messages before `first` may be delivered */

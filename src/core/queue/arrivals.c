@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/queue/lane.h"
+#include "core/queue/past.h"
 
 #define MARKS_MAX 64U
 #define MARKS_FIRST 2U
@@ -73,12 +74,12 @@ static void sample_lane(struct lane *lane, uint64_t tick)
     uint64_t first;
     uint32_t passed = 0;
 
-    if (lane->ready + lane->unacked == 0) {
+    if (lane->ready + lane->unacked - lane->retired == 0) {
         mem_free(arrivals);
         lane->arrivals = NULL;
         return;
     }
-    first = entries_next_live(&lane->entries, 0);
+    first = lane_next_current(lane, 0);
     while (arrivals && passed < arrivals->count && arrivals->marks[passed].tail <= first)
         passed++;
     if (passed > 0)
@@ -95,7 +96,7 @@ static bool was_there_at_start(const struct queue *queue)
 {
     for (uint32_t i = 0; i < queue->lane_count; i++) {
         const struct lane *lane = queue_lane(queue, i);
-        if (lane->restored > 0 && entries_next_live(&lane->entries, 0) < lane->restored)
+        if (lane->restored > 0 && lane_next_current(lane, 0) < lane->restored)
             return true;
     }
     return false;
@@ -122,7 +123,7 @@ void arrivals_free(struct queue *queue)
 static uint64_t oldest_of_lane(const struct lane *lane, uint64_t now)
 {
     const struct arrivals *arrivals = lane->arrivals;
-    uint64_t first = entries_next_live(&lane->entries, 0);
+    uint64_t first = lane_next_current(lane, 0);
 
     if (first < lane->restored)
         return 0;
@@ -138,7 +139,7 @@ uint64_t arrivals_oldest(const struct queue *queue, uint64_t now)
 
     for (uint32_t i = 0; i < queue->lane_count; i++) {
         const struct lane *lane = queue_lane(queue, i);
-        if (lane->ready + lane->unacked > 0)
+        if (lane->ready + lane->unacked - lane->retired > 0)
             oldest = MIN(oldest, oldest_of_lane(lane, now));
     }
     return oldest == UINT64_MAX ? 0 : oldest;

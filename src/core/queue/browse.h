@@ -4,6 +4,7 @@
 #define TOKKI_CORE_QUEUE_BROWSE_H
 
 #include "core/queue/lane.h"
+#include "core/queue/stamps.h"
 
 /* Where a message is or was. Places stay true while messages come and go. */
 struct queue_place {
@@ -18,12 +19,24 @@ struct queue_place {
 struct queue_sight {
     struct message *entry; /* NULL: it is in `page` */
     const struct entry_page *page;
-    uint64_t body; /* of an entry that is MESSAGE_OUT: the record of its body */
+    struct entry_bits meant; /* the entries of the page that are in the scope */
+    uint64_t body;           /* of an entry that is MESSAGE_OUT: the record of its body */
+};
+
+/* Which messages are looked at. {0}: the ready and the unacknowledged ones. */
+struct queue_scope {
+    bool has_delay_lane;     /* also those that came with a delivery time */
+    bool is_past;            /* instead: those that were retired ... */
+    enum past_reason reason; /* ... for this reason ... */
+    uint32_t from_s;         /* ... in these seconds */
+    uint32_t to_s;
 };
 
 /* Move `place` to the first message at or behind it, ready or unacknowledged. False: there is none. Thread: the queue's
  * shard. */
 bool queue_look(const struct queue *queue, struct queue_place *place, struct queue_sight *out);
+bool queue_look_in(const struct queue *queue, const struct queue_scope *scope,
+                   struct queue_place *place, struct queue_sight *out);
 
 /* The position behind the last message of each lane. */
 #define QUEUE_LANES_MAX 256U

@@ -445,7 +445,8 @@ static struct queue_counts classic_count(const struct queue *queue)
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
         counts.ready += lane->ready;
         /* A copy counts a dead message until its dead letter is safe, also when another leader has dropped it. */
-        counts.unacked += lane->unacked - MIN(lane->dead + lane->held, lane->unacked);
+        counts.unacked +=
+            lane->unacked - MIN(lane->dead + lane->held + lane->retired, lane->unacked);
         counts.dead += lane->dead;
         counts.delayed += lane->held;
         counts.ready_bytes += lane->ready_bytes;

@@ -71,7 +71,7 @@ static uint64_t pass_unready(const struct lane *lane, uint64_t position)
 void skip_gaps(struct lane *lane)
 {
     lane->next = entries_next_live(&lane->entries, lane->next);
-    while (UNLIKELY(lane->set_aside.count + lane->dead + lane->held > 0) &&
+    while (UNLIKELY(lane->set_aside.count + lane->dead + lane->held + lane->retired > 0) &&
            !is_ready(lane, lane->next))
         lane->next = pass_unready(lane, lane->next);
 }

@@ -5,6 +5,7 @@
 #define TOKKI_CORE_QUEUE_CLASSIC_INTERNAL_H
 
 #include "core/queue/copy.h"
+#include "core/queue/past.h"
 
 /* ---- records ---- */
 

@@ -8,6 +8,8 @@ static bool is_there(const struct lane *lane, uint64_t position)
     const struct message *message = entries_at(&lane->entries, position);
     const struct entry_page *page = entries_page(&lane->entries, position);
 
+    if (lane_is_retired(lane, position))
+        return false;
     if (message)
         return message->state == MESSAGE_UNACKED || !is_expired(lane, message);
     return page && bits_has(&page->live, (uint32_t)(position % ENTRIES_PER_CHUNK));

@@ -7,6 +7,7 @@
 #include "core/queue/dead.h"
 #include "core/queue/load.h"
 #include "core/queue/set_aside.h"
+#include "core/queue/browse.h"
 
 /* ---- runs for the log ---- */
 
@@ -221,7 +222,8 @@ static uint64_t settle_in_page(struct lane *lane, struct settling *settling,
     return base + ENTRIES_PER_CHUNK;
 }
 
-lsn_t lane_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how)
+static lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
+                            enum queue_settle_how how)
 {
     struct settling settling = {.how = how,
                                 .gone = {.kind = RECORD_SETTLE},
@@ -249,6 +251,32 @@ lsn_t lane_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_
             classic_keep_length(classic_of(lane->queue), true); /* before consumers get them */
     }
     return settling.gone.lsn;
+}
+
+/* A settle may come from before a failover, and another leader may have retired its messages since. */
+static lsn_t settle_around_retired(struct lane *lane, uint64_t first, uint64_t end,
+                                   enum queue_settle_how how)
+{
+    lsn_t lsn = 0;
+
+    for (uint64_t p = first; p < end; p = chunk_end(p)) {
+        struct entry_bits retired = lane_retired_in(lane, p / ENTRIES_PER_CHUNK);
+        struct entry_bits range = bits_from(p, end);
+        retired = bits_and(&retired, &range);
+        for (uint32_t i = 0, stop; bits_next_run(&retired, &i, &stop); i = stop) {
+            uint64_t base = p - p % ENTRIES_PER_CHUNK;
+            lsn = MAX(lsn, settle_current(lane, first, base + i - first, how));
+            first = base + stop;
+        }
+    }
+    return MAX(lsn, settle_current(lane, first, end - first, how));
+}
+
+lsn_t lane_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how)
+{
+    if (UNLIKELY(lane->past != NULL))
+        return settle_around_retired(lane, first, first + count, how);
+    return settle_current(lane, first, count, how);
 }
 
 /* ---- purging ---- */
@@ -280,6 +308,13 @@ static void purge_from(struct lane *lane, uint64_t position, struct gone_run *go
 {
     struct entries *entries = &lane->entries;
 
+    if (queue_undo_window_ms(lane->queue) > 0) {
+        struct retirement how = {
+            .which = RETIRE_READY, .reason = PAST_PURGED, .second = past_now_s(lane->host)};
+        (void)lane_retire(lane, position, entries->tail, &how);
+        gone->lsn = how.lsn;
+        return;
+    }
     position = entries_next_live(entries, position);
     while (lane->ready > 0 && position < entries->tail) {
         struct entry_page *page = entries_page(entries, position);
@@ -324,6 +359,7 @@ void lane_clear(struct lane *lane)
         drop_entry(lane, p, entries_at(entries, p));
     lane->host->messages -= entries_fini(entries, &lane->host->store);
     list_remove(&lane->unmoved);
+    lane_free_past(lane);
     positions_fini(&lane->returned);
     positions_fini(&lane->set_aside);
     mem_free(lane->spans.items);

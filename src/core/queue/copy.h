@@ -10,7 +10,7 @@
  * queue. Who leads, and what travels between nodes, is up to cluster/replica. */
 
 enum lane_edit_kind {
-    LANE_DROPPED,  /* they are gone, for whatever reason */
+    LANE_DROPPED, /* they are gone, for whatever reason; `value` not 0: they are retired (past.h) */
     LANE_RETURNED, /* they came back, each for the `value`th time */
     LANE_HELD,     /* they may not be delivered before `value` (shard clock) */
 };
@@ -87,6 +87,8 @@ void lane_copy_cut(struct lane *lane, uint64_t sequence);
 void lane_copy_add(struct lane *lane, uint64_t term, uint64_t sequence,
                    const struct message *message, uint64_t until_ms);
 void lane_copy_edit(struct lane *lane, const struct lane_edit *edit);
+/* Drop the messages of [first, end), whatever state they have. */
+void lane_drop(struct lane *lane, uint64_t first, uint64_t end);
 /* The log learns that messages before `position` may have been delivered. */
 void lane_copy_mark(struct lane *lane, uint64_t position);
 /* The same, and whoever gets them from this copy gets them as redelivered. */

@@ -7,13 +7,6 @@
 /* Positions that a copy passes over cost room in the ring of chunks. For a wider gap it begins a span. */
 #define GAP_MAX 65536U
 
-/* The entries of [position, end) that are in the chunk of `position`. */
-static struct entry_bits bits_from(uint64_t position, uint64_t end)
-{
-    uint64_t base = position - position % ENTRIES_PER_CHUNK;
-    return bits_range((uint32_t)(position - base), (uint32_t)MIN(end - base, ENTRIES_PER_CHUNK));
-}
-
 /* ---- dropping, whatever state a message has ---- */
 
 static void release_held(struct lane *lane, uint64_t position, uint64_t end)
@@ -55,7 +48,7 @@ static void drop_in_chunk(struct lane *lane, uint64_t position, uint64_t end, st
     }
 }
 
-static void drop(struct lane *lane, uint64_t first, uint64_t end)
+void lane_drop(struct lane *lane, uint64_t first, uint64_t end)
 {
     struct entries *entries = &lane->entries;
     struct gone_run gone = {.kind = RECORD_SETTLE};
@@ -65,6 +58,10 @@ static void drop(struct lane *lane, uint64_t first, uint64_t end)
         struct entry_page *page = entries_page(entries, p);
         if (UNLIKELY(lane->held > 0))
             release_held(lane, p, end);
+        if (UNLIKELY(lane->past != NULL)) {
+            struct entry_bits range = bits_from(p, end);
+            lane_unstamp(lane, p / ENTRIES_PER_CHUNK, &range);
+        }
         if (page)
             drop_in_page(lane, page, p, end, &gone);
         else
@@ -85,7 +82,7 @@ static void tidy_spans(struct lane *lane)
 
     for (uint32_t i = 0; i < spans->count; i++) {
         const struct span span = spans->items[i];
-        drop(lane, end, span.position);
+        lane_drop(lane, end, span.position);
         end = span_position(&span, span_end(&span, lane->entries.tail));
         if (i + 1 == spans->count || entries_next_live(&lane->entries, span.position) < end)
             spans->items[kept++] = span;
@@ -171,8 +168,12 @@ void lane_copy_edit(struct lane *lane, const struct lane_edit *edit)
 {
     const struct entries *entries = &lane->entries;
 
+    if (edit->kind == LANE_DROPPED && edit->value != 0) {
+        lane_retire_copied(lane, edit->first, edit->end, edit->value);
+        return;
+    }
     if (edit->kind == LANE_DROPPED) {
-        drop(lane, edit->first, edit->end);
+        lane_drop(lane, edit->first, edit->end);
         return;
     }
     for (uint64_t p = entries_next_live(entries, edit->first); p < edit->end;

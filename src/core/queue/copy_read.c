@@ -4,14 +4,17 @@
 #include "core/queue/copy.h"
 #include "core/queue/load.h"
 #include "core/queue/load_internal.h"
+#include "core/queue/past.h"
 
 /* The first position after the live `position` that is not live, or `end`. Full pages cost one step. */
-static uint64_t end_of_run(const struct entries *entries, uint64_t position, uint64_t end)
+static uint64_t end_of_run(const struct lane *lane, uint64_t position, uint64_t end)
 {
-    while (position < end && entries_next_live(entries, position) == position) {
-        const struct entry_page *page = entries_page(entries, position);
-        position = page && bits_count(&page->live) == ENTRIES_PER_CHUNK ? chunk_end(position)
-                                                                        : position + 1;
+    while (position < end && lane_next_current(lane, position) == position) {
+        const struct entry_page *page = entries_page(&lane->entries, position);
+        struct entry_bits retired = lane_retired_in(lane, position / ENTRIES_PER_CHUNK);
+        position = page && bits_count(&page->live) - bits_count(&retired) == ENTRIES_PER_CHUNK
+                       ? chunk_end(position)
+                       : position + 1;
     }
     return MIN(position, end);
 }
@@ -20,13 +23,13 @@ bool lane_copy_next_run(const struct lane *lane, uint64_t *position, struct sequ
 {
     const struct entries *entries = &lane->entries;
 
-    for (uint64_t p = entries_next_live(entries, *position); p < entries->tail;
-         p = entries_next_live(entries, p + 1)) {
+    for (uint64_t p = lane_next_current(lane, *position); p < entries->tail;
+         p = lane_next_current(lane, p + 1)) {
         const struct span *span = spans_at(&lane->spans, p);
         uint64_t end = span ? span_position(span, span_end(span, entries->tail)) : 0;
         if (p >= end)
             continue; /* it was cut off just before a crash */
-        *position = end_of_run(entries, p, end);
+        *position = end_of_run(lane, p, end);
         *out = (struct sequence_run){span_sequence(span, p), span_sequence(span, *position)};
         return true;
     }

@@ -210,7 +210,8 @@ static bool hand_over_first(struct dead_queue *dead)
                           : entries_page(&lane->entries, position) != NULL;
 
     if (UNLIKELY(queue->copy != NULL) &&
-        (queue->state == QUEUE_FOLLOWING || (!message && !is_out))) {
+        (queue->state == QUEUE_FOLLOWING || (!message && !is_out) ||
+         lane_is_retired(lane, position))) {
         drop_first(dead); /* another leader decides, or has decided */
         queue_copy_settle(queue, run.first, 1, QUEUE_SETTLE_DEAD);
         return true;

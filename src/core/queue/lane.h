@@ -84,7 +84,7 @@ static inline uint64_t position_with_lane(const struct lane *lane, uint64_t posi
  * queue before. */
 static inline uint32_t lane_of_walk(struct queue_walk *walk, const struct queue *queue)
 {
-    if ((walk->incarnation & LANE_REST) != queue->ref.incarnation)
+    if ((walk->incarnation & LANE_REST) != (queue->ref.incarnation & LANE_REST))
         walk->incarnation = 0;
     return (uint32_t)(walk->incarnation >> LANE_SHIFT);
 }

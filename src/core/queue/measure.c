@@ -4,6 +4,7 @@
 
 #include "core/content.h"
 #include "core/queue/lane.h"
+#include "core/queue/past.h"
 
 /* Chunks of a step. */
 #define STEP_CHUNKS 32U
@@ -55,7 +56,7 @@ static void add_entry(struct queue_measure *measure, const struct queue *queue,
 }
 
 static void add_chunk(struct queue_measure *measure, const struct queue *queue,
-                      const struct entry_chunk *chunk)
+                      const struct entry_chunk *chunk, const struct entry_bits *retired)
 {
     uint64_t filled = chunk->owner->tail - chunk->number * ENTRIES_PER_CHUNK;
 
@@ -63,7 +64,7 @@ static void add_chunk(struct queue_measure *measure, const struct queue *queue,
     if (chunk->bodies)
         measure->memory += ENTRIES_PER_CHUNK * sizeof *chunk->bodies;
     for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++)
-        if (chunk->messages[i].state != MESSAGE_GONE)
+        if (chunk->messages[i].state != MESSAGE_GONE && !bits_has(retired, i))
             add_entry(measure, queue, &chunk->messages[i]);
 }
 
@@ -85,18 +86,23 @@ static void add_page(struct queue_measure *measure, const struct entry_page *pag
 
 /* False: this lane has no more. */
 static bool add_next(struct queue_measure *measure, const struct queue *queue,
-                     const struct entries *entries)
+                     const struct lane *lane)
 {
-    uint64_t position = entries_next_live(entries, measure->position);
+    const struct entries *entries = &lane->entries;
+    uint64_t position = lane_next_current(lane, measure->position);
+    struct entry_bits retired = lane_retired_in(lane, position / ENTRIES_PER_CHUNK);
     const struct entry_page *page;
 
     if (position >= entries->tail)
         return false;
     page = entries_page(entries, position);
-    if (page)
-        add_page(measure, page);
-    else
-        add_chunk(measure, queue, entries_chunk(entries, position));
+    if (page) {
+        struct entry_page current = *page;
+        page_take(&current, &retired);
+        add_page(measure, &current);
+    } else {
+        add_chunk(measure, queue, entries_chunk(entries, position), &retired);
+    }
     measure->position = (position / ENTRIES_PER_CHUNK + 1) * ENTRIES_PER_CHUNK;
     return true;
 }
@@ -108,7 +114,7 @@ bool queue_measure(const struct queue *queue, struct queue_measure *measure)
 
     while (measure->lanes < count && chunks < STEP_CHUNKS) {
         const struct lane *lane = queue_lane(queue, count - 1 - measure->lanes);
-        if (add_next(measure, queue, &lane->entries)) {
+        if (add_next(measure, queue, lane)) {
             chunks++;
             continue;
         }

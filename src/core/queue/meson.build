@@ -29,14 +29,18 @@ sources += files(
   'message_keys.c',
   'old_chunks.c',
   'page.c',
+  'past.c',
+  'past_forget.c',
   'pick.c',
   'positions.c',
   'queue.c',
   'relocate.c',
+  'remains.c',
   'return_counts.c',
   'set_aside.c',
   'shared_numbers.c',
   'spans.c',
+  'stamps.c',
   'spill.c',
 )
 

@@ -266,7 +266,8 @@ static uint64_t page_out(struct queue_host *host, struct entry_chunk *chunk)
     struct needed needed;
     uint64_t freed;
 
-    if ((!chunk->bodies && !host->spill) || lane->queue->state == QUEUE_DELETING ||
+    if ((!chunk->bodies && !host->spill) ||
+        (lane->queue->state == QUEUE_DELETING && !lane->queue->remains) ||
         (lane->queue->copy && lane->queue->copy->events->reads(lane, chunk->number)))
         return 0;
     needed = (struct needed){lane_is_ahead(lane, chunk->number), dead_next_in(lane, chunk->number)};

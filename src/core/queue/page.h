@@ -93,6 +93,12 @@ static inline struct entry_bits bits_or(const struct entry_bits *a, const struct
 
 /* Bits [first, end). */
 struct entry_bits bits_range(uint32_t first, uint32_t end);
+/* The entries of [position, end) that are in the chunk of `position`. */
+static inline struct entry_bits bits_from(uint64_t position, uint64_t end)
+{
+    uint64_t base = position - position % ENTRIES_PER_CHUNK;
+    return bits_range((uint32_t)(position - base), (uint32_t)MIN(end - base, ENTRIES_PER_CHUNK));
+}
 /* The first set bit at or after `from`; ENTRIES_PER_CHUNK when there is none. */
 uint32_t bits_next(const struct entry_bits *bits, uint32_t from);
 

@@ -42,6 +42,8 @@ static bool change(struct lane *lane, uint64_t position, bool to_ready)
 {
     struct entry_page *page = entries_page(&lane->entries, position);
 
+    if (lane_is_retired(lane, position))
+        return false;
     return page ? change_in_page(lane, page, (uint32_t)(position % ENTRIES_PER_CHUNK), to_ready)
                 : change_in_chunk(lane, position, to_ready);
 }

@@ -10,6 +10,7 @@
 #include "core/queue/dead.h"
 #include "core/history.h"
 #include "core/stream/stream.h"
+#include "core/queue/remains.h"
 
 /* A leader that is cut off has no consumers, though the queue may have some on another node. */
 void queue_tell_idle(struct queue *queue)
@@ -170,6 +171,7 @@ void queue_free(struct queue *queue)
            STR_ARG(queue->name));
     queue->ops->clear(queue);
     dead_queue_free(queue);
+    remains_free(queue);
     free_commits(queue);
     free_effective(&queue->settings.effective);
     timer_stop(timers, &queue->idle_timer);

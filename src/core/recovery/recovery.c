@@ -22,6 +22,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include "core/recovery/past_records.h"
 
 struct undo_step {
     struct recovered_queue *queue;
@@ -34,6 +35,7 @@ struct transaction_undo {
     struct transaction_undo *next;
     uint64_t id;
     struct undo_step *steps;
+    struct ring retired; /* of struct retired_run: applied only at the commit */
     size_t count;
     size_t capacity;
 };
@@ -145,6 +147,7 @@ static void add_step(struct transaction_undo *undo, const struct undo_step *step
 static void free_undo(struct transaction_undo *undo)
 {
     mem_free(undo->steps);
+    mem_free(undo->retired.items);
     mem_free(undo);
 }
 
@@ -161,6 +164,8 @@ static int commit(struct recovery *recovery, struct cursor *in)
     if (*at) {
         struct transaction_undo *undo = *at;
         *at = undo->next;
+        for (uint32_t i = 0; i < undo->retired.count; i++)
+            past_apply_run(RING_AT(&undo->retired, struct retired_run, i));
         free_undo(undo);
     }
     return 0;
@@ -451,6 +456,38 @@ static int begin_span(struct recovery *recovery, struct cursor *in, uint64_t id)
     return 0;
 }
 
+static int retire(struct recovery *recovery, struct cursor *in, uint64_t id)
+{
+    struct record_command command;
+    struct retired_run run;
+    int rc = begin_command(recovery, in, id, &command, &run.queue);
+
+    run.first = cursor_u64(in);
+    run.count = cursor_u32(in);
+    run.reason = cursor_u32(in);
+    run.second = cursor_u32(in);
+    if (rc == 0 && (!cursor_is_done(in) || run.reason >= PAST_REASONS ||
+                    !name_positions(run.queue, run.first, run.count)))
+        rc = recovery_bad(recovery, "malformed retire record");
+    if (rc != 0 || !run.queue)
+        return rc;
+    if (command.transaction != 0)
+        *RING_PUSH(&get_undo(recovery, command.transaction)->retired, struct retired_run) = run;
+    else
+        past_apply_run(&run);
+    return 0;
+}
+
+static int past_record(struct recovery *recovery, struct cursor *in,
+                       bool (*read_rest)(struct recovered_queue *, struct cursor *))
+{
+    uint64_t incarnation = cursor_u64(in);
+
+    if (!is_incarnation(incarnation) || !read_rest(recovery_queue(recovery, incarnation), in))
+        return recovery_bad(recovery, "malformed record of a queue's past");
+    return 0;
+}
+
 static int delivered(struct recovery *recovery, struct cursor *in)
 {
     uint64_t incarnation = cursor_u64(in);
@@ -690,6 +727,12 @@ static int apply(struct recovery *recovery, uint64_t id, const struct record_hea
         return hold(recovery, &in, id);
     case RECORD_SPAN:
         return begin_span(recovery, &in, id);
+    case RECORD_RETIRE:
+        return retire(recovery, &in, id);
+    case RECORD_PAST_STATE:
+        return past_record(recovery, &in, past_read_state);
+    case RECORD_REMAINS:
+        return past_record(recovery, &in, past_read_remains);
     case RECORD_DELIVERED:
         return delivered(recovery, &in);
     case RECORD_COMMIT:
@@ -789,6 +832,9 @@ void recovery_free(struct recovery *recovery)
         return_counts_free(recovery->queues[i]->returns);
         message_keys_free(recovery->queues[i]->keys);
         mem_free(recovery->queues[i]->holds);
+        for (uint32_t reason = 0; reason < PAST_REASONS; reason++)
+            mem_free(recovery->queues[i]->stamps[reason].items);
+        str_free(recovery->queues[i]->description);
         mem_free(recovery->queues[i]->spans.items);
         mem_free(recovery->queues[i]);
     }

@@ -11,6 +11,7 @@
 #include "core/record.h"
 #include "core/stage.h"
 #include "storage/log.h"
+#include "core/queue/stamps.h"
 
 /* A message that is there. */
 struct recovered_entry {
@@ -64,8 +65,11 @@ struct recovered_queue {
         *holds; /* in the order of the records: of two for a position the last counts */
     size_t hold_count;
     size_t hold_capacity;
-    struct spans spans; /* of a copy of a replicated queue ... */
-    uint64_t copy_id;   /* ... and its id */
+    struct spans spans;               /* of a copy of a replicated queue ... */
+    uint64_t copy_id;                 /* ... and its id */
+    struct ring stamps[PAST_REASONS]; /* of retired messages; also of some that are gone */
+    uint32_t deleted_s;     /* in lane 0: the queue is kept since then; 0: it is not ... */
+    struct str description; /* ... and this says what it was; heap */
 };
 
 struct transaction_undo;

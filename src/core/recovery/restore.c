@@ -11,6 +11,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include "core/recovery/past_records.h"
 
 struct restoring {
     struct lane *lane;
@@ -220,6 +221,7 @@ static int restore_lane(struct lane *lane, const struct recovered_queue *model, 
             rc = restore_entry(&restoring, &model->entries[entry - 1]);
     }
     lane_restore_end(lane, MAX(end, model->named), model->sequence);
+    past_restore(lane, model);
     lane_restore_returns(lane, model->returns);
     lane_restore_keys(lane, model->keys);
     restore_holds(lane, model);

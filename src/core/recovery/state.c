@@ -6,6 +6,7 @@
 #include "core/catalog/command_codec.h"
 #include "core/queue/classic_internal.h"
 #include "storage/format.h"
+#include "core/recovery/past_records.h"
 
 /* Of one record: 40 and 80 KiB. */
 #define ENTRIES_PER_RECORD 1024U
@@ -331,6 +332,7 @@ static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
         for (uint32_t i = 0; i < part.pages; i++)
             write_page(gather, stage, lane, part.page_at[i], &w);
         BUG_ON(w.failed || w.pos != w.end, "queue state of %zu bytes", writer_len(&w));
+        past_write_states(gather, lane, from, part.next);
         written += part.looked + write_returns(gather, lane, from, &part) +
                    write_keys(gather, lane, from, &part) +
                    write_holds(gather, stage, lane, from, &part);
@@ -355,6 +357,8 @@ static uint64_t write_queue(struct log_gather *gather, const struct stage *stage
         if (walk->incarnation != 0)
             break;
     }
+    if (queue->remains && walk->incarnation == 0)
+        past_write_remains(gather, queue);
     return written;
 }
 

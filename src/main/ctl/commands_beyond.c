@@ -3,6 +3,7 @@
 #include "main/ctl/ask.h"
 #include "main/ctl/commands.h"
 #include <stdlib.h>
+#include "main/ctl/messages.h"
 
 #define PAUSE_PATH "/api/queues/$p/$1/pause/"
 
@@ -37,6 +38,34 @@ static const struct command commands[] = {
      .path = PAUSE_PATH "delivery",
      .run = change_pause,
      .help = "end what pause_queue began"},
+    {.name = "list_deleted_queues",
+     .usage = "[-p <vhost>] [<column> ...]",
+     .most = ARGUMENTS_MAX,
+     .banner = "Listing purged and deleted queues for vhost $p ...",
+     .method = "GET",
+     .path = "/api/deleted-queues/$p",
+     .columns = "name state messages seconds_left id",
+     .more_columns = "name state messages seconds_left id at node",
+     .help = "what undelete_queue can bring back"},
+    {.name = "undelete_queue",
+     .usage = "[-p <vhost>] <queue> [--id <id>] [--from <time>] [--filter <text>] [--rate <n>]",
+     .options = "id= from= filter= rate=",
+     .least = 1,
+     .most = 1,
+     .banner = "Bringing back queue '$1' in vhost '$p' ...",
+     .method = "POST",
+     .path = "/api/deleted-queues/$p/$1",
+     .body = past_body,
+     .run = run_job,
+     .help = "undo a purge, or a deletion with its bindings and messages"},
+    {.name = "forget_deleted_queue",
+     .usage = "[-p <vhost>] <queue>",
+     .least = 1,
+     .most = 1,
+     .banner = "Giving up what is kept of queue '$1' in vhost '$p' ...",
+     .method = "DELETE",
+     .path = "/api/deleted-queues/$p/$1",
+     .help = "end its undo window now"},
 };
 
 const struct command_table beyond_commands = {"Beyond RabbitMQ", commands, ARRAY_LEN(commands)};

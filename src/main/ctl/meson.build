@@ -37,6 +37,7 @@ ctl_sources += files(
   'manual.c',
   'messages.c',
   'mirroring_policies.c',
+  'moment.c',
   'node_life.c',
   'one_by_one.c',
   'password.c',

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include "main/ctl/moment.h"
 
 #define MESSAGES_USUAL 50
 #define MESSAGES_PER_REQUEST 1000
@@ -157,6 +158,38 @@ json_t *delete_body(const struct invocation *invocation)
 json_t *return_body(const struct invocation *invocation)
 {
     return order_of(invocation);
+}
+
+static bool add_moment(const struct invocation *invocation, const char *name, json_t *order)
+{
+    const char *text = invocation_option(invocation, name);
+    time_t second;
+
+    if (!text)
+        return true;
+    if (!moment_parse(text, time(NULL), &second)) {
+        fprintf(stderr, "Error:\n--%s is a time such as 10:30, \"2026-01-31 10:30\" or 15m (ago)\n",
+                name);
+        return false;
+    }
+    json_object_set_new(order, name, json_integer(second));
+    return true;
+}
+
+json_t *past_body(const struct invocation *invocation)
+{
+    const char *destination = invocation_option(invocation, "destination");
+    const char *id = invocation_option(invocation, "id");
+    json_t *order = order_of(invocation);
+
+    if (destination)
+        json_object_set_new(order, "destination", json_string(destination));
+    if (id)
+        json_object_set_new(order, "id", json_integer(strtoll(id, NULL, 10)));
+    if (add_moment(invocation, "from", order) && add_moment(invocation, "to", order))
+        return order;
+    json_decref(order);
+    return NULL;
 }
 
 static long long number_of(const json_t *job, const char *name)

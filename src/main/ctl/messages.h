@@ -14,5 +14,7 @@ json_t *move_body(const struct invocation *invocation);
 json_t *copy_body(const struct invocation *invocation);
 json_t *delete_body(const struct invocation *invocation);
 json_t *return_body(const struct invocation *invocation);
+/* Of a job with purged or acknowledged messages. */
+json_t *past_body(const struct invocation *invocation);
 
 #endif

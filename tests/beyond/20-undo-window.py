@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+# The undo window ends, gives way to the disk, and shows nobody what he may not read.
+from beyond import *
+from cluster import Node
+
+
+def lose_two(node):
+    site = Site("q", node, node)
+    for end in ("", "/contents"):
+        queue = site.declare()
+        site.fill(queue, numbers(0, 300))
+        site.api.delete(f"/queues/%2F/{queue}{end}")
+    return site.api
+
+
+@check
+def it_ends():
+    with Node("a", options=[*OPTIONS, "--undo-window=500"]) as node:
+        api = lose_two(node)
+        until(lambda: api.get("/deleted-queues") == [])
+
+
+@check
+def it_can_be_turned_off():
+    with Node("a", options=[*OPTIONS, "--undo-window=0"]) as node:
+        eq(lose_two(node).get("/deleted-queues"), [])
+
+
+@check
+def permissions_hold_and_the_disk_comes_first():
+    with Node("a", options=OPTIONS) as node:
+        api = lose_two(node)
+        api.put("/users/other", {"password": "p", "tags": "management"})
+        other = api.as_user("other", "p")
+        eq(other.get("/deleted-queues"), [])
+        api.put("/permissions/%2F/other", {"configure": "", "write": ".*", "read": ""})
+        first, second = (f"/deleted-queues/%2F/{row['name']}" for row in api.get("/deleted-queues"))
+        other.post(first, status=401)
+        other.delete(second, 401)
+
+        api.put("/vhosts/v")
+        api.put("/queues/v/q", {"durable": True})
+        api.delete("/queues/v/q")
+        api.delete("/vhosts/v")
+        api.put("/vhosts/v")
+        eq(api.get("/deleted-queues/v"), [])
+
+        node.ctl("set_disk_free_limit", "1000000GB")
+        node.await_log("the undo window shrinks")
+        until(lambda: api.get("/deleted-queues") == [])
+
+
+main()

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+# What was purged or deleted is gone for clients, and comes back whole, in order and once.
+from beyond import *
+
+
+def kept(site, queue):
+    return [(row["state"], row["messages"]) for row in site.api.get(f"/deleted-queues/%2F/{queue}")]
+
+
+@scenario
+def undo_of_a_purge(site):
+    queue = site.declare()
+    site.fill(queue, BACKLOG)
+    eq(site.channel().rpc("queue.purge", queue=queue).message_count, len(BACKLOG))
+    site.fill(queue, [b"newer"])
+    yield
+    row = site.api.get(f"/queues/%2F/{queue}")
+    eq((row["messages"], row["messages_persistent"]), (1, 1))
+    eq(len(site.api.get(f"/queues/%2F/{queue}/browse")["messages"]), 1)
+    eq(kept(site, queue), [("purged", len(BACKLOG))])
+    site.ctl("undelete_queue", queue)
+    site.expect(queue, [b"newer"] + BACKLOG)
+    site.api.post(f"/deleted-queues/%2F/{queue}", status=404)
+
+
+@scenario
+def undo_of_a_deletion(site):
+    queue, ch = site.declare({"x-max-length": 9999}), site.channel()
+    ch.bind(queue, "amq.direct", queue)
+    site.fill(queue, [b"done"] + BACKLOG)
+    ch.get(queue)
+    ch.get(queue, no_ack=False)
+    site.fill(queue, [b"last"])
+    ch.rpc("queue.delete", queue=queue)
+    ch.close()
+    yield
+    site.api.get(f"/queues/%2F/{queue}", 404)
+    eq(kept(site, queue), [("deleted", len(BACKLOG) + 1)])
+    site.ctl("undelete_queue", queue)
+    eq(site.api.get(f"/queues/%2F/{queue}")["arguments"]["x-max-length"], 9999)
+    fill(site.node, queue, [b"routed"], exchange="amq.direct")
+    site.expect(queue, BACKLOG + [b"last", b"routed"])
+    eq(kept(site, queue), [])
+
+
+@scenario
+def undo_into_a_queue_that_was_declared_again(site):
+    queue = site.declare()
+    site.fill(queue, numbers(0, 3))
+    site.fill(queue, [b"later"], **{"x-opt-delivery-time": Tagged("l", int(time.time() + 3600) * 1000)})
+    site.api.delete(f"/queues/%2F/{queue}")
+    site.declare({"x-max-length": 100}, queue)
+    site.ctl("undelete_queue", queue)
+    site.expect(queue, numbers(0, 3))
+    eq(site.api.get(f"/queues/%2F/{queue}")["messages_delayed"], 1)
+    site.api.delete(f"/queues/%2F/{queue}/contents")
+    site.ctl("forget_deleted_queue", queue)
+    eq(kept(site, queue), [])
