@@ -172,8 +172,7 @@ static void on_conclude(struct shard *shard)
 
     durable_release(broker);
     queue_host_fetched(&broker->queues);
-    if (broker->queues.streams)
-        stream_host_turn(broker->queues.streams, durable_is_hopeless(broker));
+    streams_turn(broker);
     if (UNLIKELY(far_is_here(broker)))
         broker->far->ops->turn(broker);
     if (shard->id == CATALOG_SHARD) {

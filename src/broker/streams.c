@@ -3,6 +3,7 @@
 #include "broker/streams.h"
 
 #include "base/mem.h"
+#include "broker/durable.h"
 #include "broker/replicas.h"
 #include "core/catalog/replicated.h"
 #include "core/stream/reader.h"
@@ -59,6 +60,16 @@ void streams_start(struct node *node)
     archive_sweep(node->archive, kept.items, kept.count,
                   log_recovers(node->log) || log_is_new(node->log));
     mem_free(kept.items);
+}
+
+void streams_turn(struct broker_shard *here)
+{
+    struct stream_host *host = here->queues.streams;
+
+    if (!host)
+        return;
+    host->memory_max = MIN(node_limits(here->node)->memory_bytes, UINT64_MAX / 2) + PASS_BYTES;
+    stream_host_turn(host, durable_is_hopeless(here));
 }
 
 int streams_stop(struct node *node)

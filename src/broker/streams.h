@@ -10,6 +10,8 @@
 void streams_init(struct node *node);
 /* After log_start, before the shards run: remove the files that a crash has left. */
 void streams_start(struct node *node);
+/* Once a turn, before dispatch. */
+void streams_turn(struct broker_shard *here);
 /* After the shards have ended. Returns the error of a failed sync, or 0. */
 int streams_stop(struct node *node);
 /* After all queues are freed. */

@@ -162,4 +162,15 @@ def stalled_readers_take_little_memory():
         assert b"memory resource limit alarm" not in node.broker.log()
 
 
+@check
+def one_message_to_many_streams_cannot_take_all_memory():
+    with Node(["--shards=1", "--memory-limit=16MiB"]) as node:
+        ch = node.channel()
+        for i in range(100):
+            ch.bind(declare(ch, f"s{i}"), "amq.fanout", "")
+        ch.rpc("confirm.select")
+        ch.publish("amq.fanout", "", FILLER)
+        ch.wait("basic.nack", patience=60)
+
+
 main()

@@ -144,6 +144,7 @@ void stream_host_new(struct queue_host *queues, struct archive *archive, uint64_
     host->queues = queues;
     host->archive = archive;
     host->inbox.shard = queues->shard->id;
+    host->memory_max = UINT64_MAX;
     host->pass_bytes = pass_bytes;
     list_init(&host->inbox.jobs);
     list_init(&host->unstored);

@@ -14,6 +14,7 @@ struct stream_host {
     struct archive *archive;
     struct archive_inbox inbox;
     struct tape_totals totals;
+    uint64_t memory_max;     /* above it streams refuse publishes; its owner may set it */
     struct ring rounds;      /* of streams without other copies: they wait for the log */
     struct ring removals;    /* they wait for the log, too */
     struct list unstored;    /* streams with committed chunks that no pass has taken */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is published to a stream between two dispatches becomes one chunk. */
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
 #include "core/stream/internal.h"
@@ -255,12 +256,28 @@ static COLD void join_transaction(struct stream_queue *stream)
     (void)stage_all(stream->tape.stage);
 }
 
+/* The memory alarm stops publishers long before. But one message that is routed to many streams is copied for each of them
+ * at once. */
+static bool has_memory(const struct stream_queue *stream)
+{
+    const struct stream_host *host = stream_host_of(stream);
+
+    if (LIKELY(host->totals.memory_bytes <= host->memory_max))
+        return true;
+    log_warn_rarely(
+        "a stream refuses a message: streams hold more memory than the watermark allows",
+        "stream='%.*s' vhost='%.*s'", STR_ARG(stream->queue.name), STR_ARG(stream->queue.vhost));
+    return false;
+}
+
 struct enqueue_result stream_enqueue(struct queue *queue, const struct message *message)
 {
     struct stream_queue *stream = stream_of(queue);
     bool is_taken = true;
 
-    if (str_starts_with(message_exchange(message), STR(STREAM_REQUEST_PREFIX)))
+    if (!has_memory(stream))
+        is_taken = false;
+    else if (str_starts_with(message_exchange(message), STR(STREAM_REQUEST_PREFIX)))
         is_taken = take_request(stream, message);
     else
         add_message(stream, message);
