@@ -16,6 +16,7 @@ static_assert(CHUNK_BYTES / 4 < CHUNK_ENTRIES_MAX, "even empty entries can be co
 struct open_chunk {
     struct fresh_chunk *chunk; /* its `bytes` are the room that it has */
     struct chunk_header header;
+    struct tape_totals *totals; /* count its room */
     bool has_unfiltered;
     uint8_t filter[CHUNK_FILTER_MAX];
     uint8_t trailer[TRAILER_BYTES];
@@ -23,8 +24,17 @@ struct open_chunk {
 
 /* ---- the open chunk ---- */
 
+static void open_chunk(struct stream_queue *stream, size_t bytes)
+{
+    stream->open = mem_alloc_zero(sizeof *stream->open);
+    stream->open->chunk = fresh_chunk_new(bytes);
+    stream->open->totals = stream->tape.totals;
+    stream->open->totals->memory_bytes += bytes;
+}
+
 static void resize(struct open_chunk *open, size_t bytes)
 {
+    open->totals->memory_bytes += bytes - open->chunk->bytes;
     open->chunk = mem_resize(open->chunk, sizeof *open->chunk + bytes);
     open->chunk->bytes = (uint32_t)bytes;
 }
@@ -58,6 +68,7 @@ void stream_close_chunk(struct stream_queue *stream)
     chunk_seal(open->chunk->data, header, stream->tape.end.position);
     stream->last_chunk_bytes = MIN(open->chunk->bytes, CHUNK_BYTES);
     stream->queue.stats.published += header->records;
+    open->totals->memory_bytes -= open->chunk->bytes;
     tape_append(&stream->tape, open->chunk);
     stream->open = NULL;
     mem_free(open);
@@ -65,8 +76,10 @@ void stream_close_chunk(struct stream_queue *stream)
 
 void open_chunk_free(struct open_chunk *open)
 {
-    if (open)
-        fresh_chunk_unref(open->chunk);
+    if (!open)
+        return;
+    open->totals->memory_bytes -= open->chunk->bytes;
+    fresh_chunk_unref(open->chunk);
     mem_free(open);
 }
 
@@ -83,11 +96,8 @@ static inline uint8_t *reserve(struct stream_queue *stream, size_t bytes)
 
     if (stream->open && is_full(stream->open, bytes))
         stream_close_chunk(stream);
-    if (UNLIKELY(!stream->open)) {
-        stream->open = mem_alloc_zero(sizeof *stream->open);
-        stream->open->chunk =
-            fresh_chunk_new(MAX((size_t)stream->last_chunk_bytes, CHUNK_HEADER_BYTES + bytes));
-    }
+    if (UNLIKELY(!stream->open))
+        open_chunk(stream, MAX((size_t)stream->last_chunk_bytes, CHUNK_HEADER_BYTES + bytes));
     used = CHUNK_HEADER_BYTES + stream->open->header.entry_bytes;
     if (UNLIKELY(used + bytes > stream->open->chunk->bytes))
         resize(stream->open, MIN(4 * (used + bytes), (size_t)CHUNK_HEADER_BYTES + CHUNK_BYTES));
