@@ -21,12 +21,12 @@ struct queue_scope job_scope(const struct job_choice *choice)
 {
     const json_t *order = choice->order;
 
-    if (choice->action != JOB_UNDO)
+    if (choice->action != JOB_UNDO && choice->action != JOB_REWIND)
         return (struct queue_scope){0};
     return (struct queue_scope){
         .has_delay_lane = true,
         .is_past = true,
-        .reason = PAST_PURGED,
+        .reason = choice->action == JOB_UNDO ? PAST_PURGED : PAST_ACKED,
         .from_s = (uint32_t)json_count(order, "from"),
         .to_s = json_object_get(order, "to") ? (uint32_t)json_count(order, "to") : UINT32_MAX,
     };

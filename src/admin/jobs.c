@@ -124,7 +124,7 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 static json_t *describe(const struct job *job)
 {
     static const char *const actions[] = {
-        "delete", "copy", "move", "requeue", "return-dead-letters", "undo"};
+        "delete", "copy", "move", "requeue", "return-dead-letters", "undo", "rewind"};
     static const char *const states[] = {"running", "done", "stopped", "failed"};
     json_t *json = json_deep_copy(job->order);
     const char *user = job->caller.is_local ? "" : job->caller.identity.name;
@@ -199,7 +199,8 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                                      [JOB_MOVE] = MESSAGES_MOVE,
                                                      [JOB_REQUEUE] = MESSAGES_MOVE,
                                                      [JOB_RETURN_DEAD_LETTERS] = MESSAGES_MOVE,
-                                                     [JOB_UNDO] = MESSAGES_RESTORE};
+                                                     [JOB_UNDO] = MESSAGES_RESTORE,
+                                                     [JOB_REWIND] = MESSAGES_COPY};
     struct message_change change = {.kind = kinds[job->choice.action],
                                     .by = caller_identity(&job->caller),
                                     .vhost = json_text(json_object_get(job->order, "vhost")),

@@ -30,6 +30,7 @@ enum job_action {
     JOB_REQUEUE,             /* to the end of the same queue */
     JOB_RETURN_DEAD_LETTERS, /* to the queues in which they died first */
     JOB_UNDO,                /* purged messages, or those of a deleted queue */
+    JOB_REWIND,              /* copies of acknowledged messages */
 };
 
 void jobs_init(struct jobs *jobs);

@@ -6,6 +6,8 @@
 #include "core/stream/stream.h"
 
 #include <stdio.h>
+#include "base/size.h"
+#include <stdlib.h>
 
 #define NAME(text)                                                                                 \
     {                                                                                              \
@@ -105,6 +107,11 @@ const struct argument_rule queue_rules[] = {
      POLICY("queue-master-locator", TYPE_CLASSIC, "queue master locator value"),
      WORD("min-masters client-local random")},
 
+    /* docs/beyond.md. */
+    {ARGUMENT("x-history", TYPE_BOTH),
+     POLICY("history", TYPE_BOTH, "history: a time such as \"2h\" or a size such as \"500MB\""),
+     .value = VALUE_RETENTION, .policy_wins = true, FIELD(history)},
+
     /* Only in policies. */
     {POLICY("stream-skip-damaged", TYPE_STREAM, "stream-skip-damaged value"), OPERATOR,
      .value = VALUE_FLAG, FIELD(stream.skips_damage)},
@@ -159,6 +166,30 @@ static int find_word(const char *words, struct str text)
     return -1;
 }
 
+static bool read_retention(const struct table_value *value, struct retention *out)
+{
+    static const uint64_t unit_ms[] = {1000, 60000, 3600000, 86400000, 86400000};
+    char text[16];
+    char *unit;
+    uint64_t count;
+    int which;
+
+    *out = (struct retention){0};
+    if (table_tag_is_integer(value->tag)) {
+        out->ms = (uint64_t)value->integer;
+        return out->ms <= EXPIRY_MAX_MS;
+    }
+    if (value->tag != 'S' || value->bytes.len >= sizeof text)
+        return false;
+    snprintf(text, sizeof text, "%.*s", STR_ARG(value->bytes));
+    count = strtoull(text, &unit, 10);
+    which = find_word("s m h d D", str_from_c(unit));
+    if (which < 0)
+        return strchr(unit, 'B') && memory_size_parse(text, 0, &out->bytes) == 0;
+    out->ms = count * unit_ms[which];
+    return unit != text && count <= EXPIRY_MAX_MS / unit_ms[which];
+}
+
 static void check_number(const struct argument_rule *rule, const struct table_value *value,
                          char *out, size_t cap)
 {
@@ -182,6 +213,11 @@ void rule_check_argument(const struct argument_rule *rule, const struct table_va
         return;
     if (rule->value == VALUE_NUMBER || rule->value == VALUE_TIME)
         check_number(rule, value, out, cap);
+    else if (rule->value == VALUE_RETENTION)
+        snprintf(out, cap, "%s",
+                 rule_check_policy(rule, value)
+                     ? ""
+                     : "\"expected a time such as 2h or a size such as 500MB\"");
     else if (value->tag != (rule->value == VALUE_FLAG ? 't' : 'S'))
         snprintf(out, cap, "{unacceptable_type,%s}", table_type_name(value->tag));
     else if (!rule_check_policy(rule, value))
@@ -204,6 +240,8 @@ bool rule_check_policy(const struct argument_rule *rule, const struct table_valu
         return value->tag == 'S' && stream_parse_age(value->bytes, &(uint64_t){0});
     case VALUE_FLAG:
         return value->tag == 't';
+    case VALUE_RETENTION:
+        return read_retention(value, &(struct retention){0});
     case VALUE_ANY:
         break;
     }
@@ -271,6 +309,8 @@ static void write_field(const struct argument_rule *rule, const struct table_val
         (void)stream_parse_age(value->bytes, field);
     else if (rule->value == VALUE_FLAG)
         *(bool *)field = value->boolean;
+    else if (rule->value == VALUE_RETENTION)
+        (void)read_retention(value, field);
     else
         *(uint64_t *)field = (uint64_t)value->integer;
 }

@@ -25,8 +25,9 @@ enum rule_value {
     VALUE_TIME,   /* ms from `least` on; arguments give ten years at most */
     VALUE_AGE,    /* "7D": stream_parse_age */
     VALUE_TEXT,
-    VALUE_WORD, /* one of `words` */
-    VALUE_FLAG, /* true or false */
+    VALUE_WORD,      /* one of `words` */
+    VALUE_FLAG,      /* true or false */
+    VALUE_RETENTION, /* ms, or a text with a time or a size: "2h", "500MB" */
 };
 
 static inline enum type_bit type_bit_of(enum queue_type type)

@@ -41,4 +41,14 @@ check("a deleted queue is brought back", async ({ open, api }) => {
   await waitForMessages(api, "oops", 1);
 });
 
+check("rewind", async ({ open, api }) => {
+  const page = await openQueue({ open, api }, "replayed", { "x-history": "1h" });
+  await take(api, "replayed");
+  await button(page, "Rewind").click();
+  await page.getByLabel("Acknowledged since").fill("2020-01-01T10:30");
+  await picture(page, "queue-rewind");
+  await button(page, "Deliver again").click();
+  await waitForMessages(api, "replayed", 1);
+});
+
 await main();

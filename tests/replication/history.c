@@ -53,6 +53,7 @@ static void choose_queue(struct sim *sim)
     queue->has_times = one_in(sim, 3);
     queue->policy.sync_batch = 16U << roll(sim, 8);
     choose_rules(sim, &queue->settings.effective);
+    queue->settings.effective.history.ms = one_in(sim, 3) ? 5000 : 0;
     if (queue->mode == MODE_QUORUM && one_in(sim, 2))
         choose_stream(sim, queue);
     if (queue->mode != MODE_QUORUM) {

@@ -94,7 +94,7 @@ static void note_settled(struct sim *sim, struct sim_queue *queue, struct live_m
         live->consumer =
             (struct consumer_ref){0}; /* it counts the message no more, whatever becomes of it */
     if (how == QUEUE_SETTLE_ACK)
-        live->must_go = true;
+        past_expect(queue, live, PAST_ACKED);
     else if (how == QUEUE_SETTLE_REJECT)
         die(queue, live, DEATH_REJECTED);
     else if (how != QUEUE_SETTLE_DEAD)
@@ -271,7 +271,8 @@ static void on_deliver(struct consumer *consumer, struct message *message, uint6
 
     live->consumer = consumer->ref;
     live->is_unacked = !consumer->no_ack;
-    live->must_go = consumer->no_ack;
+    if (consumer->no_ack)
+        past_expect(consumer->owner.context, live, PAST_ACKED);
 }
 
 static void on_cancelled(struct consumer *consumer)
@@ -345,7 +346,8 @@ void operation_get(struct sim *sim, struct sim_queue *queue)
     live = queue_gives(queue, &message, position);
     live->consumer = (struct consumer_ref){0};
     live->is_unacked = !no_ack;
-    live->must_go = no_ack;
+    if (no_ack)
+        past_expect(queue, live, PAST_ACKED);
     say(sim, "got %llu of queue %u%s", (unsigned long long)position, queue->name,
         no_ack ? " without ack" : "");
     message_unref(at->shard, &at->host.descriptors, &message);

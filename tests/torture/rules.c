@@ -25,6 +25,9 @@ static struct sim_rules random_rules(struct sim *sim)
         effective->dead_letter_exchange = STR("");
     rules.dead_to = (uint8_t)roll(sim, SIM_QUEUES);
     effective->is_paused = hits(sim, 1, 10);
+    if (hits(sim, 1, 3))
+        effective->history = hits(sim, 1, 2) ? (struct retention){.ms = roll(sim, 3000)}
+                                             : (struct retention){.bytes = roll(sim, 30000)};
     return rules;
 }
 

@@ -47,6 +47,9 @@ const policyKeys = [
     row("federation-upstream-set", "text", "From the upstreams of this set. The set all has every one."),
     row("federation-upstream-pattern", "text", "From the upstreams whose names match."),
   ]],
+  ["Beyond RabbitMQ", [
+    row("history", "json", "Acknowledged messages are kept for a rewind: a time (2h) or a size (500MB)."),
+  ]],
   ["More", [
     row("x-message-deduplication", "yes", "Messages that came already are dropped."),
     row("queue-leader-locator", ["client-local", "balanced"], "On which node new queues are placed."),

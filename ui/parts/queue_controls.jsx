@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an operator can do to a running queue (docs/beyond.md).
-import { h } from "preact";
-import { path, put, remove } from "../lib/api.js";
+import { Component, h } from "preact";
+import { path, post, put, remove } from "../lib/api.js";
 import { permits } from "../lib/rights.js";
 import { t } from "../lib/text.js";
 import { Chip, Section } from "./basics.jsx";
-import { act } from "./tray.jsx";
+import { Entry, RequestForm } from "./request_form.jsx";
+import { act, noteJob } from "./tray.jsx";
 
 const where = (queue) => path`queues/${queue.vhost}/${queue.name}`;
 
@@ -19,11 +20,40 @@ function Pause({ queue, what, pause, resume, refresh }) {
   return <button class="btn" disabled={!permits("configure", queue.vhost, queue.name)} onClick={change}>{isPaused ? resume : pause}</button>;
 }
 
-export const QueueControls = ({ queue, refresh }) => (
-  <Section title={t("Controls")} aside={pauseChip(queue)}>
-    <div class="bar">
-      <Pause queue={queue} what="delivery" pause={t("Pause delivery")} resume={t("Resume delivery")} refresh={refresh} />
-      <Pause queue={queue} what="publishing" pause={t("Pause publishing")} resume={t("Resume publishing")} refresh={refresh} />
-    </div>
-  </Section>
-);
+const seconds = (text) => (text ? Math.floor(new Date(text) / 1000) : undefined);
+
+function Rewind({ queue, close }) {
+  const send = async ({ from, to, filter, destination }) =>
+    noteJob(await post(`${where(queue)}/rewind`, { from: seconds(from), to: seconds(to), filter, destination }));
+  return (
+    <RequestForm start={{ destination: queue.name }} needs={{ from: t("Choose a time") }} send={send} button={t("Deliver again")} onDone={close} onCancel={close} takesFocus>
+      <p class="hint">{t("Acknowledged messages that are kept: {n}", { n: queue.messages_history })}</p>
+      <Entry name="from" type="datetime-local" title={t("Acknowledged since")} />
+      <Entry name="to" type="datetime-local" title={t("Until")} />
+      <Entry name="filter" title={t("Only messages that contain")} />
+      <Entry name="destination" title={t("To queue")} />
+    </RequestForm>
+  );
+}
+
+const FORMS = [
+  { title: "Rewind", Form: Rewind, needs: "read" },
+];
+
+export class QueueControls extends Component {
+  render({ queue, refresh }, { Open }) {
+    const open = (Form) => () => this.setState({ Open: Form }, refresh);
+    return (
+      <Section title={t("Controls")} aside={pauseChip(queue)}>
+        <div class="bar">
+          <Pause queue={queue} what="delivery" pause={t("Pause delivery")} resume={t("Resume delivery")} refresh={refresh} />
+          <Pause queue={queue} what="publishing" pause={t("Pause publishing")} resume={t("Resume publishing")} refresh={refresh} />
+          {FORMS.map(({ title, Form, needs }) => (
+            <button class="btn" aria-expanded={String(Form === Open)} disabled={!permits(needs, queue.vhost, queue.name)} onClick={open(Form)}>{t(title)}</button>
+          ))}
+        </div>
+        {Open && <Open queue={queue} close={open(null)} />}
+      </Section>
+    );
+  }
+}

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "broker/access.h"
 #include "admin/queue_request.h"
+#include "core/queue/steering.h"
 
 #define RATE_MAX 10000000
 
@@ -196,6 +197,48 @@ void return_dead_letters(struct request *request)
 
     if (read_choice(request, order))
         job_request_start(request, JOB_RETURN_DEAD_LETTERS, order);
+    json_decref(order);
+}
+
+static bool has_history(const struct request *request)
+{
+    const struct queue_record *queue = NULL;
+    struct queue_effective effective = {0};
+    struct policy_cache policies = {0};
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    if (vhost)
+        queue = view_find_queue(catalog_view(vhost), request->names[1]);
+    if (queue)
+        effective =
+            policy_queue_effective(&policies, catalog_view(vhost), queue->name, queue->arguments);
+    policy_cache_fini(&policies);
+    reclaim_unpin(request->node->reclaim, &pin);
+    return keeps_history(&effective);
+}
+
+void rewind_queue(struct request *request)
+{
+    struct queue_ref queue;
+    json_t *order;
+
+    if (!request_finds_queue(request, PERMISSION_READ, &queue) ||
+        !(order = job_request_read_past(request)))
+        return;
+    if (!json_object_get(order, "to"))
+        json_object_set_new(order, "to",
+                            json_integer((json_int_t)(node_wall_ms(request->node) / 1000)));
+    if (!has_history(request))
+        request_refuse(request, REQUEST_BAD,
+                       "The queue keeps no history: give it the argument x-history, or a policy "
+                       "with 'history'");
+    else if (!json_object_get(order, "from") || json_count(order, "from") > json_count(order, "to"))
+        request_refuse(request, REQUEST_BAD, "'from' is needed, and must not be later than 'to'");
+    else
+        job_request_start(request, JOB_REWIND, order);
     json_decref(order);
 }
 

@@ -18,6 +18,7 @@
 #include "core/queue/measure.h"
 
 #include <stdlib.h>
+#include "core/queue/past.h"
 
 #define ANSWER_MS 60000U
 
@@ -29,6 +30,7 @@ struct queue_row {
     uint64_t incarnation;
     uint64_t owner; /* connection of an exclusive queue, or 0 */
     struct queue_counts counts;
+    uint64_t history; /* acknowledged messages that are kept */
     uint32_t consumers;
     double capacity;
     bool has_exclusive_consumer;
@@ -60,6 +62,7 @@ static void add_row(struct listing *listing, const struct queue *queue)
     row->incarnation = queue->ref.incarnation;
     row->owner = queue->settings.owner;
     row->counts = queue_count(queue);
+    row->history = queue_past_totals(queue, PAST_ACKED).count;
     row->consumers = queue->consumer_count;
     row->capacity = queue_capacity(queue);
     row->has_exclusive_consumer = queue->exclusive_consumer != NULL;
@@ -199,6 +202,7 @@ static void describe_counts(const struct request *request, json_t *json,
         {"messages_ready", row->counts.ready},
         {"messages_unacknowledged", row->counts.unacked},
         {"messages_delayed", row->counts.delayed},
+        {"messages_history", row->history},
         {"message_bytes_ready", row->counts.ready_bytes},
         {"consumers", row->consumers},
     };

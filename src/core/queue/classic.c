@@ -8,6 +8,7 @@
 #include "core/queue/dead.h"
 #include "core/queue/load.h"
 #include "core/queue/relocate.h"
+#include "core/queue/steering.h"
 
 /* With so many deliveries since the last mark the next one runs ahead, at most so far. */
 #define MARK_BURST 64U
@@ -37,10 +38,13 @@ static inline void hand_over(struct lane *lane, struct consumer *consumer, uint6
         consumer->events->deliver(consumer, message, position_with_lane(lane, position));
 }
 
-static HOT void deliver_message(struct lane *lane, struct consumer *consumer, uint64_t position,
-                                struct message *message, struct gone_run *gone)
+/* `gone` NULL: the entry stays, unacknowledged, also when the consumer sends no acknowledgements. */
+static inline __attribute__((always_inline)) void deliver_taken(struct lane *lane,
+                                                                struct consumer *consumer,
+                                                                uint64_t position,
+                                                                struct message *message,
+                                                                struct gone_run *gone)
 {
-    take_first(lane, position, message);
     if (UNLIKELY(message->flags & MESSAGE_REDELIVERED)) {
         lane->queue->stats.redelivered++;
         consumer->redelivered++;
@@ -50,9 +54,15 @@ static HOT void deliver_message(struct lane *lane, struct consumer *consumer, ui
     if (consumer->no_ack) {
         lane->queue->stats.delivered_no_ack++;
         consumer->finished++;
-        note_gone(lane, gone, position, message);
-        hand_over(lane, consumer, position, message);
-        drop_entry(lane, position, message);
+        if (gone) {
+            note_gone(lane, gone, position, message);
+            hand_over(lane, consumer, position, message);
+            drop_entry(lane, position, message);
+        } else {
+            message->state = MESSAGE_UNACKED;
+            lane->unacked++;
+            hand_over(lane, consumer, position, message);
+        }
     } else {
         lane->queue->stats.delivered_ack++;
         if (is_kept(lane, message))
@@ -66,23 +76,31 @@ static HOT void deliver_message(struct lane *lane, struct consumer *consumer, ui
         consumer_rotate(consumer);
 }
 
-/* A message is left, and no consumer can take it. */
-static void note_behind(struct lane *lane, const struct message *message)
+static HOT __attribute__((nonnull)) void deliver_message(struct lane *lane,
+                                                         struct consumer *consumer,
+                                                         uint64_t position, struct message *message,
+                                                         struct gone_run *gone)
 {
-    capacity_hold_up(&lane->queue->capacity, lane->host->shard->now_ms);
-    if (lane->queue->consumer_count == 0 || !message)
-        return;
-    lane->host->behind_turn = lane->host->shard->turns;
-    lane->host->behind_length = message->length;
+    take_first(lane, position, message);
+    deliver_taken(lane, consumer, position, message, gone);
 }
 
-/* Of a replicated queue: somebody wants the message at `position`. Must he wait for the other copies? */
-static bool must_wait_for_copies(struct lane *lane, uint64_t position)
+void lane_deliver_taken(struct lane *lane, struct consumer *consumer, uint64_t position,
+                        struct message *message, bool keeps_entry)
 {
-    if (position < lane->deliver_below)
-        return false;
-    lane->wanted_below = position + 1;
-    return true;
+    struct gone_run gone = {.kind = RECORD_SETTLE};
+
+    deliver_taken(lane, consumer, position, message, keeps_entry ? NULL : &gone);
+    flush_gone(lane, &gone);
+}
+
+void lane_end_dispatch(struct lane *lane)
+{
+    expire_head(lane);
+    if (lane->ahead_to != 0)
+        lane_read_ahead(lane);
+    if (lane->to_mark > lane->marked)
+        mark_delivered(lane);
 }
 
 /* Deliver what consumers can take. False when a message is left that the next one must wait for. */
@@ -133,7 +151,9 @@ static void dispatch_by_rules(struct classic_queue *classic)
         classic_hand_over_due(classic);
         return;
     }
-    if (classic->queue.settings.effective.is_paused) {
+    if (classic->queue.settings.effective.is_paused || classic->queue.is_steered) {
+        if (!classic->queue.settings.effective.is_paused)
+            steering_dispatch(&classic->queue);
         classic_keep_length(classic, false);
         return;
     }
@@ -351,12 +371,11 @@ static HOT struct enqueue_result classic_enqueue(struct queue *queue, const stru
 /* ---- the other operations ---- */
 
 /* `message` gets a reference of its own. */
-static void take_for_get(struct lane *lane, bool no_ack, uint64_t position, struct message *entry,
-                         struct message *message)
+void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct message *entry,
+                    struct message *message)
 {
     struct gone_run gone = {.kind = RECORD_SETTLE};
 
-    take_first(lane, position, entry);
     lane->queue->stats.got++;
     lane->queue->stats.got_no_ack += no_ack;
     if (!no_ack) {
@@ -398,7 +417,8 @@ static enum queue_got get_from_lane(struct lane *lane, bool no_ack, struct messa
         lane_load_message(lane, first, true);
         return QUEUE_GOT_LATER;
     }
-    take_for_get(lane, no_ack, first, entry, out);
+    take_first(lane, first, entry);
+    lane_get_taken(lane, no_ack, first, entry, out);
     *position = position_with_lane(lane, first);
     return QUEUE_GOT_MESSAGE;
 }
@@ -411,6 +431,8 @@ static enum queue_got classic_get(struct queue *queue, bool no_ack, struct messa
 
     /* Ready messages go to consumers first. */
     classic_dispatch(queue);
+    if (UNLIKELY(queue->is_steered) && !queue->settings.effective.is_paused)
+        return steering_get(queue, no_ack, out, position);
     if (classic->queue.delayed)
         got = get_from_lane(classic->queue.delayed, no_ack, out, position);
     for (uint32_t i = classic->queue.lane_count; i > 0 && got == QUEUE_GOT_NONE; i--)

@@ -166,6 +166,33 @@ static inline bool is_expired(const struct lane *lane, const struct message *mes
     return UNLIKELY(message->expires_ms != 0) && message->expires_ms <= lane->host->shard->now_ms;
 }
 
+/* A message is left, and no consumer can take it. */
+static inline void note_behind(struct lane *lane, const struct message *message)
+{
+    capacity_hold_up(&lane->queue->capacity, lane->host->shard->now_ms);
+    if (lane->queue->consumer_count == 0 || !message)
+        return;
+    lane->host->behind_turn = lane->host->shard->turns;
+    lane->host->behind_length = message->length;
+}
+
+/* Of a replicated queue: somebody wants the message at `position`. Must he wait for the other copies? */
+static inline bool must_wait_for_copies(struct lane *lane, uint64_t position)
+{
+    if (position < lane->deliver_below)
+        return false;
+    lane->wanted_below = position + 1;
+    return true;
+}
+
+/* classic.c, for steering.c: deliver a message that is not counted as ready any more. */
+void lane_deliver_taken(struct lane *lane, struct consumer *consumer, uint64_t position,
+                        struct message *message, bool keeps_entry);
+void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct message *entry,
+                    struct message *message);
+/* After the last of them: read ahead, and tell the log how far deliveries went. */
+void lane_end_dispatch(struct lane *lane);
+
 /* classic.c: append a message that the leader has taken, whatever the queue's rules say. Takes its reference. */
 void lane_append_copied(struct lane *lane, const struct message *message);
 
@@ -230,6 +257,8 @@ void start_page_expiry(struct lane *lane, struct entry_page *page);
 
 /* lane_settle.c */
 lsn_t lane_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how);
+lsn_t lane_settle_around_retired(struct lane *lane, uint64_t first, uint64_t end,
+                                 enum queue_settle_how how);
 uint64_t lane_purge(struct lane *lane, lsn_t *lsn);
 void lane_clear(struct lane *lane);
 

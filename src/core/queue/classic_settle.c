@@ -8,6 +8,7 @@
 #include "core/queue/load.h"
 #include "core/queue/set_aside.h"
 #include "core/queue/browse.h"
+#include "core/queue/steering.h"
 
 /* ---- runs for the log ---- */
 
@@ -254,8 +255,8 @@ static lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
 }
 
 /* A settle may come from before a failover, and another leader may have retired its messages since. */
-static lsn_t settle_around_retired(struct lane *lane, uint64_t first, uint64_t end,
-                                   enum queue_settle_how how)
+lsn_t lane_settle_around_retired(struct lane *lane, uint64_t first, uint64_t end,
+                                 enum queue_settle_how how)
 {
     lsn_t lsn = 0;
 
@@ -274,8 +275,8 @@ static lsn_t settle_around_retired(struct lane *lane, uint64_t first, uint64_t e
 
 lsn_t lane_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how)
 {
-    if (UNLIKELY(lane->past != NULL))
-        return settle_around_retired(lane, first, first + count, how);
+    if (UNLIKELY(lane->past || lane->queue->is_steered))
+        return steering_settle(lane, first, count, how);
     return settle_current(lane, first, count, how);
 }
 

@@ -41,6 +41,7 @@ sources += files(
   'shared_numbers.c',
   'spans.c',
   'stamps.c',
+  'steering.c',
   'spill.c',
 )
 

@@ -11,6 +11,7 @@
 #include "core/history.h"
 #include "core/stream/stream.h"
 #include "core/queue/remains.h"
+#include "core/queue/steering.h"
 
 /* A leader that is cut off has no consumers, though the queue may have some on another node. */
 void queue_tell_idle(struct queue *queue)
@@ -41,10 +42,12 @@ static void copy_effective(struct queue *queue, const struct queue_effective *ef
     if (effective->dead_letter_key.data)
         to->dead_letter_key = str_dup(effective->dead_letter_key);
     shared_numbers_set(&queue->host->table->ack_limits, queue->ref, to->ack_timeout_ms);
+    queue->is_steered = needs_steering(to);
     queue->is_plain = queue->ref.type != QUEUE_STREAM && queue->settings.max_priority == 0 &&
                       !queue->delayed && !queue->copy && !queue->is_hidden &&
                       to->ttl_ms == QUEUE_NO_TTL && to->max_length == QUEUE_NO_LIMIT &&
-                      to->max_bytes == QUEUE_NO_LIMIT && !to->deduplicates && !to->is_paused;
+                      to->max_bytes == QUEUE_NO_LIMIT && !to->deduplicates && !to->is_paused &&
+                      !queue->is_steered;
 }
 
 static void free_effective(const struct queue_effective *effective)

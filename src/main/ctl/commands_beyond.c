@@ -66,6 +66,19 @@ static const struct command commands[] = {
      .method = "DELETE",
      .path = "/api/deleted-queues/$p/$1",
      .help = "end its undo window now"},
+    {.name = "rewind_queue",
+     .usage = "[-p <vhost>] <queue> --from <time> [--to <time>] [--filter <text>] [--destination "
+              "<queue>] [--rate <n>]",
+     .options = "from= to= filter= destination= rate=",
+     .least = 1,
+     .most = 1,
+     .banner = "Rewinding queue '$1' in vhost '$p' ...",
+     .method = "POST",
+     .path = "/api/queues/$p/$1/rewind",
+     .body = past_body,
+     .run = run_job,
+     .help = "deliver again what was acknowledged in that time. A time is 10:30, \"2026-01-31 "
+             "10:30\" or 15m (ago)"},
 };
 
 const struct command_table beyond_commands = {"Beyond RabbitMQ", commands, ARRAY_LEN(commands)};

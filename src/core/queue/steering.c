@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The delivery loop of steered queues. */
+#include "core/queue/steering.h"
+#include "core/queue/classic_internal.h"
+#include "core/queue/load.h"
+#include "core/queue/consumer.h"
+
+/* ---- which message is next ---- */
+
+static enum queue_got find_first(struct queue *queue, struct candidate *next)
+{
+    for (uint32_t i = queue->lane_count + (queue->delayed != NULL); i-- > 0;) {
+        next->lane = queue_lane(queue, i);
+        expire_head(next->lane);
+        if (!first_ready(next->lane, &next->position))
+            continue;
+        if (queue->copy && must_wait_for_copies(next->lane, next->position))
+            return QUEUE_GOT_LATER;
+        next->message = entries_at(&next->lane->entries, next->position);
+        if (next->message && !(next->message->flags & MESSAGE_OUT))
+            return QUEUE_GOT_MESSAGE;
+        lane_load_message(next->lane, next->position, true);
+        return QUEUE_GOT_LATER;
+    }
+    return QUEUE_GOT_NONE;
+}
+
+/* With QUEUE_GOT_MESSAGE the candidate is not ready any more, and must be delivered. */
+static enum queue_got take_next(struct queue *queue, struct candidate *next)
+{
+    enum queue_got got = find_first(queue, next);
+
+    if (got == QUEUE_GOT_MESSAGE)
+        take_first(next->lane, next->position, next->message);
+    return got;
+}
+
+/* ---- delivering ---- */
+
+static uint64_t retire_acked(struct lane *lane, uint64_t first, uint64_t count, lsn_t *lsn)
+{
+    struct retirement how = {
+        .which = RETIRE_DELIVERED, .reason = PAST_ACKED, .second = past_now_s(lane->host)};
+    uint64_t retired = lane_retire(lane, first, first + count, &how);
+
+    if (lsn)
+        *lsn = how.lsn;
+    return retired;
+}
+
+/* NULL: none can take a message, and publishers are read in smaller parts for a while. */
+static struct consumer *next_consumer(struct queue *queue, const struct queue_counts *counts)
+{
+    struct consumer *consumer = consumer_next(queue);
+
+    if (!consumer)
+        note_behind(queue->lanes,
+                    &(struct message){.length = (uint32_t)(counts->ready_bytes / counts->ready)});
+    return consumer;
+}
+
+void steering_dispatch(struct queue *queue)
+{
+    struct queue_counts counts;
+    struct lane *lane;
+
+    while ((counts = queue_count(queue)).ready > 0) {
+        struct candidate next = {.consumer = next_consumer(queue, &counts)};
+        bool retires;
+        if (!next.consumer || take_next(queue, &next) != QUEUE_GOT_MESSAGE)
+            break;
+        retires = next.consumer->no_ack && keeps_history(&queue->settings.effective);
+        lane_deliver_taken(next.lane, next.consumer, next.position, next.message, retires);
+        if (retires)
+            (void)retire_acked(next.lane, next.position, 1, NULL);
+    }
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        lane_end_dispatch(lane);
+}
+
+enum queue_got steering_get(struct queue *queue, bool no_ack, struct message *out,
+                            uint64_t *position)
+{
+    bool retires = no_ack && keeps_history(&queue->settings.effective);
+    struct candidate next = {0};
+    enum queue_got got = take_next(queue, &next);
+
+    queue->stats.got_nothing += got == QUEUE_GOT_NONE;
+    if (got != QUEUE_GOT_MESSAGE)
+        return got;
+    *position = position_with_lane(next.lane, next.position);
+    lane_get_taken(next.lane, no_ack && !retires, next.position, next.message, out);
+    if (retires)
+        queue->stats.got_no_ack += retire_acked(next.lane, next.position, 1, NULL);
+    return got;
+}
+
+lsn_t steering_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how)
+{
+    struct queue *queue = lane->queue;
+    lsn_t lsn;
+
+    if (how == QUEUE_SETTLE_ACK && keeps_history(&queue->settings.effective))
+        queue->stats.acked += retire_acked(lane, first, count, &lsn);
+    else
+        lsn = lane_settle_around_retired(lane, first, first + count, how);
+    return lsn;
+}

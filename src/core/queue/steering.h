@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Steering: how a queue with a feature of docs/beyond.md delivers and settles. */
+#ifndef TOKKI_CORE_QUEUE_STEERING_H
+#define TOKKI_CORE_QUEUE_STEERING_H
+
+#include "core/queue/lane.h"
+
+/* Such a queue has a delivery loop of its own, so that the loop of all others has no test for these features. */
+
+static inline bool keeps_history(const struct queue_effective *effective)
+{
+    return effective->history.ms > 0 || effective->history.bytes > 0;
+}
+
+static inline bool needs_steering(const struct queue_effective *effective)
+{
+    return keeps_history(effective);
+}
+
+/* A ready message in memory that may be delivered now. */
+struct candidate {
+    struct lane *lane;
+    uint64_t position;
+    struct message *message;
+    struct consumer *consumer; /* NULL: for basic.get */
+};
+
+/* As queue_ops.dispatch, queue_ops.get and lane_settle. */
+void steering_dispatch(struct queue *queue);
+enum queue_got steering_get(struct queue *queue, bool no_ack, struct message *out,
+                            uint64_t *position);
+lsn_t steering_settle(struct lane *lane, uint64_t first, uint64_t count, enum queue_settle_how how);
+
+#endif
