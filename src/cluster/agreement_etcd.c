@@ -156,6 +156,7 @@ int agreement_etcd_open(const struct agreement_etcd_settings *settings,
         .endpoints = settings->endpoints,
         .endpoint_count = settings->endpoint_count,
         .total_ms = WRITE_MS,
+        .resends = true,
         .ca_file = settings->ca_file,
         .cert_file = settings->cert_file,
         .key_file = settings->key_file,
@@ -174,6 +175,7 @@ int agreement_etcd_open(const struct agreement_etcd_settings *settings,
     if (rc == 0)
         rc = etcd_new(&etcd, &agreement->writes, error);
     etcd.total_ms = READ_MS;
+    etcd.resends = false;
     if (rc == 0)
         rc = etcd_new(&etcd, &agreement->reads, error);
     if (rc == 0 && !start(agreement)) {

@@ -2,6 +2,7 @@
 /* Its gRPC gateway speaks JSON: bytes are base64, 64-bit numbers are strings, a watch is a line for each answer. */
 #include "cluster/etcd.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "cluster/door.h"
@@ -13,6 +14,9 @@
 
 /* A missing machine may not cost more when another one would answer. */
 #define CONNECT_MS 1000U
+/* A request that etcd has passed to a dead leader gets no answer, not even after the election. */
+#define RESEND_MS 150U
+#define RESEND_BYTES_MAX (64U << 10)
 #define URL_MAX 512U
 /* Only against nonsense: the largest answers are those that we ask for. */
 #define ANSWER_MAX (64U << 20)
@@ -20,7 +24,8 @@
 struct etcd {
     struct etcd_settings settings;
     struct http_client *http;
-    uint32_t at; /* the endpoint that is asked first */
+    uint32_t at;              /* the endpoint that is asked first */
+    uint64_t last_request_ms; /* how long the last one took */
     char error[ETCD_ERROR_MAX];
     json_t *authorization; /* the header with the token of that endpoint; NULL: not logged in */
 };
@@ -165,13 +170,15 @@ static int read_answer(struct etcd *etcd, const struct http_reply *reply, json_t
     return rc;
 }
 
-static int post(struct etcd *etcd, const char *call, struct str body, json_t **answer)
+static int post_once(struct etcd *etcd, const char *call, struct str body, uint64_t timeout_ms,
+                     json_t **answer)
 {
     struct http_reply reply = {.most = ANSWER_MAX};
     char url[URL_MAX];
     const struct http_request request = {
         .url = url,
         .post = body,
+        .total_ms = (uint32_t)timeout_ms,
         .headers = (const char *[]){json_string_value(etcd->authorization), NULL}};
     int rc;
 
@@ -183,6 +190,28 @@ static int post(struct etcd *etcd, const char *call, struct str body, json_t **a
         snprintf(etcd->error, sizeof etcd->error, "%.100s: %.150s",
                  etcd->settings.endpoints[etcd->at], reply.error);
     http_reply_fini(&reply);
+    return rc;
+}
+
+/* Short tries get the first half of the time. An etcd that is just slow gets longer ones, or a single one. */
+static int post(struct etcd *etcd, const char *call, struct str body, json_t **answer)
+{
+    bool resends = etcd->settings.resends && body.len <= RESEND_BYTES_MAX;
+    uint64_t short_ms = RESEND_MS + 4 * etcd->last_request_ms;
+    uint64_t total_ms = etcd->settings.total_ms;
+    uint64_t began_ms = clock_mono_ms();
+    uint64_t spent_ms = 0;
+    bool has_timed_out;
+    int rc;
+
+    do {
+        uint64_t end_ms =
+            resends && spent_ms + short_ms <= total_ms / 2 ? spent_ms + short_ms : total_ms;
+        rc = post_once(etcd, call, body, end_ms - spent_ms, answer);
+        spent_ms = clock_mono_ms() - began_ms;
+        has_timed_out = rc == ERR_REFUSED && spent_ms + 1 >= end_ms; /* libcurl rounds, too */
+    } while (has_timed_out && spent_ms + 1 < total_ms);
+    etcd->last_request_ms = spent_ms;
     return rc;
 }
 

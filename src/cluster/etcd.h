@@ -28,6 +28,7 @@ struct etcd_settings {
     const char *const *endpoints; /* "http://10.0.0.1:2379"; asked in turn until one answers */
     uint32_t endpoint_count;
     uint32_t total_ms;   /* for one request to one endpoint */
+    bool resends;        /* requests may run twice, so a late one is sent again within that time */
     const char *ca_file; /* NULL: the system's authorities */
     const char *cert_file;
     const char *key_file;

@@ -16,6 +16,8 @@ static const char *const fixed[] = {
     "--log-outputs=stderr",
     /* Who was away for a while must not end the leader's term when it comes back. */
     "--pre-vote=true",
+    /* Half of etcd's default: when its leader dies with a node, that node's queues wait for this election. */
+    "--election-timeout=500",
     /* The cookie's certificate is enough. Names would have to fit the address a connection comes from, which behind the
      * broker's port, and behind that of a container, is another one. */
     "--experimental-peer-skip-client-san-verification=true",
