@@ -23,6 +23,9 @@ def reject(node, queue, requeue):
 a.declare("ha.short", {"x-max-length": 3})
 a.declare("full", {**QUORUM, "x-max-length": 3, "x-overflow": "reject-publish"})
 a.declare("dead", QUORUM)
+b.declare("stuck", QUORUM)
+tool(b, "queues", "delete_member", "stuck", c.name)
+b.declare("plain")
 a.declare("poison", {**dead_letters_to("dead"), "x-delivery-limit": 2})
 a.declare("safe", {**dead_letters_to("later"), "x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once"})
 fill(a, "ha.short", numbers(0, 5))
@@ -46,6 +49,18 @@ a.ctl("add_vhost", "gone")
 a.ctl("set_permissions", "-p", "gone", "guest", ".*", ".*", ".*")
 Api(a.http_port()).put("/queues/gone/q", {"durable": True, "arguments": QUORUM})
 a.kill()
+
+
+@check
+def a_queue_without_its_majority_delays_no_other_transaction():
+    with c.visit() as waiting, c.visit() as channel:
+        waiting.rpc("confirm.select")
+        waiting.publish("", "stuck", b"waits")
+        waiting.count("plain")
+        channel.rpc("tx.select")
+        channel.publish("", "plain", b"passes", PERSISTENT)
+        channel.rpc("tx.commit")
+        assert b"a queue refuses publishes" not in b.log()
 
 
 @check

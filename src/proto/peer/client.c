@@ -9,6 +9,7 @@
 #include "broker/mail.h"
 #include "io/tls.h"
 #include "io/dial.h"
+#include "proto/peer/transactions.h"
 
 #include <errno.h>
 
@@ -53,17 +54,17 @@ static void tell_publisher(void *context, const struct outstanding_publish *publ
 {
     struct peer_client *client = context;
 
-    if (publish->session.generation != 0)
+    if (publish->seq != 0)
         mail_confirm_later(client->links->here, publish->session, publish->seq, is_refused);
-    else if (is_refused)
-        transaction_fails(client->links, publish->seq);
+    if (UNLIKELY(publish->transaction != NULL))
+        far_transaction_answer(client->links, publish->transaction,
+                               is_refused && publish->seq == 0);
 }
 
 static enum link_progress on_confirm(struct peer_client *client, const struct peer_note *note)
 {
     if (!outstanding_answer(&client->outstanding, note->number, note->how, tell_publisher, client))
         return LINK_BROKEN;
-    questions_confirmed(client);
     return LINK_TAKEN;
 }
 

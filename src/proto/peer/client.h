@@ -72,13 +72,6 @@ enum link_progress question_on_answer(struct peer_client *client, struct cursor 
 void questions_refuse(struct peer_client *client);
 /* The catalog has gone on. */
 void questions_go_on(struct peer_links *links);
-/* Publishes of transactions were confirmed: barriers may pass. */
-void questions_confirmed(struct peer_client *client);
-
-/* A publish of this transaction was refused, or lost with its link. */
-void transaction_fails(struct peer_links *links, uint64_t transaction);
-/* Did one? Forgets it. */
-bool transaction_take_failed(struct peer_links *links, uint64_t transaction);
 
 /* ---- consumers ---- */
 

@@ -5,6 +5,7 @@
 #include "io/shard.h"
 #include "proto/peer/client.h"
 #include "proto/peer/client_queues.h"
+#include "proto/peer/transactions.h"
 
 void client_tell_place(struct peer_client *client)
 {
@@ -27,7 +28,7 @@ static COLD void refuse_publish(struct peer_links *links, const struct session_r
     if (seq != 0)
         mail_confirm_later(here, *session, seq, true);
     if (here->stage.transaction != 0)
-        transaction_fails(links, here->stage.transaction);
+        far_transaction_fail(links);
 }
 
 HOT void far_publish(struct broker_shard *here, const struct queue_ref *queue,
@@ -45,11 +46,10 @@ HOT void far_publish(struct broker_shard *here, const struct queue_ref *queue,
         return;
     }
     client_tell_place(client);
-    if (seq != 0) {
-        outstanding_add(&client->outstanding, &(struct outstanding_publish){*session, seq});
-        type = PEER_PUBLISH_SAFELY;
-    } else if (UNLIKELY(transaction != 0)) { /* its end waits until this is safe */
-        outstanding_add(&client->outstanding, &(struct outstanding_publish){.seq = transaction});
+    if (seq != 0 || UNLIKELY(transaction != 0)) {
+        const struct outstanding_publish publish = {
+            *session, seq, transaction != 0 ? far_transaction_add(links) : NULL};
+        outstanding_add(&client->outstanding, &publish);
         type = PEER_PUBLISH_SAFELY;
     }
     store_u64(head, queue->incarnation);
@@ -71,11 +71,13 @@ void far_settle(struct broker_shard *here, const struct ledger_run *run, enum qu
     /* The others went back to their queue with the link that they came on. */
     first = client && client->is_up ? MAX(first, client->base + 1) : end;
     if (UNLIKELY(transaction != 0) && first != run->position)
-        transaction_fails(links_of(here), transaction);
+        far_transaction_fail(links_of(here));
     if (first >= end)
         return;
     if (UNLIKELY(transaction != 0) && client->version >= REPLICATION_VERSION) {
-        outstanding_add(&client->outstanding, &(struct outstanding_publish){.seq = transaction});
+        const struct outstanding_publish settle = {.transaction =
+                                                       far_transaction_add(client->links)};
+        outstanding_add(&client->outstanding, &settle);
         type = PEER_SETTLE_SAFELY;
     }
     link_send_note(&client->wire, type,

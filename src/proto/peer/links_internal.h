@@ -33,9 +33,7 @@ struct peer_links {
     struct handles questions; /* struct peer_request */
     uint32_t generation;      /* of the last consumer */
     struct list waiting;      /* questions answered, but this node's catalog is not there yet */
-    uint64_t *failed_transactions;
-    uint32_t failed_count;
-    uint32_t failed_capacity;
+    struct list transactions; /* struct far_transaction */
 
     /* The server's side: queues of this node. */
     struct homes homes;

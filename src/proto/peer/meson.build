@@ -3,7 +3,7 @@
 
 sources += files('client.c', 'client_queues.c', 'frames.c', 'handshake.c', 'homes.c', 'link.c', 'link_message.c',
   'outstanding.c', 'peers.c', 'questions.c', 'replication.c', 'server.c', 'server_questions.c',
-  'usage_reports.c')
+  'transactions.c', 'usage_reports.c')
 
 unit_tests += {
   'peer-frames': files('frames_test.c'),

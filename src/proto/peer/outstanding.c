@@ -31,7 +31,7 @@ HOT void outstanding_add(struct outstanding *outstanding, const struct outstandi
 
 static inline bool is_answered(const struct outstanding_publish *publish)
 {
-    return publish->session.generation == 0 && publish->seq == 0;
+    return publish->seq == 0 && !publish->transaction;
 }
 
 static void answer_one(struct outstanding *outstanding, uint64_t number, bool is_refused,

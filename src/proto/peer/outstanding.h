@@ -6,10 +6,13 @@
 #include "broker/confirms.h"
 #include "broker/node.h"
 
-/* Whom to tell. */
+struct far_transaction;
+
+/* Whom to tell. {0}: it is answered. */
 struct outstanding_publish {
-    struct session_ref session; /* generation 0: answered, or of a transaction */
-    uint64_t seq;               /* of the session; or the transaction */
+    struct session_ref session;
+    uint64_t seq;                        /* of the session; 0: it wants no confirm */
+    struct far_transaction *transaction; /* or NULL */
 };
 
 /* A ring. Publish n of the link, from 1 on, is at n. {0}: empty. */

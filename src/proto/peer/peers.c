@@ -12,6 +12,7 @@
 #include "proto/peer/client.h"
 #include "proto/peer/client_queues.h"
 #include "proto/peer/server.h"
+#include "proto/peer/transactions.h"
 #include "proto/peer/usage_reports.h"
 
 #include <errno.h>
@@ -168,7 +169,7 @@ static void free_peers(struct broker_shard *here)
     handles_fini(&links->questions);
     homes_fini(&links->homes);
     homes_fini(&links->followers);
-    mem_free(links->failed_transactions);
+    far_transactions_free(links);
     tls_context_free(links->tls);
     here->far = NULL;
     mem_free(links);
@@ -218,6 +219,7 @@ void peers_start(struct node *node, const struct cookie *cookie)
     list_init(&links->servers);
     list_init(&links->handshakes);
     list_init(&links->waiting);
+    list_init(&links->transactions);
     if (node->tells_homes)
         homes_read(&links->homes, &links->followers, node);
     timer_init(&links->timer, on_timer);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "broker/agreed.h"
 #include "proto/peer/client.h"
+#include "proto/peer/transactions.h"
 
 /* A barrier asks all nodes at once. */
 struct passing {
@@ -25,47 +26,15 @@ struct peer_request {
     struct consumer_ref consumer; /* of FAR_CONSUME and FAR_CANCEL */
     struct far_answer answer;
     uint64_t place; /* of the answer */
-    uint64_t mark;  /* publishes before it, which must be safe; 0: whatever they are */
 };
-
-/* ---- transactions ---- */
-
-void transaction_fails(struct peer_links *links, uint64_t transaction)
-{
-    for (uint32_t i = 0; i < links->failed_count; i++)
-        if (links->failed_transactions[i] == transaction)
-            return;
-    if (links->failed_count == links->failed_capacity) {
-        links->failed_capacity = MAX(2 * links->failed_capacity, 8U);
-        links->failed_transactions =
-            mem_resize(links->failed_transactions,
-                       links->failed_capacity * sizeof *links->failed_transactions);
-    }
-    links->failed_transactions[links->failed_count++] = transaction;
-}
-
-bool transaction_take_failed(struct peer_links *links, uint64_t transaction)
-{
-    for (uint32_t i = 0; i < links->failed_count; i++) {
-        if (links->failed_transactions[i] != transaction)
-            continue;
-        links->failed_transactions[i] = links->failed_transactions[--links->failed_count];
-        return true;
-    }
-    return false;
-}
 
 /* ---- the end ---- */
 
 static void pass(struct peer_links *links, struct passing *passing)
 {
-    const struct far_answer none = {0};
-
     if (--passing->left > 0)
         return;
-    if (passing->transaction != 0 && transaction_take_failed(links, passing->transaction))
-        refuse(&passing->operation->refusal, REFUSAL_PRECONDITION_FAILED, "partial tx completion");
-    passing->answered(passing->operation, links->here, &none);
+    far_transaction_end(links, passing->transaction, passing->operation, passing->answered);
     mem_free(passing);
 }
 
@@ -165,7 +134,6 @@ static void ask_all(struct peer_links *links, struct operation *operation,
             continue;
         question = question_new(client, asked);
         question->passing = passing;
-        question->mark = asked->transaction != 0 ? client->outstanding.next : 0;
         passing->left++;
         send_question(question);
     }
@@ -217,8 +185,7 @@ void question_ask(struct broker_shard *here, struct operation *operation,
 
 static bool is_due(const struct peer_request *question)
 {
-    return question->mark <= question->client->outstanding.first &&
-           links_know(question->client->links, question->place);
+    return links_know(question->client->links, question->place);
 }
 
 /* Without a majority this node's catalog does not get to the place of the answer. True: it is refused. */
@@ -245,12 +212,6 @@ void questions_go_on(struct peer_links *links)
         else
             list_push_back(&links->waiting, &question->link);
     }
-}
-
-void questions_confirmed(struct peer_client *client)
-{
-    if (UNLIKELY(!list_is_empty(&client->links->waiting)))
-        questions_go_on(client->links);
 }
 
 /* What the client is told of a change must be true here, too: for that the answer waits. */
@@ -313,7 +274,6 @@ void questions_refuse(struct peer_client *client)
         struct peer_request *question = handles_get(&links->questions, i);
         if (!question || question->client != client)
             continue;
-        question->mark = 0;
         if (list_is_linked(&question->link))
             continue; /* it has its answer */
         question->answer = (struct far_answer){0};
