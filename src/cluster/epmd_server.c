@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #define CALLERS_MAX 64U
+/* The other places stay free for lookups, whatever local users register. */
+#define ENTRIES_MAX (CALLERS_MAX / 2)
 #define REQUEST_MS 5000U
 #define NO_DESCRIPTOR_US (100 * 1000)
 
@@ -50,6 +52,15 @@ static struct str find_entry(const struct epmd_server *server, struct str name)
     return STR("");
 }
 
+static size_t count_entries(const struct epmd_server *server)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < CALLERS_MAX; i++)
+        count += server->callers[i].entry.len > 0;
+    return count;
+}
+
 static void hang_up(struct epmd_caller *caller)
 {
     if (caller->fd >= 0)
@@ -64,7 +75,8 @@ static void answer_register(const struct epmd_server *server, struct epmd_caller
 {
     struct str name = name_in(entry);
 
-    if (caller->is_local && name.len > 0 && find_entry(server, name).len == 0)
+    if (caller->is_local && name.len > 0 && find_entry(server, name).len == 0 &&
+        count_entries(server) < ENTRIES_MAX)
         caller->entry = entry;
     writer_u8(out, EPMD_REGISTERED);
     writer_u8(out, caller->entry.len == 0);

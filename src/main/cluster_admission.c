@@ -50,7 +50,6 @@ static int remove_voter(const struct errand *errand, const struct roll_node *pee
     if (errand->life->membership && membership_forget(errand->life->membership, door, error) != 0)
         return errand_decline(errand, ERR_AGAIN, "no majority of the cluster's nodes answers: %s",
                               error);
-    roll_fini(&errand->life->given_up); /* there is a majority again */
     return 0;
 }
 
@@ -68,37 +67,56 @@ static int remove_peer(const struct errand *errand, const char *name)
     return rc;
 }
 
-/* Who answers for `peer` at this port of its host? */
-static enum sighting look_at(const struct errand *errand, const struct roll_node *peer,
-                             uint16_t port)
+/* The answer from this port of its host, or NULL. The caller's. */
+static json_t *ask_roll_at(const struct errand *errand, const struct roll_node *peer, uint16_t port)
 {
     const struct neighbour neighbour = {peer->name, peer->host, port};
     const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
     struct neighbour_reply reply;
-    enum sighting seen;
 
     neighbour_ask(errand->life->neighbours, &neighbour, &request, &reply);
-    seen = sighting_of(peer->name, reply.body);
-    json_decref(reply.body);
-    return seen;
+    return reply.body;
 }
 
 static bool does_run(const struct errand *errand, const struct roll_node *peer)
 {
-    enum sighting seen = look_at(errand, peer, peer->port);
+    json_t *answer = ask_roll_at(errand, peer, peer->port);
+    enum sighting seen = sighting_of(peer->name, answer);
+
+    json_decref(answer);
     return seen == SIGHTING_MEMBER || seen == SIGHTING_SINGLE;
 }
 
-/* Silence proves nothing: the node may be stopped or cut off while a second one uses its name. So the name has to lead to a blank
- * node, at `port`, and the old one must be gone. */
-static bool has_lost_disk(const struct errand *errand, const struct roll_node *peer, uint16_t port)
+static bool is_of_this_cluster(const struct errand *errand, const json_t *answer)
 {
-    enum sighting seen = look_at(errand, peer, peer->port);
+    struct roll theirs;
+    bool is_ours;
 
-    if (seen == SIGHTING_SILENT && port != peer->port)
-        seen = look_at(errand, peer, port);
-    return (seen == SIGHTING_BLANK || seen == SIGHTING_BLANK_WITNESS) &&
-           !peer_is_heard(errand->node, peer->home);
+    roll_read(answer, &theirs);
+    is_ours = theirs.count > 0 && theirs.cluster == atomic_load(&errand->node->peers.history);
+    roll_fini(&theirs);
+    return is_ours;
+}
+
+/* Silence proves nothing: the node may be stopped or cut off while a second one uses its name. So the name has to lead to a node
+ * without this cluster's data, at `port`, and the old one must be gone. Unless an operator joins it, it has to be blank. */
+static bool has_lost_disk(const struct errand *errand, const struct roll_node *peer, uint16_t port,
+                          bool is_by_operator)
+{
+    json_t *answer = ask_roll_at(errand, peer, peer->port);
+    enum sighting seen;
+    bool is_new;
+
+    if (sighting_of(peer->name, answer) == SIGHTING_SILENT && port != peer->port) {
+        json_decref(answer);
+        answer = ask_roll_at(errand, peer, port);
+    }
+    seen = sighting_of(peer->name, answer);
+    is_new = is_by_operator ? seen == SIGHTING_BUSY && !is_of_this_cluster(errand, answer)
+                            : (seen == SIGHTING_BLANK || seen == SIGHTING_BLANK_WITNESS) &&
+                                  !peer_is_heard(errand->node, peer->home);
+    json_decref(answer);
+    return is_new;
 }
 
 /* Is each of `others` but `peer` forgotten by the operator, or blank right now? A blank one is not remembered, since it may come
@@ -108,8 +126,11 @@ static bool are_all_gone(const struct errand *errand, const struct roll *others,
 {
     for (uint32_t i = 0; i < others->count; i++) {
         const struct roll_node *each = &others->nodes[i];
-        if (each->home != peer->home && !roll_find_home(&errand->life->given_up, each->home) &&
-            !has_lost_disk(errand, each, each->port))
+        if (each->home == peer->home)
+            continue;
+        if (roll_find_home(&errand->life->given_up, each->home)
+                ? does_run(errand, each)
+                : !has_lost_disk(errand, each, each->port, false))
             return false;
     }
     return true;
@@ -137,6 +158,16 @@ static int go_on_alone(const struct errand *errand)
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+/* A refused forget_cluster_node counts only while this outage lasts. If the catalog has moved on, a majority was back. */
+static void drop_old_refusals(const struct errand *errand)
+{
+    uint64_t place = atomic_load(&errand->node->catalog_seen);
+
+    if (place != errand->life->given_up_place)
+        roll_fini(&errand->life->given_up);
+    errand->life->given_up_place = place;
+}
+
 /* No majority can remove `peer`. This node goes on alone if all others are gone, too: then nobody can have another opinion. */
 static int give_up(const struct errand *errand, const struct roll_node *peer, bool is_by_operator)
 {
@@ -145,6 +176,8 @@ static int give_up(const struct errand *errand, const struct roll_node *peer, bo
 
     if (!errand->life->membership)
         return errand_decline(errand, ERR_REFUSED, "the external etcd does not answer");
+    drop_old_refusals(errand);
+    (void)agreed_mark(errand->node->agreed); /* so the catalog moves as soon as it can */
     if (is_by_operator)
         roll_add(&errand->life->given_up, peer);
     cluster_life_roll(errand->life, &others);
@@ -171,7 +204,7 @@ static int remove_former_vote(const struct errand *errand, const struct roll_nod
     if (strcmp(former->name, errand_own_name(errand)) == 0 || does_run(errand, former))
         return errand_decline(errand, ERR_REFUSED, "a node named %s runs in the cluster already",
                               former->name);
-    if (!is_by_operator && !has_lost_disk(errand, former, new_port))
+    if (!has_lost_disk(errand, former, new_port, is_by_operator))
         return errand_decline(errand, ERR_REFUSED,
                               "the cluster has another node named %s, which may still have its "
                               "data; if it is gone for good, use forget_cluster_node",

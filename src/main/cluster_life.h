@@ -31,6 +31,7 @@ struct cluster_life {
     _Atomic bool takes_part;     /* from its start as a member, or the founding, to its stop */
     bool has_followed;           /* at this start it has left its history for a newer one */
     struct roll given_up;        /* forgotten while no majority could take note of it */
+    uint64_t given_up_place;     /* of the catalog at that time */
     _Atomic bool begins_again;   /* a start was forced, and does not wait for others */
     void (*lost)(void *context); /* the node has to start again (struct agreed_setup) */
     void *context;               /* of that, and of goes_on */

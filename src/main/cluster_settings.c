@@ -114,8 +114,12 @@ static void take_etcd(struct config_items *items, struct external_etcd *etcd, st
 
     if (endpoints.count == 0 && host)
         endpoints.all[endpoints.count++] = host;
-    for (uint32_t i = 0; i < endpoints.count; i++)
+    for (uint32_t i = 0; i < endpoints.count; i++) {
+        if (strchr(endpoints.all[i], '@')) /* endpoints appear in the log */
+            lines_add(errors, "an endpoint of etcd must not have a user or password: set " FORMATION
+                              "etcd.username and .password");
         endpoints.all[i] = endpoint_url(items, endpoints.all[i]);
+    }
     etcd->client.endpoints = endpoints.all;
     etcd->client.endpoint_count = endpoints.count;
     etcd->prefix = arena_print(&items->arena, "/%s/tokkimq/%s/",

@@ -95,6 +95,8 @@ def mistakes_are_named():
     for backend, text in ("dns", "dns.hostname"), ("etcd", "endpoints"), ("aws", "AWS"), ("zookeeper", "must be"):
         node.configure(f"cluster_formation.peer_discovery_backend = {backend}")
         assert text in node.refused(), backend
+    node.configure("cluster_formation.etcd.endpoints.1 = http://user:secret@localhost:1")
+    assert "etcd.username" in node.refused() and b"secret" not in node.log()
 
 
 main()
