@@ -87,6 +87,8 @@ void agreed_refuse_pending(const struct node *node, struct refusal *refusal);
 /* Add an empty entry. Once it is reached, readers see all that was agreed before this call. Thread: any. */
 uint64_t agreed_mark(struct agreed *agreed);
 bool agreed_has_reached(const struct agreed *agreed, uint64_t mark);
+/* An operation that ends when readers see all that was agreed before, or when it is clear that no majority answers. */
+void agreed_refresh_start(struct broker_shard *here, const struct operation *request);
 /* First thing in each turn of a cluster's shard: after a freeze, wait until the catalog is up to date. `follow` applies
  * and commits entries if this is the catalog shard. */
 void agreed_catch_up(struct broker_shard *here, void (*follow)(struct broker_shard *here));

@@ -29,10 +29,10 @@ bool agreed_has_reached(const struct agreed *agreed, uint64_t mark)
     return atomic_load(&agreed->own_committed) >= mark;
 }
 
-static bool can_catch_up(const struct agreed *agreed, const struct shard *shard)
+static bool can_catch_up(const struct agreed *agreed, const struct shard *shard, uint64_t since_ms)
 {
     return !agreed_is_alone(agreed) && !atomic_load(&agreed->is_lost) &&
-           !atomic_load(&shard->stop_requested) && clock_mono_ms() < shard->now_ms + CATCH_UP_MS;
+           !atomic_load(&shard->stop_requested) && clock_mono_ms() < since_ms + CATCH_UP_MS;
 }
 
 static void wait_for_mark(struct broker_shard *here, void (*follow)(struct broker_shard *here))
@@ -42,7 +42,8 @@ static void wait_for_mark(struct broker_shard *here, void (*follow)(struct broke
 
     log_warn_rarely("this node stood still and catches up with its cluster", "late_ms=%llu",
                     (unsigned long long)(here->shard->now_ms - here->pulse.due_ms));
-    while (!agreed_has_reached(agreed, mark) && can_catch_up(agreed, here->shard)) {
+    while (!agreed_has_reached(agreed, mark) &&
+           can_catch_up(agreed, here->shard, here->shard->now_ms)) {
         usleep(POLL_US);
         follow(here);
     }
@@ -62,4 +63,38 @@ void agreed_catch_up(struct broker_shard *here, void (*follow)(struct broker_sha
     else if (shard->now_ms > pulse->due_ms + LATE_MS)
         wait_for_mark(here, follow);
     timer_start(&shard->timers, pulse, shard->now_ms + PULSE_MS);
+}
+
+/* ---- one request catches up, while all others go on ---- */
+
+struct refresh {
+    struct operation operation;
+    struct timer timer;
+    uint64_t mark;
+    uint64_t since_ms;
+};
+
+static void poll_refresh(struct timer *timer)
+{
+    struct refresh *refresh = CONTAINER_OF(timer, struct refresh, timer);
+    struct broker_shard *here = broker_of(shard_current);
+    const struct agreed *agreed = here->node->agreed;
+    uint64_t now_ms = here->shard->now_ms;
+
+    if (agreed_has_reached(agreed, refresh->mark) ||
+        !can_catch_up(agreed, here->shard, refresh->since_ms))
+        operation_return(&refresh->operation, here);
+    else
+        timer_start(&here->shard->timers, timer, now_ms + 1 + (now_ms - refresh->since_ms) / 16);
+}
+
+void agreed_refresh_start(struct broker_shard *here, const struct operation *request)
+{
+    const struct refresh first = {.operation = *request, .since_ms = here->shard->now_ms};
+    struct refresh *refresh = operation_new(here, &first, sizeof first, 0);
+
+    if (!agreed_is_alone(here->node->agreed))
+        refresh->mark = agreed_mark(here->node->agreed);
+    timer_init(&refresh->timer, poll_refresh);
+    timer_start(&here->shard->timers, &refresh->timer, here->shard->now_ms + 1);
 }

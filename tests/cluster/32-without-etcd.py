@@ -40,6 +40,22 @@ def a_frozen_node_knows_what_was_declared_meanwhile():
 
 
 @check
+def a_node_whose_etcd_lags_asks_before_it_answers_404():
+    asking, publishing, other = channel(c), channel(c), channel(c)
+    publishing.rpc("confirm.select")
+    c.signal_etcd(signal.SIGSTOP)
+    try:
+        channel(a).exchange("newer")
+        asking.send("exchange.declare", exchange="newer", type="direct", passive=True)
+        publishing.publish("newer", "", b"x")
+        other.rpc("exchange.declare", exchange="new", type="direct", passive=True)
+    finally:
+        c.signal_etcd(signal.SIGCONT)
+    asking.wait("exchange.declare-ok")
+    publishing.confirms(1)
+
+
+@check
 def changes_wait_and_fail_while_messages_flow():
     set_up(channel(a))
     Traffic(["kept"], publishers=hosts, consumers=hosts).finish()  # all links are back after the freeze

@@ -386,10 +386,17 @@ static void method_frame(struct amqp_channel *channel, const struct amqp_frame *
         conn_fail(conn, REFUSAL_COMMAND_INVALID, id, "unimplemented method");
         return;
     }
+    if (UNLIKELY(channel_may_look_up(channel)) && channel_lacks_name(channel, &args, id)) {
+        channel_repeat(channel, frame);
+        channel_look_up(channel);
+        return;
+    }
+    channel->has_looked_up = false;
     handle(channel, &args, id);
     if (UNLIKELY(conn->asking != NULL)) {
         conn->asking = NULL;
         channel_repeat(channel, frame);
+        channel_ask(channel);
     }
 }
 

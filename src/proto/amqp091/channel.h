@@ -48,6 +48,7 @@ struct amqp_channel {
     struct str server_name;      /* heap: of a queue whose declaration will be repeated */
     struct str last_queue;       /* heap: last declared */
     uint8_t *parked;             /* whole frames, in order */
+    bool has_looked_up;          /* for the next frame: its 404 is final */
     bool is_unparking;
     size_t parked_start;
     size_t parked_len; /* from the buffer's beginning */
@@ -102,9 +103,9 @@ void channels_release(struct amqp_conn *conn);
 void channel_add_to_pipeline(struct amqp_channel *channel, struct operation *operation,
                              enum pipeline_subject subject, struct str name);
 
-/* Another backend is asked what the user may do; that is an operation. Then the frame is handled again from its beginning,
- * or the message that waits is published. */
+/* The frame is handled again after the operation that begins next. */
 void channel_repeat(struct amqp_channel *channel, const struct amqp_frame *frame);
+/* Another backend is asked what the user may do; that is an operation. Then the message that waits is published. */
 void channel_ask(struct amqp_channel *channel);
 /* The same while publishing to a queue is paused (broker/throttle.h). Other channels go on. */
 void channel_await_resume(struct amqp_channel *channel);
@@ -164,5 +165,19 @@ void transaction_publish(struct amqp_channel *channel, const struct message *mes
                          bool mandatory);
 MUST_CHECK int transaction_settle(struct amqp_channel *channel, uint64_t tag, bool multiple,
                                   enum queue_settle_how how);
+
+/* ---- names that other nodes may know already (channel_lookup.c) ---- */
+
+/* Not while declarations or a commit of the channel are under way. */
+static inline bool channel_may_look_up(const struct amqp_channel *channel)
+{
+    return channel->session.broker->node->agreed && !channel->has_looked_up && channel->busy == 0;
+}
+
+/* Would this method get a 404? */
+bool channel_lacks_name(const struct amqp_channel *channel, const union amqp_args *args,
+                        uint32_t id);
+/* The repeated frame, or the postponed publish, goes on when the catalog is up to date. */
+void channel_look_up(struct amqp_channel *channel);
 
 #endif

@@ -176,7 +176,6 @@ void channel_repeat(struct amqp_channel *channel, const struct amqp_frame *frame
         channel->parked_start -= frame->payload.len + AMQP_FRAME_OVERHEAD;
     else
         channel_park(channel, frame);
-    channel_ask(channel);
 }
 
 void channel_stop_asking(struct amqp_channel *channel)

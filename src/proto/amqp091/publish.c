@@ -69,6 +69,11 @@ static void refuse_message(struct amqp_channel *channel, const struct message *m
         channel_ask(channel);
         return;
     }
+    if (refusal->code == REFUSAL_NOT_FOUND && channel_may_look_up(channel)) {
+        keep(channel, message, publication);
+        channel_look_up(channel);
+        return;
+    }
     drop_message(channel, message);
     channel_refuse(channel, refusal, AMQP_BASIC_PUBLISH);
 }
