@@ -65,6 +65,15 @@ def strangers_disturb_nobody():
 
 
 @check
+def registrations_leave_room_for_lookups():
+    hoard = []
+    for i in range(100):
+        hoard.append(send(b"x\x12\x34M\0\0\6\0\5\0\2%02d\0\0" % i))
+        eq(hoard[-1].recv(4)[:1], b"y")
+    b.ctl("status")
+
+
+@check
 def the_next_node_takes_over():
     a.ctl("stop")
     eq(a.halt(), [])
