@@ -112,9 +112,9 @@ void alarm_measure(struct broker_shard *broker)
                           memory_order_relaxed);
     used = node_bytes_in_use(node);
     on = (node_alarms(node) & ALARM_MEMORY) != 0;
-    if (UNLIKELY(!on && used > node_limits(node)->memory_bytes))
+    if (UNLIKELY(!on && used >= node_limits(node)->memory_bytes))
         set_alarm(node, true, used);
-    else if (UNLIKELY(on && used <= node_limits(node)->memory_bytes))
+    else if (UNLIKELY(on && used < node_limits(node)->memory_bytes))
         set_alarm(node, false, used);
 }
 

@@ -424,7 +424,7 @@ static bool take_part(const char *text, uint64_t total_bytes, uint64_t *value)
     char *end;
     double part = strtod(text, &end);
 
-    if (end == text || *end != '\0' || !(part > 0 && part <= 1000))
+    if (end == text || *end != '\0' || !(part >= 0 && part <= 1000))
         return false;
     *value = (uint64_t)(part * (double)total_bytes);
     return true;

@@ -98,7 +98,7 @@ def a_consumer_whose_connection_an_alarm_stops():
         return dict(lines("list_consumers", "consumer_tag", "held_back_by"))["tag"]
 
     until(lambda: held() == "prefetch used up", "it has one")
-    ctl("set_vm_memory_high_watermark", "absolute", "1000000")
+    ctl("set_vm_memory_high_watermark", "0")  # the usual way to stop all publishers
 
     def publish():
         ch.publish("", "both", body=b"x")

@@ -207,28 +207,31 @@ void revive_node(struct request *request)
     end_listeners(request, rc);
 }
 
-/* {"absolute": bytes}, or {"relative": a part of the memory}. 0: it is neither. */
-static uint64_t read_bytes(struct request *request)
+/* {"absolute": bytes}, or {"relative": a part of the memory}. False: the request is refused. */
+static bool read_bytes(struct request *request, uint64_t *bytes)
 {
     const json_t *absolute = json_object_get(request->body, "absolute");
-    double part = json_number_value(json_object_get(request->body, "relative"));
-    uint64_t bytes = 0;
+    const json_t *relative = json_object_get(request->body, "relative");
+    double part = json_number_value(relative);
 
-    if (json_is_integer(absolute) && json_integer_value(absolute) > 0)
-        bytes = (uint64_t)json_integer_value(absolute);
-    else if (part > 0 && part <= 1000)
-        bytes = (uint64_t)(part * (double)memory_total());
-    if (bytes == 0)
-        request_refuse(request, REQUEST_BAD,
-                       "The body needs 'absolute' bytes, or a 'relative' part of the memory");
-    return bytes;
+    if (json_is_integer(absolute) && json_integer_value(absolute) >= 0) {
+        *bytes = (uint64_t)json_integer_value(absolute);
+        return true;
+    }
+    if (json_is_number(relative) && part >= 0 && part <= 1000) {
+        *bytes = (uint64_t)(part * (double)memory_total());
+        return true;
+    }
+    request_refuse(request, REQUEST_BAD,
+                   "The body needs 'absolute' bytes, or a 'relative' part of the memory");
+    return false;
 }
 
 void put_memory_limit(struct request *request)
 {
-    uint64_t bytes = read_bytes(request);
+    uint64_t bytes;
 
-    if (bytes == 0)
+    if (!read_bytes(request, &bytes))
         return;
     node_set_memory_limit(request->node, bytes);
     request_end(request, 0);
@@ -236,9 +239,9 @@ void put_memory_limit(struct request *request)
 
 void put_disk_free_limit(struct request *request)
 {
-    uint64_t bytes = read_bytes(request);
+    uint64_t bytes;
 
-    if (bytes == 0)
+    if (!read_bytes(request, &bytes))
         return;
     node_set_disk_free_limit(request->node, bytes);
     request_end(request, 0);

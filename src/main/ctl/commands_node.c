@@ -29,19 +29,19 @@ static json_t *part_body(const struct invocation *invocation, const char *text, 
 
     if (end == text || *end != '\0')
         return bad_argument(invocation, "Bad argument.");
-    if (!(part > 0 && part <= most))
+    if (!(part >= 0 && part <= most))
         return bad_argument(
             invocation,
-            most > 1 ? "Bad argument: The fraction should be above 0"
+            most > 1 ? "Bad argument: The fraction should not be negative"
                      : "Bad argument: The threshold should be a fraction between 0.0 and 1.0");
     return json_pack("{s:f}", "relative", part);
 }
 
 static json_t *size_body(const struct invocation *invocation, const char *text)
 {
-    uint64_t bytes;
+    uint64_t bytes = 0;
 
-    if (memory_size_parse(text, 0, &bytes) != 0)
+    if (strcmp(text, "0") != 0 && memory_size_parse(text, 0, &bytes) != 0)
         return bad_argument(invocation, "Bad argument.");
     return json_pack("{s:I}", "absolute", (json_int_t)bytes);
 }
