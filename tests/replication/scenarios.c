@@ -71,6 +71,9 @@ static const struct scenario scenarios[] = {
     {RULE(JOINOLD), "(e)",
      "synced 01; publish 0, consume 0; cancel 0, requeue 0; remove 1 0, deafen 0, hold-answers 0 "
      "1, block 1 0; consume 1; commit 1; consume 0"},
+    /* The new leader gets a consumer before its first commit, and dies. */
+    {RULE(WHOLE), "a second delivery",
+     "synced 012; publish 0; stall 1, kill 0; hold 1 2, consume 1; kill 1; consume 2"},
     /* A consumer acknowledges when the copy was thrown away, filled again and leads again. */
     {RULE(NAMED), "(e)",
      "synced 01; publish 0, consume 0; hand-over 0 1; wait 1000; remove 1 0; add 1 0; hand-over 1 "

@@ -74,7 +74,7 @@ static bool may_deliver(struct leader *leader)
 
     if (leader->handover != HANDOVER_NONE || leader->wants_end)
         return false;
-    if (leader->committed < leader->first_round) /* rule 22 */
+    if (leader->committed < leader->first_round && OBEYS(replica, RULE_WHOLE)) /* rule 22 */
         return false;
     for (uint32_t i = 0; i < leader->feed_count && OBEYS(replica, RULE_FRESH); i++)
         if (leader->feeds[i]->is_needed && !feed_is_fresh(leader->feeds[i])) /* rule 19 */
@@ -315,6 +315,8 @@ void leader_begin(struct replica *replica)
         mem_alloc_zero(sizeof *leader + replica_lane_count(replica) * sizeof *leader->paces);
 
     queue_copy_lead(replica->queue, term_of(replica));
+    if (!OBEYS(replica, RULE_WHOLE)) /* the first mark is a part of that rule */
+        queue_lane(replica->queue, 0)->deliver_below = queue_lane(replica->queue, 0)->entries.tail;
     leader->replica = replica;
     leader->first_round = replica->round + 1;
     leader->first_lsn = replica_sync_log(replica);

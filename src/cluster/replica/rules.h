@@ -22,6 +22,7 @@ enum replica_rule {
     RULE_FRESH,
     RULE_WAITOLD,
     RULE_JOINOLD,
+    RULE_WHOLE,
     RULE_NAMED,
     RULE_QMAJ,
     RULE_TOUCH,
