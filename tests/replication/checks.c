@@ -115,7 +115,23 @@ static bool is_owed(const struct sim_copy *copy, const struct fate *fate)
            !(has_expired && !copy->of->settings.effective.dead_letter_exchange.data);
 }
 
-/* A restart takes a copy's transient messages. If that copy leads then, they are lost for all. */
+static bool was_taken_by_restart(const struct sim_copy *copy, const struct fate *fate)
+{
+    return !fate->is_kept && fate->published_ms < copy->node->started_ms;
+}
+
+static bool has_running_copy(const struct sim *sim, const struct sim_queue *queue,
+                             const struct fate *fate)
+{
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        const struct sim_copy *copy = &sim->nodes[i].copies[queue->id];
+        if (copy_is_in_sync(copy) && !was_taken_by_restart(copy, fate))
+            return true;
+    }
+    return false;
+}
+
+/* A transient message is lost only when all copies in sync have restarted. */
 static void check_whole(const struct sim_copy *copy)
 {
     struct content content;
@@ -125,8 +141,8 @@ static void check_whole(const struct sim_copy *copy)
         struct fate *fate = &copy->of->fates[i];
         if (content.has[i])
             continue;
-        if (!fate->is_kept && fate->published_ms < copy->node->started_ms)
-            fate->may_go |= copy->of->group.leader == copy->node->id;
+        if (was_taken_by_restart(copy, fate))
+            fate->may_go |= !has_running_copy(copy->node->sim, copy->of, fate);
         else
             CHECK_FATE(copy, fate, !is_owed(copy, fate),
                        "(a) a copy in sync lacks a confirmed message");

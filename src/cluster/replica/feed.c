@@ -230,6 +230,13 @@ static bool send_round(struct feed *feed, uint64_t *budget)
     return true;
 }
 
+static uint8_t seal_flags(const struct feed *feed)
+{
+    const struct replica *replica = feed->replica;
+
+    return feed->has_caught_up && !replica->is_newcomer ? NOTE_IS_WHOLE : 0;
+}
+
 void feed_send_seal(struct feed *feed)
 {
     const struct lane *lane;
@@ -243,7 +250,7 @@ void feed_send_seal(struct feed *feed)
         feed->lanes[i].mark = mark;
     }
     feed_send(feed, (struct replica_note){.kind = NOTE_SEAL,
-                                          .flags = feed->has_caught_up ? NOTE_IS_WHOLE : 0,
+                                          .flags = seal_flags(feed),
                                           .first = feed->sent_bytes,
                                           .value = feed->sent_round});
 }

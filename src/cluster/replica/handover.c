@@ -38,17 +38,25 @@ static bool is_drained(struct leader *leader)
            (queue_count(replica->queue).unacked == 0 || now_ms >= leader->handover_ms + ACKS_MS);
 }
 
-static void propose_successor(struct leader *leader)
+static void propose_successor(struct leader *leader, const struct feed *successor)
 {
     struct replica_group next = leader->replica->group;
 
     next.epoch++;
-    next.leader = leader->successor;
-    next.leader_run = members_feed(leader, leader->successor)->run;
+    next.leader = successor->peer->node;
+    next.leader_run = successor->run;
     next.is_moving = false;
-    next.was_handed_over = true;
+    next.was_handed_over = !successor->should_lead;
     next.claim = (struct group_claim){0};
     replica_propose(leader->replica, &next);
+}
+
+/* This leader has committed nothing. For its successor it is like an election, so rule 20 holds. */
+void handover_to_fuller_copy(struct leader *leader)
+{
+    for (uint32_t i = 0; i < leader->feed_count && !leader->replica->proposed; i++)
+        if (leader->feeds[i]->should_lead)
+            propose_successor(leader, leader->feeds[i]);
 }
 
 void handover_look(struct leader *leader)
@@ -67,7 +75,7 @@ void handover_look(struct leader *leader)
         replica_mark_dirty(replica);
     } else if (leader->handover == HANDOVER_CLOSED && leader->rounds.count == 0 &&
                !leader->is_changed) {
-        propose_successor(leader);
+        propose_successor(leader, members_feed(leader, leader->successor));
     }
 }
 

@@ -253,6 +253,11 @@ static void commit(struct leader *leader)
     leader->committed_ms = host_now(replica->host);
     leader->is_stuck = false;
     replica->election.tries = 0;
+    if (UNLIKELY(replica->is_newcomer)) {
+        replica->is_newcomer = false;
+        leader->is_changed = true; /* the next seal tells the members that they are whole */
+        replica_mark_dirty(replica);
+    }
     tell_clients(replica->queue, round, false);
 }
 
@@ -292,6 +297,8 @@ void leader_look(struct leader *leader)
     if (leader->is_new && has_its_first_copies(leader))
         leader->is_new = false;
     commit(leader);
+    if (UNLIKELY(leader->replica->is_newcomer))
+        handover_to_fuller_copy(leader);
     if (leader->handover != HANDOVER_NONE)
         handover_look(leader);
     /* A group must not name a copy whose id is not on the disk. */
@@ -325,7 +332,7 @@ void leader_begin(struct replica *replica)
     list_init(&leader->syncing);
     list_init(&leader->stale);
     replica->leader = leader;
-    replica->is_newcomer = false;
+    replica->is_newcomer &= !replica_is_quorum(replica); /* else until its first commit: match.c */
     members_follow_group(leader);
     replica_mark_dirty(replica);
 }

@@ -165,6 +165,13 @@ static bool is_another_copy(const struct feed *feed)
     return feed->is_needed && named != feed->copy;
 }
 
+/* A leader that has restarted lacks its transient messages, and would make a copy that kept running drop them. */
+static bool may_have_more(const struct feed *feed, const struct replica_note *state)
+{
+    return feed->replica->is_newcomer && !(state->flags & NOTE_IS_NEWCOMER) &&
+           group_copy_of(&feed->replica->group, feed->peer->node) != 0;
+}
+
 void match_copies(struct feed *feed, const struct replica_note *state)
 {
     const struct replica *replica = feed->replica;
@@ -177,6 +184,11 @@ void match_copies(struct feed *feed, const struct replica_note *state)
     feed->state = FEED_UNFIT;
     if (is_another_copy(feed) || (stream_of(replica->queue) && !stream_copy_match(feed, state)))
         return;
+    if (may_have_more(feed, state)) {
+        feed->state = FEED_ASKED;
+        feed->should_lead = true;
+        return;
+    }
     for (uint32_t i = 0; (c.lane = queue_lane(replica->queue, i)); i++) {
         for (c.first = c.end; c.end < feed->answer.count && note_at(feed, c.end)->lane == i;)
             c.end++;

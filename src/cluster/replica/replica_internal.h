@@ -43,6 +43,7 @@ struct feed {
     uint32_t id;
     bool is_needed;     /* rule 10: nothing commits without it */
     bool has_caught_up; /* at some moment it had been sent everything */
+    bool should_lead;   /* it may have transient messages that the leader lost in a restart */
     bool may_sync;      /* it gets older messages, whatever the policy says */
     bool is_cancelled;  /* it does not, whatever the policy says */
     uint32_t requests;  /* for the message at `next`, which is on the disk */
@@ -197,6 +198,7 @@ void members_look(struct leader *leader);
 /* Does it hold up commits, so that it can join? */
 bool members_awaits(const struct feed *feed);
 void handover_look(struct leader *leader);
+void handover_to_fuller_copy(struct leader *leader);
 
 /* ---- feed.c, match.c ---- */
 
