@@ -39,10 +39,13 @@ fill(a, "safe", [b"expired"], {"expiration": "1"})
 
 user = b.connect().channel()
 with a.visit() as ch:
-    for name in ("ha.auto", "ha.unused"):
+    for name in ("ha.auto", "ha.unused", "ha.orphan"):
         ch.queue(name, exclusive=False, auto_delete=True)
 a.declare("expiring", QUORUM)
 user.consume("ha.auto")
+doomed = a.connect().channel()
+doomed.consume("ha.orphan")
+fill(a, "ha.orphan", [b"x"])
 user.consume("expiring")
 a.ctl("set_policy", "expiring", "^expiring", '{"expires":5000}')
 a.ctl("add_vhost", "gone")
@@ -110,6 +113,12 @@ def a_vhost_is_deleted_while_a_member_is_down():
     eq(a.ctl("-s", "list_queues", "-p", "gone"), "")
     eq(listed(a).keys(), listed(b).keys())
     tool(b, "upgrade", "await_online_quorum_plus_one")
+
+
+@check
+def auto_delete_notices_that_the_consumer_died_with_the_leader():
+    until(lambda: "ha.orphan" not in listed(c), "it is deleted", 60)
+    assert "ha.unused" in listed(c)
 
 
 @check

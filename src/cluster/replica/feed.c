@@ -234,7 +234,8 @@ static uint8_t seal_flags(const struct feed *feed)
 {
     const struct replica *replica = feed->replica;
 
-    return feed->has_caught_up && !replica->is_newcomer ? NOTE_IS_WHOLE : 0;
+    return (feed->has_caught_up && !replica->is_newcomer ? NOTE_IS_WHOLE : 0) |
+           (replica->had_consumer ? NOTE_HAD_CONSUMER : 0);
 }
 
 void feed_send_seal(struct feed *feed)

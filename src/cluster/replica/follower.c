@@ -105,6 +105,7 @@ static void on_seal(struct replica *replica, const struct replica_note *note)
     host_send_when_durable(replica->host, replica->following.peer->node, &ack,
                            OBEYS(replica, RULE_SYNCACK) ? lsn : 0);
     replica->has_followed = true;
+    replica->had_consumer |= (note->flags & NOTE_HAD_CONSUMER) != 0;
     replica->election.tries = 0;
     if (note->flags & NOTE_IS_WHOLE)
         replica->is_newcomer = false;

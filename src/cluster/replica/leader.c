@@ -288,8 +288,26 @@ static void resume(struct leader *leader)
     queue_copy_resume(replica->queue);
 }
 
+/* The last consumer may have ended with an earlier leader. Those that live find this one in time, or are cancelled. */
+static void watch_auto_delete(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (replica->queue->consumer_count > 0) {
+        leader->is_changed |= !replica->had_consumer;
+        replica->had_consumer = true;
+    } else if (replica->had_consumer) {
+        if (host_now(replica->host) < leader->began_ms + REPLICA_PATIENCE_MS)
+            replica_look_in(replica, LOOK_MS);
+        else
+            queue_tell_idle(replica->queue);
+    }
+}
+
 void leader_look(struct leader *leader)
 {
+    if (UNLIKELY(leader->replica->queue->settings.auto_delete))
+        watch_auto_delete(leader);
     send_dropped(leader);
     seal(leader);
     for (uint32_t i = 0; i < leader->feed_count; i++)
@@ -325,6 +343,7 @@ void leader_begin(struct replica *replica)
     if (!OBEYS(replica, RULE_WHOLE)) /* the first mark is a part of that rule */
         queue_lane(replica->queue, 0)->deliver_below = queue_lane(replica->queue, 0)->entries.tail;
     leader->replica = replica;
+    leader->began_ms = host_now(replica->host);
     leader->first_round = replica->round + 1;
     leader->first_lsn = replica_sync_log(replica);
     leader->is_changed = true;

@@ -35,7 +35,8 @@ enum note_flag {
         1 << 0, /* the copy has not been whole since it was made, or since its node started */
     NOTE_MAY_HAVE_LOST = 1 << 1, /* a message that it lacks need not be settled: see match.c */
     /* Of NOTE_SEAL. */
-    NOTE_IS_WHOLE = 1 << 2, /* you were sent all messages that I have */
+    NOTE_IS_WHOLE = 1 << 2,     /* you were sent all messages that I have */
+    NOTE_HAD_CONSUMER = 1 << 3, /* an auto-delete queue ends when it has none now */
 };
 
 struct replica_note {

@@ -39,6 +39,7 @@ struct replica {
     uint32_t last_feed;
     bool is_newcomer;      /* NOTE_IS_NEWCOMER */
     bool has_followed;     /* since its node started */
+    bool had_consumer;     /* NOTE_HAD_CONSUMER, under any leader */
     struct leader *leader; /* NULL: it follows */
     struct {
         struct replica_peer *peer; /* NULL: nobody has said HELLO in this epoch */

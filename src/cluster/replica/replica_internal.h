@@ -86,6 +86,7 @@ enum handover_step { HANDOVER_NONE, HANDOVER_DRAINING, HANDOVER_CLOSED };
 /* Owner: the replica, for one epoch. Freed by: leader_end. */
 struct leader {
     struct replica *replica;
+    uint64_t began_ms;
     uint64_t first_round; /* stands for all that it has inherited */
     lsn_t first_lsn;
     uint64_t committed;
