@@ -56,6 +56,7 @@ struct replica_policy replicas_policy(struct broker_shard *here, const struct vh
     policy.promotes_on_failure =
         !says(definition, STR("ha-promote-on-failure"), STR("when-synced"));
     policy.promotes_on_shutdown = says(definition, STR("ha-promote-on-shutdown"), STR("always"));
+    policy.sync_bytes_per_s = here->replicas->settings.sync_bytes_per_s;
     policy.sync_batch = number_or(definition, STR("ha-sync-batch-size"), policy.sync_batch);
     free_definition(definition);
     return policy;

@@ -14,6 +14,7 @@ struct replicas_settings {
     bool reconciles;             /* quorum queues grow by themselves ... */
     uint32_t target_group_size;  /* ... to so many members */
     uint32_t sync_batch;         /* struct replica_policy */
+    uint64_t sync_bytes_per_s;   /* likewise */
 };
 #define REPLICAS_SETTINGS_DEFAULT                                                                  \
     {                                                                                              \

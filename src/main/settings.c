@@ -419,6 +419,14 @@ static const char *expected(const struct setting_key *key, char *text, size_t ca
 }
 
 /* Not above 1 for memory, but a disk may have several times as much free. */
+static bool take_size(const char *text, const struct setting_key *key, uint64_t total_bytes,
+                      uint64_t *value)
+{
+    *value = 0;
+    return (strcmp(text, "0") == 0 || memory_size_parse(text, total_bytes, value) == 0) &&
+           *value >= key->least && *value <= key->most;
+}
+
 static bool take_part(const char *text, uint64_t total_bytes, uint64_t *value)
 {
     char *end;
@@ -461,8 +469,7 @@ static bool take_value(struct settings *settings, const struct setting_key *key,
         *(uint32_t *)field = (uint32_t)number;
         return true;
     case SETTING_SIZE:
-        return memory_size_parse(text, total_bytes, field) == 0 &&
-               *(uint64_t *)field >= key->least && *(uint64_t *)field <= key->most;
+        return take_size(text, key, total_bytes, field);
     case SETTING_PART:
         return take_part(text, total_bytes, field);
     case SETTING_LOG:

@@ -346,6 +346,8 @@ const struct setting_key setting_keys[] = {
     TUNING("default_worker_pool_size"),
     TUNING("cluster_keepalive_interval"),
     WORKS("mirroring_sync_batch_size", SETTING_BYTES32, replicas.sync_batch, 1, 1000000),
+    WORKS("mirroring_sync_max_throughput", SETTING_SIZE, replicas.sync_bytes_per_s, 0,
+          SIZE_MAX_BYTES),
     TUNING("mirroring_*"),
     TUNING("lazy_queue_explicit_gc_run_operation_threshold"),
     TUNING("queue_explicit_gc_run_operation_threshold"),

@@ -259,14 +259,30 @@ void feed_send_seal(struct feed *feed)
 /* A member that catches up gets one batch at a time. */
 static uint64_t budget_of(const struct feed *feed)
 {
+    uint64_t now_ms = host_now(feed->replica->host);
+
     if (feed->is_needed || feed->has_caught_up)
         return UINT64_MAX;
+    if (now_ms < feed->next_batch_ms) {
+        replica_look_in(feed->replica, feed->next_batch_ms - now_ms);
+        return 0;
+    }
     return feed->acked_bytes < feed->sent_bytes ? 0 : feed->replica->policy.sync_batch;
+}
+
+/* A mirror that gets only new messages is not slowed down. */
+static void pause_after_batch(struct feed *feed, uint64_t bytes)
+{
+    uint64_t rate = feed->replica->policy.sync_bytes_per_s;
+
+    if (rate != 0 && bytes > 0 && !feed->has_caught_up && !feed_misses_messages(feed))
+        feed->next_batch_ms = host_now(feed->replica->host) + bytes * 1000 / rate;
 }
 
 static void send_news(struct feed *feed)
 {
     uint64_t budget = budget_of(feed);
+    uint64_t bytes_before = feed->sent_bytes;
     uint64_t before = feed->sent_round + feed->sent_bytes + feed->has_caught_up;
     bool owed_answer = owes_answer(feed);
 
@@ -280,6 +296,7 @@ static void send_news(struct feed *feed)
         return;
     if (!owed_answer)
         feed->progress_ms = host_now(feed->replica->host);
+    pause_after_batch(feed, feed->sent_bytes - bytes_before);
     feed_send_seal(feed);
 }
 

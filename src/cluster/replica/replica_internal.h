@@ -55,6 +55,7 @@ struct feed {
     uint64_t acked_round;
     uint64_t sent_bytes;
     uint64_t acked_bytes;
+    uint64_t next_batch_ms; /* while it catches up: not before */
     uint64_t greeted_ms;       /* when the last HELLO was sent */
     uint64_t progress_ms;      /* when it last acknowledged, or owed nothing */
     struct list waiting;       /* on peer->waiting */
