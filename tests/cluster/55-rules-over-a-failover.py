@@ -89,11 +89,10 @@ def the_delivery_limit_counts_on():
 
 @check
 def dead_letters_that_had_no_route_are_not_lost():
-    """The expired one expires again. The rejected one is ready again (docs/differences.md)."""
-    shows(b, "safe", state="running", messages_ready=1)
-    reject(b, "safe", False)
+    shows(b, "safe", state="running", messages_ready=0)
     b.declare("later", QUORUM)
     shows(b, "later", messages=2)
+    eq(sorted(letter.props["headers"]["x-first-death-reason"] for letter in empty(b, "later")), ["expired", "rejected"])
 
 
 @check

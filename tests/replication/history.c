@@ -62,6 +62,8 @@ static void choose_queue(struct sim *sim)
         queue->was_alone = one_in(sim, 3);
         queue->policy.syncs_by_itself = one_in(sim, 2);
         queue->policy.promotes_on_shutdown = one_in(sim, 2);
+    } else if (one_in(sim, 2)) {
+        queue->settings.effective.dead_letter_strategy = DEAD_LETTERS_AT_LEAST_ONCE;
     }
     say(sim, "q%u is: mode %d, durable %d, syncs by itself %d", queue->id, queue->mode,
         queue->settings.durable, queue->policy.syncs_by_itself);

@@ -44,7 +44,7 @@ static bool count_return(struct lane *lane, struct returned_run *run, uint64_t p
 {
     uint32_t returns = return_counts_get(lane->entries.returns, position);
 
-    returns += returns < UINT32_MAX;
+    returns += returns < RETURNS_MAX;
     if (returns > lane->queue->settings.effective.delivery_limit)
         return false;
     entries_set_returns(&lane->entries, &lane->host->store, position, returns);
@@ -98,7 +98,7 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     struct writer w;
     uint8_t *table;
 
-    if (returns == 0)
+    if (returns == 0 || returns > RETURNS_MAX)
         return;
     message_separate(host->shard, &host->descriptors, message);
     if (content_props_parse(message_properties(message), &props) != 0)

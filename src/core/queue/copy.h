@@ -89,6 +89,8 @@ void lane_copy_add(struct lane *lane, uint64_t term, uint64_t sequence,
 void lane_copy_edit(struct lane *lane, const struct lane_edit *edit);
 /* Drop the messages of [first, end), whatever state they have. */
 void lane_drop(struct lane *lane, uint64_t first, uint64_t end);
+/* Held messages of [position, end) are ready at once, as far as the chunk of `position` goes. */
+void lane_copy_release(struct lane *lane, uint64_t position, uint64_t end);
 /* The log learns that messages before `position` may have been delivered. */
 void lane_copy_mark(struct lane *lane, uint64_t position);
 /* The same, and whoever gets them from this copy gets them as redelivered. */

@@ -9,7 +9,7 @@
 
 /* ---- dropping, whatever state a message has ---- */
 
-static void release_held(struct lane *lane, uint64_t position, uint64_t end)
+void lane_copy_release(struct lane *lane, uint64_t position, uint64_t end)
 {
     struct entry_bits range = bits_from(position, end);
     struct entry_bits held = lane_held_in(lane, position / ENTRIES_PER_CHUNK);
@@ -57,7 +57,7 @@ void lane_drop(struct lane *lane, uint64_t first, uint64_t end)
          p = entries_next_live(entries, chunk_end(p))) {
         struct entry_page *page = entries_page(entries, p);
         if (UNLIKELY(lane->held > 0))
-            release_held(lane, p, end);
+            lane_copy_release(lane, p, end);
         if (UNLIKELY(lane->past != NULL)) {
             struct entry_bits range = bits_from(p, end);
             lane_unstamp(lane, p / ENTRIES_PER_CHUNK, &range);
@@ -159,7 +159,7 @@ static void hold(struct lane *lane, uint64_t position, uint64_t until_ms)
 
     if (position < lane->next)
         return;
-    release_held(lane, position, position + 1);
+    lane_copy_release(lane, position, position + 1);
     lane_restore_hold(lane, position, until_ms, run.was_delivered);
     flush_held(lane, &run);
 }

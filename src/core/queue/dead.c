@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "core/queue/load.h"
 #include "core/queue/load_internal.h"
+#include "core/queue/pick.h"
 
 /* First its page is read, then its bytes. When these were not there after so many requests it counts as unreadable. */
 #define REQUESTS_MAX 16U
@@ -85,12 +86,27 @@ void dead_queue_free(struct queue *queue)
 
 /* ---- giving up ---- */
 
+/* Messages that expired need no mark: they expire again. */
+static COLD void mark_dead(struct lane *lane, uint64_t first, uint64_t count,
+                           enum queue_death reason)
+{
+    uint32_t mark = reason == DEATH_REJECTED ? RETURNS_REJECTED : RETURNS_TOO_MANY;
+
+    if (reason != DEATH_REJECTED && reason != DEATH_DELIVERY_LIMIT)
+        return;
+    for (uint64_t position = first; position < first + count; position++)
+        if (return_counts_get(lane->entries.returns, position) <= RETURNS_MAX)
+            lane_copy_edit(lane, &(struct lane_edit){LANE_RETURNED, position, position + 1, mark});
+}
+
 void lane_note_dead(struct lane *lane, uint64_t first, uint64_t count, enum queue_death reason)
 {
     struct dead_queue *dead = dead_of(lane->queue);
 
     lane->unacked += count;
     lane->dead += count;
+    if (lane->queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE)
+        mark_dead(lane, first, count, reason);
     for (uint64_t done = 0; done < count;) {
         uint32_t part = (uint32_t)MIN(count - done, (uint64_t)UINT32_MAX);
         add_run(dead, position_with_lane(lane, first + done), part, reason);
@@ -120,6 +136,36 @@ void lane_give_up_in_page(struct lane *lane, struct entry_page *page, uint64_t n
     lane->ready_bytes += page_ready_bytes(page) - ready_bytes;
     for (uint32_t i = 0, end; bits_next_run(entries, &i, &end); i = end)
         lane_note_dead(lane, base + i, end - i, reason);
+}
+
+/* It may still look as if it waited for a retry. */
+static void restore_one(struct lane *lane, uint64_t position, uint32_t mark)
+{
+    if (entries_next_live(&lane->entries, position) != position)
+        return;
+    lane_copy_release(lane, position, position + 1);
+    if (lane_take_ready(lane, position))
+        lane_note_dead(lane, position, 1,
+                       mark == RETURNS_REJECTED ? DEATH_REJECTED : DEATH_DELIVERY_LIMIT);
+}
+
+static void restore_lane(struct lane *lane)
+{
+    const struct returned_chunk *chunk = return_counts_next(lane->entries.returns, 0);
+
+    for (; chunk; chunk = return_counts_next(lane->entries.returns, chunk->number + 1))
+        for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
+            if (chunk->returns[i] > RETURNS_MAX)
+                restore_one(lane, chunk->number * ENTRIES_PER_CHUNK + i, chunk->returns[i]);
+}
+
+void dead_restore(struct queue *queue)
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; queue->state == QUEUE_LIVE && (lane = queue_lane(queue, i)); i++)
+        if (has_dead_letters(lane))
+            restore_lane(lane);
 }
 
 /* ---- reading back ---- */

@@ -13,7 +13,8 @@
  *     QUEUE_SETTLE_DEAD ----> the copy is safe: the entry goes
  *
  * So a crash in between loses nothing: after the start the message is ready again. It may then be
- * delivered, or die, a second time. Nothing is published while the queue works: the target may be
+ * delivered, or die, a second time. With the strategy at-least-once it stays dead, also on other copies: its count of
+ * returns says why it died. Nothing is published while the queue works: the target may be
  * this queue, or one that gives up a message of its own for it, and so on. */
 
 /* Messages that wait to be handed over, in the order of their deaths. Their bytes may be on the disk. */
@@ -67,6 +68,9 @@ static inline void lane_give_up(struct lane *lane, struct gone_run *gone, uint64
 void lane_give_up_in_page(struct lane *lane, struct entry_page *page, uint64_t number,
                           const struct entry_bits *entries, struct gone_run *gone,
                           enum queue_death reason);
+
+/* The queue was recovered, or has become the leader: give up the messages again that had died before. */
+void dead_restore(struct queue *queue);
 
 /* Hand over at most `budget` dead messages of this host's queues. Returns their number. */
 uint32_t dead_hand_over(struct queue_host *host, uint32_t budget);

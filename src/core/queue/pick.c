@@ -48,13 +48,20 @@ static bool change(struct lane *lane, uint64_t position, bool to_ready)
                 : change_in_chunk(lane, position, to_ready);
 }
 
+bool lane_take_ready(struct lane *lane, uint64_t position)
+{
+    if (!change(lane, position, false))
+        return false;
+    leave_ready(lane, position, position + 1, 1);
+    return true;
+}
+
 bool queue_pick(struct queue *queue, struct queue_place place)
 {
     struct lane *lane = queue_lane(queue, place.lane);
 
-    if (!lane || !queue_serves(queue) || !change(lane, place.position, false))
+    if (!lane || !queue_serves(queue) || !lane_take_ready(lane, place.position))
         return false;
-    leave_ready(lane, place.position, place.position + 1, 1);
     lane->unacked++;
     lane->dead++;
     message_keys_forget(lane->entries.keys, place.position); /* its copy may come to this queue */

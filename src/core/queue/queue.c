@@ -121,6 +121,7 @@ static void free_commits(struct queue *queue)
 
 void queue_attach(struct queue *queue)
 {
+    dead_restore(queue);
     if (!queue->is_plain)
         queue_mark_dirty(queue); /* after a crash it may be too long */
     if (queue_count(queue).ready > 0)

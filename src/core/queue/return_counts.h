@@ -21,6 +21,11 @@ struct return_counts {
     struct returned_chunk chunks[];
 };
 
+/* In place of a count: the message is a dead letter that must arrive (dead.h). */
+#define RETURNS_REJECTED (UINT32_MAX - 1)
+#define RETURNS_TOO_MANY UINT32_MAX
+#define RETURNS_MAX (UINT32_MAX - 2)
+
 /* 0: the message never came back. */
 uint32_t return_counts_get(const struct return_counts *counts, uint64_t position);
 /* Returns the table, which may have moved. */
