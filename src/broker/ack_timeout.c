@@ -17,12 +17,42 @@ static struct queue_ref find_local_copy(const struct session *session, struct qu
     return replicated ? replicated->placement.copy : queue;
 }
 
-/* As in RabbitMQ the queue of the oldest delivery counts, and its own timeout before the node's. */
-static uint64_t timeout_of(const struct broker_shard *here, struct queue_ref queue)
+/* A plain queue of another node has no object here, so the catalog tells. */
+static uint64_t find_far_timeout(const struct subscription *subscription)
 {
-    uint64_t own =
-        shared_numbers_get(&here->node->brokers[queue.shard]->queues.table->ack_limits, queue);
-    uint64_t general = node_limits(here->node)->ack_timeout_ms;
+    struct broker_shard *here = subscription->session->broker;
+    const struct vhost_view *view = broker_view(here, subscription->session->vhost);
+    const struct queue_record *record = view_find_queue(view, subscription->queue_name);
+    uint64_t timeout_ms;
+
+    if (!record)
+        return SHARED_NUMBER_NONE;
+    timeout_ms = policy_queue_effective(&here->policies, view, record->name, record->arguments)
+                     .ack_timeout_ms;
+    if (timeout_ms != SHARED_NUMBER_NONE)
+        shared_numbers_note_least(&here->queues.table->ack_limits, MAX(timeout_ms, UINT64_C(1)));
+    return timeout_ms;
+}
+
+static uint64_t find_own_timeout(const struct session *session, struct queue_ref queue)
+{
+    const struct node *node = session->broker->node;
+
+    if (queue.shard != node_link_shard(node))
+        return shared_numbers_get(&node->brokers[queue.shard]->queues.table->ack_limits, queue);
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        const struct subscription *subscription = CONTAINER_OF(link, struct subscription, link);
+        if (subscription->queue.incarnation == queue.incarnation)
+            return find_far_timeout(subscription);
+    }
+    return SHARED_NUMBER_NONE;
+}
+
+/* As in RabbitMQ the queue of the oldest delivery counts, and its own timeout before the node's. */
+static uint64_t timeout_of(const struct session *session, struct queue_ref queue)
+{
+    uint64_t own = find_own_timeout(session, find_local_copy(session, queue));
+    uint64_t general = node_limits(session->broker->node)->ack_timeout_ms;
 
     if (own != SHARED_NUMBER_NONE)
         return own;
@@ -52,7 +82,7 @@ static void look_at(struct session *session)
     if (session->is_closing || !session->events->timed_out || session->ledger.total == 0)
         return;
     oldest = ledger_lowest(&session->ledger);
-    timeout_ms = timeout_of(here, find_local_copy(session, oldest.queue));
+    timeout_ms = timeout_of(session, oldest.queue);
     if (timeout_ms == SHARED_NUMBER_NONE || oldest.queue.type == QUEUE_STREAM)
         return;
     if (is_late(session, oldest.tag, now_ms, timeout_ms))
@@ -98,4 +128,13 @@ void ack_timeout_watch(struct broker_shard *here)
         return;
     timer_stop(&here->shard->timers, &here->ack_timer);
     timer_start(&here->shard->timers, &here->ack_timer, due_ms);
+}
+
+void ack_timeout_watch_consumer(const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
+
+    if (session->vhost && subscription->queue.shard == node_link_shard(session->broker->node))
+        (void)find_far_timeout(subscription);
+    ack_timeout_watch(session->broker);
 }

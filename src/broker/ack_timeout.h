@@ -7,6 +7,7 @@
 
 struct broker_shard;
 struct session;
+struct subscription;
 
 /* Deliveries carry no time. Now and then each session notes its last delivery tag; when a tag that was given out before
  * the note of a whole timeout ago is still open, it is too late. So a delivery costs nothing, and a channel is closed
@@ -18,7 +19,9 @@ struct ack_note {
     uint64_t ms;  /* ... then, on the shard's clock */
 };
 
-/* The shard has a session, or one consumes another queue: look after it. Thread: the shard's. */
+/* The shard has a session: look after it. Thread: the shard's. */
 void ack_timeout_watch(struct broker_shard *here);
+/* It has joined its queue, which may have a shorter timeout. */
+void ack_timeout_watch_consumer(const struct subscription *subscription);
 
 #endif

@@ -51,6 +51,7 @@ static void join_queue(const struct consume *consume)
     subscription->consumer = consume->consumer;
     consume->session->touched |= 1ULL << consume->queue.shard;
     places_join(subscription);
+    ack_timeout_watch_consumer(subscription);
 }
 
 /* It has found the queue's next leader, or has given up. */

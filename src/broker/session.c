@@ -160,7 +160,6 @@ struct subscription *session_add_subscription(struct session *session, struct st
     list_init(&subscription->waiting);
     list_init(&subscription->peers);
     list_push_back(&session->subscriptions, &subscription->link);
-    ack_timeout_watch(session->broker);
     return subscription;
 }
 

@@ -67,6 +67,16 @@ def a_queue_without_its_majority_delays_no_other_transaction():
 
 
 @check
+def the_consumer_timeout_of_a_plain_queue_holds_on_other_nodes():
+    b.declare("impatient", {"x-consumer-timeout": 200})
+    fill(b, "impatient", [b"x"])
+    channel = c.connect().channel()
+    channel.consume("impatient")
+    channel.deliveries(1)
+    assert "200 ms" in channel.wait("channel.close").reply_text
+
+
+@check
 def length_limits():
     shows(b, "ha.short", messages=3)
     fill(b, "ha.short", [b"5"])

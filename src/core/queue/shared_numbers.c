@@ -27,7 +27,7 @@ static struct shared_number *make_page(struct shared_numbers *numbers, uint32_t 
     return other;
 }
 
-static void note_least(struct shared_numbers *numbers, uint64_t number)
+void shared_numbers_note_least(struct shared_numbers *numbers, uint64_t number)
 {
     uint64_t least = atomic_load(&numbers->least);
 
@@ -50,7 +50,7 @@ void shared_numbers_set(struct shared_numbers *numbers, struct queue_ref queue, 
     atomic_store(&entry->number, number);
     atomic_store(&entry->queue, queue.incarnation);
     if (number != SHARED_NUMBER_NONE)
-        note_least(numbers, MAX(number, UINT64_C(1)));
+        shared_numbers_note_least(numbers, MAX(number, UINT64_C(1)));
 }
 
 uint64_t shared_numbers_get(struct shared_numbers *numbers, struct queue_ref queue)

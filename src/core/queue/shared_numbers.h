@@ -25,6 +25,8 @@ void shared_numbers_fini(struct shared_numbers *numbers);
 
 /* From now on the queue has this one; SHARED_NUMBER_NONE: none. */
 void shared_numbers_set(struct shared_numbers *numbers, struct queue_ref queue, uint64_t number);
+/* Lower `least` for a queue that has no slot here. Thread: any. */
+void shared_numbers_note_least(struct shared_numbers *numbers, uint64_t number);
 uint64_t shared_numbers_get(struct shared_numbers *numbers, struct queue_ref queue);
 
 #endif
