@@ -485,6 +485,9 @@ static const struct operation operations[] = {
         .help = "add a node to quorum queues: {\"strategy\": \"all\"}", .is_parallel = true),
     ROW("DELETE", "/api/queues/quorum/replicas/on/*/shrink", shrink_queues, FOR_ADMINISTRATORS,
         .help = "take a node out of all quorum queues", .is_parallel = true),
+    ROW("POST", "/api/cluster/grow-queues", grow_queues_to_count, FOR_TOOLS, .is_parallel = true),
+    ROW("POST", "/api/cluster/checkpoint", force_checkpoints, FOR_TOOLS, .is_parallel = true),
+    ROW("POST", "/api/node/checkpoint", start_checkpoint, FOR_TOOLS, .is_parallel = true),
     ROW("POST", "/api/node/replica-orders", take_replica_orders, FOR_TOOLS, .is_parallel = true),
 
     /* A node comes first: "node" may be a vhost, too. */

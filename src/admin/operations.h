@@ -198,8 +198,8 @@ operation_handler check_quorum_critical, check_mirror_sync_critical, check_initi
 
 /* members.c, rebalance.c, ../orders.c */
 operation_handler get_queue_members, get_quorum_status, add_queue_member, delete_queue_member,
-    put_queue_leader, post_queue_action, grow_queues, shrink_queues, rebalance_queues,
-    take_replica_orders;
+    put_queue_leader, post_queue_action, grow_queues, grow_queues_to_count, start_checkpoint,
+    force_checkpoints, shrink_queues, rebalance_queues, take_replica_orders;
 
 /* reference.c */
 operation_handler get_reference;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Operators change the members and leaders of quorum queues, and see when a majority is in danger.
 # timeout: 120
+import glob
 import shutil
 
 from harness import *
@@ -31,6 +32,16 @@ def a_queue_from_before_the_cluster_gets_members():
 
 
 @check
+def all_nodes_write_a_checkpoint_on_demand():
+    def checkpoints(node):
+        return set(glob.glob(f"{node.data}/checkpoint-*"))
+
+    before = {node: checkpoints(node) for node in (a, b)}
+    eq(queues(b, "force_checkpoint"), [{"vhost": "/", "name": "old", "result": "ok"}])
+    until(lambda: all(checkpoints(node) - old for node, old in before.items()), "new checkpoints")
+
+
+@check
 def wrong_orders_are_refused():
     a.declare("classic")
     for words, text in (
@@ -39,6 +50,8 @@ def wrong_orders_are_refused():
         (["add_member", "old", "no@body"], "not in the cluster"),
         (["transfer_leadership", "old", c.name], "not_a_member"),
         (["grow", c.name, "all", "--queue-pattern", "("], "no regular expression"),
+        (["force_checkpoint", "--queue-pattern", "("], "no regular expression"),
+        (["grow_to_count", "x", "all"], "greater than 0"),
     ):
         assert text in tool(b, "queues", *words, code=69), words
     a.ctl("add_user", "watcher", "secret")
@@ -52,6 +65,9 @@ def grow_and_shrink_move_queues_off_their_leader():
     eq(queues(b, "grow", c.name, "even"), [{"vhost": "/", "name": "old", "size": 3, "result": "ok"}])
     eq([(row["name"], row["result"]) for row in queues(b, "shrink", a.name)], [("old", "ok"), ("single", "error: last_node")])
     shows(a, "old", members="bc", messages=150)
+    for count, added in (2, 1), (2, 0), (9, 1):
+        eq([row["result"] for row in queues(c, "grow_to_count", str(count), "all", "--queue-pattern", "single")], ["ok"] * added)
+    shows(a, "single", members="abc")
     api = Api(b.http_port())
     api.delete("/queues/%2F/single")
     api.post("/queues/quorum/%2F/old/replicas/add", {"node": a.name}, 204)

@@ -2,6 +2,7 @@
 /* Members of replicated queues: how far they are, adding and deleting them, synchronising, choosing the leader. */
 #include "admin/operations.h"
 #include "admin/orders.h"
+#include "broker/peers.h"
 
 static struct str body_text(const struct request *request, const char *name)
 {
@@ -186,7 +187,9 @@ void post_queue_action(struct request *request)
 struct resizing {
     struct orders orders;
     enum order_kind kind;
-    uint32_t node;
+    const struct node *here;
+    uint32_t node; /* of grow and shrink */
+    uint64_t size; /* of grow_to_count */
     bool only_even;
 };
 
@@ -201,6 +204,30 @@ static void choose(const struct visited_queue *queue, void *context)
     if (queue->copies.kind == COPIES_QUORUM && is_member == (all->kind == ORDER_DELETE_MEMBER) &&
         (!all->only_even || group->count % 2 == 0))
         orders_add(&all->orders, &order, &queue->copies);
+}
+
+/* Each queue begins at another node, so that copies spread. */
+static void choose_up_to_size(const struct visited_queue *queue, void *context)
+{
+    struct resizing *all = context;
+    const struct replica_group *group = &queue->copies.group;
+    struct replica_order order = {ORDER_ADD_MEMBER, queue->vhost->name, queue->record->name, 0};
+    uint32_t nodes[PEERS_MAX + 1];
+    uint32_t count = 0;
+    struct peer_facts facts;
+    struct hamt_iter iter;
+
+    if (queue->record->ref.type != QUEUE_QUORUM || (all->only_even && group->count % 2 != 0))
+        return;
+    peers_iter_init(&iter, all->here);
+    while (peer_next(&iter, &facts) && count < ARRAY_LEN(nodes))
+        if (!facts.is_witness && home_is_online(all->here, facts.home) &&
+            !group_find(group, facts.home))
+            nodes[count++] = facts.home;
+    for (uint32_t i = 0; i < count && group->count + i < all->size; i++) {
+        order.node = nodes[(queue->record->ref.incarnation + i) % count];
+        orders_add(&all->orders, &order, &queue->copies);
+    }
 }
 
 static json_t *describe_outcomes(const struct orders *orders, bool only_errors)
@@ -220,16 +247,18 @@ static json_t *describe_outcomes(const struct orders *orders, bool only_errors)
     return rows;
 }
 
-/* The tools get a row for each queue. */
-static void resize(struct request *request, enum order_kind kind, bool only_even)
+static bool visit_matching(struct request *request, copies_visitor *visit, void *context)
 {
-    struct resizing all = {.kind = kind, .only_even = only_even};
+    return copies_visit(request, body_text(request, "vhost_pattern"),
+                        body_text(request, "queue_pattern"), visit, context);
+}
+
+/* The tools get a row for each queue. */
+static void resize(struct request *request, struct resizing all, copies_visitor *choose_orders)
+{
     size_t failed;
 
-    if (!find_node(request, request->names[0], kind, &all.node) ||
-        !read_membership(request, &all.orders) ||
-        !copies_visit(request, body_text(request, "vhost_pattern"),
-                      body_text(request, "queue_pattern"), choose, &all))
+    if (!read_membership(request, &all.orders) || !visit_matching(request, choose_orders, &all))
         return;
     failed = orders_run(&all.orders, request);
     if (request->caller.is_local)
@@ -243,17 +272,72 @@ static void resize(struct request *request, enum order_kind kind, bool only_even
     orders_fini(&all.orders);
 }
 
-void grow_queues(struct request *request)
+/* False: the request is refused. */
+static bool read_strategy(struct request *request, struct resizing *all)
 {
     struct str strategy = body_text(request, "strategy");
 
-    if (str_equals(strategy, STR("all")) || str_equals(strategy, STR("even")))
-        resize(request, ORDER_ADD_MEMBER, str_equals(strategy, STR("even")));
-    else
-        request_refuse(request, REQUEST_BAD, "'strategy' is all or even");
+    all->only_even = str_equals(strategy, STR("even"));
+    if (all->only_even || str_equals(strategy, STR("all")))
+        return true;
+    request_refuse(request, REQUEST_BAD, "'strategy' is all or even");
+    return false;
+}
+
+void grow_queues(struct request *request)
+{
+    struct resizing all = {.kind = ORDER_ADD_MEMBER};
+
+    if (read_strategy(request, &all) && find_node(request, request->names[0], all.kind, &all.node))
+        resize(request, all, choose);
+}
+
+void grow_queues_to_count(struct request *request)
+{
+    struct resizing all = {.here = request->node, .size = json_count(request->body, "count")};
+
+    if (all.size == 0)
+        request_refuse(request, REQUEST_BAD, "the node count must be a number greater than 0");
+    else if (read_strategy(request, &all))
+        resize(request, all, choose_up_to_size);
 }
 
 void shrink_queues(struct request *request)
 {
-    resize(request, ORDER_DELETE_MEMBER, false);
+    struct resizing all = {.kind = ORDER_DELETE_MEMBER};
+
+    if (find_node(request, request->names[0], all.kind, &all.node))
+        resize(request, all, choose);
+}
+
+/* ---- force_checkpoint ---- */
+
+void start_checkpoint(struct request *request)
+{
+    atomic_store(&request->node->wants_checkpoint, true);
+    shard_poke(request->node->shards->shards[CATALOG_SHARD]);
+    request_end(request, 0);
+}
+
+static void add_state(const struct visited_queue *queue, void *context)
+{
+    struct request *request = context;
+    bool serves = copies_serve(&queue->copies);
+
+    if (queue->record->ref.type == QUEUE_QUORUM &&
+        !(serves && json_is_true(json_object_get(request->body, "errors_only"))))
+        json_array_append_new(
+            request->answer, json_pack("{s:o, s:o, s:s}", "vhost", json_of_text(queue->vhost->name),
+                                       "name", json_of_text(queue->record->name), "result",
+                                       serves ? "ok" : "error: the queue is down"));
+}
+
+/* A node's checkpoint covers all its queues, so the patterns only choose the rows. */
+void force_checkpoints(struct request *request)
+{
+    json_decref(request->program->send_on(request->program->program, NULL, "POST",
+                                          "/api/node/checkpoint", request->body));
+    start_checkpoint(request);
+    request_answer(request, json_array());
+    (void)visit_matching(request, add_state, request);
 }

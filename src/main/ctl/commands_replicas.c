@@ -2,6 +2,8 @@
 /* Commands about mirrored and quorum queues. */
 #include "main/ctl/replicas.h"
 
+#include <stdlib.h>
+
 static json_t *options_body(const struct invocation *invocation)
 {
     return json_pack("{s:s*, s:s*, s:s*, s:b}", "vhost_pattern",
@@ -29,6 +31,16 @@ static json_t *member_body(const struct invocation *invocation)
 static json_t *grow_body(const struct invocation *invocation)
 {
     return body_with(invocation, "strategy", 1);
+}
+
+static json_t *count_body(const struct invocation *invocation)
+{
+    json_t *body = grow_body(invocation);
+    char *end;
+    long count = strtol(invocation->arguments[0], &end, 10);
+
+    json_object_set_new(body, "count", json_integer(*end == '\0' && count > 0 ? count : 0));
+    return body;
 }
 
 static json_t *rebalance_body(const struct invocation *invocation)
@@ -99,6 +111,29 @@ static const struct command commands[] = {
      .body = grow_body,
      .run = resize_queues,
      .help = "add_member for all quorum queues, or those with an even number of members"},
+    {.name = "grow_to_count",
+     .usage = "<node_count> all|even [--vhost-pattern <pattern>] [--queue-pattern <pattern>] "
+              "[--membership promotable|voter] [--errors-only]",
+     .tools = TOOL_QUEUES,
+     .options = "vhost-pattern= queue-pattern= membership= errors-only",
+     .least = 2,
+     .most = 2,
+     .banner = "Growing $2 quorum queues on $1 nodes...",
+     .method = "POST",
+     .path = "/api/cluster/grow-queues",
+     .body = count_body,
+     .run = resize_queues,
+     .help = "add members on running nodes until each quorum queue has that many"},
+    {.name = "force_checkpoint",
+     .usage = "[--vhost-pattern <pattern>] [--queue-pattern <pattern>] [--errors-only]",
+     .tools = TOOL_QUEUES,
+     .options = "vhost-pattern= queue-pattern= errors-only",
+     .banner = "Forcing checkpoint for all matching quorum queues...",
+     .method = "POST",
+     .path = "/api/cluster/checkpoint",
+     .body = options_body,
+     .run = force_checkpoint,
+     .help = "all nodes begin a checkpoint now, after which unused segments are deleted"},
     {.name = "shrink",
      .usage = "<node> [--errors-only]",
      .tools = TOOL_QUEUES,

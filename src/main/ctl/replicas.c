@@ -85,22 +85,34 @@ int rebalance(struct invocation *invocation, const struct command *command)
     return EXIT_UNAVAILABLE;
 }
 
-int resize_queues(struct invocation *invocation, const struct command *command)
+static int show_results(struct invocation *invocation, const struct command *command,
+                        const char *names)
 {
-    const char *strategy = invocation->count > 1 ? invocation->arguments[1] : "all";
     struct columns columns = {0};
     json_t *rows;
     int code;
 
-    if (strcmp(strategy, "all") != 0 && strcmp(strategy, "even") != 0)
-        return refuse_usage(invocation, command, "the strategy is all or even.");
     wait_without_limit(invocation);
     code = ask_node(invocation, command, &rows);
-    columns_read("vhost name size result", &columns);
+    columns_read(names, &columns);
     if (code == EXIT_SUCCESS)
         rows_print(rows, &columns, invocation->format, !invocation->is_silent);
     json_decref(rows);
     return code;
+}
+
+int resize_queues(struct invocation *invocation, const struct command *command)
+{
+    const char *strategy = invocation->count > 1 ? invocation->arguments[1] : "all";
+
+    if (strcmp(strategy, "all") != 0 && strcmp(strategy, "even") != 0)
+        return refuse_usage(invocation, command, "the strategy is all or even.");
+    return show_results(invocation, command, "vhost name size result");
+}
+
+int force_checkpoint(struct invocation *invocation, const struct command *command)
+{
+    return show_results(invocation, command, "vhost name result");
 }
 
 /* ---- synchronising ---- */
