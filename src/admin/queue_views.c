@@ -90,6 +90,13 @@ static void add_counts(json_t *page, void *context)
     queue_views_add(&((struct chosen *)context)->views, page);
 }
 
+static bool is_unavailable(const json_t *row)
+{
+    struct str state = json_text(json_object_get(row, "state"));
+
+    return str_equals(state, STR("down")) || str_equals(state, STR("minority"));
+}
+
 void queue_views_choose_marked(struct request *request)
 {
     struct chosen chosen;
@@ -99,7 +106,8 @@ void queue_views_choose_marked(struct request *request)
     chosen.rows = json_array();
     for (size_t i = 0; i < json_array_size(request->answer); i++) {
         json_t *row = json_array_get(request->answer, i);
-        if (take(&chosen.views, json_count(row, MARK)))
+        if (take(&chosen.views,
+                 json_count(row, MARK) | (is_unavailable(row) ? 1U << VIEW_ATTENTION : 0)))
             json_array_append(chosen.rows, row);
         json_object_del(row, MARK);
     }

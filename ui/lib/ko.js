@@ -586,6 +586,7 @@ export default {
   "Make leader": "리더로 지정",
   "Stop synchronising": "동기화 중지",
   "Synchronise": "동기화",
+  "{queue} is unavailable": "{queue} 큐를 사용할 수 없습니다",
   "The queue waits for the nodes that are down.": "큐가 중단된 노드를 기다리고 있습니다.",
   "Which nodes have a copy of a classic queue.": "클래식 큐의 복제본을 둘 노드를 정합니다.",
   "exactly: how many copies. nodes: a JSON list of their names.": "exactly: 복제본 수. nodes: 노드 이름의 JSON 목록.",

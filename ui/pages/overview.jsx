@@ -51,14 +51,17 @@ function nodeTroubles(overview, nodes) {
     : { kind: "need", title: t("Node {name} does not answer", node), why: t("Queues that only this node has cannot be used until it is back.") }));
 }
 
+const isUnavailable = (queue) => queue.state === "down" || queue.state === "minority";
+
 const queueTrouble = (queue) => {
+  const open = { href: link("queues", queue.vhost, queue.name), action: t("Open queue") };
+  if (isUnavailable(queue)) return { kind: "need", title: t("{queue} is unavailable", { queue: queue.name }), why: t("The queue waits for the nodes that are down."), ...open };
   const why = whyItGrows(queue);
   return {
     kind: "watch",
     title: why ? t("{queue} grows by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }) : t("{queue} has no consumer", { queue: queue.name }),
     why: why ? why.join(" ") : t("{n} {n:message waits|messages wait}.", { n: queue.messages }),
-    href: link("queues", queue.vhost, queue.name),
-    action: t("Open queue"),
+    ...open,
   };
 };
 
@@ -200,7 +203,7 @@ export const Overview = live(sources, ({ query, overview, longest, troubled, nod
   return (
     <div>
       <h1 class="sr">{t("Overview")}</h1>
-      <Attention rows={[...(node ? nodeTroubles(overview, nodes) : alarmsOnly(overview)), ...troubled.items.map(queueTrouble)]} />
+      <Attention rows={[...(node ? nodeTroubles(overview, nodes) : alarmsOnly(overview)), ...[...troubled.items].sort((a, b) => isUnavailable(b) - isUnavailable(a)).map(queueTrouble)]} />
       <Charts overview={overview} span={span} />
       <section aria-label={t("Totals")}>
         <Facts rows={[
