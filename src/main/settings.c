@@ -418,7 +418,6 @@ static const char *expected(const struct setting_key *key, char *text, size_t ca
     }
 }
 
-/* Not above 1 for memory, but a disk may have several times as much free. */
 static bool take_size(const char *text, const struct setting_key *key, uint64_t total_bytes,
                       uint64_t *value)
 {
@@ -427,6 +426,7 @@ static bool take_size(const char *text, const struct setting_key *key, uint64_t 
            *value >= key->least && *value <= key->most;
 }
 
+/* Not above 1 for memory, but a disk may have several times as much free. */
 static bool take_part(const char *text, uint64_t total_bytes, uint64_t *value)
 {
     char *end;

@@ -108,6 +108,18 @@ def mirroring_is_taken_out_of_policies():
 
 
 @check
+def synchronising_keeps_to_the_maximum_throughput():
+    a.configure("mirroring_sync_max_throughput = 100kB")
+    a.start()
+    a.declare("slow")
+    fill(a, "slow", [bytes(50_000)] * 4)
+    began = time.monotonic()
+    mirror(a, "slow", sync_mode="automatic", sync_batch_size=1)
+    shows(a, "slow", synchronised_slave_nodes="bc")
+    assert time.monotonic() - began > 1.4  # three pauses; a busy machine only takes longer
+
+
+@check
 def all_nodes_stop_cleanly():
     for node in (a, b, c):
         if node.alive():
