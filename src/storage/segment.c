@@ -11,9 +11,15 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Bytes per write of zeros. */
 #define ZERO_BYTES (1024U * 1024U)
+/* The same while the writer goes first, and the pause after each. */
+#define SLOW_ZERO_BYTES (128U * 1024U)
+#define SLOW_ZERO_PAUSE_US 7000U
+/* A writer that has not moved during so many pauses is idle, or waits for this thread. */
+#define SLOW_ZERO_PAUSES 8U
 /* Entries of the table of parts that are looked at under the mutex at a time: some 100 us. */
 #define SWEEP_SLOTS 2048U
 /* The bound of the disk's use (FORMAT.md, section 7) has a reserve of so many segments. Near the
@@ -104,16 +110,46 @@ void segment_free(struct segment *segment)
 
 /* ---- preparing ---- */
 
+struct zero_pace {
+    uint64_t writer_offset; /* at the last look */
+    uint32_t pauses_left;
+};
+
+/* Each sync of the log also waits for the zeros that were written before it: tens of milliseconds at full speed. So they
+ * go slowly while the writer works and needs no new segment soon: they begin when a quarter of its segment is full, and must
+ * be done at seven eighths. */
+static bool should_zero_slowly(struct log *log, uint64_t zeroed, struct zero_pace *pace)
+{
+    uint64_t before = pace->writer_offset;
+
+    pthread_mutex_lock(&log->mutex);
+    pace->writer_offset = log->position.offset;
+    pthread_mutex_unlock(&log->mutex);
+    if (pace->writer_offset > before)
+        pace->pauses_left = SLOW_ZERO_PAUSES;
+    else if (pace->pauses_left > 0)
+        pace->pauses_left--;
+    return pace->pauses_left > 0 &&
+           pace->writer_offset < log->settings.segment_bytes / 4 + zeroed / 8 * 5;
+}
+
 /* Filled with zeros, so that later writes change no metadata of the file system, and a sync is one
  * write of the disk: 85 us instead of 160 to 200. */
-static int write_zeros(struct disk_file *file, uint64_t bytes)
+static int write_zeros(struct log *log, struct disk_file *file)
 {
     uint8_t *zeros = mem_alloc_aligned(DISK_ALIGN, ZERO_BYTES);
+    uint64_t bytes = log->settings.segment_bytes;
+    struct zero_pace pace = {.writer_offset = UINT64_MAX};
     int rc = 0;
 
     memset(zeros, 0, ZERO_BYTES);
-    for (uint64_t at = 0; at < bytes && rc == 0; at += ZERO_BYTES)
-        rc = disk_write(file, zeros, (size_t)MIN(bytes - at, (uint64_t)ZERO_BYTES), at);
+    for (uint64_t at = 0, piece; at < bytes && rc == 0; at += piece) {
+        bool is_slow = should_zero_slowly(log, at, &pace);
+        piece = MIN(bytes - at, (uint64_t)(is_slow ? SLOW_ZERO_BYTES : ZERO_BYTES));
+        rc = disk_write(file, zeros, (size_t)piece, at);
+        if (is_slow)
+            usleep(SLOW_ZERO_PAUSE_US);
+    }
     mem_free(zeros);
     return rc;
 }
@@ -127,7 +163,7 @@ static int make_file(struct log *log, const char *name)
         return rc;
     rc = disk_reserve(file, log->settings.segment_bytes);
     if (rc == 0)
-        rc = write_zeros(file, log->settings.segment_bytes);
+        rc = write_zeros(log, file);
     if (rc == 0)
         rc = disk_sync(file);
     disk_close(file);
