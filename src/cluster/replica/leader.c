@@ -8,6 +8,9 @@
 
 /* So long a new queue waits for copies that it can do without. */
 #define NEW_COPIES_MS 2000U
+/* Fewer changes than these wait for the round before them, but not for longer than that. */
+#define GATHER_CHANGES 32U
+#define GATHER_MS 3U
 
 /* ---- may it act? ---- */
 
@@ -163,7 +166,23 @@ static void seal(struct leader *leader)
         round_at(leader, before)->lsn = lsn;
     replica->round++;
     leader->is_changed = false;
+    leader->changes = 0;
     leader->transaction = 0;
+}
+
+/* A round costs each copy a sync and several wake-ups, however small it is. A steady trickle would take all of the CPU. */
+static bool gathers_changes(struct leader *leader)
+{
+    uint64_t age_ms;
+
+    if (leader->rounds.count == 0 || leader->changes >= GATHER_CHANGES)
+        return false;
+    age_ms =
+        host_now(leader->replica->host) - round_at(leader, leader->rounds.count - 1)->sealed_ms;
+    if (age_ms >= GATHER_MS)
+        return false;
+    replica_look_in(leader->replica, GATHER_MS - age_ms);
+    return true;
 }
 
 static uint64_t acked_by_all(const struct leader *leader)
@@ -306,15 +325,21 @@ static void watch_auto_delete(struct leader *leader)
 
 void leader_look(struct leader *leader)
 {
+    bool gathers = gathers_changes(leader);
+
     if (UNLIKELY(leader->replica->queue->settings.auto_delete))
         watch_auto_delete(leader);
-    send_dropped(leader);
-    seal(leader);
+    if (!gathers) {
+        send_dropped(leader);
+        seal(leader);
+    }
     for (uint32_t i = 0; i < leader->feed_count; i++)
         feed_look(leader->feeds[i]);
     if (leader->is_new && has_its_first_copies(leader))
         leader->is_new = false;
     commit(leader);
+    if (gathers && leader->rounds.count == 0)
+        replica_mark_dirty(leader->replica);
     if (UNLIKELY(leader->replica->is_newcomer))
         handover_to_fuller_copy(leader);
     if (leader->handover != HANDOVER_NONE)

@@ -55,7 +55,7 @@ struct feed {
     uint64_t acked_round;
     uint64_t sent_bytes;
     uint64_t acked_bytes;
-    uint64_t next_batch_ms; /* while it catches up: not before */
+    uint64_t next_batch_ms;    /* while it catches up: not before */
     uint64_t greeted_ms;       /* when the last HELLO was sent */
     uint64_t progress_ms;      /* when it last acknowledged, or owed nothing */
     struct list waiting;       /* on peer->waiting */
@@ -94,6 +94,7 @@ struct leader {
     uint64_t committed_ms;
     struct ring rounds; /* of struct open_round */
     bool is_changed;    /* something waits for the next round */
+    uint32_t changes;   /* of clients, in that round */
     bool is_new;        /* replica_found */
     bool has_served;
     bool was_refused; /* the queue has asked whether it serves, and it did not */

@@ -9,6 +9,7 @@ static lsn_t join_round(struct leader *leader)
     uint64_t transaction = replica->host->queues->stage->transaction;
 
     leader->is_changed = true;
+    leader->changes++;
     replica_mark_dirty(replica);
     if (UNLIKELY(transaction != 0) && transaction != leader->transaction) {
         leader->transaction = transaction;
@@ -28,6 +29,19 @@ static COLD struct enqueue_result refuse_message(struct replica *replica,
     return (struct enqueue_result){.is_refused = true};
 }
 
+/* The log is synced when the round is sealed. Other shards may wait for a shared body or a transaction, so these go at once. */
+static struct enqueue_result enqueue_without_sync(struct queue *queue,
+                                                  const struct message *message)
+{
+    struct stage *stage = queue->host->stage;
+    bool is_urgent =
+        stage->is_urgent || stage->transaction != 0 || (message->flags & MESSAGE_SHARED);
+    struct enqueue_result result = queue_ops_of(queue->ref.type)->enqueue(queue, message);
+
+    stage->is_urgent &= is_urgent;
+    return result;
+}
+
 static HOT struct enqueue_result replicated_enqueue(struct queue *queue,
                                                     const struct message *message)
 {
@@ -37,7 +51,8 @@ static HOT struct enqueue_result replicated_enqueue(struct queue *queue,
 
     if (UNLIKELY(!leader || leader->is_stuck || leader->handover == HANDOVER_CLOSED))
         return refuse_message(replica, message);
-    result = queue_ops_of(queue->ref.type)->enqueue(queue, message);
+    leader->changes += message->body_bytes / 4096; /* a large one is worth a round by itself */
+    result = enqueue_without_sync(queue, message);
     result.lsn = join_round(leader); /* a refused one may stay as a dead letter */
     leader->published_ms = host_now(replica->host);
     return result.is_refused ? (struct enqueue_result){.is_refused = true} : result;
