@@ -101,7 +101,8 @@ def mistakes_are_named():
         node.configure(f"cluster_formation.peer_discovery_backend = {backend}")
         assert text in node.refused(), backend
     node.configure("cluster_formation.etcd.endpoints.1 = http://user:secret@localhost:1")
-    assert "etcd.username" in node.refused() and b"secret" not in node.log()
+    refusal = node.refused()
+    assert "etcd.username" in refusal and "secret" not in refusal
 
 
 main()

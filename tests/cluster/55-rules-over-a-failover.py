@@ -121,6 +121,7 @@ def a_vhost_is_deleted_while_a_member_is_down():
     a.start()
     eq(a.ctl("-s", "list_queues", "-p", "gone"), "")
     eq(listed(a).keys(), listed(b).keys())
+    b.ctl("delete_queue", "stuck")
     tool(b, "upgrade", "await_online_quorum_plus_one")
 
 
