@@ -258,7 +258,6 @@ void places_set_limit(struct session *session, uint32_t limit)
     if (limit == places->limit)
         return;
     places->limit = limit;
-    /* Other shards hear of it before any client hears of our answer. */
     if (is_full(places)) {
         session->gate |= GATE_SESSION_LIMIT;
         LIST_FOR_EACH (link, &session->subscriptions)

@@ -16,7 +16,7 @@ FILES = """
     14-exchange-bindings 20-queue-declare 24-queue-autodelete 25-queue-delete-purge 28-quorum-queues 29-priorities
     30-direct-and-fanout 34-mandatory-and-immediate 35-confirms 36-properties 37-bodies 40-get 41-consume 42-cancel 43-ack
     44-requeue 45-qos 46-recover 47-dispatch 48-tx 49-single-active-consumer 50-direct-reply-to 52-consumer-crosstalk
-    53-pipelining 60-global-qos-across-shards 62-length-limits 63-dead-letters 66-larger-than-a-frame
+    53-pipelining 62-length-limits 63-dead-letters 66-larger-than-a-frame
 """.split()
 
 

@@ -11,6 +11,29 @@
 #include "broker/trace.h"
 #include "proto/amqp091/deliver.h"
 
+static void on_limit_known(struct operation *operation, struct broker_shard *here)
+{
+    struct amqp_channel *channel = operation->context;
+
+    (void)here;
+    if (channel->state == CHANNEL_OPEN)
+        channel_send(channel, AMQP_BASIC_QOS_OK, NULL);
+    channel_operation_done(channel);
+}
+
+/* Queues elsewhere give their places back first: a publish from a third shard or node could overtake the recall. */
+static void answer_qos(struct amqp_channel *channel)
+{
+    struct barrier barrier = {.session = &channel->session};
+
+    if (channel->session.places.recalls == 0) {
+        channel_send(channel, AMQP_BASIC_QOS_OK, NULL);
+        return;
+    }
+    channel_begin_operation(channel, &barrier.operation, on_limit_known);
+    barrier_start(channel->session.broker, &barrier);
+}
+
 void channel_basic_qos(struct amqp_channel *channel, union amqp_args *args, uint32_t id)
 {
     const struct amqp_basic_qos *qos = &args->basic_qos;
@@ -25,7 +48,7 @@ void channel_basic_qos(struct amqp_channel *channel, union amqp_args *args, uint
     if (!qos->global)
         channel->session.prefetch = qos->prefetch_count;
     places_set_limit(&channel->session, qos->global ? qos->prefetch_count : 0);
-    channel_send(channel, AMQP_BASIC_QOS_OK, NULL);
+    answer_qos(channel);
 }
 
 /* ---- consume ---- */
