@@ -6,6 +6,7 @@
 #include "admin/operations.h"
 #include "admin/reach.h"
 #include "admin/row.h"
+#include "broker/pid.h"
 #include "broker/queue_controls.h"
 
 json_t *declared_queue_describe(const struct request *request, struct policy_cache *policies,
@@ -83,6 +84,20 @@ static void drop_repeated(json_t *rows, json_t *listed)
     }
 }
 
+/* Its pid tells operators which node the queue waits for. */
+static json_t *describe_missing(struct completion *all, const struct visited_queue *queue)
+{
+    const struct request *request = all->request;
+    struct str home = home_name(request->node, queue->copies.group.leader);
+    json_t *row = declared_queue_describe(request, &all->policies, queue->vhost->name,
+                                          catalog_view(queue->vhost), queue->record);
+    char pid[PID_TEXT_MAX];
+
+    if (home.data && request->caller.is_local)
+        row_add_text(request, row, "pid", copy_pid(home, queue->record->ref.incarnation, pid));
+    return row;
+}
+
 static void add_if_missing(const struct visited_queue *queue, void *context)
 {
     struct completion *all = context;
@@ -95,9 +110,7 @@ static void add_if_missing(const struct visited_queue *queue, void *context)
     if (is_wanted &&
         (!request->names[0].data || str_equals(request->names[0], queue->vhost->name)) &&
         remember(all->listed, queue->record->ref.incarnation))
-        json_array_append_new(request->answer,
-                              declared_queue_describe(request, &all->policies, queue->vhost->name,
-                                                      catalog_view(queue->vhost), queue->record));
+        json_array_append_new(request->answer, describe_missing(all, queue));
 }
 
 void complete_queues(struct request *request)

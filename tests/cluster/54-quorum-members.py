@@ -107,6 +107,7 @@ def checks_tell_when_the_majority_is_in_danger():
     shows(b, "old", members="abc", online="bc", state="running")
     shows(b, "load.q0", members="ac", online="c", state="minority")
     eq(listed(b, "state")["load.q0"]["state"], "minority")
+    eq(letters([listed(b, "pid")["classic"]["pid"]]), "a")
     assert {"classic", "load.q0"} <= {row["name"] for row in Api(b.http_port()).get("/queues?page=1&view=attention")["items"]}
     assert "queue 'old' in vhost '/' would lose quorum" in tool(b, "queues", "check_if_node_is_quorum_critical", code=69)
     Api(b.http_port()).get("/health/checks/node-is-quorum-critical", 503)
