@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Limits, expiry, auto-delete and dead letters hold on the next leader, too.
 # timeout: 120
+import signal
+
 from harness import *
 from replicated import *
 
@@ -51,6 +53,11 @@ a.ctl("set_policy", "expiring", "^expiring", '{"expires":5000}')
 a.ctl("add_vhost", "gone")
 a.ctl("set_permissions", "-p", "gone", "guest", ".*", ".*", ".*")
 Api(a.http_port()).put("/queues/gone/q", {"durable": True, "arguments": QUORUM})
+a.declare("target", QUORUM)
+b.declare("source", {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"})
+fill(b, "source", [b"on its way"])
+os.kill(a.pid, signal.SIGSTOP)
+reject(b, "source", False)
 a.kill()
 
 
@@ -103,6 +110,11 @@ def dead_letters_that_had_no_route_are_not_lost():
     b.declare("later", QUORUM)
     shows(b, "later", messages=2)
     eq(sorted(letter.props["headers"]["x-first-death-reason"] for letter in empty(b, "later")), ["expired", "rejected"])
+
+
+@check
+def a_dead_letter_on_its_way_to_the_old_leader_is_sent_again():
+    shows(b, "target", messages=1)
 
 
 @check
