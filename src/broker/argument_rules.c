@@ -111,6 +111,8 @@ const struct argument_rule queue_rules[] = {
     {ARGUMENT("x-history", TYPE_BOTH),
      POLICY("history", TYPE_BOTH, "history: a time such as \"2h\" or a size such as \"500MB\""),
      .value = VALUE_RETENTION, .policy_wins = true, FIELD(history)},
+    {ARGUMENT("x-message-group", TYPE_BOTH), POLICY("message-group", TYPE_BOTH, "header name"),
+     TEXT, FIELD(group_header)},
 
     /* Only in policies. */
     {POLICY("stream-skip-damaged", TYPE_STREAM, "stream-skip-damaged value"), OPERATOR,

@@ -4,6 +4,7 @@
 
 #include "core/content.h"
 #include "core/queue/past.h"
+#include "core/table.h"
 
 #define CHECK_FATE(copy, fate, condition, text)                                                    \
     CHECK((copy)->node->sim, condition, text ": q%u n%u m%u", (copy)->of->id, (copy)->node->id,    \
@@ -28,7 +29,7 @@ struct fate *fate_of(const struct sim_copy *copy, const struct message *message)
 
     CHECK(copy->node->sim, content_props_parse(message_properties(message), &props) == 0,
           "damaged properties");
-    if (!(props.flags & CONTENT_HAS_HEADERS))
+    if (table_count(props.headers) == 1)
         body_check(copy->node->sim, message, (uint32_t)props.timestamp);
     return &copy->of->fates[props.timestamp & ~NUMBER_BITS];
 }

@@ -54,6 +54,8 @@ static void choose_queue(struct sim *sim)
     queue->policy.sync_batch = 16U << roll(sim, 8);
     choose_rules(sim, &queue->settings.effective);
     queue->settings.effective.history.ms = one_in(sim, 3) ? 5000 : 0;
+    if (one_in(sim, 4))
+        queue->settings.effective.group_header = STR("k");
     if (queue->mode == MODE_QUORUM && one_in(sim, 2))
         choose_stream(sim, queue);
     if (queue->mode != MODE_QUORUM) {

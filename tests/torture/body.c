@@ -13,7 +13,7 @@
 
 #define NAMES "\1x\3key"
 #define NAMES_LEN 6U
-#define PROPERTIES_LEN 11U
+#define PROPERTIES_LEN 19U
 #define HEADER_LEN (20U + PROPERTIES_LEN)
 #define FRAME_AT (NAMES_LEN + MESSAGE_NAMES_TAIL + HEADER_LEN)
 #define CHUNKS_MAX 4U
@@ -92,6 +92,11 @@ static uint8_t octet(uint32_t number, uint64_t i)
     return (uint8_t)((number * 2654435761U + (uint32_t)i * 40503U) >> 11);
 }
 
+uint8_t body_key(uint32_t number)
+{
+    return (uint8_t)(mix(number, 6) % SIM_HEADER_VALUES);
+}
+
 uint8_t body_priority(uint32_t number)
 {
     return (uint8_t)(mix(number, 5) % (SIM_LANES + 2));
@@ -110,7 +115,9 @@ static uint32_t write_image(uint8_t *at, uint32_t number)
     writer_u32(&w, 12 + PROPERTIES_LEN);
     writer_bytes(&w, "\0\74\0\0", 4);
     writer_u64(&w, whole);
-    writer_u16(&w, CONTENT_HAS_PRIORITY | CONTENT_HAS_TIMESTAMP);
+    writer_u16(&w, CONTENT_HAS_HEADERS | CONTENT_HAS_PRIORITY | CONTENT_HAS_TIMESTAMP);
+    writer_bytes(&w, "\0\0\0\4\1kb", 7);
+    writer_u8(&w, body_key(number));
     writer_u8(&w, body_priority(number));
     writer_u64(&w, number);
     writer_u8(&w, 0xCE);

@@ -122,7 +122,7 @@ static bool drain(struct sim *sim, struct sim_queue *queue, bool no_ack)
     while (goes_on) {
         shard_current = shard_of(sim, queue)->shard;
         operation_dispatch(sim, queue);
-        if (queue_count(queue->queue).ready == 0 || queue->queue->settings.effective.is_paused)
+        if (queue_count(queue->queue).ready == 0 || steering_may_rest(queue))
             break;
         goes_on = await_loads(sim, queue);
     }

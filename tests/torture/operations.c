@@ -270,6 +270,7 @@ static void on_deliver(struct consumer *consumer, struct message *message, uint6
     struct live_message *live = queue_gives(consumer->owner.context, message, position);
 
     live->consumer = consumer->ref;
+    steering_check(consumer->owner.context, live);
     live->is_unacked = !consumer->no_ack;
     if (consumer->no_ack)
         past_expect(consumer->owner.context, live, PAST_ACKED);
@@ -345,6 +346,7 @@ void operation_get(struct sim *sim, struct sim_queue *queue)
     }
     live = queue_gives(queue, &message, position);
     live->consumer = (struct consumer_ref){0};
+    steering_check(queue, live);
     live->is_unacked = !no_ack;
     if (no_ack)
         past_expect(queue, live, PAST_ACKED);

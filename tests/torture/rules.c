@@ -25,6 +25,8 @@ static struct sim_rules random_rules(struct sim *sim)
         effective->dead_letter_exchange = STR("");
     rules.dead_to = (uint8_t)roll(sim, SIM_QUEUES);
     effective->is_paused = hits(sim, 1, 10);
+    if (hits(sim, 1, 4))
+        effective->group_header = STR("k");
     if (hits(sim, 1, 3))
         effective->history = hits(sim, 1, 2) ? (struct retention){.ms = roll(sim, 3000)}
                                              : (struct retention){.bytes = roll(sim, 30000)};
@@ -70,6 +72,8 @@ static void change_rules(struct sim *sim)
     sim->rules[queue->name] = random_rules(sim);
     say_rules(sim, queue->name);
     shard_current = shard_of(sim, queue)->shard;
+    for (size_t i = 0; i < queue->count; i++)
+        queue->messages[i].owns_group &= sim->rules[queue->name].effective.group_header.len > 0;
     queue_set_effective(queue->queue, &sim->rules[queue->name].effective);
     operation_dispatch(sim, queue);
 }
@@ -84,7 +88,11 @@ uint64_t rules_expiry(const struct sim_queue *queue, uint64_t expires_ms)
     uint64_t ttl_ms = queue->queue->settings.effective.ttl_ms;
     uint64_t limit = queue->sim->now_ms + ttl_ms;
 
-    return ttl_ms != QUEUE_NO_TTL && (expires_ms == 0 || expires_ms > limit) ? limit : expires_ms;
+    if (ttl_ms != QUEUE_NO_TTL && (expires_ms == 0 || expires_ms > limit))
+        expires_ms = limit;
+    if (expires_ms != 0 && holds_back(&queue->queue->settings.effective))
+        return MAX(expires_ms, queue->sim->now_ms + 1);
+    return expires_ms;
 }
 
 /* ---- length ---- */

@@ -263,7 +263,8 @@ struct live_message *queue_gives(struct sim_queue *queue, const struct message *
           live->is_redelivered ? "not " : "");
     for (const struct live_message *before = queue->messages; before < live; before++)
         CHECK(sim,
-              before->is_unacked || before->must_go || sim->is_unreadable ||
+              before->is_unacked || before->must_go || !steering_keeps_order(queue, before, live) ||
+                  sim->is_unreadable ||
                   queue_state_at(queue->queue, before->position) != MESSAGE_READY ||
                   (before->expires_ms != 0 && before->expires_ms <= sim->now_ms),
               "queue %u gives %llu before %llu", queue->name, (unsigned long long)position,

@@ -48,6 +48,9 @@ uint32_t body_number(const struct sim *sim, const struct message *message);
 uint32_t body_bytes(uint32_t number);
 /* Its priority, which may be above that of all lanes. */
 uint8_t body_priority(uint32_t number);
+/* The value of its header "k". */
+#define SIM_HEADER_VALUES 9
+uint8_t body_key(uint32_t number);
 /* Octets of its records in a log, about. */
 uint64_t body_log_bytes(uint32_t number);
 /* Octets of it in records of at least `record`. */

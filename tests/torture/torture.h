@@ -12,6 +12,7 @@
 #include "storage/chance.h"
 #include "storage/disk_memory.h"
 #include "core/queue/past.h"
+#include "core/queue/steering.h"
 
 #define SIM_SHARDS_MAX 3
 #define SIM_QUEUES 6
@@ -177,6 +178,7 @@ struct live_message {
     bool is_retired;              /* it is in the past of its queue ... */
     enum past_reason reason;      /* ... or will be, for this reason */
     bool must_retire;             /* with must_go */
+    bool owns_group;              /* it was last delivered while the queue had groups */
     uint64_t retired_ms;          /* 0: in an earlier life */
     uint32_t deaths;              /* the reasons that there are, a bit for each */
     uint64_t expires_ms;          /* shard clock */
@@ -423,6 +425,15 @@ void rules_enqueued(struct sim *sim, struct sim_queue *queue, struct live_messag
 /* The host's event. */
 void on_dead_letter(struct queue *queue, struct message *message, uint64_t position,
                     enum queue_death reason);
+
+/* steering.c */
+/* Must `before`, which is ready, be delivered before `live`? */
+bool steering_keeps_order(const struct sim_queue *queue, const struct live_message *before,
+                          const struct live_message *live);
+/* `live` is delivered to `live->consumer`. */
+void steering_check(struct sim_queue *queue, struct live_message *live);
+/* Has each ready message a reason to wait, though a consumer is free? */
+bool steering_may_rest(const struct sim_queue *queue);
 
 /* past.c */
 uint64_t on_undo_window(const struct queue_host *host);

@@ -797,6 +797,7 @@ export default {
   "Rewinding {queue}": "{queue} 되감는 중",
   "Beyond RabbitMQ": "RabbitMQ에 없는 기능",
   "Acknowledged messages are kept for a rewind: a time (2h) or a size (500MB).": "되감기를 위해 확인된 메시지를 보관합니다: 시간(2h) 또는 크기(500MB).",
+  "Messages with the same value of this header go to one consumer at a time.": "이 헤더의 값이 같은 메시지는 한 번에 한 컨슈머에게만 갑니다.",
   "{n:exchange|exchanges}": "개 익스체인지",
   "{n:queue|queues}": "개 큐",
   "included": "포함됨",

@@ -49,6 +49,7 @@ const policyKeys = [
   ]],
   ["Beyond RabbitMQ", [
     row("history", "json", "Acknowledged messages are kept for a rewind: a time (2h) or a size (500MB)."),
+    row("message-group", "text", "Messages with the same value of this header go to one consumer at a time."),
   ]],
   ["More", [
     row("x-message-deduplication", "yes", "Messages that came already are dropped."),

@@ -35,6 +35,7 @@ static uint64_t recent_deliveries(const struct lane *lane, struct lane_pace *pac
 {
     uint64_t now_ms = lane->host->shard->now_ms;
 
+    pace->from = MIN(pace->from, lane->next); /* `next` goes back in a queue with turns */
     if (now_ms >= pace->window_ms + WINDOW_MS || pace->mark == 0) {
         pace->before = now_ms < pace->window_ms + 2ULL * WINDOW_MS && pace->mark != 0
                            ? lane->next - pace->from

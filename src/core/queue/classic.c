@@ -260,6 +260,8 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
     struct message message = *from;
 
     set_expiry(lane, &message);
+    if (is_expired(lane, &message) && holds_back(&lane->queue->settings.effective))
+        message.expires_ms = lane->host->shard->now_ms + 1; /* TTL 0: the next dispatch decides */
     if (!is_expired(lane, &message))
         return append_message(lane, &message);
     if (deliver_at_once(lane, &message))

@@ -32,7 +32,7 @@ void expire_head(struct lane *lane)
 
 /* ---- positions ---- */
 
-static bool is_ready(const struct lane *lane, uint64_t position)
+bool lane_is_ready(const struct lane *lane, uint64_t position)
 {
     const struct message *message = entries_at(&lane->entries, position);
     const struct entry_page *page = message ? NULL : entries_page(&lane->entries, position);
@@ -47,7 +47,7 @@ bool first_returned(struct lane *lane, uint64_t *position)
 {
     while (lane->returned.count > 0) {
         *position = positions_lowest(&lane->returned);
-        if (is_ready(lane, *position))
+        if (lane_is_ready(lane, *position))
             return true;
         positions_take_lowest(&lane->returned);
     }
@@ -68,11 +68,19 @@ static uint64_t pass_unready(const struct lane *lane, uint64_t position)
     return entries_next_live(&lane->entries, position);
 }
 
+uint64_t lane_next_ready(const struct lane *lane, uint64_t from)
+{
+    while (from < lane->entries.tail && !lane_is_ready(lane, from))
+        from = pass_unready(lane, from);
+    return from;
+}
+
 void skip_gaps(struct lane *lane)
 {
     lane->next = entries_next_live(&lane->entries, lane->next);
-    while (UNLIKELY(lane->set_aside.count + lane->dead + lane->held + lane->retired > 0) &&
-           !is_ready(lane, lane->next))
+    while (UNLIKELY(lane->set_aside.count + lane->dead + lane->held + lane->retired > 0 ||
+                    turns_of(lane->queue)) &&
+           !lane_is_ready(lane, lane->next))
         lane->next = pass_unready(lane, lane->next);
 }
 

@@ -161,13 +161,6 @@ static void release_in_page(struct lane *lane, struct entry_page *page,
     start_page_expiry(lane, page);
 }
 
-/* Those from `next` on are found there. */
-static void put_back(struct lane *lane, uint64_t first, uint64_t end)
-{
-    if (first < lane->next)
-        positions_add(&lane->returned, first, MIN(end, lane->next) - first);
-}
-
 void lane_release(struct lane *lane, uint64_t number, const struct entry_bits *entries)
 {
     uint64_t base = number * ENTRIES_PER_CHUNK;
@@ -185,7 +178,7 @@ void lane_release(struct lane *lane, uint64_t number, const struct entry_bits *e
     lane->unacked -= count;
     lane->ready += count;
     for (uint32_t i = 0, end; bits_next_run(entries, &i, &end); i = end)
-        put_back(lane, base + i, base + end);
+        lane_put_back(lane, base + i, end - i);
     queue_mark_dirty(lane->queue);
 }
 

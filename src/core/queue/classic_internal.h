@@ -6,6 +6,7 @@
 
 #include "core/queue/copy.h"
 #include "core/queue/past.h"
+#include "core/queue/turns.h"
 
 /* ---- records ---- */
 
@@ -125,6 +126,19 @@ void leave_ready(struct lane *lane, uint64_t from, uint64_t end, uint64_t count)
 /* Find the first position in `returned` that is still ready, and remove expired ones before it.
  * False when there is none. */
 bool first_returned(struct lane *lane, uint64_t *position);
+
+bool lane_is_ready(const struct lane *lane, uint64_t position);
+/* The first ready position at or after `from`; the tail when there is none. */
+uint64_t lane_next_ready(const struct lane *lane, uint64_t from);
+
+/* The messages [first, first + count) are ready again. Those from `next` on are found there. */
+static inline void lane_put_back(struct lane *lane, uint64_t first, uint64_t count)
+{
+    if (turns_of(lane->queue))
+        turns_came_back(turns_of(lane->queue), lane, first, count);
+    else if (first < lane->next)
+        positions_add(&lane->returned, first, MIN(count, lane->next - first));
+}
 
 /* Move lane->next to the next ready message. There is one. */
 void skip_gaps(struct lane *lane);

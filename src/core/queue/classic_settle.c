@@ -90,7 +90,7 @@ static void requeue_run(struct lane *lane, struct settling *settling, uint64_t f
         return;
     }
     if (back->count > 0)
-        positions_add(&lane->returned, back->first, back->count);
+        lane_put_back(lane, back->first, back->count);
     *back = (struct position_run){first, count};
 }
 
@@ -245,7 +245,7 @@ static lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
     if (UNLIKELY(settling.held.count > 0))
         flush_held(lane, &settling.held);
     if (settling.back.count > 0) {
-        positions_add(&lane->returned, settling.back.first, settling.back.count);
+        lane_put_back(lane, settling.back.first, settling.back.count);
         queue_mark_dirty(lane->queue);
         if (UNLIKELY(!lane->queue->is_plain) && was_delivered(how) &&
             lane->queue->ref.type == QUEUE_CLASSIC)

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/stream/reader.h"
+#include "core/queue/turns_internal.h"
 
 #define NO_SLOT UINT32_MAX
 
@@ -93,6 +94,15 @@ void consumer_block(struct consumer *consumer)
     list_push_back(&consumer->queue->blocked, &consumer->link);
     consumer->is_blocked = true;
     ask_for_a_place(consumer);
+}
+
+bool consumer_takes(struct consumer *consumer)
+{
+    if (consumer->is_waiting)
+        return false;
+    if (!consumer->is_blocked && !consumer_is_ready(consumer))
+        consumer_block(consumer);
+    return !consumer->is_blocked;
 }
 
 struct consumer *consumer_next(struct queue *queue)
@@ -255,6 +265,8 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
     insert_in_order(is_single ? &queue->waiting : &queue->consumers, consumer);
     change_count(queue, 1);
     queue->abandoned_ms = 0;
+    if (turns_of(queue))
+        turns_rebalance(turns_of(queue));
     capacity_release(&queue->capacity, queue->host->shard->now_ms);
     choose_active(queue);
     if (settings->exclusive)
@@ -305,6 +317,8 @@ static void cancel(struct consumer *consumer, bool is_leaving)
     detach(consumer);
     free_when_unused(queue->host, consumer);
     choose_active(queue);
+    if (turns_of(queue))
+        queue_mark_dirty(queue); /* a group may have waited for it */
     if (queue->consumer_count > 0 || queue->state != QUEUE_LIVE)
         return;
     queue->abandoned_ms = queue->host->shard->now_ms;

@@ -7,6 +7,7 @@
 #include "core/queue/expiry.h"
 #include "core/queue/pick.h"
 #include "core/stream/stream.h"
+#include "core/queue/steering.h"
 
 /* The delay lane is made now, because a lane's span must be in the log before its first message. */
 void queue_copy_attach(struct queue *queue, struct queue_copy *copy)
@@ -16,6 +17,7 @@ void queue_copy_attach(struct queue *queue, struct queue_copy *copy)
     queue_commit_alone(queue);
     queue->copy = copy;
     queue->is_plain = false;
+    steering_reset(queue);
 }
 
 /* A queue that lived alone so far names its messages by their positions. */
@@ -54,6 +56,7 @@ void queue_copy_follow(struct queue *queue)
         stream_follow(stream_of(queue));
     else
         consumer_cancel_all(queue);
+    steering_reset(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         lane_copy_flag(lane, lane->deliver_below);
 }

@@ -38,6 +38,8 @@ void lane_load_message(struct lane *lane, uint64_t position, bool wants_body);
  * enough. */
 void lane_read_ahead(struct lane *lane);
 
+/* How many chunks the read-ahead spans, by the average size of messages. Some are ready. */
+uint64_t lane_chunks_ahead(const struct lane *lane);
 /* Will a consumer need this chunk soon? */
 bool lane_is_ahead(struct lane *lane, uint64_t number);
 

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "core/queue/load_internal.h"
+#include "core/queue/turns.h"
 
 /* Bytes of bodies per request. */
 #define LOAD_BYTES (1024U * 1024U)
@@ -254,8 +255,7 @@ static uint64_t first_chunk(const struct lane *lane)
     return first / ENTRIES_PER_CHUNK;
 }
 
-/* How many chunks the read-ahead spans, by the average size of messages. */
-static uint64_t chunks_ahead(const struct lane *lane)
+uint64_t lane_chunks_ahead(const struct lane *lane)
 {
     uint64_t chunk_bytes = (lane->ready_bytes / lane->ready + 1) * ENTRIES_PER_CHUNK;
     return MAX(MIN(LOAD_AHEAD_BYTES / chunk_bytes, (uint64_t)LOAD_AHEAD_CHUNKS), (uint64_t)1);
@@ -279,13 +279,16 @@ bool lane_is_ahead(struct lane *lane, uint64_t number)
 {
     uint64_t first;
 
+    if (turns_of(lane->queue))
+        return (lane->queue->consumer_count > 0 || lane->queue->getters) &&
+               turns_reads(turns_of(lane->queue), lane, number);
     if (lane->ready == 0 || (lane->queue->consumer_count == 0 && !lane->queue->getters) ||
         is_far_behind(lane))
         return false;
     first = first_chunk(lane);
     if (number < first)
         return false;
-    return number < lane->ahead_to || number - first < chunks_ahead(lane);
+    return number < lane->ahead_to || number - first < lane_chunks_ahead(lane);
 }
 
 void lane_read_ahead(struct lane *lane)

@@ -42,6 +42,8 @@ sources += files(
   'spans.c',
   'stamps.c',
   'steering.c',
+  'turns.c',
+  'turns_scan.c',
   'spill.c',
 )
 

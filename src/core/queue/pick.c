@@ -92,7 +92,7 @@ void queue_return_picked(struct queue *queue, struct queue_place place)
     struct lane *lane = queue_lane(queue, place.lane);
 
     lane->dead--;
-    if (!is_ahead(lane, place.position)) {
+    if (turns_of(queue) || !is_ahead(lane, place.position)) {
         (void)lane_settle(lane, place.position, 1, QUEUE_SETTLE_RETURN);
         return;
     }

@@ -31,6 +31,11 @@ static void on_idle(struct timer *timer)
 
 /* ---- settings ---- */
 
+static struct str copy_header(struct str name)
+{
+    return name.len > 0 ? str_dup(name) : (struct str){0};
+}
+
 /* The queue has its own copies of the strings. */
 static void copy_effective(struct queue *queue, const struct queue_effective *effective)
 {
@@ -41,6 +46,9 @@ static void copy_effective(struct queue *queue, const struct queue_effective *ef
         to->dead_letter_exchange = str_dup(effective->dead_letter_exchange);
     if (effective->dead_letter_key.data)
         to->dead_letter_key = str_dup(effective->dead_letter_key);
+    to->group_header = copy_header(effective->group_header);
+    to->rate_header = copy_header(effective->rate_header);
+    to->fair_header = copy_header(effective->fair_header);
     shared_numbers_set(&queue->host->table->ack_limits, queue->ref, to->ack_timeout_ms);
     queue->is_steered = needs_steering(to);
     queue->is_plain = queue->ref.type != QUEUE_STREAM && queue->settings.max_priority == 0 &&
@@ -54,6 +62,9 @@ static void free_effective(const struct queue_effective *effective)
 {
     mem_free((void *)(uintptr_t)effective->dead_letter_exchange.data);
     mem_free((void *)(uintptr_t)effective->dead_letter_key.data);
+    str_free(effective->group_header);
+    str_free(effective->rate_header);
+    str_free(effective->fair_header);
 }
 
 void queue_set_effective(struct queue *queue, const struct queue_effective *effective)
@@ -62,6 +73,7 @@ void queue_set_effective(struct queue *queue, const struct queue_effective *effe
 
     assert_on_shard(queue->host->shard);
     copy_effective(queue, effective);
+    steering_follow(queue, &old);
     free_effective(&old);
     queue_mark_dirty(queue); /* it may be too long now */
     if (old.expires_ms != effective->expires_ms) {
@@ -173,6 +185,7 @@ void queue_free(struct queue *queue)
 
     BUG_ON(queue->consumer_count > 0 || queue->waiters || queue->getters, "queue %.*s freed in use",
            STR_ARG(queue->name));
+    steering_reset(queue);
     queue->ops->clear(queue);
     dead_queue_free(queue);
     remains_free(queue);

@@ -42,6 +42,7 @@ void remains_keep(struct queue *queue)
     queue->ref.incarnation |= REMAINS_BIT;
     queue->settings.effective.history = (struct retention){0};
     dead_queue_free(queue);
+    steering_reset(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         retire_all(lane, queue->remains->deleted_s);
     list_remove(&queue->dirty);

@@ -4,6 +4,37 @@
 #include "core/queue/classic_internal.h"
 #include "core/queue/load.h"
 #include "core/queue/consumer.h"
+#include "base/mem.h"
+
+/* ---- life ---- */
+
+static struct steering *steering_of(struct queue *queue)
+{
+    if (queue->steering)
+        return queue->steering;
+    queue->steering = mem_alloc_zero(sizeof *queue->steering);
+    if (key_header(&queue->settings.effective).len > 0)
+        queue->steering->turns = turns_new(queue);
+    return queue->steering;
+}
+
+void steering_reset(struct queue *queue)
+{
+    if (!queue->steering)
+        return;
+    turns_free(queue->steering->turns);
+    mem_free(queue->steering);
+    queue->steering = NULL;
+}
+
+void steering_follow(struct queue *queue, const struct queue_effective *old)
+{
+    const struct queue_effective *now = &queue->settings.effective;
+
+    if (!queue->is_steered || !str_equals(key_header(old), key_header(now)) ||
+        !str_equals(old->group_header, now->group_header))
+        steering_reset(queue);
+}
 
 /* ---- which message is next ---- */
 
@@ -28,9 +59,11 @@ static enum queue_got find_first(struct queue *queue, struct candidate *next)
 /* With QUEUE_GOT_MESSAGE the candidate is not ready any more, and must be delivered. */
 static enum queue_got take_next(struct queue *queue, struct candidate *next)
 {
-    enum queue_got got = find_first(queue, next);
+    struct steering *steering = steering_of(queue);
+    enum queue_got got;
 
-    if (got == QUEUE_GOT_MESSAGE)
+    got = steering->turns ? turns_take(steering->turns, next) : find_first(queue, next);
+    if (got == QUEUE_GOT_MESSAGE && !steering->turns)
         take_first(next->lane, next->position, next->message);
     return got;
 }
@@ -64,6 +97,8 @@ void steering_dispatch(struct queue *queue)
     struct queue_counts counts;
     struct lane *lane;
 
+    if (steering_of(queue)->turns)
+        turns_begin(queue->steering->turns);
     while ((counts = queue_count(queue)).ready > 0) {
         struct candidate next = {.consumer = next_consumer(queue, &counts)};
         bool retires;
@@ -82,7 +117,7 @@ enum queue_got steering_get(struct queue *queue, bool no_ack, struct message *ou
                             uint64_t *position)
 {
     bool retires = no_ack && keeps_history(&queue->settings.effective);
-    struct candidate next = {0};
+    struct candidate next = {.gets_without_ack = no_ack};
     enum queue_got got = take_next(queue, &next);
 
     queue->stats.got_nothing += got == QUEUE_GOT_NONE;
@@ -104,5 +139,7 @@ lsn_t steering_settle(struct lane *lane, uint64_t first, uint64_t count, enum qu
         queue->stats.acked += retire_acked(lane, first, count, &lsn);
     else
         lsn = lane_settle_around_retired(lane, first, first + count, how);
+    if (turns_of(queue))
+        turns_settled(turns_of(queue), lane, first, count);
     return lsn;
 }

@@ -12,10 +12,32 @@ static inline bool keeps_history(const struct queue_effective *effective)
     return effective->history.ms > 0 || effective->history.bytes > 0;
 }
 
+/* The header by which the queue takes turns (turns.h); empty: it does not. */
+static inline struct str key_header(const struct queue_effective *effective)
+{
+    return effective->group_header;
+}
+
+/* May a ready message have to wait though a consumer is free? */
+static inline bool holds_back(const struct queue_effective *effective)
+{
+    return key_header(effective).len > 0;
+}
+
 static inline bool needs_steering(const struct queue_effective *effective)
 {
-    return keeps_history(effective);
+    return keeps_history(effective) || holds_back(effective);
 }
+
+/* Owner: the queue. Thread: its shard. Freed by: steering_reset. */
+struct steering {
+    struct turns *turns; /* or NULL */
+};
+
+/* Forget all of it: the queue ends or changes its role. */
+void steering_reset(struct queue *queue);
+/* Its settings were `old` until now. */
+void steering_follow(struct queue *queue, const struct queue_effective *old);
 
 /* A ready message in memory that may be delivered now. */
 struct candidate {
@@ -23,6 +45,7 @@ struct candidate {
     uint64_t position;
     struct message *message;
     struct consumer *consumer; /* NULL: for basic.get */
+    bool gets_without_ack;
 };
 
 /* As queue_ops.dispatch, queue_ops.get and lane_settle. */

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What must be true of queues that do not deliver in plain order. */
+#include "torture.h"
+
+bool steering_keeps_order(const struct sim_queue *queue, const struct live_message *before,
+                          const struct live_message *live)
+{
+    return key_header(&queue->queue->settings.effective).len == 0 ||
+           (body_key(before->number) == body_key(live->number) &&
+            lane_number(before->position) == lane_number(live->position));
+}
+
+/* Has anybody but `consumer` a message of this one's group? Each get is somebody else. */
+static bool is_occupied(const struct sim_queue *queue, const struct live_message *live,
+                        struct consumer_ref consumer)
+{
+    for (size_t i = 0; i < queue->count; i++) {
+        const struct live_message *other = &queue->messages[i];
+        if (other->is_unacked && other->owns_group &&
+            body_key(other->number) == body_key(live->number) &&
+            (consumer.generation == 0 || memcmp(&other->consumer, &consumer, sizeof consumer) != 0))
+            return true;
+    }
+    return false;
+}
+
+void steering_check(struct sim_queue *queue, struct live_message *live)
+{
+    const struct queue_effective *rules = &queue->queue->settings.effective;
+
+    CHECK(queue->sim, !is_occupied(queue, live, live->consumer),
+          "queue %u gives message %u to a second owner of its group", queue->name, live->number);
+    live->owns_group = rules->group_header.len > 0;
+}
+
+bool steering_may_rest(const struct sim_queue *queue)
+{
+    const struct queue_effective *rules = &queue->queue->settings.effective;
+
+    if (rules->is_paused)
+        return true;
+    for (size_t i = 0; i < queue->count; i++)
+        if (queue_state_at(queue->queue, queue->messages[i].position) == MESSAGE_READY &&
+            !is_occupied(queue, &queue->messages[i], queue->consumer->ref))
+            return false;
+    return true;
+}
