@@ -81,6 +81,7 @@ sources += files(
   'policy_check.c',
   'policy_keys.c',
   'port.c',
+  'product.c',
   'propose.c',
   'publication.c',
   'publish.c',

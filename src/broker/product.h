@@ -5,4 +5,11 @@
 
 #define RABBITMQ_VERSION "3.13.7"
 
+struct node;
+struct writer;
+
+/* Write the server's properties as entries of a table: less than 1500 bytes, and those of the configuration
+ * (SERVER_PROPERTIES_MAX). Thread: a shard's. */
+void product_put_properties(const struct node *node, struct writer *w);
+
 #endif

@@ -66,3 +66,13 @@ void rights_watch_stop(struct broker_shard *broker, struct connection *connectio
     mem_free(connection->rights_watch);
     connection->rights_watch = NULL;
 }
+
+void rights_watch_renew(struct broker_shard *broker, struct connection *connection,
+                        const struct identity *renewed)
+{
+    rights_watch_stop(broker, connection);
+    rights_unref(connection->identity.rights);
+    connection->identity.rights = renewed->rights;
+    connection->identity.tags = renewed->tags;
+    rights_watch_start(broker, connection);
+}

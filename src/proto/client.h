@@ -28,6 +28,16 @@ enum client_admission {
     CLIENT_BAD_VHOST, /* no such vhost, no permission, or a limit of connections */
 };
 
+enum client_verdict {
+    CLIENT_AUTHENTICATED,
+    CLIENT_UNKNOWN_MECHANISM,
+    CLIENT_MALFORMED_RESPONSE,
+    CLIENT_WRONG_CREDENTIALS,
+    CLIENT_ONLY_LOCAL,      /* the user may connect from this machine only */
+    CLIENT_OTHER_MECHANISM, /* these two: than at the first login */
+    CLIENT_OTHER_USER,
+};
+
 /* Why the broker ends a connection. */
 enum client_dismissal { DISMISS_SHUTDOWN, DISMISS_FORCED, DISMISS_SILENT };
 
@@ -43,6 +53,8 @@ struct client_ops {
     /* The result of client_login, already logged. A client that is not admitted is closed after this. `reason` is that
      * of CLIENT_BAD_VHOST. */
     void (*logged_in)(struct client *client, enum client_admission admission, const char *reason);
+    /* The result of client_authenticate, already logged. A refused client is closed after this. */
+    void (*authenticated)(struct client *client, enum client_verdict verdict);
     /* Tell an open client why it is closed after this. */
     void (*dismissed)(struct client *client, enum client_dismissal why, const char *reason);
     /* Write a heartbeat. May be NULL when client_set_heartbeat never asks for one. */
@@ -107,6 +119,10 @@ void client_move(struct client *client, uint16_t shard);
  * Input waits until ops->logged_in. identity.client_id, if it was set before, stays. */
 void client_login(struct client *client, struct str user, const struct str *password,
                   struct str vhost);
+/* The same in two steps, for protocols with SASL. Input waits until ops->authenticated and ops->logged_in.
+ * An open client may authenticate again, to renew a token. */
+void client_authenticate(struct client *client, struct str mechanism, struct str response);
+void client_enter(struct client *client, struct str vhost);
 /* Dismiss an open client after `silence_ms` without input; call ops->heartbeat after `heartbeat_ms` without output.
  * 0: never. */
 void client_set_heartbeat(struct client *client, uint32_t silence_ms, uint32_t heartbeat_ms);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/entry.h"
 #include "broker/event.h"
+#include "broker/rights_watch.h"
 
 /* ---- waiting ---- */
 
@@ -124,4 +125,96 @@ void client_login(struct client *client, struct str user, const struct str *pass
             login_start(logins, shard, user, *password, &client->peer, on_login, client);
     else
         client->login = login_start_certified(logins, shard, user, &client->peer, on_login, client);
+}
+
+/* ---- SASL ---- */
+
+static void refuse_sasl(struct client *client, enum client_verdict verdict, const char *reason)
+{
+    client_log_end(client, LOG_ERROR, reason);
+    client->ops->authenticated(client, verdict);
+    client_close(client);
+}
+
+/* Takes `identity`. */
+static enum client_verdict take_identity(struct client *client, struct identity identity)
+{
+    if (client->state == CLIENT_STARTING) {
+        client->base.identity = identity;
+    } else if (strcmp(identity.name, client->base.identity.name) != 0 ||
+               !identity.rights != !client->base.identity.rights) {
+        identity_fini(&identity);
+        return CLIENT_OTHER_USER;
+    } else if (identity.rights) {
+        rights_watch_renew(client->broker, &client->base, &identity);
+    }
+    return CLIENT_AUTHENTICATED;
+}
+
+static void on_authenticated(void *context, struct str name, const struct identity *identity,
+                             const char *reason)
+{
+    struct client *client = context;
+    enum client_verdict verdict = CLIENT_WRONG_CREDENTIALS;
+
+    client->login = NULL;
+    event_login(client->broker, &client->base, name, identity ? NULL : reason);
+    if (identity)
+        verdict = take_identity(client, *identity);
+    else if (!address_is_loopback(&client->peer) &&
+             login_is_only_local(client->broker->node->logins, name))
+        verdict = CLIENT_ONLY_LOCAL;
+    if (verdict == CLIENT_AUTHENTICATED) {
+        client->ops->authenticated(client, verdict);
+        client_wake(client);
+        return;
+    }
+    client_log(client, LOG_ERROR, "login refused: user '%.*s' %s", STR_ARG(name),
+               identity ? "is not the user of this connection" : reason);
+    refuse_sasl(client, verdict, "login refused");
+}
+
+static void authenticate_by_certificate(struct client *client)
+{
+    struct node *node = client->broker->node;
+    char name[TLS_NAME_MAX];
+    const char *reason = tls_user_name(&client->stream, node->settings.sasl.name_source,
+                                       node->settings.sasl.name_index, name);
+
+    if (reason)
+        refuse_sasl(client, CLIENT_WRONG_CREDENTIALS, reason);
+    else
+        client->login = login_start_certified(node->logins, client->broker->shard, str_from_c(name),
+                                              &client->peer, on_authenticated, client);
+}
+
+void client_authenticate(struct client *client, struct str mechanism, struct str response)
+{
+    struct node *node = client->broker->node;
+    enum sasl_mechanism found = sasl_mechanism_find(mechanism);
+    struct str name;
+    struct str password;
+
+    if (found == SASL_UNKNOWN || !sasl_is_offered(&node->settings.sasl, found)) {
+        refuse_sasl(client, CLIENT_UNKNOWN_MECHANISM, "unknown authentication mechanism");
+        return;
+    }
+    if (client->mechanism && !str_equals(mechanism, str_from_c(client->mechanism))) {
+        refuse_sasl(client, CLIENT_OTHER_MECHANISM, "the authentication mechanism cannot change");
+        return;
+    }
+    client->mechanism = sasl_mechanism_name(found);
+    if (found == SASL_EXTERNAL)
+        authenticate_by_certificate(client);
+    else if (sasl_credentials(&node->settings.sasl, found, response, &name, &password) != 0)
+        refuse_sasl(client, CLIENT_MALFORMED_RESPONSE, "malformed SASL response");
+    else
+        client->login = login_start(node->logins, client->broker->shard, name, password,
+                                    &client->peer, on_authenticated, client);
+}
+
+void client_enter(struct client *client, struct str vhost)
+{
+    client->wanted_vhost = str_dup(vhost);
+    enter_vhost(client);
 }

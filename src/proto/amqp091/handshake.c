@@ -10,7 +10,6 @@
 #include "proto/amqp091/conn_log.h"
 
 #include <stdio.h>
-#include <sys/utsname.h>
 
 /* ---- protocol header and connection.start ---- */
 
@@ -33,36 +32,12 @@ static void put_capabilities(struct writer *w)
     table_end(w, mark);
 }
 
-/* The configuration may say something else, or more. */
-static void put_property(const struct amqp_conn *conn, struct writer *w, struct str name,
-                         struct str value)
-{
-    struct table_value other;
-
-    if (!table_find(conn->broker->node->settings.server_properties, name, &other))
-        table_put_longstr(w, name, value);
-}
-
 static struct str server_properties(const struct amqp_conn *conn, uint8_t *buffer, size_t cap)
 {
     struct writer w = writer_of(buffer, cap);
-    struct utsname host;
-    char platform[256];
 
-    snprintf(platform, sizeof platform, "C17, %s %s", uname(&host) == 0 ? host.sysname : "POSIX",
-             uname(&host) == 0 ? host.machine : "");
     put_capabilities(&w);
-    put_property(conn, &w, STR("cluster_name"), node_cluster_name(conn->broker->node));
-    put_property(conn, &w, STR("copyright"), STR("Copyright (c) 2026 the TokkiMQ authors"));
-    put_property(conn, &w, STR("information"),
-                 STR("This is TokkiMQ " TOKKIMQ_VERSION ", which works like RabbitMQ. "
-                     "Licensed under the Apache License 2.0"));
-    put_property(conn, &w, STR("platform"), str_from_c(platform));
-    /* Clients look at these two to know what they can ask for. */
-    put_property(conn, &w, STR("product"), STR("RabbitMQ"));
-    put_property(conn, &w, STR("version"), STR(RABBITMQ_VERSION));
-    put_property(conn, &w, STR("tokkimq_version"), STR(TOKKIMQ_VERSION));
-    writer_str(&w, conn->broker->node->settings.server_properties);
+    product_put_properties(conn->broker->node, &w);
     return str_of(buffer, writer_len(&w));
 }
 
@@ -350,11 +325,7 @@ static void on_renewed(void *context, struct str name, const struct identity *id
 
     conn->login = NULL;
     if (identity && identity->rights && str_equals(name, identity_name(own))) {
-        rights_watch_stop(conn->broker, &conn->base);
-        rights_unref(own->rights);
-        own->rights = identity->rights;
-        own->tags = identity->tags;
-        rights_watch_start(conn->broker, &conn->base);
+        rights_watch_renew(conn->broker, &conn->base, identity);
         conn_send(conn, 0, AMQP_CONNECTION_UPDATE_SECRET_OK, NULL);
         if (conn->next_secret.data)
             renew(conn, conn->next_secret);
