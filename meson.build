@@ -131,6 +131,7 @@ foreach folder : [
     'proto/mqtt',
     'proto/peer',
     'proto/stomp',
+    'proto/stream',
     'links',
     'admin',
     'main',

@@ -16,6 +16,8 @@ static const struct {
     {"mqtt/ssl", "mqtts"},
     {"stomp", "stomp stomp1.0 stomp1.1 stomp1.2 stomp10 stomp11 stomp12"},
     {"stomp/ssl", "stomps"},
+    {"stream", "stream streams"},
+    {"stream/ssl", "stream+tls stream+ssl streams/ssl"},
     {"http/web-mqtt", "webmqtt web-mqtt web_mqtt"},
     {"http/web-stomp", "webstomp web-stomp web_stomp"},
 };

@@ -95,6 +95,11 @@ static inline bool node_is_paused(const struct node *node)
 /* Maintenance mode begins or ends: here in any case, and in the cluster's catalog. Errors: as setting_put. */
 MUST_CHECK int node_set_drained(struct node *node, bool is_drained);
 
+struct stream_endpoints; /* peers.h */
+
+/* Tell the other nodes where stream clients find this one. It does nothing when they know, or there are none. */
+MUST_CHECK int node_advertise(struct node *node, const struct stream_endpoints *streams);
+
 /* ---- queues, exchanges, bindings ---- */
 
 /* A change that a client can make, too, by a method of AMQP. */
@@ -107,6 +112,8 @@ struct object_change {
         EXCHANGE_DELETE,
         BIND,
         UNBIND,
+        SUPER_STREAM_CREATE,
+        SUPER_STREAM_DELETE,
     } kind;
     struct str name;      /* of the queue or exchange; of a binding: the destination */
     struct str type;      /* of an exchange */
@@ -119,6 +126,7 @@ struct object_change {
     struct str source; /* of a binding, like the rest */
     struct str routing_key;
     bool is_to_exchange;
+    struct str partitions; /* of a super stream: a table of streams and their binding keys */
 };
 
 /* `by` may do what AMQP's permissions allow him; NULL: everything. ERR_REFUSED: why is in `refusal`, as a client is told. `*dropped`

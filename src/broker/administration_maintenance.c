@@ -1,35 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Maintenance mode is a fact of the node in the catalog, so that no node places new queues there. */
+/* What a node tells the cluster of itself while it runs: maintenance mode, and its ports for streams. */
 #include "base/mem.h"
 #include "broker/administration.h"
 #include "broker/peers.h"
 
-/* The node's changed facts, the caller's (heap). None: it is in no cluster, or the catalog says so already. */
-static struct str changed_facts(struct node *node, bool is_drained)
+static bool is_same(struct endpoint a, struct endpoint b)
 {
-    struct str value = {0};
+    return a.port == b.port && str_equals(a.host, b.host);
+}
+
+/* Returns whether they have changed. `streams` NULL: those stay. */
+static bool update(struct peer_facts *facts, bool is_drained, const struct stream_endpoints *streams)
+{
+    const struct peer_facts old = *facts;
+
+    facts->is_drained = is_drained;
+    if (streams)
+        facts->streams = *streams;
+    return old.is_drained != is_drained || !is_same(old.streams.plain, facts->streams.plain) || !is_same(old.streams.tls, facts->streams.tls);
+}
+
+int node_advertise(struct node *node, const struct stream_endpoints *streams)
+{
+    struct catalog_setting setting = {.kind = SETTING_CLUSTER_NODE, .name = node->settings.name, .condition = SETTING_MUST_EXIST};
     struct peer_facts facts;
     struct reclaim_pin pin;
+    int rc;
 
     reclaim_pin(node->reclaim, &pin);
-    if (peer_find_named(node, node->settings.name, &facts) && facts.is_drained != is_drained) {
-        facts.is_drained = is_drained;
-        value = peer_facts_write(&facts);
-    }
+    if (peer_find_named(node, setting.name, &facts) && update(&facts, node->is_drained, streams))
+        setting.value = peer_facts_write(&facts);
     reclaim_unpin(node->reclaim, &pin);
-    return value;
+    rc = setting.value.data ? setting_put(node, NULL, STR(""), &setting, NULL) : 0;
+    str_free(setting.value);
+    return rc;
 }
 
 int node_set_drained(struct node *node, bool is_drained)
 {
-    const struct catalog_setting setting = {.kind = SETTING_CLUSTER_NODE,
-                                            .name = node->settings.name,
-                                            .value = changed_facts(node, is_drained),
-                                            .condition = SETTING_MUST_EXIST};
-    int rc;
-
     atomic_store(&node->is_drained, is_drained);
-    rc = setting.value.data ? setting_put(node, NULL, STR(""), &setting, NULL) : 0;
-    mem_free((char *)(uintptr_t)setting.value.data);
-    return rc;
+    return node_advertise(node, NULL);
 }

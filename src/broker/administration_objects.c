@@ -5,6 +5,8 @@
 #include "broker/administration.h"
 #include "broker/operation_exchange.h"
 #include "broker/operation_queue.h"
+#include "broker/super_stream.h"
+#include "core/table.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -127,6 +129,26 @@ static void change_binding(struct change_call *ask, struct broker_shard *here, s
                                     .is_unbind = change->kind == UNBIND});
 }
 
+static void change_super_stream(struct change_call *ask, struct broker_shard *here, struct vhost *vhost)
+{
+    const struct object_change *change = &ask->change;
+    struct super_stream_change request = {.operation = operation_of(ask, on_changed), .vhost = vhost, .name = change->name, .arguments = change->arguments};
+    struct partitions *partitions = &request.partitions;
+    struct table_iter iter;
+    struct table_value key;
+    struct str stream;
+
+    partitions->all = mem_alloc((table_count(change->partitions) + 1) * sizeof *partitions->all);
+    table_iter_init(&iter, change->partitions);
+    for (; table_next(&iter, &stream, &key); partitions->count++)
+        partitions->all[partitions->count] = (struct partition){stream, key.bytes, partitions->count};
+    if (change->kind == SUPER_STREAM_CREATE)
+        super_stream_create_start(here, &request);
+    else
+        super_stream_delete_start(here, &request);
+    mem_free(partitions->all);
+}
+
 static void start(struct call *call, struct shard *shard)
 {
     struct change_call *ask = CONTAINER_OF(call, struct change_call, call);
@@ -151,6 +173,10 @@ static void start(struct call *call, struct shard *shard)
     case UNBIND:
         change_binding(ask, here, vhost);
         return;
+    case SUPER_STREAM_CREATE:
+    case SUPER_STREAM_DELETE:
+        change_super_stream(ask, here, vhost);
+        return;
     }
 }
 
@@ -160,7 +186,7 @@ static struct change_call *make_call(const struct identity *by, struct str vhost
                                      const struct object_change *change)
 {
     size_t len = vhost.len + change->name.len + change->source.len + change->type.len +
-                 change->routing_key.len + change->arguments.len;
+                 change->routing_key.len + change->arguments.len + change->partitions.len;
     struct change_call *ask = mem_alloc_zero(sizeof *ask + len);
     char *at = ask->text;
 
@@ -175,6 +201,7 @@ static struct change_call *make_call(const struct identity *by, struct str vhost
     ask->change.type = str_place(change->type, &at);
     ask->change.routing_key = str_place(change->routing_key, &at);
     ask->change.arguments = str_place(change->arguments, &at);
+    ask->change.partitions = str_place(change->partitions, &at);
     return ask;
 }
 

@@ -40,6 +40,10 @@ void session_read_counters(const struct session *session, struct counters *out)
     uint64_t got = counts->got + counts->got_no_ack;
 
     *out = (struct counters){0};
+    if (session->events->count_batched) {
+        session->events->count_batched(session, out);
+        return;
+    }
     out->values[COUNTER_PUBLISH] =
         counts->published + (session->route ? session->route->published : 0);
     out->values[COUNTER_CONFIRM] = confirms_done(&session->confirms);

@@ -469,6 +469,7 @@ static struct broker_shard *broker_shard_new(struct node *node, struct shard *sh
     list_init(&broker->blocked);
     list_init(&broker->confirming);
     list_init(&broker->sharing);
+    catalog_watches_init(&broker->watches);
     timer_init(&broker->block_timer, alarm_on_timer);
     timer_init(&broker->settle_timer, durable_on_timer);
     broker->stage.wall_offset_ms = node->wall_offset_ms;

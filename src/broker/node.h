@@ -9,6 +9,7 @@
 #include "base/histogram.h"
 #include "base/clock.h"
 #include "base/reclaim.h"
+#include "broker/catalog_watch.h"
 #include "broker/defaults.h"
 #include "broker/policy.h"
 #include "broker/port.h"
@@ -288,6 +289,7 @@ struct broker_shard {
     struct list connections;
     struct grants_table grants; /* of its connections */
     struct policy_cache policies;
+    struct catalog_watches watches;
     struct list blocked; /* connections that wait for an alarm to end */
     struct timer block_timer;
     struct session_slot *session_slots;

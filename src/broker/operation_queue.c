@@ -146,6 +146,7 @@ static void declare_applied(struct operation *operation, struct broker_shard *he
         return;
     }
     declare->queue = result->queue->ref;
+    declare->was_created = true;
     declare->awaits_copies =
         replicas_are_wanted(here, catalog_working_view(declare->vhost), result->queue);
     if (is_here)

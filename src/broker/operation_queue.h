@@ -19,6 +19,7 @@ struct queue_declare {
     /* Results. */
     uint32_t message_count;
     uint32_t consumer_count;
+    bool was_created; /* by this request; also when it is refused afterwards */
 
     /* On the way. */
     struct queue_settings settings;

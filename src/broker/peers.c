@@ -83,6 +83,21 @@ static uint32_t read_number(struct str value, struct str name)
     return table_find_integer(value, name, &number) ? (uint32_t)number : 0;
 }
 
+static struct endpoint read_endpoint(struct str value, struct str host, struct str port)
+{
+    struct endpoint endpoint = {.port = (uint16_t)read_number(value, port)};
+
+    return table_find_longstr(value, host, &endpoint.host) ? endpoint : (struct endpoint){0};
+}
+
+static void put_endpoint(struct writer *w, struct str host, struct str port, struct endpoint endpoint)
+{
+    if (endpoint.port == 0)
+        return;
+    table_put_longstr(w, host, endpoint.host);
+    table_put_i64(w, port, endpoint.port);
+}
+
 void peer_facts_read(const struct setting *setting, struct peer_facts *out)
 {
     struct table_value value;
@@ -92,6 +107,8 @@ void peer_facts_read(const struct setting *setting, struct peer_facts *out)
         out->host = STR("");
     out->port = (uint16_t)read_number(setting->value, STR("port"));
     out->home = read_number(setting->value, STR("home"));
+    out->streams.plain = read_endpoint(setting->value, STR("stream_host"), STR("stream_port"));
+    out->streams.tls = read_endpoint(setting->value, STR("stream_tls_host"), STR("stream_tls_port"));
     out->is_drained =
         table_find(setting->value, STR("drained"), &value) && value.tag == 't' && value.boolean;
     out->is_ram =
@@ -139,7 +156,7 @@ bool peer_is_witness(const struct node *node, uint32_t home)
 
 struct str peer_facts_write(const struct peer_facts *facts)
 {
-    size_t size = facts->host.len + 128;
+    size_t size = facts->host.len + facts->streams.plain.host.len + facts->streams.tls.host.len + 256;
     struct writer w = writer_of(mem_alloc(size), size);
 
     table_put_longstr(&w, STR("host"), facts->host);
@@ -148,6 +165,8 @@ struct str peer_facts_write(const struct peer_facts *facts)
     table_put_bool(&w, STR("drained"), facts->is_drained);
     table_put_bool(&w, STR("ram"), facts->is_ram);
     table_put_bool(&w, STR("witness"), facts->is_witness);
+    put_endpoint(&w, STR("stream_host"), STR("stream_port"), facts->streams.plain);
+    put_endpoint(&w, STR("stream_tls_host"), STR("stream_tls_port"), facts->streams.tls);
     BUG_ON(w.failed, "facts of a node do not fit in %zu bytes", size);
     return str_of(w.start, writer_len(&w));
 }

@@ -5,6 +5,17 @@
 
 #include "broker/node.h"
 
+struct endpoint {
+    struct str host;
+    uint16_t port; /* 0: there is no such listener */
+};
+
+/* Where clients of the stream protocol find a node. */
+struct stream_endpoints {
+    struct endpoint plain;
+    struct endpoint tls;
+};
+
 /* What SETTING_CLUSTER_NODE says of a node. The strings are the catalog's, for this turn or under a reclaim_pin. */
 struct peer_facts {
     struct str name; /* rabbit@b */
@@ -14,6 +25,7 @@ struct peer_facts {
     bool is_drained; /* under maintenance: it gets no new queues */
     bool is_ram;     /* as it was added: a word for listings */
     bool is_witness; /* it only votes: no queue or replica is placed there */
+    struct stream_endpoints streams;
 };
 
 /* The number of the peer with this home, for queue_ref.slot of its queues. A new one is added. Thread: the catalog's writer. */

@@ -28,6 +28,8 @@ struct session_events {
     void (*timed_out)(struct session *session, uint64_t timeout_ms);
     /* It is listed: fill all of `out` (description.h). */
     void (*describe)(const struct session *session, struct session_description *out);
+    /* Only when its messages are batches: count what is in them. Such a session is not traced. */
+    void (*count_batched)(const struct session *session, struct counters *out);
     /* With GATE_RELAYING, else NULL: the queue asks for a place / gives back so many. */
     void (*asked)(struct subscription *subscription);
     void (*returned)(struct subscription *subscription, uint32_t places);

@@ -200,7 +200,7 @@ static void pop_piece(struct stream *stream)
     if (piece->chunk) {
         piece->chunk->pieces--;
         drop_chunk(stream, piece->chunk);
-    } else {
+    } else if (piece->block) {
         block_unref(stream->shard, piece->block, 1);
     }
     stream->first++;
@@ -269,6 +269,24 @@ void stream_write_block(struct stream *stream, struct block *block, const uint8_
     *push_piece(stream) = (struct stream_piece){.data = data, .len = n, .block = block};
     stream->out_bytes += n;
     mark_dirty(stream);
+}
+
+void stream_write_borrowed(struct stream *stream, const void *data, size_t n)
+{
+    stream_write_block(stream, NULL, data, n);
+}
+
+/* Pieces leave in order, so the last one holds the reference for all. */
+void stream_unref_when_sent(struct stream *stream, struct block *block)
+{
+    for (uint32_t i = stream->count; i-- > 0;) {
+        struct stream_piece *piece = piece_at(stream, i);
+        if (!piece->block && (uintptr_t)piece->data - (uintptr_t)block->data < block->capacity) {
+            piece->block = block;
+            return;
+        }
+    }
+    block_unref(stream->shard, block, 1);
 }
 
 /* ---- sending ---- */

@@ -142,6 +142,10 @@ static inline void stream_commit(struct stream *stream, size_t n)
 void stream_write(struct stream *stream, const void *data, size_t n);
 /* Queue bytes of `block` without copying; takes one reference (which the caller owned). */
 void stream_write_block(struct stream *stream, struct block *block, const uint8_t *data, size_t n);
+/* For many runs of a block of which the caller has one reference only: queue `n` > 0 bytes without copying ... */
+void stream_write_borrowed(struct stream *stream, const void *data, size_t n);
+/* ... and give that reference up. It is dropped when the borrowed bytes are sent. */
+void stream_unref_when_sent(struct stream *stream, struct block *block);
 
 /* Send what is queued; called by the shard once a turn for dirty streams. */
 void stream_send(struct stream *stream);

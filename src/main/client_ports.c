@@ -3,8 +3,11 @@
 #include "main/client_ports.h"
 
 #include "base/err.h"
+#include "base/log.h"
 #include "broker/administration.h"
+#include "broker/agreed.h"
 #include "broker/entry.h"
+#include "broker/peers.h"
 #include "main/enabled_plugins.h"
 #include "proto/amqp091/conn.h"
 #include "proto/mqtt/mqtt.h"
@@ -31,6 +34,7 @@ static const struct protocol_row {
      "mqtt.listeners.ssl.default"},
     {&web_mqtt_protocol, "rabbitmq_web_mqtt", FIELD(web_mqtt), FIELD(mqtt), "web_mqtt.tcp.port",
      "web_mqtt.ssl.port"},
+    {&rsp_protocol, "rabbitmq_stream", FIELD(stream_ports), FIELD(stream), "stream.listeners.tcp.default", "stream.listeners.ssl.default"},
 };
 
 /* The listeners of one row, in the same form for TCP and WebSocket. */
@@ -148,6 +152,19 @@ int client_ports_open(struct node *node, const struct settings *settings, const 
     return rc;
 }
 
+void client_ports_advertise(struct node *node)
+{
+    struct stream_endpoints endpoints;
+    int rc;
+
+    if (!node->agreed || agreed_is_alone(node->agreed))
+        return;
+    rsp_endpoints(node, &endpoints);
+    rc = node_advertise(node, &endpoints);
+    if (rc != 0)
+        log_warn("the other nodes do not know this node's stream ports yet; it tries again", "error='%s'", err_text(rc));
+}
+
 int client_ports_follow(struct node *node, const struct settings *settings,
                         const char *plugins_file, struct lines *errors)
 {
@@ -160,6 +177,7 @@ int client_ports_follow(struct node *node, const struct settings *settings,
         rc = connections_end(node, &orphans, STR("its plugin was disabled"), 0, &closed);
     else
         lines_add(errors, "cannot listen: %s", err_text(rc));
+    client_ports_advertise(node);
     return opened != 0 ? opened : rc;
 }
 

@@ -16,5 +16,7 @@ MUST_CHECK int client_ports_follow(struct node *node, const struct settings *set
                                    const char *plugins_file, struct lines *errors);
 /* Load certificates again that have changed on the disk. */
 void client_ports_refresh(struct node *node);
+/* In a cluster: tell the other nodes where stream clients find this one, unless they know. */
+void client_ports_advertise(struct node *node);
 
 #endif

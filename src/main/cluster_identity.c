@@ -27,7 +27,7 @@ static int put_parameter(struct node *node, const char *name, char tag, struct s
 
 static int put_own_node(struct cluster_life *life, struct node *node, bool is_ram)
 {
-    const struct peer_facts facts = {
+    struct peer_facts facts = {
         .name = str_from_c(life_name(life)),
         .host = str_from_c(life_host(life)),
         .port = door_port(life->door),
@@ -35,6 +35,8 @@ static int put_own_node(struct cluster_life *life, struct node *node, bool is_ra
         .is_ram = is_ram,
         .is_witness = node->settings.is_witness,
     };
+
+    rsp_endpoints(node, &facts.streams);
     return cluster_life_put(node, &facts);
 }
 

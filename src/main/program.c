@@ -135,8 +135,10 @@ static void look_around(void *context)
 
     cluster_life_follow(&program->cluster, program->served.node);
 
-    if (program->served.node)
+    if (program->served.node) {
         client_ports_refresh(program->served.node);
+        client_ports_advertise(program->served.node);
+    }
     if (program->admin)
         admin_server_refresh(program->admin);
 }

@@ -166,6 +166,7 @@ static int serve_clients(struct node *node, const struct settings *settings,
         log_warn(
             "the other nodes take this one to be under maintenance until 'rabbitmq-upgrade revive'",
             "%s", "");
+    client_ports_advertise(node);
     rc = node_serve(node);
     if (rc == 0)
         rc = partition_watch_start(node, settings, &out->partitions);

@@ -566,6 +566,8 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .stomp_ports = TCP_PORTS_DEFAULT(61613),
         .web_stomp = WEB_PORTS_DEFAULT(15674),
         .stomp = STOMP_SETTINGS_DEFAULT,
+        .stream_ports = TCP_PORTS_DEFAULT(5552),
+        .stream = RSP_SETTINGS_DEFAULT,
         .default_vhost = "/",
         .default_user = "guest",
         .default_password = "guest",

@@ -18,6 +18,7 @@
 #include "links/settings.h"
 #include "main/port_settings.h"
 #include "proto/stomp/stomp.h"
+#include "proto/stream/rsp.h"
 #include "proto/mqtt/settings.h"
 
 #include <stdbool.h>
@@ -61,6 +62,8 @@ struct settings {
     struct tcp_ports stomp_ports;
     struct web_ports web_stomp;
     struct stomp_settings stomp;
+    struct tcp_ports stream_ports;
+    struct rsp_settings stream;
 
     struct http_setting management;
     struct http_setting metrics; /* for Prometheus */

@@ -494,8 +494,28 @@ const struct setting_key setting_keys[] = {
     CHOICE("web_stomp.ws_frame", stomp.websocket_frames, rule_websocket_frames),
     WORKS("web_stomp.use_http_auth", SETTING_BOOL, web_stomp.websocket.uses_http_auth, 0, 0),
 
+    /* The stream protocol. */
+    TCP_PORTS("stream", stream_ports),
+    WORKS("stream.advertised_host", SETTING_TEXT, stream.advertised_host, 0, 255),
+    WORKS("stream.advertised_tls_host", SETTING_TEXT, stream.advertised_tls_host, 0, 255),
+    WORKS("stream.advertised_port", SETTING_NUMBER32, stream.advertised_port, 1, 65535),
+    WORKS("stream.advertised_tls_port", SETTING_NUMBER32, stream.advertised_tls_port, 1, 65535),
+    WORKS("stream.frame_max", SETTING_BYTES32, stream.frame_max, 0, 536870912),
+    WORKS("stream.initial_frame_max", SETTING_BYTES32, stream.frame_max_before_login, 512, 1048576),
+    WORKS("stream.heartbeat", SETTING_NUMBER32, stream.heartbeat_s, 0, 65535),
+    WORKS("stream.connection_negotiation_step_timeout", SETTING_NUMBER32, stream.login_timeout_ms, 1, 3600000),
+    WORKS("stream.request_timeout", SETTING_NUMBER32, stream.answer_timeout_ms, 1, 3600000),
+    WORKS("stream.initial_credits", SETTING_NUMBER32, stream.credits, 1, 100000000),
+    WORKS("stream.credits_required_for_unblocking", SETTING_NUMBER32, stream.credits_to_unblock, 0, 100000000),
+    WORKS("stream.max_uncompressed_sub_entry_batch_size", SETTING_BYTES32, stream.plain_batch_max_bytes, 1, UINT32_MAX),
+    WORKS("stream.max_super_stream_partitions", SETTING_NUMBER32, limits.partitions_max, 1, 2000),
+    TUNING("stream.ssl_cert_login"), /* the mechanism EXTERNAL does that */
+    TUNING("stream.replication.*"),  /* replicas use the links between nodes */
+    TUNING("stream.port_range*"),
+    TUNING("stream.read_ahead*"),
+    LATER("stream.data_dir", "streams outside of the data directory"),
+
     /* The rest. */
-    LATER("stream.*", "streams"),
     WORKS("management.tcp.port", SETTING_NUMBER32, management.port, 0, 65535),
     WORKS("management.tcp.ip", SETTING_TEXT, management.address, 0, 0),
     WORKS("management.listener.port", SETTING_NUMBER32, management.port, 0, 65535),

@@ -59,6 +59,10 @@ struct client_ops {
     void (*dismissed)(struct client *client, enum client_dismissal why, const char *reason);
     /* Write a heartbeat. May be NULL when client_set_heartbeat never asks for one. */
     void (*heartbeat)(struct client *client);
+    /* The output has room again (flow.is_output_full). May be NULL. */
+    void (*drained)(struct client *client);
+    /* As flow_ops.is_congested. May be NULL. */
+    bool (*is_congested)(const struct client *client);
     /* Add the protocol's version, client properties, limits and memory to `out`. */
     void (*describe)(const struct client *client, struct connection_description *out);
     void (*end)(struct client *client);

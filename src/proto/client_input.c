@@ -192,6 +192,8 @@ static void on_sent(struct stream *stream)
     } else if (stream->out_bytes < CONN_OUTPUT_LOW) {
         flow_set_output_full(&client->flow, false);
         flow_go_on(&client->flow, STOP_OUTPUT);
+        if (client->ops->drained)
+            client->ops->drained(client);
     }
 }
 
@@ -254,4 +256,11 @@ static bool is_paused(const struct flow *flow)
     return false;
 }
 
-const struct flow_ops client_flow_ops = {.resume = on_resume, .is_congested = is_paused};
+static bool is_congested(const struct flow *flow)
+{
+    const struct client *client = CONTAINER_OF(flow, const struct client, flow);
+
+    return is_paused(flow) || (client->ops->is_congested && client->ops->is_congested(client));
+}
+
+const struct flow_ops client_flow_ops = {.resume = on_resume, .is_congested = is_congested};

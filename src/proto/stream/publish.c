@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Publishers, and what goes to a stream as a message: batches of entries, and offsets. */
+#include "proto/stream/conn.h"
+
+#include "base/mem.h"
+#include "core/image.h"
+#include "core/stream/requests.h"
+
+/* No view changes when an authorization backend changes its mind, so a permission is also checked this often. */
+#define RECHECK_MS 5000U
+
+/* ---- publishers ---- */
+
+/* Two publishers of one name would drop each other's entries as duplicates. */
+static bool is_taken(const struct rsp_conn *conn, const struct rsp_request *request)
+{
+    for (uint32_t id = 0; id < RSP_IDS && request->name.len > 0; id++) {
+        const struct rsp_publisher *other = conn->publishing.publishers[id];
+        if (other && str_equals(other->facts.reference, request->name) && str_equals(other->facts.stream, request->stream))
+            return true;
+    }
+    return conn->publishing.publishers[request->id] != NULL;
+}
+
+void rsp_on_declare_publisher(struct rsp_conn *conn, const struct rsp_request *request)
+{
+    struct rsp_publisher publisher = {.first_seq = conn->session.confirms.next};
+    enum rsp_code code = rsp_find_led(conn, PERMISSION_WRITE, request->stream, &publisher.leader);
+
+    if (code == RSP_OK && (request->name.len > RSP_REFERENCE_MAX || is_taken(conn, request)))
+        code = RSP_PRECONDITION_FAILED;
+    if (code == RSP_OK) {
+        publisher.facts.stream = str_dup(request->stream);
+        publisher.facts.reference = str_dup(request->name);
+        conn->publishing.publishers[request->id] = mem_alloc(sizeof publisher);
+        *conn->publishing.publishers[request->id] = publisher;
+    }
+    rsp_answer(conn, code);
+}
+
+void rsp_publisher_end(struct rsp_conn *conn, uint32_t id)
+{
+    struct rsp_publisher *publisher = conn->publishing.publishers[id];
+
+    if (!publisher)
+        return;
+    conn->publishing.publishers[id] = NULL;
+    str_free(publisher->facts.stream);
+    str_free(publisher->facts.reference);
+    mem_free(publisher);
+}
+
+void rsp_on_delete_publisher(struct rsp_conn *conn, const struct rsp_request *request)
+{
+    rsp_answer(conn, conn->publishing.publishers[request->id] ? RSP_OK : RSP_NO_PUBLISHER);
+    rsp_publisher_end(conn, request->id);
+}
+
+/* May the publisher of this id publish now? This ends it if its stream has another leader. */
+static enum rsp_code check_publisher(struct rsp_conn *conn, uint8_t id)
+{
+    struct broker_shard *broker = conn->client.broker;
+    struct rsp_publisher *publisher = conn->publishing.publishers[id];
+    uint64_t version = broker_route_view(broker, conn->session.vhost)->version;
+    enum rsp_code code;
+
+    if (LIKELY(publisher && publisher->view_version == version && !publisher->is_lost &&
+               broker->shard->now_ms < publisher->checked_ms + RECHECK_MS))
+        return RSP_OK;
+    if (publisher)
+        rsp_review_streams(conn);
+    publisher = conn->publishing.publishers[id];
+    if (!publisher)
+        return RSP_NO_PUBLISHER;
+    code = rsp_permit(conn, PERMISSION_WRITE, "queue", publisher->facts.stream);
+    if (code == RSP_OK) {
+        publisher->view_version = version;
+        publisher->checked_ms = broker->shard->now_ms;
+    }
+    return code;
+}
+
+/* ---- messages ---- */
+
+static void send_to(struct rsp_conn *conn, struct queue_ref leader, struct message_draft draft, const struct rsp_batch *batch)
+{
+    struct broker_shard *broker = conn->client.broker;
+    struct message message;
+
+    draft.properties = STR("\0\0");
+    message = image_new(broker->shard, &broker->queues.descriptors, &draft);
+    rsp_await_confirm(conn, batch);
+    session_publish_to(&conn->session, &leader, 1, &message);
+    conn->session.route->published = 0; /* a batch is no message of an exchange, and has no message size */
+}
+
+static void publish_batch(struct rsp_conn *conn, const struct rsp_request *request, const struct rsp_batch *batch)
+{
+    struct rsp_publisher *publisher = conn->publishing.publishers[request->id];
+    const struct message_draft draft = {
+        .exchange = request->version == 1 ? STR(STREAM_BATCH) : STR(STREAM_BATCH_FILTERED),
+        .routing_key = publisher->facts.reference,
+        .body = request->batch.bytes,
+    };
+
+    publisher->facts.published += batch->entries;
+    conn->publishing.published += batch->records;
+    conn->client.flow.has_published = true;
+    send_to(conn, publisher->leader, draft, batch);
+}
+
+HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request)
+{
+    struct rsp_batch batch = {.entries = request->batch.count, .publisher = request->id};
+    enum rsp_code code = check_publisher(conn, request->id);
+    struct rsp_batch_facts facts;
+
+    if (batch.entries == 0)
+        return;
+    batch.ids = mem_alloc((size_t)batch.entries * RSP_ID_BYTES);
+    if (!rsp_batch_read(request, batch.ids, &facts)) {
+        rsp_fail(conn, RSP_UNKNOWN_FRAME, "malformed entries in a publish frame");
+    } else if (code != RSP_OK) {
+        rsp_refuse_batch(conn, &batch, code);
+    } else if (facts.plain_bytes_max > conn->settings->plain_batch_max_bytes) {
+        rsp_refuse_batch(conn, &batch, RSP_PRECONDITION_FAILED);
+    } else {
+        batch.records = facts.records;
+        publish_batch(conn, request, &batch);
+        return;
+    }
+    mem_free(batch.ids);
+}
+
+/* It has no answer. An alarm does not stop it, since that would stop the consumer, too. */
+void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *request)
+{
+    uint8_t offset[8] = {0};
+    const struct message_draft draft = {.exchange = STR(STREAM_OFFSET), .routing_key = request->name, .body = str_of(offset, sizeof offset)};
+    struct queue_ref leader;
+
+    if (request->name.len == 0 || request->name.len > RSP_REFERENCE_MAX) {
+        client_log(&conn->client, LOG_WARN, "an offset is not stored: its name must have 1 to %u bytes", RSP_REFERENCE_MAX);
+        return;
+    }
+    if (rsp_find(conn, PERMISSION_WRITE, request->stream, &leader) != RSP_OK)
+        return;
+    store_u64(offset, request->offset);
+    conn->client.flow.may_be_congested = true;
+    send_to(conn, leader, draft, &(struct rsp_batch){0});
+}
