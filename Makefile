@@ -94,6 +94,7 @@ bench: build ## rates and CPU per message, next to RabbitMQ in the same run
 	@tools/install-deps bench
 	bench/run $(ARGS)
 	$(if $(ARGS),,bench/cluster)
+	$(if $(ARGS),,bench/streams)
 
 bench-cluster: build ## only the rows with three nodes; ARGS='--list'
 	@tools/install-deps bench

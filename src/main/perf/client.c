@@ -64,7 +64,7 @@ static int socket_connect(const struct addrinfo *to, unsigned source)
     return -1;
 }
 
-static int host_connect(const struct uri *uri, unsigned source, int *fd, struct failure *why)
+int host_connect(const struct uri *uri, unsigned source, int *fd, struct failure *why)
 {
     char port[8];
     snprintf(port, sizeof port, "%u", (unsigned)uri->port);
@@ -84,10 +84,10 @@ static int host_connect(const struct uri *uri, unsigned source, int *fd, struct 
     return failure_set(why, -code, "cannot connect to %s:%s: %s", uri->host, port, strerror(code));
 }
 
-static int send_all(struct client *c, const void *data, size_t len, struct failure *why)
+int socket_send_all(int fd, const void *data, size_t len, struct failure *why)
 {
     for (size_t sent = 0; sent < len;) {
-        const ssize_t n = send(c->fd, (const char *)data + sent, len - sent, MSG_NOSIGNAL);
+        const ssize_t n = send(fd, (const char *)data + sent, len - sent, MSG_NOSIGNAL);
         if (n == -1 && errno == EINTR)
             continue;
         if (n == -1)
@@ -214,7 +214,7 @@ int client_send(struct client *c, uint16_t channel, uint32_t id, const void *arg
     amqp_frame_method(&w, channel, id, args);
     if (w.failed)
         return failure_set(why, ERR_TOO_BIG, "a method's arguments are too long");
-    return send_all(c, bytes, writer_len(&w), why);
+    return socket_send_all(c->fd, bytes, writer_len(&w), why);
 }
 
 int client_call(struct client *c, uint16_t channel, uint32_t id, const void *args, uint32_t wanted,
@@ -275,7 +275,7 @@ static int tune(struct client *c, const struct options *o, struct failure *why)
 static int handshake(struct client *c, const struct options *o, const char *name,
                      struct failure *why)
 {
-    int rc = send_all(c, "AMQP\0\0\x09\x01", 8, why);
+    int rc = socket_send_all(c->fd, "AMQP\0\0\x09\x01", 8, why);
     if (rc == 0)
         rc = wait_method(c, AMQP_CONNECTION_START, NULL, why);
     if (rc == 0)

@@ -54,4 +54,8 @@ MUST_CHECK int client_detach(struct client *c);
  * ERR_CORRUPT when its arguments are broken; 0 for all other methods. `in` stands behind the ids. */
 int client_refusal(uint32_t id, struct cursor in, struct failure *why);
 
+/* A blocking socket with timeouts, for any protocol. */
+MUST_CHECK int host_connect(const struct uri *uri, unsigned source, int *fd, struct failure *why);
+MUST_CHECK int socket_send_all(int fd, const void *data, size_t len, struct failure *why);
+
 #endif

@@ -18,6 +18,8 @@ static int run(const struct options *o, struct failure *why)
         return scenario_connections(o, why);
     case PERF_MODE_DECLARE:
         return scenario_declare(o, why);
+    case PERF_MODE_STREAMS:
+        return scenario_streams(o, why);
     case PERF_MODE_LOAD:
         return scenario_load(o, why);
     }

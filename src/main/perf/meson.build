@@ -18,6 +18,8 @@ perf_sources += files(
   'publisher.c',
   'report.c',
   'server.c',
+  'stream_client.c',
+  'streams.c',
   'topology.c',
   'worker.c',
 )

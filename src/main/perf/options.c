@@ -269,6 +269,11 @@ static const struct option_spec specs[] = {
     COUNT(NULL, "declare-queues", declare_queues, 1, 10000000,
           "only declare N queues in one pipeline (durable with -f persistent), then delete them"),
 
+    SECTION("The stream protocol (with -h -d -x -y -p -s -c -q -z -C -D)"),
+    TEXT(NULL, "stream", stream, "NAME", "publish to this stream, and read it from its first entry"),
+    COUNT(NULL, "stream-port", stream_port, 1, 65535, "in place of the port of --uri (default 5552)"),
+    COUNT("bs", "batch-size", batch_size, 1, 100000, "entries in a frame (default 100)"),
+
     SECTION("Output"),
     SECONDS("i", "interval", interval_ns, "progress line on stderr so often (default 1)"),
     FLAG(NULL, "quiet", is_quiet, "no progress lines"),
@@ -398,7 +403,7 @@ static int check_queues(const struct options *o, struct failure *why)
 
 static int check_names(const struct options *o, struct failure *why)
 {
-    const char *names[] = {o->exchange, o->exchange_type, o->routing_key, o->id};
+    const char *names[] = {o->exchange, o->exchange_type, o->routing_key, o->id, o->stream};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (names[i] && strlen(names[i]) > 200)
             return failure_set(why, ERR_USAGE, "'%.20s...' is above 200 bytes", names[i]);
@@ -422,6 +427,10 @@ static int check_load(const struct options *o, struct failure *why)
             "--multi-ack-every %llu is above the prefetch %llu: consumers would wait "
             "for ever",
             (unsigned long long)o->ack_every, (unsigned long long)prefetch);
+    if (o->stream && (o->rate || o->warmup_ns || o->size_count > 1 || o->queue_args_len || o->consumer_uri.port))
+        return failure_set(why, ERR_USAGE, "--stream takes one size, and no --rate, --warmup, --queue-args or --consumer-uri");
+    if (o->stream && o->batch_size * o->sizes[0] > OPTIONS_BODY_MAX)
+        return failure_set(why, ERR_USAGE, "--batch-size times --size is above 128 MiB");
     if (o->frame_max && o->frame_max < 4096)
         return failure_set(why, ERR_USAGE, "--framemax wants at least 4096");
     return 0;
@@ -433,7 +442,7 @@ static int options_check(struct options *o, struct failure *why)
         return failure_set(why, ERR_USAGE, "--connections and --declare-queues are two scenarios");
     o->mode = o->connections      ? PERF_MODE_CONNECTIONS
               : o->declare_queues ? PERF_MODE_DECLARE
-                                  : PERF_MODE_LOAD;
+                                : o->stream ? PERF_MODE_STREAMS : PERF_MODE_LOAD;
     if (o->has_topic_bindings) {
         o->exchange_type = "topic";
         if (strcmp(o->exchange, "direct") == 0)
@@ -462,6 +471,8 @@ int options_parse(int argc, char **argv, struct options *out, struct failure *wh
                             .sizes = {16},
                             .size_count = 1,
                             .ack_every = 1,
+.stream_port = 5552,
+.batch_size = 100,
                             .interval_ns = 1000000000};
     int rc = uri_parse(STR("amqp://"), &out->uri, (char[URI_ERROR_MAX]){0});
     for (int i = 1; i < argc && rc == 0; i++) {

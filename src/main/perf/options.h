@@ -20,6 +20,7 @@ enum perf_mode {
     PERF_MODE_LOAD,        /* publish and consume */
     PERF_MODE_CONNECTIONS, /* --connections: open idle ones and hold them */
     PERF_MODE_DECLARE,     /* --declare-queues: declare and delete in one pipeline */
+    PERF_MODE_STREAMS, /* --stream: publish and consume by the stream protocol */
 };
 
 enum perf_output { PERF_OUTPUT_TEXT, PERF_OUTPUT_JSON, PERF_OUTPUT_CSV };
@@ -56,6 +57,8 @@ struct options {
     uint64_t producer_messages, consumer_messages;
 
     uint64_t connections, declare_queues;
+    const char *stream;
+    uint64_t stream_port, batch_size;
     uint64_t server_pid;
 };
 

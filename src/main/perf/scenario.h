@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The three things tokki-perf can do. Each prints its result and returns 0, or fills `why`. */
+/* The things tokki-perf can do. Each prints its result and returns 0, or fills `why`. */
 #ifndef TOKKI_PERF_SCENARIO_H
 #define TOKKI_PERF_SCENARIO_H
 
@@ -14,5 +14,6 @@ extern volatile sig_atomic_t scenario_is_interrupted;
 MUST_CHECK int scenario_load(const struct options *o, struct failure *why);
 MUST_CHECK int scenario_connections(const struct options *o, struct failure *why);
 MUST_CHECK int scenario_declare(const struct options *o, struct failure *why);
+MUST_CHECK int scenario_streams(const struct options *o, struct failure *why);
 
 #endif

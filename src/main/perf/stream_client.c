@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Handshake, requests and frames of the stream protocol, without heartbeats. */
+#include "main/perf/stream_client.h"
+
+#include "base/mem.h"
+#include "main/perf/client.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define RECEIVE_BYTES (512U * 1024U)
+#define FRAME_BYTES_MAX (1U << 30)
+
+bool stream_client_has_frame(const struct stream_client *c)
+{
+    size_t unread = c->in_end - c->in_start;
+
+    return unread >= RSP_SIZE_BYTES && unread - RSP_SIZE_BYTES >= load_u32(c->in + c->in_start);
+}
+
+static int receive(struct stream_client *c)
+{
+    ssize_t n;
+
+    c->in_end -= c->in_start;
+    if (c->in_start > 0)
+        memmove(c->in, c->in + c->in_start, c->in_end);
+    c->in_start = 0;
+    if (c->in_end >= RSP_SIZE_BYTES && load_u32(c->in) > FRAME_BYTES_MAX)
+        return failure_set(&c->why, ERR_CORRUPT, "the port does not speak the stream protocol");
+    if (c->in_end == c->capacity)
+        c->in = mem_resize(c->in, c->capacity *= 2);
+    n = recv(c->fd, c->in + c->in_end, c->capacity - c->in_end, 0);
+    if (n > 0)
+        c->in_end += (size_t)n;
+    else if (n == 0 || errno != EINTR)
+        return failure_set(&c->why, ERR_EOF, "receive: %s", n == 0 ? "the broker has closed the connection" : strerror(errno));
+    return 0;
+}
+
+int stream_client_read(struct stream_client *c, unsigned key, struct cursor *fields)
+{
+    uint16_t got;
+
+    *fields = cursor_of(c->in, 0);
+    while (!stream_client_has_frame(c)) {
+        int rc = receive(c);
+        if (rc != 0)
+            return rc;
+    }
+    *fields = cursor_of(c->in + c->in_start + RSP_SIZE_BYTES, load_u32(c->in + c->in_start));
+    c->in_start += RSP_SIZE_BYTES + cursor_left(fields);
+    got = cursor_u16(fields);
+    (void)cursor_u16(fields);
+    if (got == RSP_METADATA_UPDATE)
+        return failure_set(&c->why, ERR_REFUSED, "the stream was deleted, or has lost its leader");
+    return got == key ? 0 : failure_set(&c->why, ERR_REFUSED, "the broker sent command %u in place of %u", got, key);
+}
+
+struct writer stream_client_begin(struct stream_client *c, enum rsp_key key)
+{
+    struct writer w = writer_of(c->request, sizeof c->request);
+
+    rsp_put_header(&w, key, 1, 0);
+    writer_u32(&w, 1);
+    return w;
+}
+
+int stream_client_call(struct stream_client *c, const struct writer *request)
+{
+    uint16_t key = load_u16(request->start + RSP_SIZE_BYTES);
+    struct cursor answer;
+    uint16_t code;
+    int rc;
+
+    store_u32(request->start, (uint32_t)(writer_len(request) - RSP_SIZE_BYTES));
+    if ((rc = socket_send_all(c->fd, request->start, writer_len(request), &c->why)) != 0 ||
+        (rc = stream_client_read(c, key | RSP_RESPONSE, &answer)) != 0)
+        return rc;
+    (void)cursor_u32(&answer);
+    code = cursor_u16(&answer);
+    if (code == RSP_OK || code == RSP_STREAM_EXISTS)
+        return 0;
+    return failure_set(&c->why, ERR_REFUSED, "the broker refuses command %u with code %u", key, code);
+}
+
+/* ---- the handshake ---- */
+
+static int greet(struct stream_client *c, const struct options *o)
+{
+    struct writer w = stream_client_begin(c, RSP_PEER_PROPERTIES);
+    int rc;
+
+    writer_u32(&w, 1);
+    rsp_put_string(&w, STR("connection_name"));
+    rsp_put_string(&w, str_from_c(o->id ? o->id : "perf"));
+    rc = stream_client_call(c, &w);
+    w = stream_client_begin(c, RSP_SASL_HANDSHAKE);
+    return rc != 0 ? rc : stream_client_call(c, &w);
+}
+
+static int log_in(struct stream_client *c, const struct options *o)
+{
+    struct writer w = stream_client_begin(c, RSP_SASL_AUTHENTICATE);
+
+    rsp_put_string(&w, STR("PLAIN"));
+    writer_u32(&w, (uint32_t)(2 + strlen(o->uri.user) + strlen(o->uri.password)));
+    writer_u8(&w, 0);
+    writer_str(&w, str_from_c(o->uri.user));
+    writer_u8(&w, 0);
+    writer_str(&w, str_from_c(o->uri.password));
+    return stream_client_call(c, &w);
+}
+
+static int tune_and_open(struct stream_client *c, const struct options *o)
+{
+    struct writer w = writer_of(c->request, sizeof c->request);
+    struct cursor tune;
+    int rc = stream_client_read(c, RSP_TUNE, &tune);
+
+    rsp_put_header(&w, RSP_TUNE, 1, 8);
+    writer_u32(&w, cursor_u32(&tune));
+    writer_u32(&w, 0);
+    if (rc == 0)
+        rc = socket_send_all(c->fd, w.start, writer_len(&w), &c->why);
+    w = stream_client_begin(c, RSP_OPEN);
+    rsp_put_string(&w, str_from_c(o->uri.vhost));
+    return rc != 0 ? rc : stream_client_call(c, &w);
+}
+
+static int create(struct stream_client *c, const struct options *o)
+{
+    struct writer w = stream_client_begin(c, RSP_CREATE);
+
+    rsp_put_string(&w, str_from_c(o->stream));
+    writer_u32(&w, 0);
+    return o->is_predeclared ? 0 : stream_client_call(c, &w);
+}
+
+int stream_client_open(struct stream_client *c, const struct options *o)
+{
+    struct uri uri = o->uri;
+    int rc;
+
+    *c = (struct stream_client){.fd = -1, .in = mem_alloc(RECEIVE_BYTES), .capacity = RECEIVE_BYTES};
+    uri.port = (uint16_t)o->stream_port;
+    if ((rc = host_connect(&uri, 0, &c->fd, &c->why)) != 0 || (rc = greet(c, o)) != 0 || (rc = log_in(c, o)) != 0 ||
+        (rc = tune_and_open(c, o)) != 0)
+        return rc;
+    return create(c, o);
+}
+
+void stream_client_close(struct stream_client *c)
+{
+    if (c->fd != -1)
+        close(c->fd);
+    mem_free(c->in);
+}
