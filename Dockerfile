@@ -20,6 +20,6 @@ COPY packaging/container.conf /etc/rabbitmq/conf.d/10-defaults.conf
 # Derived images name RabbitMQ's entry point, which has nothing to do here: rabbitmq-server itself leaves root.
 RUN ln -s /usr/bin/env /usr/local/bin/docker-entrypoint.sh
 VOLUME /var/lib/rabbitmq
-EXPOSE 4369 5671 5672 15671 15672 15691 15692 25672
+EXPOSE 4369 5551 5552 5671 5672 15671 15672 15691 15692 25672
 ENTRYPOINT ["docker-entrypoint.sh"]
 CMD ["rabbitmq-server"]

@@ -29,6 +29,7 @@ fuzzers += {
   'properties': files('properties/fuzz_properties.c'),
   'requests': files('requests/fuzz_requests.c'),
   'stomp': files('stomp/fuzz_stomp.c'),
+  'streams': files('streams/fuzz_streams.c'),
   'tables': files('tables/fuzz_tables.c'),
   'terms': files('terms/fuzz_terms.c') + settings_sources,
   'tokens': files('tokens/fuzz_tokens.c'),

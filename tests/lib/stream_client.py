@@ -205,7 +205,7 @@ class Client:
 
     # ---- publishing ----
 
-    def declare(self, stream, publisher=0, name=None, code=OK):
+    def declare(self, stream, publisher=0, name="", code=OK):
         self.ask("declare_publisher", pack("B", publisher), name, stream, code=code)
         return stream
 

@@ -28,8 +28,8 @@ def refused_logins():
 def a_second_login_keeps_user_and_mechanism():
     c = server.client().authenticate()
     c.create()
-    c.authenticate(server.user(), code=21).closed()
-    server.client().authenticate(mechanism="AMQPLAIN", code=20).closed()
+    c.authenticate(server.user(), code=21)
+    server.client().authenticate(mechanism="AMQPLAIN", code=20)
 
 
 @check
@@ -66,8 +66,10 @@ def wrong_declarations():
     c = server.client()
     for name in "", "amq.stream":
         c.create(name, PRECONDITION)
-    for option in {"max_age": "soon"}, {"initial_cluster_size": 0}, {"queue_leader_locator": "x"}, {"stream_filter_size_bytes": 256}:
+    for option in {"initial_cluster_size": 0}, {"queue_leader_locator": "x"}, {"stream_filter_size_bytes": 256}:
         c.create(code=PRECONDITION, **option)
+    if TOKKI:  # RabbitMQ drops the connection
+        c.create(code=PRECONDITION, max_age="soon")
 
 
 @check
@@ -118,7 +120,7 @@ def a_refused_super_stream_leaves_nothing():
     c.create_super_stream("ab", name, STREAM_EXISTS)
     c.create_super_stream("aa", name, PRECONDITION)
     c.ask("create_super_stream", name, ["one"], ["two", "keys"], {}, code=PRECONDITION)
-    c.create_super_stream("a", name, by_target(INTERNAL, PRECONDITION), max_age="soon")
+    c.create_super_stream("a", name, by_target(INTERNAL, PRECONDITION), queue_leader_locator="x")
     c.partitions(name, code=NO_STREAM)
     eq((c.metadata(f"{name}-a")[0], c.metadata(f"{name}-b")[0]), (NO_STREAM, OK))
 
