@@ -10,19 +10,22 @@ static bool is_same(struct endpoint a, struct endpoint b)
 }
 
 /* Returns whether they have changed. `streams` NULL: those stay. */
-static bool update(struct peer_facts *facts, bool is_drained, const struct stream_endpoints *streams)
+static bool update(struct peer_facts *facts, bool is_drained,
+                   const struct stream_endpoints *streams)
 {
     const struct peer_facts old = *facts;
 
     facts->is_drained = is_drained;
     if (streams)
         facts->streams = *streams;
-    return old.is_drained != is_drained || !is_same(old.streams.plain, facts->streams.plain) || !is_same(old.streams.tls, facts->streams.tls);
+    return old.is_drained != is_drained || !is_same(old.streams.plain, facts->streams.plain) ||
+           !is_same(old.streams.tls, facts->streams.tls);
 }
 
 int node_advertise(struct node *node, const struct stream_endpoints *streams)
 {
-    struct catalog_setting setting = {.kind = SETTING_CLUSTER_NODE, .name = node->settings.name, .condition = SETTING_MUST_EXIST};
+    struct catalog_setting setting = {
+        .kind = SETTING_CLUSTER_NODE, .name = node->settings.name, .condition = SETTING_MUST_EXIST};
     struct peer_facts facts;
     struct reclaim_pin pin;
     int rc;

@@ -129,10 +129,14 @@ static void change_binding(struct change_call *ask, struct broker_shard *here, s
                                     .is_unbind = change->kind == UNBIND});
 }
 
-static void change_super_stream(struct change_call *ask, struct broker_shard *here, struct vhost *vhost)
+static void change_super_stream(struct change_call *ask, struct broker_shard *here,
+                                struct vhost *vhost)
 {
     const struct object_change *change = &ask->change;
-    struct super_stream_change request = {.operation = operation_of(ask, on_changed), .vhost = vhost, .name = change->name, .arguments = change->arguments};
+    struct super_stream_change request = {.operation = operation_of(ask, on_changed),
+                                          .vhost = vhost,
+                                          .name = change->name,
+                                          .arguments = change->arguments};
     struct partitions *partitions = &request.partitions;
     struct table_iter iter;
     struct table_value key;
@@ -141,7 +145,8 @@ static void change_super_stream(struct change_call *ask, struct broker_shard *he
     partitions->all = mem_alloc((table_count(change->partitions) + 1) * sizeof *partitions->all);
     table_iter_init(&iter, change->partitions);
     for (; table_next(&iter, &stream, &key); partitions->count++)
-        partitions->all[partitions->count] = (struct partition){stream, key.bytes, partitions->count};
+        partitions->all[partitions->count] =
+            (struct partition){stream, key.bytes, partitions->count};
     if (change->kind == SUPER_STREAM_CREATE)
         super_stream_create_start(here, &request);
     else

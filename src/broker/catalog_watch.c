@@ -33,7 +33,8 @@ void catalog_watches_init(struct catalog_watches *watches)
     timer_init(&watches->timer, on_timer);
 }
 
-void catalog_watch_start(struct broker_shard *here, struct catalog_watch *watch, void (*changed)(struct catalog_watch *watch))
+void catalog_watch_start(struct broker_shard *here, struct catalog_watch *watch,
+                         void (*changed)(struct catalog_watch *watch))
 {
     watch->changed = changed;
     list_push_back(&here->watches.all, &watch->link);

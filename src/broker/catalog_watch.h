@@ -21,7 +21,8 @@ struct catalog_watches {
 };
 
 void catalog_watches_init(struct catalog_watches *watches);
-void catalog_watch_start(struct broker_shard *here, struct catalog_watch *watch, void (*changed)(struct catalog_watch *watch));
+void catalog_watch_start(struct broker_shard *here, struct catalog_watch *watch,
+                         void (*changed)(struct catalog_watch *watch));
 void catalog_watch_stop(struct catalog_watch *watch);
 
 #endif

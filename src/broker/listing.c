@@ -147,7 +147,8 @@ static bool next_queue(struct listing *listing, struct broker_shard *here)
     queue = queue_table_get(here->queues.table, listing->slot++);
     if (queue && queue_is_remains(queue) && listing->collector->deleted_queue)
         listing->collector->deleted_queue(listing, queue);
-    if (queue && queue->state == QUEUE_LIVE) {
+    if (queue && (queue->state == QUEUE_LIVE ||
+                  (queue->state == QUEUE_FOLLOWING && listing->collector->takes_followers))) {
         listing->collector->queue(listing, queue);
         listing->unfinished = listing->collector->queue_goes_on ? queue->ref.incarnation : 0;
     }

@@ -29,6 +29,7 @@ struct collector {
     void (*queue)(struct listing *listing, const struct queue *queue);
     void (*deleted_queue)(struct listing *listing,
                           const struct queue *queue); /* undo.h; only with `queue` */
+    bool takes_followers; /* `queue` also gets copies that another node leads */
     void (*tally)(struct listing *listing, const struct broker_shard *broker,
                   const struct tally *tally); /* the shard's part of a sum */
     /* For a queue that takes long: called again and again behind `queue`, perhaps in later turns, as long as it returns

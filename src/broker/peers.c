@@ -90,7 +90,8 @@ static struct endpoint read_endpoint(struct str value, struct str host, struct s
     return table_find_longstr(value, host, &endpoint.host) ? endpoint : (struct endpoint){0};
 }
 
-static void put_endpoint(struct writer *w, struct str host, struct str port, struct endpoint endpoint)
+static void put_endpoint(struct writer *w, struct str host, struct str port,
+                         struct endpoint endpoint)
 {
     if (endpoint.port == 0)
         return;
@@ -108,7 +109,8 @@ void peer_facts_read(const struct setting *setting, struct peer_facts *out)
     out->port = (uint16_t)read_number(setting->value, STR("port"));
     out->home = read_number(setting->value, STR("home"));
     out->streams.plain = read_endpoint(setting->value, STR("stream_host"), STR("stream_port"));
-    out->streams.tls = read_endpoint(setting->value, STR("stream_tls_host"), STR("stream_tls_port"));
+    out->streams.tls =
+        read_endpoint(setting->value, STR("stream_tls_host"), STR("stream_tls_port"));
     out->is_drained =
         table_find(setting->value, STR("drained"), &value) && value.tag == 't' && value.boolean;
     out->is_ram =
@@ -156,7 +158,8 @@ bool peer_is_witness(const struct node *node, uint32_t home)
 
 struct str peer_facts_write(const struct peer_facts *facts)
 {
-    size_t size = facts->host.len + facts->streams.plain.host.len + facts->streams.tls.host.len + 256;
+    size_t size =
+        facts->host.len + facts->streams.plain.host.len + facts->streams.tls.host.len + 256;
     struct writer w = writer_of(mem_alloc(size), size);
 
     table_put_longstr(&w, STR("host"), facts->host);

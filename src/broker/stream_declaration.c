@@ -25,13 +25,16 @@ int stream_name_check(struct str name, struct refusal *refusal)
     if (name.len == 0 || name.len > STREAM_NAME_MAX || !str_is_utf8(name) ||
         memchr(name.data, '\n', name.len) || memchr(name.data, '\r', name.len))
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "a stream name must be 1 to %u bytes of UTF-8 without a line break", STREAM_NAME_MAX);
+                      "a stream name must be 1 to %u bytes of UTF-8 without a line break",
+                      STREAM_NAME_MAX);
     if (str_starts_with(name, STR("amq.")))
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "stream name '%.*s' contains reserved prefix 'amq.*'", STR_ARG(name));
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "stream name '%.*s' contains reserved prefix 'amq.*'", STR_ARG(name));
     return 0;
 }
 
-static bool put_option(struct writer *w, const struct option *option, const struct table_value *value)
+static bool put_option(struct writer *w, const struct option *option,
+                       const struct table_value *value)
 {
     uint64_t number;
 
@@ -52,9 +55,11 @@ int stream_arguments_make(struct str options, struct stream_arguments *out, stru
     table_put_longstr(&w, STR("x-queue-type"), STR("stream"));
     for (const struct option *option = known; option < known + ARRAY_LEN(known); option++) {
         const char *name = option->argument + strlen("x-");
-        bool is_given = table_find(options, str_from_c(name), &value) || table_find(options, str_from_c(option->argument), &value);
+        bool is_given = table_find(options, str_from_c(name), &value) ||
+                        table_find(options, str_from_c(option->argument), &value);
         if (is_given && !put_option(&w, option, &value))
-            return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "invalid value for the stream argument '%s'", name);
+            return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                          "invalid value for the stream argument '%s'", name);
     }
     out->table = writer_text(&w);
     return 0;

@@ -9,7 +9,8 @@
 #define STREAM_NAME_MAX 255U
 
 /* NULL also for a queue of another type. */
-static inline const struct queue_record *view_find_stream(const struct vhost_view *view, struct str name)
+static inline const struct queue_record *view_find_stream(const struct vhost_view *view,
+                                                          struct str name)
 {
     const struct queue_record *queue = view_find_queue(view, name);
 
@@ -26,6 +27,7 @@ struct stream_arguments {
 
 /* Make the arguments of a queue_declare from a table of options such as "max-age". Unknown ones are ignored, as by
  * RabbitMQ. 406: a number is none. The declaration checks the rest. */
-MUST_CHECK int stream_arguments_make(struct str options, struct stream_arguments *out, struct refusal *refusal);
+MUST_CHECK int stream_arguments_make(struct str options, struct stream_arguments *out,
+                                     struct refusal *refusal);
 
 #endif

@@ -18,7 +18,8 @@ static int64_t order_of(const struct binding *binding)
 
     if (table_find_integer(binding->arguments, STR(PARTITION_ORDER), &order))
         return order;
-    if (table_find_longstr(binding->arguments, STR(PARTITION_ORDER), &text) && text_to_number(text, INT64_MAX, &number))
+    if (table_find_longstr(binding->arguments, STR(PARTITION_ORDER), &text) &&
+        text_to_number(text, INT64_MAX, &number))
         return (int64_t)number;
     return INT64_MAX;
 }
@@ -46,7 +47,8 @@ bool super_stream_partitions(const struct vhost_view *view, struct str name, str
     hamt_iter_init(&iter, &exchange->bindings_from);
     while ((binding = view_next_binding(&iter)))
         if (binding->kind == DESTINATION_QUEUE && view_find_stream(view, binding->destination))
-            out->all[out->count++] = (struct partition){binding->destination, binding->routing_key, order_of(binding)};
+            out->all[out->count++] =
+                (struct partition){binding->destination, binding->routing_key, order_of(binding)};
     qsort(out->all, out->count, sizeof *out->all, compare);
     return true;
 }

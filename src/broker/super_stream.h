@@ -24,7 +24,8 @@ struct partitions {
 
 /* The streams that are bound to the exchange `name`, in their order. The caller frees out->all; its strings are the
  * view's. False: there is no such exchange. */
-bool super_stream_partitions(const struct vhost_view *view, struct str name, struct partitions *out);
+bool super_stream_partitions(const struct vhost_view *view, struct str name,
+                             struct partitions *out);
 /* The place of `stream` among them, or -1. */
 int32_t super_stream_place(const struct vhost_view *view, struct str name, struct str stream);
 
@@ -43,8 +44,10 @@ struct super_stream_change {
     uint32_t present; /* on the way: so many partitions exist */
 };
 
-void super_stream_create_start(struct broker_shard *here, const struct super_stream_change *request);
+void super_stream_create_start(struct broker_shard *here,
+                               const struct super_stream_change *request);
 /* With its partitions. 404: there is no such exchange. */
-void super_stream_delete_start(struct broker_shard *here, const struct super_stream_change *request);
+void super_stream_delete_start(struct broker_shard *here,
+                               const struct super_stream_change *request);
 
 #endif

@@ -8,7 +8,9 @@
 #include "broker/stream_declaration.h"
 #include "core/table.h"
 
-static struct super_stream_change *change_new(struct broker_shard *here, const struct super_stream_change *request, struct partitions partitions)
+static struct super_stream_change *change_new(struct broker_shard *here,
+                                              const struct super_stream_change *request,
+                                              struct partitions partitions)
 {
     struct str array = str_of(partitions.all, partitions.count * sizeof *partitions.all);
     size_t bytes = array.len + request->name.len + request->arguments.len;
@@ -33,7 +35,9 @@ static struct operation step_of(struct super_stream_change *change, operation_st
 {
     const struct requester *by = &change->operation.by;
 
-    return (struct operation){.by = {.name = by->identity ? identity_name(by->identity) : by->name}, .done = done, .context = change};
+    return (struct operation){.by = {.name = by->identity ? identity_name(by->identity) : by->name},
+                              .done = done,
+                              .context = change};
 }
 
 /* The change keeps the first refusal. */
@@ -46,13 +50,16 @@ static bool has_failed(const struct operation *step)
     return step->refusal.code != REFUSAL_NONE;
 }
 
-static int check_permissions(struct super_stream_change *change, enum permission of_exchange, enum permission of_streams)
+static int check_permissions(struct super_stream_change *change, enum permission of_exchange,
+                             enum permission of_streams)
 {
     struct operation *operation = &change->operation;
-    int rc = check_permission(operation->by, change->vhost, of_exchange, "exchange", change->name, &operation->refusal);
+    int rc = check_permission(operation->by, change->vhost, of_exchange, "exchange", change->name,
+                              &operation->refusal);
 
     for (uint32_t i = 0; i < change->partitions.count && rc == 0; i++)
-        rc = check_permission(operation->by, change->vhost, of_streams, "queue", change->partitions.all[i].stream, &operation->refusal);
+        rc = check_permission(operation->by, change->vhost, of_streams, "queue",
+                              change->partitions.all[i].stream, &operation->refusal);
     return rc;
 }
 
@@ -78,8 +85,10 @@ static void on_stream_deleted(struct operation *step, struct broker_shard *here)
 
 static void delete_next(struct super_stream_change *change, struct broker_shard *here)
 {
-    struct queue_delete stream = {.operation = step_of(change, on_stream_deleted), .vhost = change->vhost};
-    const struct exchange_delete exchange = {.operation = step_of(change, end), .vhost = change->vhost, .name = change->name};
+    struct queue_delete stream = {.operation = step_of(change, on_stream_deleted),
+                                  .vhost = change->vhost};
+    const struct exchange_delete exchange = {
+        .operation = step_of(change, end), .vhost = change->vhost, .name = change->name};
 
     while (change->present > 0) {
         stream.name = change->partitions.all[--change->present].stream;
@@ -105,7 +114,8 @@ void super_stream_delete_start(struct broker_shard *here, const struct super_str
     change->present = found.count;
     if (stream_name_check(change->name, refusal) == 0 &&
         check_permissions(change, PERMISSION_CONFIGURE, PERMISSION_CONFIGURE) == 0 && !exists)
-        refuse(refusal, REFUSAL_NOT_FOUND, "no super stream '%.*s' in vhost '%.*s'", STR_ARG(change->name), STR_ARG(change->vhost->name));
+        refuse(refusal, REFUSAL_NOT_FOUND, "no super stream '%.*s' in vhost '%.*s'",
+               STR_ARG(change->name), STR_ARG(change->vhost->name));
     if (refusal->code == REFUSAL_NONE)
         delete_next(change, here);
     else
@@ -119,17 +129,23 @@ static void declare_next(struct operation *step, struct broker_shard *here);
 static int refuse_taken(struct super_stream_change *change, const char *kind, struct str name)
 {
     change->has_existed = true;
-    return refuse(&change->operation.refusal, REFUSAL_PRECONDITION_FAILED, "there is already %s named %.*s", kind, STR_ARG(name));
+    return refuse(&change->operation.refusal, REFUSAL_PRECONDITION_FAILED,
+                  "there is already %s named %.*s", kind, STR_ARG(name));
 }
 
-static void bind_partition(struct super_stream_change *change, struct broker_shard *here, const struct partition *partition)
+static void bind_partition(struct super_stream_change *change, struct broker_shard *here,
+                           const struct partition *partition)
 {
     uint8_t table[48];
     struct writer w = writer_of(table, sizeof table);
 
     table_put_i64(&w, STR(PARTITION_ORDER), partition->order);
-    bind_start(here, &(struct bind){.operation = step_of(change, declare_next), .vhost = change->vhost, .source = change->name,
-                                    .destination = partition->stream, .routing_key = partition->key, .arguments = writer_text(&w)});
+    bind_start(here, &(struct bind){.operation = step_of(change, declare_next),
+                                    .vhost = change->vhost,
+                                    .source = change->name,
+                                    .destination = partition->stream,
+                                    .routing_key = partition->key,
+                                    .arguments = writer_text(&w)});
 }
 
 static void on_stream_declared(struct operation *step, struct broker_shard *here)
@@ -155,8 +171,12 @@ static void declare_next(struct operation *step, struct broker_shard *here)
     else if (has_failed(step) || change->present == change->partitions.count)
         end(step, here);
     else
-        queue_declare_start(here, &(struct queue_declare){.operation = step_of(change, on_stream_declared), .vhost = change->vhost,
-                            .name = change->partitions.all[change->present].stream, .arguments = change->arguments, .durable = true});
+        queue_declare_start(
+            here, &(struct queue_declare){.operation = step_of(change, on_stream_declared),
+                                          .vhost = change->vhost,
+                                          .name = change->partitions.all[change->present].stream,
+                                          .arguments = change->arguments,
+                                          .durable = true});
 }
 
 static int check_partition(const struct partitions *partitions, uint32_t i, struct refusal *refusal)
@@ -164,10 +184,12 @@ static int check_partition(const struct partitions *partitions, uint32_t i, stru
     const struct partition *partition = &partitions->all[i];
 
     if (partition->key.len > UINT8_MAX)
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "a binding key has more than 255 bytes");
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "a binding key has more than 255 bytes");
     for (uint32_t other = 0; other < i; other++)
         if (str_equals(partitions->all[other].stream, partition->stream))
-            return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "partition '%.*s' is named twice", STR_ARG(partition->stream));
+            return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "partition '%.*s' is named twice",
+                          STR_ARG(partition->stream));
     return stream_name_check(partition->stream, refusal);
 }
 
@@ -177,7 +199,9 @@ static int check_names(struct super_stream_change *change, uint32_t partitions_m
     int rc = stream_name_check(change->name, refusal);
 
     if (change->partitions.count == 0 || change->partitions.count > partitions_max)
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "a super stream has 1 to %u partitions (stream.max_super_stream_partitions)", partitions_max);
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "a super stream has 1 to %u partitions (stream.max_super_stream_partitions)",
+                      partitions_max);
     for (uint32_t i = 0; i < change->partitions.count && rc == 0; i++)
         rc = check_partition(&change->partitions, i, refusal);
     return rc;
@@ -207,6 +231,11 @@ void super_stream_create_start(struct broker_shard *here, const struct super_str
         return;
     }
     table_put_bool(&w, STR("x-super-stream"), true);
-    exchange_declare_start(here, &(struct exchange_declare){.operation = step_of(change, declare_next), .vhost = change->vhost,
-                           .name = change->name, .type = STR("direct"), .arguments = writer_text(&w), .durable = true});
+    exchange_declare_start(here,
+                           &(struct exchange_declare){.operation = step_of(change, declare_next),
+                                                      .vhost = change->vhost,
+                                                      .name = change->name,
+                                                      .type = STR("direct"),
+                                                      .arguments = writer_text(&w),
+                                                      .durable = true});
 }

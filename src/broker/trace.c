@@ -74,7 +74,8 @@ void trace_session_end(struct session *session)
 
 void trace_follow(struct session *session)
 {
-    bool is_traced = session->connection && session->vhost && vhost_is_traced(session->vhost) && !session->events->count_batched;
+    bool is_traced = session->connection && session->vhost && vhost_is_traced(session->vhost) &&
+                     !session->events->count_batched;
 
     if (LIKELY(is_traced == (session->trace != NULL)))
         return;

@@ -35,6 +35,7 @@ struct limits {
     uint64_t policies_max; /* likewise */
     uint64_t operator_policies_max;
     uint64_t vhost_limits_max; /* vhosts that have limits */
+    uint32_t partitions_max;   /* of a super stream */
     bool takes_queues[QUEUE_TYPES];
 
     /* Resources. */
@@ -54,7 +55,7 @@ struct limits {
         .connections_max = NO_LIMIT, .channels_max = NO_LIMIT, .consumers_max = NO_LIMIT,          \
         .vhosts_max = NO_LIMIT, .queues_max = NO_LIMIT, .exchanges_max = NO_LIMIT,                 \
         .policies_max = NO_LIMIT, .operator_policies_max = NO_LIMIT, .vhost_limits_max = NO_LIMIT, \
-        .takes_queues = {                                                                          \
+        .partitions_max = 1000, .takes_queues = {                                                  \
             true,                                                                                  \
             true,                                                                                  \
             true                                                                                   \

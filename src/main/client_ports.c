@@ -34,7 +34,8 @@ static const struct protocol_row {
      "mqtt.listeners.ssl.default"},
     {&web_mqtt_protocol, "rabbitmq_web_mqtt", FIELD(web_mqtt), FIELD(mqtt), "web_mqtt.tcp.port",
      "web_mqtt.ssl.port"},
-    {&rsp_protocol, "rabbitmq_stream", FIELD(stream_ports), FIELD(stream), "stream.listeners.tcp.default", "stream.listeners.ssl.default"},
+    {&rsp_protocol, "rabbitmq_stream", FIELD(stream_ports), FIELD(stream),
+     "stream.listeners.tcp.default", "stream.listeners.ssl.default"},
 };
 
 /* The listeners of one row, in the same form for TCP and WebSocket. */
@@ -162,7 +163,8 @@ void client_ports_advertise(struct node *node)
     rsp_endpoints(node, &endpoints);
     rc = node_advertise(node, &endpoints);
     if (rc != 0)
-        log_warn("the other nodes do not know this node's stream ports yet; it tries again", "error='%s'", err_text(rc));
+        log_warn("the other nodes do not know this node's stream ports yet; it tries again",
+                 "error='%s'", err_text(rc));
 }
 
 int client_ports_follow(struct node *node, const struct settings *settings,

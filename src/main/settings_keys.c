@@ -503,11 +503,14 @@ const struct setting_key setting_keys[] = {
     WORKS("stream.frame_max", SETTING_BYTES32, stream.frame_max, 0, 536870912),
     WORKS("stream.initial_frame_max", SETTING_BYTES32, stream.frame_max_before_login, 512, 1048576),
     WORKS("stream.heartbeat", SETTING_NUMBER32, stream.heartbeat_s, 0, 65535),
-    WORKS("stream.connection_negotiation_step_timeout", SETTING_NUMBER32, stream.login_timeout_ms, 1, 3600000),
+    WORKS("stream.connection_negotiation_step_timeout", SETTING_NUMBER32, stream.login_timeout_ms,
+          1, 3600000),
     WORKS("stream.request_timeout", SETTING_NUMBER32, stream.answer_timeout_ms, 1, 3600000),
     WORKS("stream.initial_credits", SETTING_NUMBER32, stream.credits, 1, 100000000),
-    WORKS("stream.credits_required_for_unblocking", SETTING_NUMBER32, stream.credits_to_unblock, 0, 100000000),
-    WORKS("stream.max_uncompressed_sub_entry_batch_size", SETTING_BYTES32, stream.plain_batch_max_bytes, 1, UINT32_MAX),
+    WORKS("stream.credits_required_for_unblocking", SETTING_NUMBER32, stream.credits_to_unblock, 0,
+          100000000),
+    WORKS("stream.max_uncompressed_sub_entry_batch_size", SETTING_BYTES32,
+          stream.plain_batch_max_bytes, 1, UINT32_MAX),
     WORKS("stream.max_super_stream_partitions", SETTING_NUMBER32, limits.partitions_max, 1, 2000),
     TUNING("stream.ssl_cert_login"), /* the mechanism EXTERNAL does that */
     TUNING("stream.replication.*"),  /* replicas use the links between nodes */

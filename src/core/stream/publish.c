@@ -45,7 +45,8 @@ static void finish_header(const struct stream_queue *stream, struct chunk_header
 
     header->type = header->entries > 0 ? CHUNK_ENTRIES : CHUNK_TRACKING;
     header->term = stream->term;
-    header->time_ms = MAX(clock_wall_ms(), end->time_ms);
+    /* Only entries move the time, so the tape's time is that of its newest entry. */
+    header->time_ms = header->entries > 0 ? MAX(clock_wall_ms(), end->time_ms) : end->time_ms;
     header->offset = MAX(end->offset, stream->queue.settings.effective.stream.initial_offset);
 }
 

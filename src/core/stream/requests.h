@@ -72,6 +72,7 @@ struct stream_facts {
     uint64_t first_offset;           /* of the oldest entry */
     uint64_t last_offset;            /* of the newest committed entry */
     uint64_t last_chunk;             /* the first offset of that entry's chunk */
+    uint64_t last_time_ms;           /* of that chunk */
     uint64_t tracked[TRACKED_KINDS]; /* under the name that was asked for */
 };
 

@@ -118,11 +118,13 @@ void stream_follow(struct stream_queue *stream)
 struct stream_facts stream_facts_of(const struct stream_queue *stream, struct str name)
 {
     const struct tape *tape = &stream->tape;
-    struct stream_facts facts = {STREAM_NONE, STREAM_NONE, tape->committed.last_chunk, {0}};
+    struct stream_facts facts = {
+        STREAM_NONE, STREAM_NONE, tape->committed.last_chunk, STREAM_NONE, {0}};
 
     if (tape_first_offset(tape) < tape->committed.offset) {
         facts.first_offset = tape_first_offset(tape);
         facts.last_offset = tape->committed.offset - 1;
+        facts.last_time_ms = tape->committed.time_ms;
     }
     for (enum tracked_kind kind = 0; kind < TRACKED_KINDS; kind++) {
         const struct tracked *tracked = tracking_find(&tape->tracking, kind, name);

@@ -270,8 +270,10 @@ static const struct option_spec specs[] = {
           "only declare N queues in one pipeline (durable with -f persistent), then delete them"),
 
     SECTION("The stream protocol (with -h -d -x -y -p -s -c -q -z -C -D)"),
-    TEXT(NULL, "stream", stream, "NAME", "publish to this stream, and read it from its first entry"),
-    COUNT(NULL, "stream-port", stream_port, 1, 65535, "in place of the port of --uri (default 5552)"),
+    TEXT(NULL, "stream", stream, "NAME",
+         "publish to this stream, and read it from its first entry"),
+    COUNT(NULL, "stream-port", stream_port, 1, 65535,
+          "in place of the port of --uri (default 5552)"),
     COUNT("bs", "batch-size", batch_size, 1, 100000, "entries in a frame (default 100)"),
 
     SECTION("Output"),
@@ -427,8 +429,11 @@ static int check_load(const struct options *o, struct failure *why)
             "--multi-ack-every %llu is above the prefetch %llu: consumers would wait "
             "for ever",
             (unsigned long long)o->ack_every, (unsigned long long)prefetch);
-    if (o->stream && (o->rate || o->warmup_ns || o->size_count > 1 || o->queue_args_len || o->consumer_uri.port))
-        return failure_set(why, ERR_USAGE, "--stream takes one size, and no --rate, --warmup, --queue-args or --consumer-uri");
+    if (o->stream &&
+        (o->rate || o->warmup_ns || o->size_count > 1 || o->queue_args_len || o->consumer_uri.port))
+        return failure_set(
+            why, ERR_USAGE,
+            "--stream takes one size, and no --rate, --warmup, --queue-args or --consumer-uri");
     if (o->stream && o->batch_size * o->sizes[0] > OPTIONS_BODY_MAX)
         return failure_set(why, ERR_USAGE, "--batch-size times --size is above 128 MiB");
     if (o->frame_max && o->frame_max < 4096)
@@ -442,7 +447,8 @@ static int options_check(struct options *o, struct failure *why)
         return failure_set(why, ERR_USAGE, "--connections and --declare-queues are two scenarios");
     o->mode = o->connections      ? PERF_MODE_CONNECTIONS
               : o->declare_queues ? PERF_MODE_DECLARE
-                                : o->stream ? PERF_MODE_STREAMS : PERF_MODE_LOAD;
+              : o->stream         ? PERF_MODE_STREAMS
+                                  : PERF_MODE_LOAD;
     if (o->has_topic_bindings) {
         o->exchange_type = "topic";
         if (strcmp(o->exchange, "direct") == 0)
@@ -471,8 +477,8 @@ int options_parse(int argc, char **argv, struct options *out, struct failure *wh
                             .sizes = {16},
                             .size_count = 1,
                             .ack_every = 1,
-.stream_port = 5552,
-.batch_size = 100,
+                            .stream_port = 5552,
+                            .batch_size = 100,
                             .interval_ns = 1000000000};
     int rc = uri_parse(STR("amqp://"), &out->uri, (char[URI_ERROR_MAX]){0});
     for (int i = 1; i < argc && rc == 0; i++) {

@@ -20,7 +20,7 @@ enum perf_mode {
     PERF_MODE_LOAD,        /* publish and consume */
     PERF_MODE_CONNECTIONS, /* --connections: open idle ones and hold them */
     PERF_MODE_DECLARE,     /* --declare-queues: declare and delete in one pipeline */
-    PERF_MODE_STREAMS, /* --stream: publish and consume by the stream protocol */
+    PERF_MODE_STREAMS,     /* --stream: publish and consume by the stream protocol */
 };
 
 enum perf_output { PERF_OUTPUT_TEXT, PERF_OUTPUT_JSON, PERF_OUTPUT_CSV };

@@ -35,7 +35,8 @@ static int receive(struct stream_client *c)
     if (n > 0)
         c->in_end += (size_t)n;
     else if (n == 0 || errno != EINTR)
-        return failure_set(&c->why, ERR_EOF, "receive: %s", n == 0 ? "the broker has closed the connection" : strerror(errno));
+        return failure_set(&c->why, ERR_EOF, "receive: %s",
+                           n == 0 ? "the broker has closed the connection" : strerror(errno));
     return 0;
 }
 
@@ -55,7 +56,9 @@ int stream_client_read(struct stream_client *c, unsigned key, struct cursor *fie
     (void)cursor_u16(fields);
     if (got == RSP_METADATA_UPDATE)
         return failure_set(&c->why, ERR_REFUSED, "the stream was deleted, or has lost its leader");
-    return got == key ? 0 : failure_set(&c->why, ERR_REFUSED, "the broker sent command %u in place of %u", got, key);
+    return got == key ? 0
+                      : failure_set(&c->why, ERR_REFUSED,
+                                    "the broker sent command %u in place of %u", got, key);
 }
 
 struct writer stream_client_begin(struct stream_client *c, enum rsp_key key)
@@ -82,7 +85,8 @@ int stream_client_call(struct stream_client *c, const struct writer *request)
     code = cursor_u16(&answer);
     if (code == RSP_OK || code == RSP_STREAM_EXISTS)
         return 0;
-    return failure_set(&c->why, ERR_REFUSED, "the broker refuses command %u with code %u", key, code);
+    return failure_set(&c->why, ERR_REFUSED, "the broker refuses command %u with code %u", key,
+                       code);
 }
 
 /* ---- the handshake ---- */
@@ -143,10 +147,11 @@ int stream_client_open(struct stream_client *c, const struct options *o)
     struct uri uri = o->uri;
     int rc;
 
-    *c = (struct stream_client){.fd = -1, .in = mem_alloc(RECEIVE_BYTES), .capacity = RECEIVE_BYTES};
+    *c =
+        (struct stream_client){.fd = -1, .in = mem_alloc(RECEIVE_BYTES), .capacity = RECEIVE_BYTES};
     uri.port = (uint16_t)o->stream_port;
-    if ((rc = host_connect(&uri, 0, &c->fd, &c->why)) != 0 || (rc = greet(c, o)) != 0 || (rc = log_in(c, o)) != 0 ||
-        (rc = tune_and_open(c, o)) != 0)
+    if ((rc = host_connect(&uri, 0, &c->fd, &c->why)) != 0 || (rc = greet(c, o)) != 0 ||
+        (rc = log_in(c, o)) != 0 || (rc = tune_and_open(c, o)) != 0)
         return rc;
     return create(c, o);
 }

@@ -147,7 +147,8 @@ static int give_credit(struct stream_client *c, uint16_t chunks)
 static int consume(struct actor *self)
 {
     const struct options *o = self->options;
-    uint64_t total = o->consumer_messages ? o->consumer_messages : o->producers * o->producer_messages;
+    uint64_t total =
+        o->consumer_messages ? o->consumer_messages : o->producers * o->producer_messages;
     uint64_t next_offset = 0;
     uint16_t chunks = 0;
     int rc = subscribe(self);
@@ -190,7 +191,8 @@ static int await_end(const struct actor *all, size_t count, uint64_t end_ns, str
     return 0;
 }
 
-static void report(const struct options *o, const struct actor *all, double seconds, uint64_t cpu_ns)
+static void report(const struct options *o, const struct actor *all, double seconds,
+                   uint64_t cpu_ns)
 {
     double confirmed = 0, consumed = 0, bytes = 0;
 
@@ -218,7 +220,8 @@ static int measure(const struct options *o, struct actor *all, size_t count, str
     int rc = o->server_pid ? server_cpu_ns(o->server_pid, &cpu_before, why) : 0;
     size_t started = 0;
 
-    while (rc == 0 && started < count && pthread_create(&all[started].thread, NULL, act, &all[started]) == 0)
+    while (rc == 0 && started < count &&
+           pthread_create(&all[started].thread, NULL, act, &all[started]) == 0)
         started++;
     if (rc == 0 && started < count)
         rc = failure_set(why, ERR_TOO_BIG, "cannot start %zu threads", count);

@@ -203,6 +203,7 @@ void peer_stream_facts_write(struct writer *w, const struct stream_facts *facts)
     writer_u64(w, facts->first_offset);
     writer_u64(w, facts->last_offset);
     writer_u64(w, facts->last_chunk);
+    writer_u64(w, facts->last_time_ms);
     for (size_t kind = 0; kind < TRACKED_KINDS; kind++)
         writer_u64(w, facts->tracked[kind]);
 }
@@ -214,6 +215,7 @@ struct stream_facts peer_stream_facts_read(struct str text)
 
     facts.last_offset = cursor_u64(&in);
     facts.last_chunk = cursor_u64(&in);
+    facts.last_time_ms = cursor_u64(&in);
     for (size_t kind = 0; kind < TRACKED_KINDS; kind++)
         facts.tracked[kind] = cursor_u64(&in);
     return facts;

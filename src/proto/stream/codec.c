@@ -7,7 +7,24 @@
 #define ENTRY_MIN_BYTES (RSP_ID_BYTES + 4U)
 #define VERSION_BYTES 6U
 
-enum field { END, CORRELATION, ID, CODE, CREDIT, TUNING, OFFSET, START, STREAM, NAME, SECRET, STREAMS, KEYS, PROPERTIES, VERSIONS, BATCH, };
+enum field {
+    END,
+    CORRELATION,
+    ID,
+    CODE,
+    CREDIT,
+    TUNING,
+    OFFSET,
+    START,
+    STREAM,
+    NAME,
+    SECRET,
+    STREAMS,
+    KEYS,
+    PROPERTIES,
+    VERSIONS,
+    BATCH,
+};
 
 static const struct layout {
     uint8_t version_max;
@@ -75,22 +92,45 @@ static struct str read_bytes(struct cursor *in)
 static void read_field(struct cursor *in, enum field field, struct rsp_request *out)
 {
     switch (field) {
-    case END: break;
-    case CORRELATION: out->correlation = cursor_u32(in); break;
-    case ID: out->id = cursor_u8(in); break;
-    case CODE: out->code = cursor_u16(in); break;
-    case CREDIT: out->credit = cursor_u16(in); break;
+    case END:
+        break;
+    case CORRELATION:
+        out->correlation = cursor_u32(in);
+        break;
+    case ID:
+        out->id = cursor_u8(in);
+        break;
+    case CODE:
+        out->code = cursor_u16(in);
+        break;
+    case CREDIT:
+        out->credit = cursor_u16(in);
+        break;
     case TUNING:
         out->frame_max = cursor_u32(in);
         out->heartbeat_s = cursor_u32(in);
         break;
-    case OFFSET: out->offset = cursor_u64(in); break;
-    case START: out->start = read_start(in); break;
-    case STREAM: out->stream = rsp_string(in); break;
-    case NAME: out->name = rsp_string(in); break;
-    case SECRET: out->secret = read_bytes(in); break;
-    case STREAMS: out->streams = read_strings(in, 1); break;
-    case KEYS: out->keys = read_strings(in, 1); break;
+    case OFFSET:
+        out->offset = cursor_u64(in);
+        break;
+    case START:
+        out->start = read_start(in);
+        break;
+    case STREAM:
+        out->stream = rsp_string(in);
+        break;
+    case NAME:
+        out->name = rsp_string(in);
+        break;
+    case SECRET:
+        out->secret = read_bytes(in);
+        break;
+    case STREAMS:
+        out->streams = read_strings(in, 1);
+        break;
+    case KEYS:
+        out->keys = read_strings(in, 1);
+        break;
     case PROPERTIES: /* clients leave out an empty list */
         if (cursor_left(in) > 0)
             out->properties = read_strings(in, 2);
@@ -124,7 +164,8 @@ bool rsp_request_read(struct str frame, struct rsp_request *out)
     return !in.failed;
 }
 
-HOT bool rsp_batch_read(const struct rsp_request *publish, uint8_t *ids, struct rsp_batch_facts *out)
+HOT bool rsp_batch_read(const struct rsp_request *publish, uint8_t *ids,
+                        struct rsp_batch_facts *out)
 {
     struct cursor in = cursor_of_str(publish->batch.bytes);
     const bool has_filter_values = publish->version >= 2;

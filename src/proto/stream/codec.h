@@ -100,16 +100,16 @@ struct rsp_request {
     enum rsp_key key;
     uint16_t version;
     uint32_t correlation;
-    uint8_t id;        /* of a publisher or subscription */
-    uint16_t code;     /* of Close and of the answer to ConsumerUpdate */
+    uint8_t id;    /* of a publisher or subscription */
+    uint16_t code; /* of Close and of the answer to ConsumerUpdate */
     uint16_t credit;
     uint32_t frame_max;
     uint32_t heartbeat_s;
     uint64_t offset;
     struct rsp_start start;
-    struct str stream; /* or super stream */
-    struct str name;   /* reference, routing key, mechanism, vhost or reason */
-    struct str secret; /* the SASL response */
+    struct str stream;          /* or super stream */
+    struct str name;            /* reference, routing key, mechanism, vhost or reason */
+    struct str secret;          /* the SASL response */
     struct rsp_list streams;    /* strings */
     struct rsp_list keys;       /* strings */
     struct rsp_list properties; /* pairs of strings */

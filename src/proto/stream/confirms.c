@@ -33,7 +33,8 @@ static void return_credits(struct rsp_conn *conn)
         all->answered++;
         ring_pop(&all->batches);
     }
-    if (all->unconfirmed == 0 || all->unconfirmed + conn->settings->credits_to_unblock < conn->settings->credits)
+    if (all->unconfirmed == 0 ||
+        all->unconfirmed + conn->settings->credits_to_unblock < conn->settings->credits)
         all->is_out_of_credit = false;
 }
 
@@ -65,7 +66,8 @@ static void send_ids(struct rsp_conn *conn, const struct rsp_batch *batch, enum 
         struct str ids = str_of(batch->ids + first * RSP_ID_BYTES, count * RSP_ID_BYTES);
         size_t size = RSP_HEADER_BYTES + 5 + ids.len + (code == RSP_OK ? 0 : 2 * count);
         struct writer w = writer_of(stream_reserve(socket, size), size);
-        rsp_put_header(&w, code == RSP_OK ? RSP_PUBLISH_CONFIRM : RSP_PUBLISH_ERROR, 1, size - RSP_HEADER_BYTES);
+        rsp_put_header(&w, code == RSP_OK ? RSP_PUBLISH_CONFIRM : RSP_PUBLISH_ERROR, 1,
+                       size - RSP_HEADER_BYTES);
         writer_u8(&w, batch->publisher);
         writer_u32(&w, (uint32_t)count);
         if (LIKELY(code == RSP_OK))
@@ -91,7 +93,8 @@ void rsp_refuse_batch(struct rsp_conn *conn, const struct rsp_batch *batch, enum
 
 /* In a cluster a nack means that the leader was lost. After a MetadataUpdate clients send their unconfirmed entries again;
  * after a PublishError they give them up. */
-static void tell(struct rsp_conn *conn, struct rsp_publisher *publisher, const struct rsp_batch *batch, bool is_safe)
+static void tell(struct rsp_conn *conn, struct rsp_publisher *publisher,
+                 const struct rsp_batch *batch, bool is_safe)
 {
     if (LIKELY(is_safe)) {
         publisher->facts.confirmed += batch->entries;

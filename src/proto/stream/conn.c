@@ -231,7 +231,8 @@ static void on_free(struct client *client)
     mem_free(conn);
 }
 
-static void accept_client(struct shard *shard, int fd, const struct sockaddr_storage *peer, void *context)
+static void accept_client(struct shard *shard, int fd, const struct sockaddr_storage *peer,
+                          void *context)
 {
     static const struct client_ops ops = {
         .parse = parse,

@@ -76,8 +76,8 @@ struct rsp_conn {
 #define RSP_OF(pointer, member) CONTAINER_OF(pointer, struct rsp_conn, member)
 
 typedef void rsp_handler(struct rsp_conn *conn, const struct rsp_request *request);
-rsp_handler rsp_on_peer_properties, rsp_on_sasl_handshake, rsp_on_sasl_authenticate, rsp_on_tune, rsp_on_open,
-    rsp_on_command_versions, rsp_on_close;
+rsp_handler rsp_on_peer_properties, rsp_on_sasl_handshake, rsp_on_sasl_authenticate, rsp_on_tune,
+    rsp_on_open, rsp_on_command_versions, rsp_on_close;
 rsp_handler rsp_on_declare_publisher, rsp_on_publish, rsp_on_delete_publisher, rsp_on_store_offset;
 rsp_handler rsp_on_subscribe, rsp_on_credit, rsp_on_unsubscribe, rsp_on_consumer_update;
 rsp_handler rsp_on_query, rsp_on_metadata, rsp_on_partitions;
@@ -101,11 +101,14 @@ static inline const struct vhost_view *rsp_view(const struct rsp_conn *conn)
 /* The code that stands for a refusal, or RSP_OK. REFUSAL_LATER has the request repeated: until then all answers to it
  * are dropped, so handlers treat it like any other refusal. */
 enum rsp_code rsp_code_of(struct rsp_conn *conn, const struct refusal *refusal);
-enum rsp_code rsp_permit(struct rsp_conn *conn, enum permission what, const char *kind, struct str name);
+enum rsp_code rsp_permit(struct rsp_conn *conn, enum permission what, const char *kind,
+                         struct str name);
 /* Find a stream to which the user may do `what`. `*leader` may have LEADERLESS_SLOT. */
-enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str stream, struct queue_ref *leader);
+enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str stream,
+                       struct queue_ref *leader);
 /* The same for a stream that must have a leader now. */
-enum rsp_code rsp_find_led(struct rsp_conn *conn, enum permission what, struct str stream, struct queue_ref *leader);
+enum rsp_code rsp_find_led(struct rsp_conn *conn, enum permission what, struct str stream,
+                           struct queue_ref *leader);
 /* The head of an operation whose permission is checked already. `done` must call rsp_resume. */
 struct operation rsp_operation(struct rsp_conn *conn, operation_step done);
 struct rsp_conn *rsp_resume(const struct operation *operation);
@@ -123,7 +126,8 @@ struct rsp_frame {
 /* Begin a frame, whose fields take at most `bytes`. rsp_send must follow. */
 struct writer *rsp_begin(struct rsp_frame *frame, unsigned key, size_t bytes);
 /* The same for the answer to the request at hand. */
-struct writer *rsp_begin_answer(const struct rsp_conn *conn, struct rsp_frame *frame, enum rsp_code code, size_t bytes);
+struct writer *rsp_begin_answer(const struct rsp_conn *conn, struct rsp_frame *frame,
+                                enum rsp_code code, size_t bytes);
 void rsp_send(struct rsp_conn *conn, struct rsp_frame *frame);
 void rsp_answer(struct rsp_conn *conn, enum rsp_code code);
 /* Tell the client why, and close the connection. */

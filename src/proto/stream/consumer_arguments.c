@@ -11,7 +11,10 @@
 
 static void put_start(struct writer *w, struct rsp_start start)
 {
-    static const char *const words[] = {[RSP_FROM_NONE] = "next", [RSP_FROM_FIRST] = "first", [RSP_FROM_LAST] = "last", [RSP_FROM_NEXT] = "next"};
+    static const char *const words[] = {[RSP_FROM_NONE] = "next",
+                                        [RSP_FROM_FIRST] = "first",
+                                        [RSP_FROM_LAST] = "last",
+                                        [RSP_FROM_NEXT] = "next"};
 
     if (start.from == RSP_FROM_TIME)
         table_put_i64(w, STR(STREAM_FROM_MS), start.value > INT64_MAX ? 0 : (int64_t)start.value);

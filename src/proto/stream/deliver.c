@@ -78,7 +78,8 @@ static void send_held(struct rsp_consumer *consumer, size_t size)
 {
     struct stream *socket = &consumer->conn->client.stream;
 
-    BUG_ON(size > consumer->held_bytes, "a stream has delivered %zu bytes of a chunk of %zu", consumer->held_bytes, size);
+    BUG_ON(size > consumer->held_bytes, "a stream has delivered %zu bytes of a chunk of %zu",
+           consumer->held_bytes, size);
     consumer->held_bytes -= size;
     while (size > 0) {
         struct str *bytes = &part_at(consumer, 0)->bytes;
@@ -118,7 +119,8 @@ HOT void rsp_send_chunks(struct client *client)
     struct list *ready = &RSP_OF(client, client)->consuming.ready;
 
     while (client->state == CLIENT_OPEN && !client->flow.is_output_full && !list_is_empty(ready)) {
-        struct rsp_consumer *consumer = CONTAINER_OF(list_pop_front(ready), struct rsp_consumer, ready);
+        struct rsp_consumer *consumer =
+            CONTAINER_OF(list_pop_front(ready), struct rsp_consumer, ready);
         send_chunk(consumer);
         line_up(consumer);
         flow_note_output(&client->flow, &client->stream);

@@ -51,7 +51,8 @@ void rsp_on_peer_properties(struct rsp_conn *conn, const struct rsp_request *req
 void rsp_on_sasl_handshake(struct rsp_conn *conn, const struct rsp_request *request)
 {
     char text[SASL_OFFER_MAX];
-    struct str offer = sasl_offer(&conn->client.broker->node->settings.sasl, conn->client.base.port->tls != NULL, text);
+    struct str offer = sasl_offer(&conn->client.broker->node->settings.sasl,
+                                  conn->client.base.port->tls != NULL, text);
     struct rsp_frame frame;
     struct writer *w = rsp_begin_answer(conn, &frame, RSP_OK, 2 * SASL_OFFER_MAX);
     uint32_t count = 0;
@@ -106,7 +107,8 @@ void rsp_on_tune(struct rsp_conn *conn, const struct rsp_request *request)
     conn->frame_max = request->frame_max;
     conn->heartbeat_s = MIN(request->heartbeat_s, HEARTBEAT_MAX_S);
     conn->phase = PHASE_OPENING;
-    client_set_heartbeat(&conn->client, conn->heartbeat_s * 1000 * MISSED_HEARTBEATS, conn->heartbeat_s * 500);
+    client_set_heartbeat(&conn->client, conn->heartbeat_s * 1000 * MISSED_HEARTBEATS,
+                         conn->heartbeat_s * 500);
 }
 
 void rsp_on_open(struct rsp_conn *conn, const struct rsp_request *request)

@@ -51,7 +51,8 @@ struct directory {
     } nodes[PEERS_MAX + 1];
 };
 
-static void add_node(struct directory *all, const struct rsp_conn *conn, uint32_t home, const struct stream_endpoints *endpoints)
+static void add_node(struct directory *all, const struct rsp_conn *conn, uint32_t home,
+                     const struct stream_endpoints *endpoints)
 {
     struct endpoint endpoint = conn->client.base.port->tls ? endpoints->tls : endpoints->plain;
 
@@ -85,7 +86,8 @@ static uint16_t place_of(const struct directory *all, uint32_t home)
 }
 
 /* Those in sync. */
-static void put_replicas(struct writer *w, const struct directory *all, const struct replicated_queue *stream)
+static void put_replicas(struct writer *w, const struct directory *all,
+                         const struct replicated_queue *stream)
 {
     uint16_t places[GROUP_MEMBERS_MAX];
     uint32_t count = 0;
@@ -93,7 +95,8 @@ static void put_replicas(struct writer *w, const struct directory *all, const st
     for (uint32_t i = 0; stream && i < stream->group.count; i++) {
         const struct group_member *member = &stream->group.members[i];
         places[count] = place_of(all, member->node);
-        count += member->copy != 0 && member->node != stream->group.leader && places[count] != NO_NODE;
+        count +=
+            member->copy != 0 && member->node != stream->group.leader && places[count] != NO_NODE;
     }
     writer_u32(w, count);
     for (uint32_t i = 0; i < count; i++)
@@ -101,7 +104,8 @@ static void put_replicas(struct writer *w, const struct directory *all, const st
 }
 
 /* Any node takes publishes for any stream. So this one stands in for a leader that has no listener. */
-static uint16_t place_of_leader(const struct directory *all, const struct node *node, const struct queue_record *stream)
+static uint16_t place_of_leader(const struct directory *all, const struct node *node,
+                                const struct queue_record *stream)
 {
     uint32_t home = queue_home(stream);
 
@@ -112,7 +116,8 @@ static uint16_t place_of_leader(const struct directory *all, const struct node *
     return place_of(all, home);
 }
 
-static void put_stream(struct writer *w, const struct directory *all, const struct rsp_conn *conn, struct str name)
+static void put_stream(struct writer *w, const struct directory *all, const struct rsp_conn *conn,
+                       struct str name)
 {
     const struct vhost_view *view = rsp_view(conn);
     const struct queue_record *stream = view_find_stream(view, name);
@@ -122,12 +127,15 @@ static void put_stream(struct writer *w, const struct directory *all, const stru
     rsp_put_string(w, name);
     writer_u16(w, (uint16_t)(stream ? code : RSP_NO_STREAM));
     writer_u16(w, leader);
-    put_replicas(w, all, code == RSP_OK ? view_find_replicated(view, stream->ref.incarnation) : NULL);
+    put_replicas(w, all,
+                 code == RSP_OK ? view_find_replicated(view, stream->ref.incarnation) : NULL);
 }
 
-static void send_metadata(struct rsp_conn *conn, const struct directory *all, struct rsp_list streams)
+static void send_metadata(struct rsp_conn *conn, const struct directory *all,
+                          struct rsp_list streams)
 {
-    size_t size = 12 + 8U * all->count + all->host_bytes + streams.bytes.len + streams.count * (8 + 2 * GROUP_MEMBERS_MAX);
+    size_t size = 12 + 8U * all->count + all->host_bytes + streams.bytes.len +
+                  streams.count * (8 + 2 * GROUP_MEMBERS_MAX);
     struct cursor names = cursor_of_str(streams.bytes);
     struct rsp_frame frame;
     struct writer *w = rsp_begin(&frame, RSP_METADATA | RSP_RESPONSE, size);
@@ -193,10 +201,14 @@ void rsp_review_streams(struct rsp_conn *conn)
     for (uint32_t id = 0; id < RSP_IDS; id++) {
         const struct rsp_publisher *publisher = conn->publishing.publishers[id];
         const struct rsp_consumer *consumer;
-        if (publisher && (publisher->is_lost || !queue_ref_equals(publisher->leader, leader_of(conn, publisher->facts.stream))))
+        if (publisher &&
+            (publisher->is_lost ||
+             !queue_ref_equals(publisher->leader, leader_of(conn, publisher->facts.stream))))
             lose_stream(conn, publisher->facts.stream);
         consumer = conn->consuming.consumers[id];
-        if (consumer && (consumer->is_lost || consumer->facts.incarnation != leader_of(conn, consumer->facts.stream).incarnation))
+        if (consumer &&
+            (consumer->is_lost ||
+             consumer->facts.incarnation != leader_of(conn, consumer->facts.stream).incarnation))
             lose_stream(conn, consumer->facts.stream);
     }
 }

@@ -12,7 +12,8 @@ struct writer *rsp_begin(struct rsp_frame *frame, unsigned key, size_t bytes)
     return &frame->w;
 }
 
-struct writer *rsp_begin_answer(const struct rsp_conn *conn, struct rsp_frame *frame, enum rsp_code code, size_t bytes)
+struct writer *rsp_begin_answer(const struct rsp_conn *conn, struct rsp_frame *frame,
+                                enum rsp_code code, size_t bytes)
 {
     struct writer *w = rsp_begin(frame, conn->current.key | RSP_RESPONSE, 6 + bytes);
 

@@ -16,7 +16,8 @@ static bool is_taken(const struct rsp_conn *conn, const struct rsp_request *requ
 {
     for (uint32_t id = 0; id < RSP_IDS && request->name.len > 0; id++) {
         const struct rsp_publisher *other = conn->publishing.publishers[id];
-        if (other && str_equals(other->facts.reference, request->name) && str_equals(other->facts.stream, request->stream))
+        if (other && str_equals(other->facts.reference, request->name) &&
+            str_equals(other->facts.stream, request->stream))
             return true;
     }
     return conn->publishing.publishers[request->id] != NULL;
@@ -82,7 +83,8 @@ static enum rsp_code check_publisher(struct rsp_conn *conn, uint8_t id)
 
 /* ---- messages ---- */
 
-static void send_to(struct rsp_conn *conn, struct queue_ref leader, struct message_draft draft, const struct rsp_batch *batch)
+static void send_to(struct rsp_conn *conn, struct queue_ref leader, struct message_draft draft,
+                    const struct rsp_batch *batch)
 {
     struct broker_shard *broker = conn->client.broker;
     struct message message;
@@ -91,10 +93,12 @@ static void send_to(struct rsp_conn *conn, struct queue_ref leader, struct messa
     message = image_new(broker->shard, &broker->queues.descriptors, &draft);
     rsp_await_confirm(conn, batch);
     session_publish_to(&conn->session, &leader, 1, &message);
-    conn->session.route->published = 0; /* a batch is no message of an exchange, and has no message size */
+    conn->session.route->published =
+        0; /* a batch is no message of an exchange, and has no message size */
 }
 
-static void publish_batch(struct rsp_conn *conn, const struct rsp_request *request, const struct rsp_batch *batch)
+static void publish_batch(struct rsp_conn *conn, const struct rsp_request *request,
+                          const struct rsp_batch *batch)
 {
     struct rsp_publisher *publisher = conn->publishing.publishers[request->id];
     const struct message_draft draft = {
@@ -136,11 +140,14 @@ HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request
 void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *request)
 {
     uint8_t offset[8] = {0};
-    const struct message_draft draft = {.exchange = STR(STREAM_OFFSET), .routing_key = request->name, .body = str_of(offset, sizeof offset)};
+    const struct message_draft draft = {.exchange = STR(STREAM_OFFSET),
+                                        .routing_key = request->name,
+                                        .body = str_of(offset, sizeof offset)};
     struct queue_ref leader;
 
     if (request->name.len == 0 || request->name.len > RSP_REFERENCE_MAX) {
-        client_log(&conn->client, LOG_WARN, "an offset is not stored: its name must have 1 to %u bytes", RSP_REFERENCE_MAX);
+        client_log(&conn->client, LOG_WARN,
+                   "an offset is not stored: its name must have 1 to %u bytes", RSP_REFERENCE_MAX);
         return;
     }
     if (rsp_find(conn, PERMISSION_WRITE, request->stream, &leader) != RSP_OK)

@@ -11,7 +11,8 @@
 
 /* ---- ResolveOffsetSpec ---- */
 
-static void send_resolved(struct rsp_conn *conn, uint32_t correlation, enum rsp_code code, uint64_t offset)
+static void send_resolved(struct rsp_conn *conn, uint32_t correlation, enum rsp_code code,
+                          uint64_t offset)
 {
     struct rsp_frame frame;
     struct writer *w = rsp_begin(&frame, RSP_RESOLVE_OFFSET | RSP_RESPONSE, 16);
@@ -46,7 +47,8 @@ void rsp_end_probe(struct rsp_conn *conn, struct rsp_role *probe, struct str bod
 
     (void)cursor_u64(&in);
     chunk = cursor_bytes(&in, CHUNK_HEADER_BYTES);
-    send_resolved(conn, probe->correlation, chunk ? RSP_OK : RSP_STREAM_UNAVAILABLE, chunk ? chunk_header_read(chunk).offset : 0);
+    send_resolved(conn, probe->correlation, chunk ? RSP_OK : RSP_STREAM_UNAVAILABLE,
+                  chunk ? chunk_header_read(chunk).offset : 0);
     probe->kind = ROLE_NONE;
     rsp_review_later(conn);
 }
@@ -125,7 +127,8 @@ static void answer(struct rsp_conn *conn, enum rsp_code code, const struct strea
     else if (conn->current.key == RSP_STATS)
         send_stats(conn, code, facts);
     else
-        send_resolved(conn, conn->current.correlation, code, code == RSP_OK ? resolve(conn->current.start, facts) : 0);
+        send_resolved(conn, conn->current.correlation, code,
+                      code == RSP_OK ? resolve(conn->current.start, facts) : 0);
 }
 
 static void on_facts(struct operation *operation, struct broker_shard *here)
@@ -137,7 +140,7 @@ static void on_facts(struct operation *operation, struct broker_shard *here)
     (void)here;
     if (operation->refusal.code != REFUSAL_NONE)
         answer(conn, RSP_STREAM_UNAVAILABLE, &(struct stream_facts){0});
-    else if (start.from == RSP_FROM_TIME && query->facts.last_chunk != STREAM_NONE &&
+    else if (start.from == RSP_FROM_TIME && query->facts.last_time_ms != STREAM_NONE &&
              (int64_t)start.value <= (int64_t)query->facts.last_time_ms)
         start_probe(conn, query->stream);
     else

@@ -27,18 +27,21 @@ enum rsp_code rsp_code_of(struct rsp_conn *conn, const struct refusal *refusal)
     return refusal->code == REFUSAL_INTERNAL_ERROR ? RSP_INTERNAL_ERROR : RSP_PRECONDITION_FAILED;
 }
 
-enum rsp_code rsp_permit(struct rsp_conn *conn, enum permission what, const char *kind, struct str name)
+enum rsp_code rsp_permit(struct rsp_conn *conn, enum permission what, const char *kind,
+                         struct str name)
 {
     struct refusal refusal;
 
     if (name.len > STREAM_NAME_MAX)
         return RSP_NO_STREAM;
-    if (check_permission(session_requester(&conn->session), conn->session.vhost, what, kind, name, &refusal) == 0)
+    if (check_permission(session_requester(&conn->session), conn->session.vhost, what, kind, name,
+                         &refusal) == 0)
         return RSP_OK;
     return rsp_code_of(conn, &refusal);
 }
 
-enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str stream, struct queue_ref *leader)
+enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str stream,
+                       struct queue_ref *leader)
 {
     enum rsp_code code = rsp_permit(conn, what, "queue", stream);
     const struct queue_record *record = view_find_stream(rsp_view(conn), stream);
@@ -47,7 +50,8 @@ enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str s
     return code == RSP_OK && !record ? RSP_NO_STREAM : code;
 }
 
-enum rsp_code rsp_find_led(struct rsp_conn *conn, enum permission what, struct str stream, struct queue_ref *leader)
+enum rsp_code rsp_find_led(struct rsp_conn *conn, enum permission what, struct str stream,
+                           struct queue_ref *leader)
 {
     enum rsp_code code = rsp_find(conn, what, stream, leader);
 

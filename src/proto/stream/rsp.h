@@ -25,9 +25,12 @@ struct rsp_settings {
     uint32_t plain_batch_max_bytes;
 };
 
-#define RSP_SETTINGS_DEFAULT \
-    { .frame_max = 1U << 20, .frame_max_before_login = 65536, .heartbeat_s = 60, .login_timeout_ms = 10000, \
-      .answer_timeout_ms = 60000, .credits = 50000, .credits_to_unblock = 12500, .plain_batch_max_bytes = 64U << 20 }
+#define RSP_SETTINGS_DEFAULT                                                                       \
+    {                                                                                              \
+        .frame_max = 1U << 20, .frame_max_before_login = 65536, .heartbeat_s = 60,                 \
+        .login_timeout_ms = 10000, .answer_timeout_ms = 60000, .credits = 50000,                   \
+        .credits_to_unblock = 12500, .plain_batch_max_bytes = 64U << 20                            \
+    }
 
 extern const struct protocol rsp_protocol;
 
@@ -62,7 +65,8 @@ struct rsp_consumer_facts {
 
 bool rsp_owns(const struct connection *connection);
 /* Of a connection that rsp_owns. NULL: the id is free. Borrowed for this turn. Thread: its shard's. */
-const struct rsp_publisher_facts *rsp_publisher_at(const struct connection *connection, uint32_t id);
+const struct rsp_publisher_facts *rsp_publisher_at(const struct connection *connection,
+                                                   uint32_t id);
 const struct rsp_consumer_facts *rsp_consumer_at(const struct connection *connection, uint32_t id);
 
 #endif

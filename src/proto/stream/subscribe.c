@@ -95,7 +95,8 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
 
     (void)here;
     /* The stream existed a moment ago. */
-    if (code == RSP_NO_STREAM || !consumer || (made && made->queue.incarnation != consumer->facts.incarnation))
+    if (code == RSP_NO_STREAM || !consumer ||
+        (made && made->queue.incarnation != consumer->facts.incarnation))
         code = RSP_STREAM_UNAVAILABLE;
     if (made)
         adopt(conn, code == RSP_OK ? consumer : NULL, made);
@@ -110,10 +111,14 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
 }
 
 /* Takes `arguments`. The consumer may be gone after this. */
-static void consume(struct rsp_consumer *consumer, const char *kind, struct str arguments, uint32_t prefetch)
+static void consume(struct rsp_consumer *consumer, const char *kind, struct str arguments,
+                    uint32_t prefetch)
 {
     struct rsp_conn *conn = consumer->conn;
-    struct consume request = {.session = &conn->session, .queue_name = consumer->facts.stream, .arguments = arguments, .prefetch = prefetch};
+    struct consume request = {.session = &conn->session,
+                              .queue_name = consumer->facts.stream,
+                              .arguments = arguments,
+                              .prefetch = prefetch};
     char tag[32];
 
     snprintf(tag, sizeof tag, "stream.%s-%u", kind, consumer->id);
@@ -141,7 +146,8 @@ void rsp_reader_stop(struct rsp_consumer *consumer)
 /* ---- consumers ---- */
 
 /* Fills `group` (borrowed) and `partition`. */
-static enum rsp_code read_group(struct rsp_conn *conn, const struct rsp_request *request, struct rsp_consumer_facts *facts)
+static enum rsp_code read_group(struct rsp_conn *conn, const struct rsp_request *request,
+                                struct rsp_consumer_facts *facts)
 {
     struct str super_stream = rsp_property(request->properties, STR("super-stream"));
 
@@ -150,15 +156,18 @@ static enum rsp_code read_group(struct rsp_conn *conn, const struct rsp_request 
     facts->group = rsp_property(request->properties, STR("name"));
     if (super_stream.len > 0)
         facts->partition = super_stream_place(rsp_view(conn), super_stream, request->stream);
-    return facts->group.len > 0 && facts->group.len <= RSP_REFERENCE_MAX ? RSP_OK : RSP_PRECONDITION_FAILED;
+    return facts->group.len > 0 && facts->group.len <= RSP_REFERENCE_MAX ? RSP_OK
+                                                                         : RSP_PRECONDITION_FAILED;
 }
 
-static enum rsp_code check_subscription(struct rsp_conn *conn, const struct rsp_request *request, struct rsp_consumer_facts *facts)
+static enum rsp_code check_subscription(struct rsp_conn *conn, const struct rsp_request *request,
+                                        struct rsp_consumer_facts *facts)
 {
     struct queue_ref leader;
     enum rsp_code code = rsp_find_led(conn, PERMISSION_READ, request->stream, &leader);
 
-    *facts = (struct rsp_consumer_facts){.incarnation = leader.incarnation, .credit = request->credit, .partition = -1};
+    *facts = (struct rsp_consumer_facts){
+        .incarnation = leader.incarnation, .credit = request->credit, .partition = -1};
     if (code != RSP_OK)
         return code;
     if (conn->consuming.consumers[request->id])
@@ -168,11 +177,13 @@ static enum rsp_code check_subscription(struct rsp_conn *conn, const struct rsp_
     return read_group(conn, request, facts);
 }
 
-static struct rsp_consumer *consumer_new(struct rsp_conn *conn, const struct rsp_request *request, const struct rsp_consumer_facts *facts)
+static struct rsp_consumer *consumer_new(struct rsp_conn *conn, const struct rsp_request *request,
+                                         const struct rsp_consumer_facts *facts)
 {
     struct rsp_consumer *consumer = mem_alloc(sizeof *consumer);
 
-    *consumer = (struct rsp_consumer){.facts = *facts, .conn = conn, .start = request->start, .id = request->id};
+    *consumer = (struct rsp_consumer){
+        .facts = *facts, .conn = conn, .start = request->start, .id = request->id};
     consumer->facts.stream = str_dup(request->stream);
     consumer->facts.group = str_dup(facts->group);
     consumer->facts.properties = rsp_properties_table(request->properties);
@@ -203,7 +214,8 @@ void rsp_on_subscribe(struct rsp_conn *conn, const struct rsp_request *request)
     if (code != RSP_OK)
         rsp_answer(conn, code);
     else if (facts.group.len > 0)
-        consume(consumer_new(conn, request, &facts), "group-member", rsp_member_arguments(&facts), PREFETCH);
+        consume(consumer_new(conn, request, &facts), "group-member", rsp_member_arguments(&facts),
+                PREFETCH);
     else
         rsp_reader_start(consumer_new(conn, request, &facts), request->start);
 }

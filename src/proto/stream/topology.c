@@ -7,11 +7,13 @@
 #include "broker/stream_declaration.h"
 #include "broker/super_stream.h"
 
-static enum rsp_code read_declaration(struct rsp_conn *conn, const struct rsp_request *request, struct stream_arguments *out)
+static enum rsp_code read_declaration(struct rsp_conn *conn, const struct rsp_request *request,
+                                      struct stream_arguments *out)
 {
     struct str options = rsp_properties_table(request->properties);
     struct refusal refusal = {0};
-    bool is_valid = stream_name_check(request->stream, &refusal) == 0 && stream_arguments_make(options, out, &refusal) == 0;
+    bool is_valid = stream_name_check(request->stream, &refusal) == 0 &&
+                    stream_arguments_make(options, out, &refusal) == 0;
 
     str_free(options);
     return is_valid ? RSP_OK : rsp_code_of(conn, &refusal);
@@ -33,7 +35,8 @@ static void on_created(struct operation *operation, struct broker_shard *here)
 
 void rsp_on_create(struct rsp_conn *conn, const struct rsp_request *request)
 {
-    struct queue_declare declare = {.vhost = conn->session.vhost, .name = request->stream, .durable = true};
+    struct queue_declare declare = {
+        .vhost = conn->session.vhost, .name = request->stream, .durable = true};
     struct stream_arguments arguments;
     enum rsp_code code = read_declaration(conn, request, &arguments);
 
@@ -103,8 +106,8 @@ void rsp_on_create_super_stream(struct rsp_conn *conn, const struct rsp_request 
     struct super_stream_change change = {.vhost = conn->session.vhost, .name = request->stream};
     struct stream_arguments arguments;
 
-    if (read_declaration(conn, request, &arguments) != RSP_OK || request->streams.count != request->keys.count ||
-        request->streams.count > PARTITIONS_MAX) {
+    if (read_declaration(conn, request, &arguments) != RSP_OK ||
+        request->streams.count != request->keys.count || request->streams.count > PARTITIONS_MAX) {
         rsp_answer(conn, RSP_PRECONDITION_FAILED);
         return;
     }
@@ -136,9 +139,12 @@ static void keep_those_of_key(struct partitions *partitions, struct str key)
 /* Publishers and consumers both ask, so either permission will do. */
 static enum rsp_code permit_partitions(struct rsp_conn *conn, struct str name)
 {
-    int rc = name.len > STREAM_NAME_MAX ? ERR_REFUSED : auth_may(conn->session.identity, conn->session.vhost, PERMISSION_READ, "exchange", name);
+    int rc = name.len > STREAM_NAME_MAX ? ERR_REFUSED
+                                        : auth_may(conn->session.identity, conn->session.vhost,
+                                                   PERMISSION_READ, "exchange", name);
 
-    return rsp_permit(conn, rc == ERR_REFUSED ? PERMISSION_WRITE : PERMISSION_READ, "exchange", name);
+    return rsp_permit(conn, rc == ERR_REFUSED ? PERMISSION_WRITE : PERMISSION_READ, "exchange",
+                      name);
 }
 
 /* Partitions and Route. */

@@ -42,7 +42,8 @@ static void send_update(struct rsp_consumer *consumer)
     writer_u8(w, consumer->id);
     writer_u8(w, consumer->turn.is_mine);
     rsp_send(conn, &frame);
-    timer_start(&shard->timers, &consumer->turn.timeout, shard->now_ms + conn->settings->answer_timeout_ms);
+    timer_start(&shard->timers, &consumer->turn.timeout,
+                shard->now_ms + conn->settings->answer_timeout_ms);
 }
 
 void rsp_take_turn(struct rsp_consumer *consumer, struct str body, uint64_t tag)
@@ -63,7 +64,8 @@ void rsp_on_consumer_update(struct rsp_conn *conn, const struct rsp_request *req
             continue;
         stop_waiting(consumer);
         if (consumer->turn.is_mine)
-            rsp_reader_start(consumer, request->start.from == RSP_FROM_NONE ? consumer->start : request->start);
+            rsp_reader_start(consumer, request->start.from == RSP_FROM_NONE ? consumer->start
+                                                                            : request->start);
         return;
     }
 }

@@ -83,7 +83,8 @@ struct chunk_entry {
     bool is_batch;
     uint8_t compression; /* of a batch: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd */
     uint16_t records;
-    struct str bytes; /* the message, or the batch */
+    uint32_t plain_bytes; /* of a batch: what it claims to unpack to */
+    struct str bytes;     /* the message, or the batch */
 };
 
 /* Sets in->failed when the bytes are no entry. */
@@ -95,7 +96,7 @@ static inline struct chunk_entry chunk_entry_read(struct cursor *in)
         entry.is_batch = true;
         entry.compression = cursor_u8(in) >> 4 & 7;
         entry.records = cursor_u16(in);
-        (void)cursor_u32(in);
+        entry.plain_bytes = cursor_u32(in);
         in->failed |= entry.records == 0;
     }
     entry.bytes = cursor_longstr(in);
