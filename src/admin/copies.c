@@ -60,6 +60,7 @@ void copies_read(const struct node *node, struct policy_cache *policies,
     uint32_t home = queue_home(record);
 
     *out = (struct copies){
+        .type = record->ref.type,
         .group = {.leader = home, .count = 1, .members = {{.node = home, .copy = 1}}}};
     if (queue)
         out->group = queue->group;
@@ -151,7 +152,7 @@ void row_add_copies(const struct request *request, json_t *row, const struct cop
     struct str leader = home_name(request->node, copies->group.leader);
     bool is_quorum = copies->kind == COPIES_QUORUM;
 
-    row_add_word(request, row, "type", is_quorum ? "quorum" : "classic");
+    row_add_word(request, row, "type", queue_type_name(copies->type));
     row_add_text(request, row, "node", leader);
     row_add_word(request, row, "state",
                  is_in_minority(copies) ? "minority"

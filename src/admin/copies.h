@@ -10,7 +10,8 @@ enum copies_kind { COPIES_PLAIN, COPIES_MIRRORED, COPIES_QUORUM };
 
 /* A value: it has no pointers. */
 struct copies {
-    enum copies_kind kind;
+    enum copies_kind kind; /* streams follow the rules of quorum queues */
+    enum queue_type type;
     struct replica_group group;        /* revision 0: it has none, and its home is the one member */
     bool is_online[GROUP_MEMBERS_MAX]; /* by the member's index */
     bool has_leader;                   /* in reach of this node */

@@ -139,15 +139,21 @@ static bool read_pid(struct request *request, struct str text, uint64_t *id)
     return true;
 }
 
+/* Paths of the stream protocol have a vhost before it. */
+static struct str connection_of_path(const struct request *request)
+{
+    return request->names[request->names[1].data != NULL];
+}
+
 void live_refuse_missing(struct request *request)
 {
     request_refuse(request, REQUEST_NOT_FOUND, "There is no connection '%.*s'",
-                   STR_ARG(request->names[0]));
+                   STR_ARG(connection_of_path(request)));
 }
 
 bool live_finds_connection(struct request *request, uint64_t *id)
 {
-    struct str name = request->names[0];
+    struct str name = connection_of_path(request);
 
     *id = 0;
     if (!(memmem(name.data, name.len, " -> ", 4) ? find_name(request, name, id)

@@ -68,6 +68,7 @@ struct node_figures {
     uint64_t unsynced_elections;
     uint64_t unavailable_queues;
     uint64_t degraded_queues;
+    uint64_t stream_lag;
     uint64_t resident_bytes;
     uint64_t queue_bytes;      /* resident memory has four parts: messages and queues ... */
     uint64_t passing_bytes;    /* ... what is on its way: input, output, records of the log ... */
@@ -139,6 +140,7 @@ struct queue_figures {
     uint64_t messages;
     uint64_t consumers;
     uint64_t capacity_ppm; /* millionths */
+    uint64_t segments;     /* of a stream */
     uint64_t published;
     uint64_t got;
     uint64_t got_no_ack;

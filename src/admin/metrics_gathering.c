@@ -2,6 +2,8 @@
 /* What a scrape wants to know of the shards: only what the page will show is looked at. */
 #include "admin/metrics_gathering.h"
 
+#include "admin/stream_copies.h"
+#include "core/stream/stream.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/replicas.h"
@@ -166,7 +168,9 @@ static void add_queue(struct listing *listing, const struct queue *queue)
     struct figures_row *row;
 
     all->queue = NULL;
-    if (queue->is_hidden)
+    if (queue->ref.type == QUEUE_STREAM)
+        all->node.stream_lag = MAX(all->node.stream_lag, stream_max_lag(stream_of(queue)));
+    if (queue->is_hidden || queue->state != QUEUE_LIVE)
         return;
     all->node.queues++;
     all->node.consumers += queue->consumer_count;
@@ -181,6 +185,8 @@ static void add_queue(struct listing *listing, const struct queue *queue)
         queue_read_counters(queue, &counted);
         read_queue_counters(all->queue, &counted);
     }
+    if (queue->ref.type == QUEUE_STREAM)
+        all->queue->segments += stream_figures_of(queue).segments;
     all->queue->ready += counts.ready;
     all->queue->unacked += counts.unacked;
     all->queue->messages += counts.ready + counts.unacked;
@@ -259,6 +265,7 @@ struct gathering *gathering_new(const struct figures_wish *wish)
         all->collector.session = add_session;
     if (wish->subjects & (SUBJECT_BIT(OF_NODE) | SUBJECT_BIT(OF_QUEUE)))
         all->collector.queue = add_queue;
+    all->collector.takes_followers = true; /* they have readers, if they are streams */
     if (wish->walks_messages)
         all->collector.queue_goes_on = measure_queue;
     return all;

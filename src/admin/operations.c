@@ -11,6 +11,9 @@
     }
 
 #define LEADERLESS "/api/health/checks/quorum-queues-without-elected-leaders"
+#define STREAM_CLIENTS(where, function, which_vhost, nodes, text)                                  \
+    ROW("GET", "/api/stream/" where, function, FOR_MANAGEMENT, .help = text, .vhost = which_vhost, \
+        .rows = ROWS_OF_USERS, .reach = nodes)
 
 static const struct operation operations[] = {
     ROW("GET", "/api/overview", get_overview, FOR_MANAGEMENT,
@@ -489,6 +492,36 @@ static const struct operation operations[] = {
     ROW("POST", "/api/cluster/checkpoint", force_checkpoints, FOR_TOOLS, .is_parallel = true),
     ROW("POST", "/api/node/checkpoint", start_checkpoint, FOR_TOOLS, .is_parallel = true),
     ROW("POST", "/api/node/replica-orders", take_replica_orders, FOR_TOOLS, .is_parallel = true),
+
+    STREAM_CLIENTS("connections", get_stream_connections, 0, REACH_ROWS, "those of port 5552"),
+    STREAM_CLIENTS("connections/*", get_stream_connections, 1, REACH_ROWS, "in one virtual host"),
+    STREAM_CLIENTS("connections/*/*", get_stream_connections, 1, REACH_ANY, "one of them"),
+    STREAM_CLIENTS("connections/*/*/publishers", get_stream_publishers_of_connection, 1, REACH_ANY,
+                   "its publishers"),
+    STREAM_CLIENTS("connections/*/*/consumers", get_stream_consumers_of_connection, 1, REACH_ANY,
+                   "its consumers"),
+    ROW("DELETE", "/api/stream/connections/*/*", delete_connection, FOR_ADMINISTRATORS,
+        .help = "close it", .reach = REACH_ANY),
+    STREAM_CLIENTS("publishers", get_stream_publishers, 0, REACH_ROWS, "those of port 5552"),
+    STREAM_CLIENTS("publishers/*", get_stream_publishers, 1, REACH_ROWS, "in one virtual host"),
+    STREAM_CLIENTS("publishers/*/*", get_stream_publishers, 1, REACH_ROWS, "of one stream"),
+    STREAM_CLIENTS("consumers", get_stream_consumers, 0, REACH_ROWS, "with offset, lag and credit"),
+    STREAM_CLIENTS("consumers/*", get_stream_consumers, 1, REACH_ROWS, "in one virtual host"),
+    STREAM_CLIENTS("consumers/*/*", get_stream_consumers, 1, REACH_ROWS, "of one stream"),
+    ROW("PUT", "/api/stream/super-streams/*/*", put_super_stream, FOR_MANAGEMENT,
+        .help = "create one: {\"partitions\": 3} or {\"binding-keys\": \"a,b\"}", .vhost = 1,
+        .is_parallel = true),
+    ROW("DELETE", "/api/stream/super-streams/*/*", delete_super_stream, FOR_MANAGEMENT,
+        .help = "delete one with its partitions", .vhost = 1, .is_parallel = true),
+    ROW("GET", "/api/stream/*/*/tracking", get_stream_tracking, FOR_MANAGEMENT,
+        .help = "stored offsets, and the last ids of named publishers", .vhost = 1,
+        .reach = REACH_HOME),
+    ROW("GET", "/api/stream/*/*/status", get_stream_status, FOR_MANAGEMENT,
+        .help = "how far each member is", .vhost = 1, .reach = REACH_ROWS,
+        .gathered = add_stream_members_down),
+    ROW("POST", "/api/stream/*/*/reset-offset", reset_stream_offset, FOR_TOOLS, .is_parallel = true,
+        .reach = REACH_HOME),
+    ROW("POST", "/api/stream/*/*/restart", restart_stream, FOR_TOOLS, .is_parallel = true),
 
     /* A node comes first: "node" may be a vhost, too. */
     ROW("GET", "/api/traces", get_traces, FOR_ADMINISTRATORS,

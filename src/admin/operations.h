@@ -96,6 +96,14 @@ operation_handler get_shovels, get_shovel, restart_shovel, delete_shovel;
 operation_handler get_federation_links, get_federation_links_down, restart_federation_link,
     restart_federation_link_by_id;
 
+/* streams.c, super_streams.c, stream_clients.c; connections.c, members.c */
+operation_handler get_stream_status, add_stream_members_down, get_stream_tracking,
+    reset_stream_offset;
+operation_handler put_super_stream, delete_super_stream;
+operation_handler get_stream_publishers, get_stream_consumers, get_stream_publishers_of_connection,
+    get_stream_consumers_of_connection;
+operation_handler get_stream_connections, restart_stream;
+
 /* web_page.c */
 operation_handler get_web_page, get_web_file;
 

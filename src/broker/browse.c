@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/access.h"
+#include "broker/streams.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -152,6 +153,8 @@ static int find_queue(struct browsing *browsing, const struct identity *by, stru
     queue = view_find_queue(catalog_view(place), name);
     if (!queue)
         return refuse_no_queue(refusal, name, place);
+    if (streams_check_not_one(queue->ref, "browsing or moving messages", name, place, refusal) != 0)
+        return ERR_REFUSED;
     browsing->queue = queue->ref;
     return check_owner(queue, who, place, refusal);
 }

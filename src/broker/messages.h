@@ -27,6 +27,10 @@ enum publish_outcome {
 MUST_CHECK int messages_publish(struct node *node, const struct identity *by, struct str vhost,
                                 const struct message_draft *draft, enum publish_outcome *outcome,
                                 struct refusal *refusal);
+/* Send a request of core/stream/requests.h to a stream, as the broker itself. */
+MUST_CHECK int messages_tell_stream(struct node *node, struct str vhost, struct str stream,
+                                    const struct message_draft *draft,
+                                    enum publish_outcome *outcome, struct refusal *refusal);
 
 /* ---- take (messages_take.c) ---- */
 

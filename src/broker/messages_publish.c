@@ -5,6 +5,7 @@
 #include "broker/draft.h"
 #include "broker/publication.h"
 #include "broker/session.h"
+#include "broker/stream_declaration.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -20,6 +21,7 @@ struct publish_call {
     bool is_broker;
     struct identity identity;
     struct str vhost;
+    struct str stream; /* "": the message is routed */
     struct message_draft draft;
     struct draft_parts parts;
     struct session session;
@@ -108,6 +110,19 @@ static bool send_message(struct publish_call *ask, struct message *message)
     return true;
 }
 
+static bool send_to_stream(struct publish_call *ask, struct message *message)
+{
+    struct broker_shard *here = ask->session.broker;
+    const struct queue_record *stream =
+        view_find_stream(broker_route_view(here, ask->session.vhost), ask->stream);
+
+    if (stream)
+        session_publish_to(&ask->session, &stream->ref, 1, message);
+    else
+        message_unref(here->shard, &here->queues.descriptors, message);
+    return stream != NULL;
+}
+
 static void publish(struct publish_call *ask, struct broker_shard *here, struct vhost *vhost)
 {
     static const struct session_events events = {.confirm = on_confirm};
@@ -116,7 +131,7 @@ static void publish(struct publish_call *ask, struct broker_shard *here, struct 
     session_open(&ask->session, here, NULL, vhost, ask->is_broker ? NULL : &ask->identity, &events);
     ask->session.is_confirming = true;
     timer_init(&ask->watch, on_watch);
-    if (!send_message(ask, &message)) {
+    if (!(ask->stream.len > 0 ? send_to_stream(ask, &message) : send_message(ask, &message))) {
         end(ask, ask->refusal.code == 0 ? 0 : ERR_REFUSED);
         return;
     }
@@ -146,9 +161,9 @@ static void start(struct call *call, struct shard *shard)
 /* ---- asking ---- */
 
 static struct publish_call *make_call(const struct identity *by, struct str vhost,
-                                      const struct message_draft *draft)
+                                      struct str stream, const struct message_draft *draft)
 {
-    size_t len = vhost.len + draft_bytes(draft);
+    size_t len = vhost.len + stream.len + draft_bytes(draft);
     struct publish_call *ask = mem_alloc(sizeof *ask + len);
     char *at = ask->text;
 
@@ -158,29 +173,40 @@ static struct publish_call *make_call(const struct identity *by, struct str vhos
     if (by)
         ask->identity = identity_copy(by);
     ask->vhost = str_place(vhost, &at);
+    ask->stream = str_place(stream, &at);
     ask->draft = draft_place(draft, &at);
     return ask;
 }
 
-int messages_publish(struct node *node, const struct identity *by, struct str vhost,
-                     const struct message_draft *draft, enum publish_outcome *outcome,
-                     struct refusal *refusal)
+static int run(struct node *node, struct publish_call *ask, enum publish_outcome *outcome,
+               struct refusal *refusal)
 {
-    struct publish_call *ask;
-    int rc;
+    int rc = call_wait(&ask->call, node->shards->shards[CATALOG_SHARD], start, TIMEOUT_MS);
 
-    if (node_alarms(node) != 0)
-        return ERR_AGAIN;
-    if (draft->body.len > node_limits(node)->message_max_bytes)
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "message size %zu is larger than configured max size %llu", draft->body.len,
-                      (unsigned long long)node_limits(node)->message_max_bytes);
-    ask = make_call(by, vhost, draft);
-    rc = call_wait(&ask->call, node->shards->shards[CATALOG_SHARD], start, TIMEOUT_MS);
     if (rc == -ETIMEDOUT)
         return rc; /* and `ask` is the call's */
     *outcome = ask->outcome;
     *refusal = ask->refusal;
     free_call(ask);
     return rc;
+}
+
+int messages_publish(struct node *node, const struct identity *by, struct str vhost,
+                     const struct message_draft *draft, enum publish_outcome *outcome,
+                     struct refusal *refusal)
+{
+    if (node_alarms(node) != 0)
+        return ERR_AGAIN;
+    if (draft->body.len > node_limits(node)->message_max_bytes)
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "message size %zu is larger than configured max size %llu", draft->body.len,
+                      (unsigned long long)node_limits(node)->message_max_bytes);
+    return run(node, make_call(by, vhost, STR(""), draft), outcome, refusal);
+}
+
+int messages_tell_stream(struct node *node, struct str vhost, struct str stream,
+                         const struct message_draft *draft, enum publish_outcome *outcome,
+                         struct refusal *refusal)
+{
+    return run(node, make_call(NULL, vhost, stream, draft), outcome, refusal);
 }

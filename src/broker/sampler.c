@@ -64,7 +64,7 @@ static void add_changes(struct broker_shard *here, const struct belonging *of,
 const struct queue_kind queue_kinds[QUEUE_KINDS] = {
     {"rabbit_classic_queue", "disabled"},     {"rabbit_classic_queue", "at_most_once"},
     {"rabbit_quorum_queue", "disabled"},      {"rabbit_quorum_queue", "at_most_once"},
-    {"rabbit_quorum_queue", "at_least_once"},
+    {"rabbit_quorum_queue", "at_least_once"}, {"rabbit_stream_queue", "disabled"},
 };
 
 static uint32_t kind_of(const struct queue *queue)
@@ -72,6 +72,8 @@ static uint32_t kind_of(const struct queue *queue)
     const struct queue_effective *effective = &queue->settings.effective;
     uint32_t kind = queue->ref.type == QUEUE_QUORUM ? 2 : 0;
 
+    if (queue->ref.type == QUEUE_STREAM)
+        return QUEUE_KINDS - 1;
     if (!effective->dead_letter_exchange.data)
         return kind;
     return effective->dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE ? 4 : kind + 1;

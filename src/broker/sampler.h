@@ -14,7 +14,7 @@ struct queue;
 struct session;
 
 /* Kinds of queues, with RabbitMQ's names of their type and of what it does with dead messages. */
-#define QUEUE_KINDS 5U
+#define QUEUE_KINDS 6U
 extern const struct queue_kind {
     const char *type;
     const char *strategy;

@@ -7,6 +7,8 @@
 #include "core/refusal.h"
 
 #define STREAM_NAME_MAX 255U
+/* The highest stream.max_super_stream_partitions. A user's cache (auth/rights.c) must hold two answers for each. */
+#define PARTITIONS_MAX 2000U
 
 /* NULL also for a queue of another type. */
 static inline const struct queue_record *view_find_stream(const struct vhost_view *view,

@@ -5,8 +5,6 @@
 
 #include "broker/operation.h"
 
-/* The highest stream.max_super_stream_partitions. A user's cache (auth/rights.c) must hold two answers for each. */
-#define PARTITIONS_MAX 2000U
 #define PARTITION_ORDER "x-stream-partition-order"
 
 struct partition {

@@ -74,7 +74,9 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
     uint64_t now = tick_of(here);
     bool is_single = queue->settings.single_active_consumer;
 
-    *out = (struct queue_trend){.keeps_up = true};
+    *out = (struct queue_trend){.keeps_up = true, .is_stream = queue->ref.type == QUEUE_STREAM};
+    if (out->is_stream)
+        return;
     if (queue->abandoned_ms != 0)
         out->abandoned_s = wall_ms(here, queue->abandoned_ms) / 1000;
     if (!history && queue_count(queue).ready == 0)

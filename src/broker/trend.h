@@ -11,6 +11,8 @@ struct session;
 /* Times are seconds since 1970, to 5 s; 0: not known, or it is not so. */
 
 struct queue_trend {
+    bool is_stream; /* it is meant to grow, so it has no trend */
+
     /* Per second, over the last 10 s. */
     double arriving; /* messages */
     double finished; /* acknowledged, or taken without the need to */

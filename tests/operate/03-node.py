@@ -44,7 +44,7 @@ def each_name_knows_its_commands():
     for name in "rabbitmq-plugins", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-upgrade":
         assert "Available commands" in tool(name, "help")
     eq(ctl("autocomplete", "list_q"), "list_queues\n")
-    assert "it needs streams" in ctl("list_stream_connections", code=69)
+    assert "it needs Erlang" in ctl("force_gc", code=69)
 
 
 @check

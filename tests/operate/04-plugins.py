@@ -37,27 +37,29 @@ def defaults():
 
 @check
 def enabled_and_disabled():
-    output, errors = plugins("enable", "rabbitmq_stream_management")
+    output, errors = plugins("enable", "rabbitmq_shovel_management")
     assert "set 5 plugins.\nOffline change; changes will take effect at broker restart.\n" in output, output
-    assert "but this version does not have streams yet" in errors, errors
-    eq(enabled(), "[rabbitmq_stream_management].\n")
+    eq(enabled(), "[rabbitmq_shovel_management].\n")
+    errors = plugins("enable", "rabbitmq_trust_store")[1]
+    assert "but this version does not have TLS yet" in errors, errors
     broker.start()
-    line = b"enabled plugins that this version does not have yet names=rabbitmq_stream_management"
+    line = b"enabled plugins that this version does not have yet names=rabbitmq_trust_store"
     until(lambda: line in broker.log())  # a thread of its own writes the log
+    plugins("disable", "rabbitmq_trust_store")
     output, _ = plugins("enable", "rabbitmq_management")
     assert "  rabbitmq_management_agent\n" in output and "Plugin configuration unchanged." in output, output
-    eq(plugins("list", "-m", "-E")[0].splitlines()[1:], ["rabbitmq_management", "rabbitmq_stream_management"])
-    assert "[e ] rabbitmq_stream            3.13.7\n" in plugins("list", "stream")[0], plugins("list", "stream")
+    eq(plugins("list", "-m", "-E")[0].splitlines()[1:], ["rabbitmq_management", "rabbitmq_shovel_management"])
+    assert "[e*] rabbitmq_shovel            3.13.7\n" in plugins("list", "shovel")[0], plugins("list", "shovel")
     rows = json.loads(plugins("list", "--formatter", "json")[0])["plugins"]
     assert {"name": "rabbitmq_mqtt", "enabled": "not_enabled", "version": "3.13.7", "running": False} in [
         {key: value for key, value in row.items() if key != "running_version"} for row in rows
     ]
     over_http = {row["name"]: row for row in Api(broker.http_port()).get("/plugins")}
     eq([(row["name"], row["enabled"], row["running"]) for row in rows], [(name, row["enabled"], row["running"]) for name, row in over_http.items()])
-    eq((over_http["rabbitmq_stream"]["waits_for"], over_http["rabbitmq_management"]["waits_for"]), ("streams", None))
-    output, _ = plugins("disable", "rabbitmq_stream")
+    eq((over_http["rabbitmq_trust_store"]["waits_for"], over_http["rabbitmq_management"]["waits_for"]), ("TLS", None))
+    output, _ = plugins("disable", "rabbitmq_shovel")
     Api(broker.http_port()).get("/overview")
-    assert "disabled:\n  rabbitmq_stream\n  rabbitmq_stream_management\n\nstopped 2 plugins.\n" in output, output
+    assert "disabled:\n  rabbitmq_shovel\n  rabbitmq_shovel_management\n\nstopped 2 plugins.\n" in output, output
     eq(enabled(), "[rabbitmq_management].\n")
     plugins("is_enabled", "rabbitmq_management", "rabbitmq_web_dispatch")
     assert "rabbitmq_mqtt is not enabled" in plugins("is_enabled", "rabbitmq_mqtt", code=69)[1]

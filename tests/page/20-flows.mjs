@@ -42,6 +42,25 @@ check("a wrong password, then the right one", async ({ open }) => {
   await page.getByLabel("Username").waitFor();
 });
 
+check("a stream and a super stream", async ({ open, api }) => {
+  const page = await open();
+  for (const [name, type] of [["invoices", "super stream"], ["journal", "stream"]]) {
+    await page.goto("/#/queues");
+    await button(page, "Add queue").click();
+    await page.getByLabel("Name", { exact: true }).fill(name);
+    await page.getByLabel("Type", { exact: true }).selectOption(type);
+    await button(page, "Add a setting").click();
+    await page.getByLabel("x-max-age", { exact: true }).fill("7D");
+    await button(page, "Add queue").click();
+    await page.getByRole("heading", { name, exact: true }).waitFor();
+  }
+  await page.getByText("Old segments are deleted beyond 7D.").waitFor();
+  if (await button(page, "Purge").count()) throw new Error("a stream cannot be purged");
+  await api("DELETE", "queues/%2F/invoices-2");
+  await api("DELETE", "stream/super-streams/%2F/invoices");
+  await api("DELETE", "queues/%2F/journal");
+});
+
 check("a queue's life: declared, bound, filled, looked at, watched, deleted", async ({ open, api }) => {
   const page = await open();
   await page.goto("/#/queues");

@@ -145,6 +145,7 @@ def single_active_consumer():
     c.subscribe(stream, single_active_consumer="true", code=PRECONDITION)
     for each in c, second, third:
         each.join(stream)
+        each.stats(stream)  # RabbitMQ answers before it has added the member
     c.turn(True)
     eq(c.take(2), [b"a", b"b"])
     second.quiet(stream)

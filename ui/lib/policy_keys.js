@@ -29,6 +29,10 @@ const policyKeys = [
     row("delayed-retry-min", "time", "How long they wait at first.", true),
     row("delayed-retry-max", "time", "How long they wait at most.", true),
   ]],
+  ["Streams", [
+    row("max-age", "text", "Older segments are deleted: 7D, 12h, 30m."),
+    row("stream-max-segment-size-bytes", "size", "The size of a file. Only whole files are deleted."),
+  ]],
   ["Replicas", [
     row("ha-mode", ["all", "exactly", "nodes"], "Which nodes have a copy of a classic queue.", true),
     row("ha-params", "json", "exactly: how many copies. nodes: a JSON list of their names.", true),

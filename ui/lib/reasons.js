@@ -4,6 +4,8 @@ import { duration, rate, time } from "./format.js";
 import { rateOf, steadyRate } from "./samples.js";
 import { t } from "./text.js";
 
+// A stream is meant to grow, also without consumers.
+export const isStream = (queue) => queue.type === "stream";
 export const incoming = (queue) => rateOf(queue.message_stats, "publish");
 export const outgoing = (queue) => rateOf(queue.message_stats, "deliver_get");
 // Without acknowledgements a message is finished when it is sent.
@@ -20,7 +22,7 @@ export function shortCause(queue) {
     stopped_by_client: t("stopped by the client"),
   };
   if (queue.growth_cause) return causes[queue.growth_cause];
-  return queue.consumers === 0 && queue.messages_ready > 0 && incoming(queue) > 0 ? causes.no_consumers : null;
+  return !isStream(queue) && queue.consumers === 0 && queue.messages_ready > 0 && incoming(queue) > 0 ? causes.no_consumers : null;
 }
 
 // So many more of the same speed would finish what arrives.
@@ -49,6 +51,7 @@ export function whyItGrows(queue) {
 // One line for the list of the longest queues.
 export function tellQueue(queue) {
   if (queue.messages === 0 && !incoming(queue)) return t("Empty");
+  if (isStream(queue)) return t("A stream keeps its messages");
   if (queue.without_consumers_since) return t("No consumer since {time}", { time: time(queue.without_consumers_since) });
   if (queue.consumers === 0) return t("No consumer");
   if (queue.growth_cause) return CAUSES[queue.growth_cause](queue);

@@ -12,6 +12,7 @@ import { address, Facts, Missing, Rate, Section } from "../parts/basics.jsx";
 import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
 import { Field, onEscape } from "../parts/form.jsx";
 import { Mark } from "../parts/icons.jsx";
+import { StreamClients } from "../parts/streams.jsx";
 import { act } from "../parts/tray.jsx";
 import { ChannelState, modeOf } from "./channels.jsx";
 import { client, received, sent } from "./connections.jsx";
@@ -181,7 +182,7 @@ export const Connection = live(sources, ({ connection, channels, query }) => (
     ]} />
     <Because connection={connection} />
     <Charts connection={connection} channels={channels} span={spans[query.span] ? query.span : usualSpan} />
-    <Channels channels={channels} />
+    {connection.protocol === "stream" && connection.vhost ? <StreamClients connection={connection} /> : <Channels channels={channels} />}
     <Client connection={connection} />
   </div>
 ), { Gone });

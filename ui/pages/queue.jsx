@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { path, remove } from "../lib/api.js";
 import { duration, number, rate } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
-import { incoming, whyItGrows } from "../lib/reasons.js";
+import { incoming, isStream, whyItGrows } from "../lib/reasons.js";
 import { permits } from "../lib/rights.js";
 import { go, link } from "../lib/route.js";
 import { levels, rateOf, rates, sampleQuery, spans, sum, usualSpan } from "../lib/samples.js";
@@ -21,6 +21,7 @@ import { Publish } from "../parts/publish.jsx";
 import { Publishers } from "../parts/publishers.jsx";
 import { QueueControls } from "../parts/queue_controls.jsx";
 import { Replicas } from "../parts/replicas.jsx";
+import { Retention, StoredOffsets, StreamClients, StreamFigures } from "../parts/streams.jsx";
 import { act } from "../parts/tray.jsx";
 
 // ---- name and actions ----
@@ -51,7 +52,7 @@ function Actions({ queue, refresh, onPublish }) {
   return (
     <div class="acts">
       <button class="btn" disabled={!may.publish} onClick={onPublish}>{t("Publish message")}</button>
-      <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: queue.messages_ready })} disabled={!queue.messages_ready || !may.purge} onClick={purge} />
+      {!isStream(queue) && <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: queue.messages_ready })} disabled={!queue.messages_ready || !may.purge} onClick={purge} />}
       <Danger title={t("Delete")} loss={queue.messages ? t("Delete with {n} {n:message|messages}", { n: queue.messages }) : t("Delete {queue}", { queue: queue.name })} disabled={!may.drop} onClick={drop} />
     </div>
   );
@@ -96,16 +97,18 @@ function Because({ queue }) {
 
 const Charts = ({ queue, span }) => {
   const stats = queue.message_stats || {};
+  const out = isStream(queue) ? { title: t("Deliver / get"), samples: rates(stats.deliver_get_details) }
+    : { title: t("Finished"), samples: sum(rates(stats.ack_details), rates(stats.deliver_no_ack_details), rates(stats.get_no_ack_details)) };
   return (
     <div class="two">
       <Section title={t("Queued messages")}>
         <Chart title={t("Queued messages")} seconds={spans[span][0]} lines={[{ title: t("messages"), samples: levels(queue.messages_details) }]} />
       </Section>
       <Section title={t("Message rates")} end={<SpanChoice span={span} />}
-        aside={<Key into={t("Incoming")} out={t("Finished")} />}>
-        <Chart title={t("Message rates")} seconds={spans[span][0]} tellStaying={(n) => t("{n}/s stay in the queue", { n: rate(n) })} lines={[
+        aside={<Key into={t("Incoming")} out={out.title} />}>
+        <Chart title={t("Message rates")} seconds={spans[span][0]} tellStaying={isStream(queue) ? null : (n) => t("{n}/s stay in the queue", { n: rate(n) })} lines={[
           { title: t("Incoming"), samples: rates(stats.publish_details) },
-          { title: t("Finished"), samples: sum(rates(stats.ack_details), rates(stats.deliver_no_ack_details), rates(stats.get_no_ack_details)) },
+          out,
         ]} />
       </Section>
     </div>
@@ -130,19 +133,30 @@ const Gone = ({ names: [vhost, name] }) => (
 
 const hasCounts = (queue) => queue.messages !== undefined;
 
+function UsersOfStream({ queue }) {
+  const others = queue.consumer_details.filter(({ arguments: all }) => !all["x-stream-chunks"] && !all["x-stream-group"]);
+  return (
+    <div>
+      <StreamClients queue={queue} />
+      {(others.length > 0 || !queue.consumer_details.length) && <Consumers consumers={others} />}
+      {hasCounts(queue) && <StoredOffsets queue={queue} />}
+    </div>
+  );
+}
+
 export const Queue = live(sources, ({ queue, replicas, into, query, refresh }) => (
   <div>
     <p class="crumb"><a href="#/queues">{t("Queues and Streams")}</a></p>
     <Head queue={queue} refresh={refresh} />
-    {hasCounts(queue) && <Figures queue={queue} />}
+    {hasCounts(queue) && (isStream(queue) ? <StreamFigures queue={queue} /> : <Figures queue={queue} />)}
     <Because queue={queue} />
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}
     <DeletedQueues vhost={queue.vhost} name={queue.name} />
     <Replicas queue={queue} replicas={replicas} refresh={refresh} />
-    <Consumers consumers={queue.consumer_details} />
-    <Publishers publishers={queue.publishers} vhost={queue.vhost} />
+    {isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details} />}
+    {(!isStream(queue) || (queue.publishers || []).length > 0) && <Publishers publishers={queue.publishers} vhost={queue.vhost} />}
     <Bindings kind="queue" object={queue} into={into} query={query} refresh={refresh} />
-    {hasCounts(queue) && <Messages queue={queue} refresh={refresh} />}
+    {hasCounts(queue) && (isStream(queue) ? <Retention queue={queue} /> : <Messages queue={queue} refresh={refresh} />)}
   </div>
 ), { Gone });

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { path } from "../lib/api.js";
 import { bytes, duration, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
-import { growth, incoming, outgoing, shortCause } from "../lib/reasons.js";
+import { growth, incoming, isStream, outgoing, shortCause } from "../lib/reasons.js";
 import { changeQuery, link } from "../lib/route.js";
 import { levels, rateOf, sampleQuery } from "../lib/samples.js";
 import { state } from "../lib/store.js";
@@ -41,7 +41,7 @@ export function State({ queue }) {
   const trouble = replicaTrouble(queue) || pauseChip(queue);
   if (trouble) return trouble;
   if (cause) return <Chip kind="watch">{cause}</Chip>;
-  if (queue.consumers === 0 && queue.messages_ready > 0) return <span class="quiet">{t("no consumer")}</span>;
+  if (!isStream(queue) && queue.consumers === 0 && queue.messages_ready > 0) return <span class="quiet">{t("no consumer")}</span>;
   return queue.idle_since ? <span class="zero">{t("idle")}</span> : <span class="quiet">{t(queue.state)}</span>;
 }
 
@@ -77,7 +77,7 @@ const columns = [
   { name: "oldest", title: "Oldest", group: messages, isNumber: true, width: 92, isExtra: true,
     draw: (q) => (q.oldest_message_age_seconds === undefined ? "" : duration(q.oldest_message_age_seconds)) },
   { name: "drain", title: "Empty in", group: messages, isNumber: true, width: 92, isExtra: true,
-    draw: (q) => (q.messages === 0 ? "" : q.seconds_to_drain === undefined ? t("never") : duration(q.seconds_to_drain)) },
+    draw: (q) => (q.messages === 0 || isStream(q) ? "" : q.seconds_to_drain === undefined ? t("never") : duration(q.seconds_to_drain)) },
   { name: "in", title: "Incoming", group: rates, isNumber: true, sort: "message_stats.publish_details.rate", width: 104, goes: 4,
     draw: (q) => <Rate value={incoming(q)} /> },
   { name: "out", title: "Deliver / get", group: rates, isNumber: true, sort: "message_stats.deliver_get_details.rate", width: 92, goes: 2,

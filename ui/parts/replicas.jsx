@@ -30,7 +30,7 @@ function Action({ queue, replica, refresh }) {
   const button = (title, work) => <button class="btn" onClick={async () => { if (await act(work)) refresh(); }}>{title}</button>;
   if (!may.administer() || queue.state !== "running" || !replica.online || replica.leader) return null;
   if (replica.synchronised) return button(t("Make leader"), () => put(`${where}/leader`, { node: replica.node }));
-  if (queue.type === "quorum") return null;
+  if (queue.type !== "classic") return null;
   return replica.syncing ? button(t("Stop synchronising"), () => post(`${where}/actions`, { action: "cancel_sync" }))
     : button(t("Synchronise"), () => post(`${where}/actions`, { action: "sync" }));
 }

@@ -232,10 +232,8 @@ void get_connections_of_protocol(struct request *request)
 
 /* ---- one ---- */
 
-void get_connection(struct request *request)
+static void answer_one(struct request *request, struct connection_filter filter)
 {
-    struct connection_filter filter = {0};
-
     json_t *array;
 
     if (!live_finds_connection(request, &filter.id))
@@ -246,6 +244,24 @@ void get_connection(struct request *request)
     else if (array)
         live_refuse_missing(request); /* it has just ended */
     json_decref(array);
+}
+
+void get_connection(struct request *request)
+{
+    answer_one(request, (struct connection_filter){0});
+}
+
+/* The path may name a vhost, and a connection behind it. */
+void get_stream_connections(struct request *request)
+{
+    struct connection_filter filter = {.protocol = "stream"};
+
+    if (request->names[0].data && !live_in_vhost(request, request->names[0], &filter))
+        return;
+    if (request->names[1].data)
+        answer_one(request, filter);
+    else
+        answer_connections(request, &filter);
 }
 
 /* ---- the end ---- */

@@ -194,10 +194,10 @@ static void check_queue(const struct visited_queue *queue, void *context)
     snprintf(readable, sizeof readable, "queue '%.*s' in vhost '%.*s'",
              STR_ARG(queue->record->name), STR_ARG(queue->vhost->name));
     json_array_append_new(
-        check->failed, json_pack("{s:o, s:o, s:o, s:s}", "name", json_of_text(queue->record->name),
-                                 "readable_name", json_of_text(str_from_c(readable)),
-                                 "virtual_host", json_of_text(queue->vhost->name), "type",
-                                 queue->copies.kind == COPIES_QUORUM ? "quorum" : "classic"));
+        check->failed,
+        json_pack("{s:o, s:o, s:o, s:s}", "name", json_of_text(queue->record->name),
+                  "readable_name", json_of_text(str_from_c(readable)), "virtual_host",
+                  json_of_text(queue->vhost->name), "type", queue_type_name(queue->copies.type)));
 }
 
 static void check_queues(struct request *request, struct queue_check check)

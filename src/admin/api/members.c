@@ -2,6 +2,7 @@
 /* Members of replicated queues: how far they are, adding and deleting them, synchronising, choosing the leader. */
 #include "admin/operations.h"
 #include "admin/orders.h"
+#include "admin/stream_copies.h"
 #include "broker/peers.h"
 
 static struct str body_text(const struct request *request, const char *name)
@@ -130,6 +131,16 @@ void get_quorum_status(struct request *request)
 
 /* ---- one queue ---- */
 
+static void finish_one(struct request *request, struct orders *orders)
+{
+    if (orders_run(orders, request) == 0)
+        request_end(request, 0);
+    else
+        request_refuse(request, orders->all->is_over ? REQUEST_BAD : REQUEST_UNAVAILABLE, "%s",
+                       orders->all->error);
+    orders_fini(orders);
+}
+
 static void order_one(struct request *request, enum order_kind kind, const char *if_classic)
 {
     struct replica_order order = {kind, request->names[0], request->names[1], 0};
@@ -147,12 +158,7 @@ static void order_one(struct request *request, enum order_kind kind, const char 
         return;
     }
     orders_add(&orders, &order, &copies);
-    if (orders_run(&orders, request) == 0)
-        request_end(request, 0);
-    else
-        request_refuse(request, orders.all->is_over ? REQUEST_BAD : REQUEST_UNAVAILABLE, "%s",
-                       orders.all->error);
-    orders_fini(&orders);
+    finish_one(request, &orders);
 }
 
 void add_queue_member(struct request *request)
@@ -168,6 +174,26 @@ void delete_queue_member(struct request *request)
 void put_queue_leader(struct request *request)
 {
     order_one(request, ORDER_HAND_OVER, NULL);
+}
+
+/* A stream has no process to restart; what is left of a restart is the change of its leader, if another member can lead. */
+void restart_stream(struct request *request)
+{
+    struct replica_order order = {ORDER_HAND_OVER, request->names[0], request->names[1], 0};
+    struct str preferred = body_text(request, "node");
+    struct orders orders = {0};
+    struct copies copies;
+
+    if (!stream_of_path(request) || !find_queue(request, NULL, &copies))
+        return;
+    order.node = copies.group.leader;
+    for (uint32_t i = 0; i < copies.group.count; i++)
+        if (copies_can_lead(&copies, i) && !leads(&copies, i))
+            order.node = copies.group.members[i].node;
+    if (preferred.len > 0 && !find_node(request, preferred, order.kind, &order.node))
+        return;
+    orders_add(&orders, &order, &copies);
+    finish_one(request, &orders);
 }
 
 void post_queue_action(struct request *request)
@@ -190,6 +216,7 @@ struct resizing {
     const struct node *here;
     uint32_t node; /* of grow and shrink */
     uint64_t size; /* of grow_to_count */
+    enum queue_type type;
     bool only_even;
 };
 
@@ -201,7 +228,7 @@ static void choose(const struct visited_queue *queue, void *context)
                                         all->node};
     bool is_member = group_find(group, all->node) != NULL;
 
-    if (queue->copies.kind == COPIES_QUORUM && is_member == (all->kind == ORDER_DELETE_MEMBER) &&
+    if (queue->copies.type == all->type && is_member == (all->kind == ORDER_DELETE_MEMBER) &&
         (!all->only_even || group->count % 2 == 0))
         orders_add(&all->orders, &order, &queue->copies);
 }
@@ -258,6 +285,7 @@ static void resize(struct request *request, struct resizing all, copies_visitor 
 {
     size_t failed;
 
+    all.type = request_has_flag(request, "streams") ? QUEUE_STREAM : QUEUE_QUORUM;
     if (!read_membership(request, &all.orders) || !visit_matching(request, choose_orders, &all))
         return;
     failed = orders_run(&all.orders, request);

@@ -11,6 +11,7 @@
 #include "admin/queue_views.h"
 #include "admin/reasons.h"
 #include "admin/row.h"
+#include "admin/stream_copies.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/listing.h"
@@ -39,6 +40,7 @@ struct queue_row {
     struct queue_measure measure;
     struct queue_trend trend;
     const struct reading *counted;
+    struct stream_figures *stream; /* NULL: it is none */
 };
 
 /* Which are meant: those of a vhost, or one. A NULL string: all. The listing's context. */
@@ -70,6 +72,10 @@ static void add_row(struct listing *listing, const struct queue *queue)
     row->type = queue->ref.type;
     row->is_one_at_a_time = queue->settings.single_active_consumer;
     row->counted = queue_reading(listing, queue);
+    if (row->type == QUEUE_STREAM) {
+        row->stream = listing_reserve(listing, sizeof *row->stream);
+        *row->stream = stream_figures_of(queue);
+    }
 }
 
 static bool measure_row(struct listing *listing, const struct queue *queue)
@@ -275,6 +281,8 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     json = declared_queue_describe(request, &all->policies, row->vhost, view, record);
     describe_pids(request, json, row);
     describe_counts(request, json, row);
+    if (row->stream)
+        row_add_stream(request, json, row->stream);
     describe_exclusive_consumer(request, json, row, &all->consumers);
     statistics_clear(&all->statistics);
     statistics_add(&all->statistics, row->counted);

@@ -7,12 +7,12 @@
 struct load {
     uint32_t node;
     bool is_drained;
-    uint32_t leaders[COPIES_QUORUM + 1]; /* by enum copies_kind */
+    uint32_t leaders[QUEUE_TYPES]; /* by enum queue_type */
 };
 
 struct balance {
     const struct node *node;
-    bool takes[COPIES_QUORUM + 1];
+    bool takes[QUEUE_TYPES];
     struct orders orders; /* one for each queue; its `node` is the planned leader */
     struct load loads[PEERS_MAX + 1];
     uint32_t load_count;
@@ -40,16 +40,16 @@ static void choose(const struct visited_queue *queue, void *context)
     const struct replica_order stay = {ORDER_HAND_OVER, queue->vhost->name, queue->record->name,
                                        copies->group.leader};
 
-    if (!balance->takes[copies->kind] || !copies_serve(copies))
+    if (copies->kind == COPIES_PLAIN || !balance->takes[copies->type] || !copies_serve(copies))
         return;
     orders_add(&balance->orders, &stay, copies);
-    load_of(balance, stay.node)->leaders[copies->kind]++;
+    load_of(balance, stay.node)->leaders[copies->type]++;
 }
 
 static void plan_move(struct balance *balance, struct order *order, uint32_t to)
 {
-    load_of(balance, order->node)->leaders[order->copies.kind]--;
-    load_of(balance, to)->leaders[order->copies.kind]++;
+    load_of(balance, order->node)->leaders[order->copies.type]--;
+    load_of(balance, to)->leaders[order->copies.type]++;
     order->node = to;
 }
 
@@ -64,11 +64,11 @@ static bool improve(struct balance *balance, struct order *order)
         const struct load *load =
             copies_can_lead(copies, i) ? load_of(balance, copies->group.members[i].node) : NULL;
         if (load && !load->is_drained &&
-            (!best || load->leaders[copies->kind] < best->leaders[copies->kind]))
+            (!best || load->leaders[copies->type] < best->leaders[copies->type]))
             best = load;
     }
     if (!best ||
-        (!from->is_drained && from->leaders[copies->kind] <= best->leaders[copies->kind] + 1))
+        (!from->is_drained && from->leaders[copies->type] <= best->leaders[copies->type] + 1))
         return false;
     plan_move(balance, order, best->node);
     return true;
@@ -99,12 +99,13 @@ static json_t *describe(struct balance *balance)
         plan_move(balance, &balance->orders.all[i], balance->orders.all[i].copies.group.leader);
     for (uint32_t i = 0; i < balance->load_count; i++) {
         const struct load *load = &balance->loads[i];
-        json_array_append_new(rows, json_pack("{s:o, s:i, s:i}", "Node name",
-                                              json_of_text(home_name(balance->node, load->node)),
-                                              "Number of quorum queues",
-                                              (int)load->leaders[COPIES_QUORUM],
-                                              "Number of replicated classic queues",
-                                              (int)load->leaders[COPIES_MIRRORED]));
+        json_array_append_new(rows,
+                              json_pack("{s:o, s:i, s:i, s:i}", "Node name",
+                                        json_of_text(home_name(balance->node, load->node)),
+                                        "Number of quorum queues", (int)load->leaders[QUEUE_QUORUM],
+                                        "Number of replicated classic queues",
+                                        (int)load->leaders[QUEUE_CLASSIC], "Number of streams",
+                                        (int)load->leaders[QUEUE_STREAM]));
     }
     reclaim_unpin(balance->node->reclaim, &pin);
     return rows;
@@ -116,8 +117,9 @@ void rebalance_queues(struct request *request)
     bool takes_all = type.len == 0 || str_equals(type, STR("all"));
     struct balance balance = {.node = request->node};
 
-    balance.takes[COPIES_MIRRORED] = takes_all || str_equals(type, STR("classic"));
-    balance.takes[COPIES_QUORUM] = takes_all || str_equals(type, STR("quorum"));
+    balance.takes[QUEUE_CLASSIC] = takes_all || str_equals(type, STR("classic"));
+    balance.takes[QUEUE_QUORUM] = takes_all || str_equals(type, STR("quorum"));
+    balance.takes[QUEUE_STREAM] = takes_all || str_equals(type, STR("stream"));
     if (!copies_visit(request, json_text(json_object_get(request->body, "vhost_pattern")),
                       json_text(json_object_get(request->body, "queue_pattern")), choose, &balance))
         return;

@@ -126,6 +126,10 @@ bool queue_measure(const struct queue *queue, struct queue_measure *measure)
     }
     if (measure->lanes < count)
         return true;
+    if (queue->ref.type == QUEUE_STREAM) {
+        measure->persistent = queue_count(queue).ready;
+        measure->persistent_bytes = measure->ready_bytes = queue_count(queue).ready_bytes;
+    }
     measure->memory += sizeof(struct classic_queue);
     return false;
 }

@@ -34,6 +34,7 @@ void reader_deliver(struct stream_reader *reader, struct message *message, uint6
     if (consumer->window != CONSUMER_NO_WINDOW)
         consumer->window--;
     consumer->unacked++;
+    reader->last_offset = position;
     consumer->events->deliver(consumer, message, position);
     message_unref(host->shard, &host->descriptors, message);
 }

@@ -14,6 +14,7 @@ struct stream_reader {
     struct stream_group *group; /* NULL: it reads; else it only waits for its turn, ... */
     struct list member;         /* ... on the group's list */
     struct tape_cursor cursor;
+    uint64_t last_offset; /* where its last delivery began */
     uint64_t from_offset; /* it passes over earlier records ... */
     uint64_t from_ms;     /* ... and chunks */
     bool wants_chunks;

@@ -38,6 +38,8 @@ static inline struct stream_host *stream_host_of(const struct stream_queue *stre
 
 /* The values tracked under `name` may be uncommitted: wait for stream_barrier before a client sees them. */
 struct stream_facts stream_facts_of(const struct stream_queue *stream, struct str name);
+/* About how many records its slowest reader is behind. */
+uint64_t stream_max_lag(const struct stream_queue *stream);
 /* Publishes nothing, and answers like a publish: behind all earlier ones. */
 struct enqueue_result stream_barrier(struct stream_queue *stream);
 /* "7D", "90s": RabbitMQ's notation, with Y, M, D, h, m or s. False: it is none. */

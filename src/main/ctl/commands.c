@@ -280,7 +280,7 @@ static const struct command commands[] = {
          "mirror_pids synchronised_mirror_pids recoverable_slaves "
          "type leader members online policy operator_policy effective_policy_definition "
          "growth_cause growth_reason seconds_to_drain oldest_message_age_seconds "
-         "without_consumers_since",
+         "without_consumers_since segments first_offset committed_offset",
      .help = "queues and what they hold"},
     {.name = "purge_queue",
      .usage = "[-p <vhost>] <queue>",
@@ -364,6 +364,7 @@ const struct command_table *const command_tables[] = {
     &check_commands,
     &cluster_commands,
     &replica_commands,
+    &stream_commands,
     &plugin_commands,
     NULL,
 };

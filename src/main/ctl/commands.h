@@ -12,7 +12,7 @@
  * `$u` the user of --user, `$N` the node's name, `$t` the timeout, `$r` the priority, `$i` the conditions --if-empty
  * and --if-unused, `$c` the connections that --vhost, --global and --limit name, `$q` --queue-timeout, `$n` how many
  * the answer counted, `$T` the timeout in whole seconds; `$m`, `$d`, `$f`, `$L`, `$x` what the memory limit, the disk limit,
- * the feature flag, the limit of a user and the exchange are called, `$o` --object-type (expand.c). */
+ * the feature flag, the limit of a user and the exchange are called, `$o` --object-type, `$s` --stream (expand.c). */
 struct command {
     const char *name;
     unsigned
@@ -65,6 +65,7 @@ extern const struct command_table node_commands;
 extern const struct command_table check_commands;
 extern const struct command_table cluster_commands;
 extern const struct command_table replica_commands;
+extern const struct command_table stream_commands;
 extern const struct command_table plugin_commands;
 /* All of them, with NULL behind the last. */
 extern const struct command_table *const command_tables[];

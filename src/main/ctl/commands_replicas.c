@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-static json_t *options_body(const struct invocation *invocation)
+json_t *options_body(const struct invocation *invocation)
 {
     return json_pack("{s:s*, s:s*, s:s*, s:b}", "vhost_pattern",
                      invocation_option(invocation, "vhost-pattern"), "queue_pattern",
@@ -23,12 +23,12 @@ static json_t *body_with(const struct invocation *invocation, const char *key, s
     return NULL;
 }
 
-static json_t *member_body(const struct invocation *invocation)
+json_t *member_body(const struct invocation *invocation)
 {
     return body_with(invocation, "node", 1);
 }
 
-static json_t *grow_body(const struct invocation *invocation)
+json_t *grow_body(const struct invocation *invocation)
 {
     return body_with(invocation, "strategy", 1);
 }
@@ -148,14 +148,14 @@ static const struct command commands[] = {
      .help = "delete_member for all quorum queues"},
     {.name = "transfer_leadership",
      .usage = "[-p <vhost>] <queue> <node>",
-     .tools = TOOL_QUEUES,
+     .tools = TOOL_QUEUES | TOOL_STREAMS,
      .least = 2,
      .most = 2,
      .banner = "Transferring leadership of queue $1 to node $2...",
      .method = "PUT",
      .path = "/api/queues/$p/$1/leader",
      .body = member_body,
-     .help = "let that member lead a quorum or mirrored queue"},
+     .help = "let that member lead a stream, a quorum queue or a mirrored queue"},
     {.name = "rebalance",
      .usage = "all|classic|quorum|stream [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
      .tools = TOOL_QUEUES,

@@ -135,6 +135,10 @@ static void add_place(struct text *out, const struct invocation *invocation, cha
         text = invocation_option(invocation, "object-type");
         add_text(out, text ? text : "queue", is_path);
         break;
+    case 's':
+        text = invocation_option(invocation, "stream");
+        add_text(out, text ? text : "", is_path);
+        break;
     case 'l':
         add_text(out, invocation->arguments[invocation->count - 1], is_path);
         break;

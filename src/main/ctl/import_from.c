@@ -20,6 +20,8 @@
 #define PROGRESS_MS 2000U
 /* A queue is given up when its shovel has trouble and has moved nothing for so long. */
 #define PATIENCE_MS 15000U
+/* A stream's count is not exact, so it has also caught up when nothing has come for so long. */
+#define CAUGHT_UP_MS 3000U
 
 /* One queue. Texts are borrowed. */
 struct move {
@@ -27,6 +29,7 @@ struct move {
     const char *queue;
     const char *shovel;
     bool is_moving;
+    bool is_stream; /* it is copied, and its shovel stays: only that knows how far it has come */
     bool was_empty; /* at the last look */
     long long left;
     long long moved;
@@ -125,11 +128,34 @@ static const char *why_it_stays(const json_t *queue)
         return "it is exclusive";
     if (json_is_true(json_object_get(queue, "auto_delete")))
         return "it is auto-delete, and a shovel that leaves would delete it";
-    if (strcmp(text_in(queue, "type"), "stream") == 0)
-        return "it is a stream";
     return json_object_get(json_object_get(queue, "arguments"), "x-internal-purpose")
                ? "it belongs to a federation link"
                : NULL;
+}
+
+/* NULL: this node does not have it. */
+static json_t *look_up(struct import *import, const char *kind, const char *vhost, const char *name)
+{
+    struct answer answer = {0};
+
+    client_request(import->invocation, "GET",
+                   path_with(import, path_with(import, kind, vhost), name), NULL, false, &answer);
+    if (answer.status == 200)
+        return answer.body;
+    json_decref(answer.body);
+    return NULL;
+}
+
+/* A new shovel begins with the stream's first message. */
+static bool would_repeat(struct import *import, const struct move *move)
+{
+    json_t *shovel = look_up(import, "/api/parameters/shovel", move->vhost, move->shovel);
+    json_t *stream = look_up(import, "/api/queues", move->vhost, move->queue);
+    bool would = !shovel && number_in(stream, "messages") > 0;
+
+    json_decref(shovel);
+    json_decref(stream);
+    return would;
 }
 
 /* Empty queues, too: the counts of the management API are seconds old. */
@@ -137,6 +163,7 @@ static void plan_move(struct import *import, const json_t *queue)
 {
     struct move move = {.vhost = text_in(queue, "vhost"),
                         .queue = text_in(queue, "name"),
+                        .is_stream = strcmp(text_in(queue, "type"), "stream") == 0,
                         .left = number_in(queue, "messages")};
     struct arena *arena = &import->source.arena;
     const char *why = why_it_stays(queue);
@@ -145,7 +172,7 @@ static void plan_move(struct import *import, const json_t *queue)
         printf("Queue '%s' in vhost '%s' is left alone: %s\n", move.queue, move.vhost, why);
         return;
     }
-    if (number_in(queue, "consumers") > 0)
+    if (number_in(queue, "consumers") > 0 && !move.is_stream)
         printf("Queue '%s' in vhost '%s' has consumers at the old broker: what they hold does not "
                "move\n",
                move.queue, move.vhost);
@@ -154,15 +181,23 @@ static void plan_move(struct import *import, const json_t *queue)
         move.shovel = arena_print(arena, SHOVEL_PREFIX "%llx",
                                   (unsigned long long)str_hash(str_from_c(move.queue), 0))
                           .data;
-    import->moves[import->count++] = move;
+    if (move.is_stream && would_repeat(import, &move))
+        printf("Stream '%s' in vhost '%s' is left alone: it has messages here already\n",
+               move.queue, move.vhost);
+    else
+        import->moves[import->count++] = move;
 }
 
 static void start_moves(struct import *import)
 {
     while (import->started < import->count && import->started - import->ended < MOVING_MAX) {
         struct move *move = &import->moves[import->started++];
-        set_shovel(import, move->vhost, move->shovel,
-                   import_source_shovel(&import->source, move->vhost, move->queue));
+        json_t *shovel = import_source_shovel(&import->source, move->vhost, move->queue);
+        if (move->is_stream)
+            json_object_update_new(shovel,
+                                   json_pack("{s:b, s:{s:s}}", "src-watch-length", 0,
+                                             "src-consumer-args", "x-stream-offset", "first"));
+        set_shovel(import, move->vhost, move->shovel, shovel);
         move->is_moving = true;
         move->moved_ms = clock_mono_ms();
     }
@@ -170,7 +205,7 @@ static void start_moves(struct import *import)
 
 static void end_move(struct import *import, struct move *move, const char *error)
 {
-    if (!import->follows || error)
+    if ((!import->follows || error) && !move->is_stream)
         set_shovel(import, move->vhost, move->shovel, NULL);
     move->is_moving = false;
     import->ended++;
@@ -178,6 +213,10 @@ static void end_move(struct import *import, struct move *move, const char *error
     if (error)
         fprintf(stderr, "Queue '%s' in vhost '%s' has failed: %s\n", move->queue, move->vhost,
                 error);
+    else if (move->is_stream && !import->follows)
+        printf("Stream '%s' in vhost '%s': %lld messages copied; it is followed until: import-from "
+               "--stop\n",
+               move->queue, move->vhost, move->moved);
     else if (move->moved > 0 && !import->follows)
         printf("Queue '%s' in vhost '%s': %lld messages moved\n", move->queue, move->vhost,
                move->moved);
@@ -202,6 +241,24 @@ static const char *trouble_of(const json_t *status)
     if (strcmp(text_in(status, "blocked_status"), "flow") == 0)
         return "the queue here takes no more messages";
     return json_string_value(json_object_get(status, "reason"));
+}
+
+static void check_copy(struct import *import, struct move *move, const json_t *status)
+{
+    long long more = MAX(number_in(status, "forwarded") - move->moved, 0LL);
+    bool runs = strcmp(text_in(status, "state"), "running") == 0;
+    bool is_idle = number_in(status, "pending") == 0 &&
+                   strcmp(text_in(status, "blocked_status"), "running") == 0;
+
+    if (more > 0)
+        move->moved_ms = clock_mono_ms();
+    move->moved += more;
+    move->left = MAX(move->left - more, 0LL);
+    if (runs && (import->follows || (more > 0 && move->left == 0) ||
+                 (is_idle && clock_mono_ms() > move->moved_ms + CAUGHT_UP_MS)))
+        end_move(import, move, NULL);
+    else if (trouble_of(status) && clock_mono_ms() > move->moved_ms + PATIENCE_MS)
+        end_move(import, move, trouble_of(status));
 }
 
 /* Empty twice, with no message in between: a count may overtake deliveries that are on their way. */
@@ -257,7 +314,9 @@ static void watch_moves(struct import *import)
         usleep(POLL_US);
         shovels = ask(import, "GET", "/api/shovels", NULL);
         for (size_t i = 0; i < import->started && import->code == EXIT_SUCCESS; i++)
-            if (import->moves[i].is_moving)
+            if (import->moves[i].is_moving && import->moves[i].is_stream)
+                check_copy(import, &import->moves[i], status_of(&import->moves[i], shovels));
+            else if (import->moves[i].is_moving)
                 check_move(import, &import->moves[i], status_of(&import->moves[i], shovels));
         json_decref(shovels);
     }

@@ -115,19 +115,14 @@ static bool is_bound(const json_t *binding, const json_t *object, struct str typ
            str_equals(json_text(json_object_get(binding, "destination_type")), type);
 }
 
-/* A stream would have the whole import refused. What a federation link has made would fill up here with nobody to read it. */
+/* What a federation link has made would fill up here with nobody to read it. */
 static void remove_unwanted(json_t *objects, struct str type, json_t *bindings)
 {
     for (size_t i = json_array_size(objects); i-- > 0;) {
         const json_t *object = json_array_get(objects, i);
         const json_t *arguments = json_object_get(object, "arguments");
-        bool is_stream =
-            str_equals(json_text(json_object_get(arguments, "x-queue-type")), STR("stream"));
-        if (!is_stream && !json_object_get(arguments, "x-internal-purpose"))
+        if (!json_object_get(arguments, "x-internal-purpose"))
             continue;
-        if (is_stream)
-            fprintf(stderr, "Left out: the stream '%.*s'\n",
-                    STR_ARG(json_text(json_object_get(object, "name"))));
         for (size_t k = json_array_size(bindings); k-- > 0;)
             if (is_bound(json_array_get(bindings, k), object, type))
                 json_array_remove(bindings, k);

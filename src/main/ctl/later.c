@@ -12,13 +12,6 @@ static const struct {
     unsigned tools;
     const char *names; /* with a space between them */
 } missing[] = {
-    {"streams", TOOL_STREAMS,
-     "add_replica delete_replica set_stream_retention_policy add_super_stream "
-     "delete_super_stream list_stream_connections list_stream_consumers list_stream_publishers "
-     "restart_stream coordinator_status list_stream_tracking reset_offset"},
-    {"streams", TOOL_CTL | TOOL_DIAGNOSTICS,
-     "list_stream_connections list_stream_consumers list_stream_publishers"},
-    {"streams", TOOL_STREAMS | TOOL_QUEUES | TOOL_DIAGNOSTICS, "stream_status"},
     {"TLS", TOOL_DIAGNOSTICS,
      "certificates check_certificate_expiration cipher_suites tls_versions"},
     {ERLANG, TOOL_CTL, "eval eval_file exec force_gc hipe_compile"},

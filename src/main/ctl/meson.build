@@ -23,6 +23,7 @@ ctl_sources += files(
   'commands_node.c',
   'commands_plugins.c',
   'commands_replicas.c',
+  'commands_streams.c',
   'event_stream.c',
   'expand.c',
   'far_node.c',
@@ -50,6 +51,7 @@ ctl_sources += files(
   'rows.c',
   'secrets.c',
   'status.c',
+  'streams.c',
   'terms.c',
   'tools.c',
 )

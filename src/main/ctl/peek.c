@@ -35,6 +35,8 @@ static int begin_with_quorum_queue(struct invocation *invocation, const struct c
         code = refuse(invocation, "Target queue was not found in virtual host '$p'");
     else if (!type)
         code = refuse_answer(invocation, command, &answer);
+    else if (strcmp(type, "stream") == 0)
+        code = refuse(invocation, "'$1' is a stream, and this command is for quorum queues");
     else if (strcmp(type, "quorum") != 0)
         code = refuse(invocation, command->failed);
     json_decref(answer.body);

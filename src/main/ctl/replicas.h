@@ -20,4 +20,9 @@ command_runner list_mirroring_policies, check_mirroring_policies, remove_mirrori
 /* Rows are objects with the same keys, which are the titles. Without rows nothing is printed. */
 void print_in_boxes(const json_t *rows);
 
+/* For command.body (commands_replicas.c). */
+json_t *options_body(const struct invocation *invocation);
+json_t *member_body(const struct invocation *invocation);
+json_t *grow_body(const struct invocation *invocation);
+
 #endif

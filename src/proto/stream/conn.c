@@ -193,17 +193,19 @@ static void describe(const struct client *client, struct connection_description 
     const struct rsp_conn *conn = CONTAINER_OF(client, const struct rsp_conn, client);
 
     out->client_properties = conn->properties;
+    out->details = str_of(conn->consuming.details, conn->consuming.details_len);
     out->heartbeat_s = conn->heartbeat_s;
     out->frame_max = conn->frame_max;
     out->channel_max = 1;
     out->memory_bytes = sizeof *conn + conn->properties.len;
 }
 
-/* Clients reconnect when the socket just closes; some take a Close frame as final. So only an administrator sends one. */
+/* Clients reconnect when the socket just closes; some take a Close frame as final. RabbitMQ sends none either. */
 static void on_dismissed(struct client *client, enum client_dismissal why, const char *reason)
 {
-    if (why == DISMISS_FORCED)
-        rsp_fail(RSP_OF(client, client), RSP_OK, reason);
+    (void)client;
+    (void)why;
+    (void)reason;
 }
 
 static void on_end(struct client *client)
@@ -253,6 +255,7 @@ static void accept_client(struct shard *shard, int fd, const struct sockaddr_sto
     conn->settings = port->rules.settings;
     conn->consuming.deliver_version = 1;
     list_init(&conn->consuming.ready);
+    rsp_count_consumers(&conn->consuming, 0);
     client_accept(&conn->client, shard, fd, peer, port, conn->settings->login_timeout_ms);
 }
 

@@ -43,6 +43,9 @@ struct rsp_consuming {
     struct ring finished; /* delivery tags to acknowledge */
     uint64_t delivered;   /* messages, for statistics */
     uint16_t deliver_version;
+    uint16_t count;
+    uint8_t details[32]; /* a table for listings, with `count` */
+    uint8_t details_len;
 };
 
 /* Owner: itself. Thread: its shard's. Freed by: client_ops.free. */
@@ -103,6 +106,8 @@ static inline const struct vhost_view *rsp_view(const struct rsp_conn *conn)
 enum rsp_code rsp_code_of(struct rsp_conn *conn, const struct refusal *refusal);
 enum rsp_code rsp_permit(struct rsp_conn *conn, enum permission what, const char *kind,
                          struct str name);
+/* For a request that needs either permission: the one to ask for. */
+enum permission rsp_read_or_write(const struct rsp_conn *conn, const char *kind, struct str name);
 /* Find a stream to which the user may do `what`. `*leader` may have LEADERLESS_SLOT. */
 enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str stream,
                        struct queue_ref *leader);

@@ -42,6 +42,7 @@ struct rsp_role {
 
 /* ---- subscribe.c ---- */
 
+void rsp_count_consumers(struct rsp_consuming *all, int change);
 void rsp_set_role(struct subscription *subscription, struct rsp_role role);
 /* Cancel the subscriptions that have lost their role. */
 void rsp_cancel_unused(struct rsp_conn *conn);

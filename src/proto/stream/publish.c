@@ -150,7 +150,8 @@ void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *reques
                    "an offset is not stored: its name must have 1 to %u bytes", RSP_REFERENCE_MAX);
         return;
     }
-    if (rsp_find(conn, PERMISSION_WRITE, request->stream, &leader) != RSP_OK)
+    if (rsp_find(conn, rsp_read_or_write(conn, "queue", request->stream), request->stream,
+                 &leader) != RSP_OK)
         return;
     store_u64(offset, request->offset);
     conn->client.flow.may_be_congested = true;

@@ -40,6 +40,15 @@ enum rsp_code rsp_permit(struct rsp_conn *conn, enum permission what, const char
     return rsp_code_of(conn, &refusal);
 }
 
+enum permission rsp_read_or_write(const struct rsp_conn *conn, const char *kind, struct str name)
+{
+    bool cannot_read =
+        name.len > STREAM_NAME_MAX || auth_may(conn->session.identity, conn->session.vhost,
+                                               PERMISSION_READ, kind, name) == ERR_REFUSED;
+
+    return cannot_read ? PERMISSION_WRITE : PERMISSION_READ;
+}
+
 enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str stream,
                        struct queue_ref *leader)
 {

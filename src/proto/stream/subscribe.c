@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/operation_consume.h"
 #include "broker/super_stream.h"
+#include "core/table.h"
 
 #include <stdio.h>
 
@@ -145,6 +146,15 @@ void rsp_reader_stop(struct rsp_consumer *consumer)
 
 /* ---- consumers ---- */
 
+void rsp_count_consumers(struct rsp_consuming *all, int change)
+{
+    struct writer w = writer_of(all->details, sizeof all->details);
+
+    all->count = (uint16_t)(all->count + change);
+    table_put_i32(&w, STR("subscriptions"), all->count);
+    all->details_len = (uint8_t)writer_len(&w);
+}
+
 /* Fills `group` (borrowed) and `partition`. */
 static enum rsp_code read_group(struct rsp_conn *conn, const struct rsp_request *request,
                                 struct rsp_consumer_facts *facts)
@@ -190,12 +200,14 @@ static struct rsp_consumer *consumer_new(struct rsp_conn *conn, const struct rsp
     list_init(&consumer->ready);
     rsp_turn_init(consumer);
     conn->consuming.consumers[request->id] = consumer;
+    rsp_count_consumers(&conn->consuming, 1);
     return consumer;
 }
 
 void rsp_consumer_end(struct rsp_consumer *consumer)
 {
     consumer->conn->consuming.consumers[consumer->id] = NULL;
+    rsp_count_consumers(&consumer->conn->consuming, -1);
     rsp_reader_stop(consumer);
     release(&consumer->turn.member);
     rsp_turn_fini(consumer);

@@ -136,21 +136,11 @@ static void keep_those_of_key(struct partitions *partitions, struct str key)
     partitions->count = kept;
 }
 
-/* Publishers and consumers both ask, so either permission will do. */
-static enum rsp_code permit_partitions(struct rsp_conn *conn, struct str name)
-{
-    int rc = name.len > STREAM_NAME_MAX ? ERR_REFUSED
-                                        : auth_may(conn->session.identity, conn->session.vhost,
-                                                   PERMISSION_READ, "exchange", name);
-
-    return rsp_permit(conn, rc == ERR_REFUSED ? PERMISSION_WRITE : PERMISSION_READ, "exchange",
-                      name);
-}
-
 /* Partitions and Route. */
 void rsp_on_partitions(struct rsp_conn *conn, const struct rsp_request *request)
 {
-    enum rsp_code code = permit_partitions(conn, request->stream);
+    enum rsp_code code = rsp_permit(conn, rsp_read_or_write(conn, "exchange", request->stream),
+                                    "exchange", request->stream);
     struct partitions found = {0};
     struct rsp_frame frame;
     struct writer *w;

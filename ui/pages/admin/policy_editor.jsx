@@ -14,7 +14,7 @@ import { Matches } from "./policy_matches.jsx";
 
 const TYPING_MS = 150;
 const PERIOD_MS = 5000;
-const APPLIES_TO = [["queues", "Queues"], ["classic_queues", "Classic queues"], ["quorum_queues", "Quorum queues"], ["exchanges", "Exchanges"], ["all", "Exchanges and queues"]];
+const APPLIES_TO = [["queues", "Queues"], ["classic_queues", "Classic queues"], ["quorum_queues", "Quorum queues"], ["streams", "Streams"], ["exchanges", "Exchanges"], ["all", "Exchanges and queues"]];
 // What the broker calls a policy that has no name yet; no real one has it.
 const NAMELESS = "\u2026";
 

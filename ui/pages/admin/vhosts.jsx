@@ -10,7 +10,7 @@ import { Count, Rate, Section } from "../../parts/basics.jsx";
 import { Entry, RequestForm, Tick } from "../../parts/request_form.jsx";
 import { List } from "../../parts/list.jsx";
 
-export const queueTypes = () => [["classic", t("classic")], ["quorum", t("quorum")]];
+export const queueTypes = () => [["classic", t("classic")], ["quorum", t("quorum")], ["stream", t("stream")]];
 
 const group = "Virtual host";
 const messages = "Messages";
