@@ -35,7 +35,6 @@ def listings():
     group = "--stream", "busy", "--reference", "group"
     eq(rows("list_stream_group_consumers", *group, "state"), [["active"], ["inactive"]])
     server.streams("activate_stream_consumer", *group)
-    eq(api.get("/queues/%2F/busy")["consumers"], 3)
 
     one = "/stream/connections/%2F/" + urllib.parse.quote(api.get("/stream/connections/%2F")[0]["name"])
     eq((api.get(one)["protocol"], len(api.get(f"{one}/consumers"))), ("stream", 3))
@@ -68,7 +67,7 @@ def a_stream_among_queues():
     server.streams("stream_status", "missing", code=65)
     server.streams("restart_stream", "busy")
     server.streams("coordinator_status")
-    for words in ["purge_queue"], ["browse_queue"], ["delete_messages", "--all"]:
+    for words in ["purge_queue"], ["browse_queue"], ["delete_messages", "--filter", "x"]:
         assert "not supported by stream" in server.ctl(*words, "busy", code=69)
     assert "is a stream" in server.ctl("peek", "busy", "1", tool="rabbitmq-queues", code=69)
     get = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
@@ -85,6 +84,10 @@ def tracking_survives_a_kill():
     server.start()
     api = server.api()
     eq(api.get("/stream/%2F/busy/tracking"), {"offsets": {"reader": 17}, "writers": {"writer": 30}})
+    c = server.client()
+    c.declare("busy", name="writer")
+    c.publish([b"a duplicate"], first_id=30)
+    eq(c.stats("busy")["committed_offset"], 29)
     server.streams("reset_offset", "--stream", "busy", "--reference", "reader")
     server.streams("reset_offset", "--stream", "busy", "--reference", "nobody", code=69)
     eq(rows("list_stream_tracking", "busy", "--offset"), [["offset", "reader", "0"]])

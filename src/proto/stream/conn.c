@@ -167,6 +167,7 @@ void rsp_open_session(struct rsp_conn *conn)
         .count_batched = count_messages,
     };
 
+    conn->client.base.label = LABEL_STREAM;
     client_open_session(&conn->client, &conn->session, &events);
     conn->session.is_confirming = true;
     places_set_limit(&conn->session, 0);
