@@ -13,6 +13,7 @@ struct load {
 struct balance {
     const struct node *node;
     bool takes[QUEUE_TYPES];
+    bool has_streams;
     struct orders orders; /* one for each queue; its `node` is the planned leader */
     struct load loads[PEERS_MAX + 1];
     uint32_t load_count;
@@ -43,6 +44,7 @@ static void choose(const struct visited_queue *queue, void *context)
     if (copies->kind == COPIES_PLAIN || !balance->takes[copies->type] || !copies_serve(copies))
         return;
     orders_add(&balance->orders, &stay, copies);
+    balance->has_streams |= copies->type == QUEUE_STREAM;
     load_of(balance, stay.node)->leaders[copies->type]++;
 }
 
@@ -100,12 +102,14 @@ static json_t *describe(struct balance *balance)
     for (uint32_t i = 0; i < balance->load_count; i++) {
         const struct load *load = &balance->loads[i];
         json_array_append_new(rows,
-                              json_pack("{s:o, s:i, s:i, s:i}", "Node name",
+                              json_pack("{s:o, s:i, s:i}", "Node name",
                                         json_of_text(home_name(balance->node, load->node)),
                                         "Number of quorum queues", (int)load->leaders[QUEUE_QUORUM],
                                         "Number of replicated classic queues",
-                                        (int)load->leaders[QUEUE_CLASSIC], "Number of streams",
-                                        (int)load->leaders[QUEUE_STREAM]));
+                                        (int)load->leaders[QUEUE_CLASSIC]));
+        if (balance->has_streams)
+            json_object_set_new(json_array_get(rows, i), "Number of streams",
+                                json_integer(load->leaders[QUEUE_STREAM]));
     }
     reclaim_unpin(balance->node->reclaim, &pin);
     return rows;
