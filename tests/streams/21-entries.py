@@ -128,6 +128,15 @@ def filters():
     eq(c.take(2), [b"none", b"blue"])
 
 
+@only("tokkimq")
+def large_batches_of_one_read_are_filtered_each_by_itself():
+    c, stream = filled()
+    batches = [[pack("Q", 1) + encode(value) + entry(value.encode())] * 100 for value in ("red", "blue")]
+    c.sock.sendall(b"".join(frame("publish", b"\0", batch, version=2) for batch in batches))
+    c.subscribe(stream, **{"filter.0": "blue"})
+    eq(set(c.take(100)), {b"blue"})
+
+
 @check
 def amqp_has_the_same_log():
     (c, stream), ch = filled(b"by 5552"), server.amqp()

@@ -9,6 +9,8 @@
 
 /* A chunk takes no further entry beyond this size. Two such chunks fit a delivery. */
 #define CHUNK_BYTES (STREAM_DELIVERY_BYTES / 2 - 2048U)
+/* A chunk with filter values takes no further batch beyond so many entries: readers get all of a chunk or nothing. */
+#define FILTERED_ENTRIES 64U
 #define TRAILER_BYTES 1024U
 #define NO_FILTER_VALUE 0xFFFFU
 static_assert(CHUNK_BYTES / 4 < CHUNK_ENTRIES_MAX, "even empty entries can be counted");
@@ -214,6 +216,9 @@ static bool obey(struct stream_queue *stream, struct str request, struct str nam
         return store_offset(stream, name, body);
     if ((!is_filtered && !str_equals(request, STR(STREAM_BATCH))) || !is_batch(body, is_filtered))
         return false;
+    if (stream->open && (is_filtered || stream->open->header.filter_bytes > 0) &&
+        stream->open->header.entries >= FILTERED_ENTRIES)
+        stream_close_chunk(stream);
     add_batch(stream, name, body, is_filtered);
     return true;
 }
