@@ -25,8 +25,7 @@ def listings():
     c.turn(True)
     for _ in range(3):
         c.publish(numbers(0, 10), 3)
-    while c.chunk().offset < 20:
-        pass
+    eq(sorted(c.chunk().offset for _ in range(4)), [0, 0, 10, 20])
     eq(rows("list_stream_connections", "user", "subscriptions"), [["guest", "3"]])
     eq(rows("list_stream_publishers")[0][1:], ["3", "busy", "writer", "30", "30", "0"])
     consumers = rows("list_stream_consumers", "subscription_id", "messages_consumed", "offset_lag", "activity_status")

@@ -28,6 +28,7 @@ struct rsp_consumer {
     struct ring held; /* chunks that wait for credit (deliver.c) */
     size_t held_bytes;
     struct list ready;
+    struct timer head_start; /* no chunk is sent while it runs */
     struct rsp_turn turn;
     uint8_t id;
     bool is_lost; /* the broker has cancelled its reader or member */
@@ -64,6 +65,8 @@ void rsp_on_delivery(struct subscription *subscription, struct message *message,
 void rsp_finish_delivery(struct rsp_conn *conn, uint64_t tag);
 /* Send held chunks while there are credit and room in the output. */
 void rsp_send_chunks(struct client *client);
+/* The answer to Subscribe was just written. */
+void rsp_delay_first_chunk(struct rsp_consumer *consumer);
 void rsp_drop_chunks(struct rsp_consumer *consumer);
 
 /* ---- turns.c ---- */

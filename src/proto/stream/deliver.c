@@ -7,6 +7,9 @@
 
 /* Shorter runs are copied: one send takes only 64 runs. */
 #define COPY_BELOW 2048U
+/* Node's client runs the application's handler before declareConsumer has returned, if answer and chunk come in one
+ * read. Handlers that use their consumer fail then. RabbitMQ is slow enough to hide that. */
+#define HEAD_START_MS 5U
 
 /* An item of rsp_consumer.held: unsent bytes of a delivery. A long delivery has several. */
 struct held_part {
@@ -44,6 +47,7 @@ void rsp_drop_chunks(struct rsp_consumer *consumer)
     while (consumer->held.count > 0)
         drop_first(consumer);
     list_remove(&consumer->ready);
+    timer_stop(&consumer->conn->client.broker->shard->timers, &consumer->head_start);
 }
 
 /* ---- sending ---- */
@@ -110,7 +114,8 @@ static void send_chunk(struct rsp_consumer *consumer)
 
 static void line_up(struct rsp_consumer *consumer)
 {
-    if (consumer->facts.credit > 0 && consumer->held_bytes > 0 && !list_is_linked(&consumer->ready))
+    if (consumer->facts.credit > 0 && consumer->held_bytes > 0 &&
+        !list_is_linked(&consumer->ready) && !timer_is_running(&consumer->head_start))
         list_push_back(&consumer->conn->consuming.ready, &consumer->ready);
 }
 
@@ -125,6 +130,22 @@ HOT void rsp_send_chunks(struct client *client)
         line_up(consumer);
         flow_note_output(&client->flow, &client->stream);
     }
+}
+
+static void on_head_start_over(struct timer *timer)
+{
+    struct rsp_consumer *consumer = CONTAINER_OF(timer, struct rsp_consumer, head_start);
+
+    line_up(consumer);
+    rsp_send_chunks(&consumer->conn->client);
+}
+
+void rsp_delay_first_chunk(struct rsp_consumer *consumer)
+{
+    struct shard *shard = consumer->conn->client.broker->shard;
+
+    timer_init(&consumer->head_start, on_head_start_over);
+    timer_start(&shard->timers, &consumer->head_start, shard->now_ms + HEAD_START_MS);
 }
 
 /* ---- credit ---- */

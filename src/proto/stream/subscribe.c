@@ -103,6 +103,8 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
         adopt(conn, code == RSP_OK ? consumer : NULL, made);
     if (conn->current.key == RSP_SUBSCRIBE)
         rsp_answer(conn, code);
+    if (conn->current.key == RSP_SUBSCRIBE && code == RSP_OK)
+        rsp_delay_first_chunk(consumer);
     if (code == RSP_OK || !consumer)
         return;
     if (conn->current.key == RSP_SUBSCRIBE)
