@@ -133,18 +133,23 @@ struct stream_facts stream_facts_of(const struct stream_queue *stream, struct st
     return facts;
 }
 
-uint64_t stream_max_lag(const struct stream_queue *stream)
+static uint64_t max_lag(const struct list *consumers, const struct tape_point *end)
 {
-    const struct tape_point *end = &stream->tape.committed;
     uint64_t slowest = end->offset;
 
-    LIST_FOR_EACH (link, &stream->queue.consumers) {
+    LIST_FOR_EACH (link, consumers) {
         const struct stream_reader *reader = CONTAINER_OF(link, struct consumer, link)->reader;
         if (!reader->group && reader->consumer->unacked > 0 &&
             reader->cursor.position < end->position)
             slowest = MIN(slowest, reader->last_offset);
     }
     return end->offset - slowest;
+}
+
+uint64_t stream_max_lag(const struct stream_queue *stream)
+{
+    return MAX(max_lag(&stream->queue.consumers, &stream->tape.committed),
+               max_lag(&stream->queue.blocked, &stream->tape.committed));
 }
 
 struct enqueue_result stream_barrier(struct stream_queue *stream)
