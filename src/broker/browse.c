@@ -79,7 +79,7 @@ static void note_page(struct browse_call *ask, const struct queue_sight *sight)
         .lane = ask->place.lane,
         .first = ask->place.position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK,
         .live = sight->meant,
-        .unacked = ask->scope.is_past ? (struct entry_bits){0} : page->unacked,
+        .unacked = ask->scope.is_past ? (struct entry_bits){{0}} : page->unacked,
         .redelivered = page->redelivered,
     };
 }
