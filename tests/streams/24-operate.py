@@ -15,6 +15,11 @@ def rows(*words):
     return sorted(line.split("\t") for line in server.streams(*words).splitlines())
 
 
+def metrics():
+    with urllib.request.urlopen(f"http://127.0.0.1:{server.broker.http_port('metrics')}/metrics") as page:
+        return set(page.read().decode().splitlines())
+
+
 @check
 def listings():
     c = server.client()
@@ -52,8 +57,11 @@ def metrics_count_entries():
         "rabbitmq_stream_consumer_max_offset_lag 0",
         'rabbitmq_global_messages_received_total{protocol="stream"} 30',
     }
-    url = f"http://127.0.0.1:{server.broker.http_port('metrics')}/metrics"
-    until(lambda: wanted <= set(urllib.request.urlopen(url).read().decode().splitlines()), wanted)
+    until(lambda: wanted <= metrics(), wanted)
+    ch = server.amqp()
+    ch.rpc("basic.qos", prefetch_count=1)
+    ch.rpc("basic.consume", queue="busy", arguments={"x-stream-offset": 5})
+    until(lambda: "rabbitmq_stream_consumer_max_offset_lag 25" in metrics(), "the lag of a stalled reader")
 
 
 @check
