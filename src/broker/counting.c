@@ -40,7 +40,7 @@ void session_read_counters(const struct session *session, struct counters *out)
     uint64_t got = counts->got + counts->got_no_ack;
 
     *out = (struct counters){0};
-    if (session->events->count_batched) {
+    if (session->events && session->events->count_batched) {
         session->events->count_batched(session, out);
         return;
     }
