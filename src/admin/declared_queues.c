@@ -24,6 +24,7 @@ json_t *declared_queue_describe(const struct request *request, struct policy_cac
     row_add_flag(request, row, "exclusive", record->exclusive);
     row_add_flag(request, row, CONTROL_DELIVERY_PAUSED, controls.is_delivery_paused);
     row_add_flag(request, row, CONTROL_PUBLISHING_PAUSED, controls.is_publishing_paused);
+    row_add_number(request, row, "max_publish_rate", controls.publish_rate);
     request_add_arguments(request, row, record->arguments);
     copies_read(request->node, policies, view, record, &copies);
     row_add_copies(request, row, &copies, record->ref.incarnation);

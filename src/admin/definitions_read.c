@@ -15,6 +15,7 @@
 #include "links/component.h"
 
 #include <stdio.h>
+#include "broker/queue_controls.h"
 
 /* ---- users and vhosts ---- */
 
@@ -50,7 +51,8 @@ static void read_source_ranges(struct reader *reader, struct str user)
 
 static void read_user(struct reader *reader)
 {
-    static const char *const names[] = {"max-connections", "max-channels", NULL};
+    static const char *const names[] = {"max-connections", "max-channels", LIMIT_PUBLISH_RATE,
+                                        NULL};
     const json_t *limits = json_object_get(reader->entry, "limits");
     struct user_draft draft = {.user = {.hashing = reader->passwords->hashing}};
     uint8_t *start = reader->table.pos;
@@ -304,7 +306,7 @@ static void read_parameter(struct reader *reader)
 /* They come last: they may be lower than the number of queues that the same file has. */
 static void read_vhost_limits(struct reader *reader)
 {
-    static const char *const names[] = {"max-connections", "max-queues", NULL};
+    static const char *const names[] = {"max-connections", "max-queues", LIMIT_PUBLISH_RATE, NULL};
     struct str vhost;
     struct str value;
 

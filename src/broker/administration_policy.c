@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/policy.h"
+#include "broker/queue_controls.h"
 
 /* ---- how many ---- */
 
@@ -113,7 +114,8 @@ static int check_limits(struct str limits, struct refusal *refusal)
     table_iter_init(&iter, limits);
     while (table_next(&iter, &name, &value)) {
         table_term_text(&value, term, sizeof term);
-        if (!str_equals(name, STR("max-connections")) && !str_equals(name, STR("max-queues")))
+        if (!str_equals(name, STR("max-connections")) && !str_equals(name, STR("max-queues")) &&
+            !str_equals(name, STR(LIMIT_PUBLISH_RATE)))
             return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                           "Validation failed\n\nUnrecognised terms [{<<\"%.*s\">>,%s}] in limits\n",
                           STR_ARG(name), term);

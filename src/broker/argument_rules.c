@@ -113,6 +113,16 @@ const struct argument_rule queue_rules[] = {
      .value = VALUE_RETENTION, .policy_wins = true, FIELD(history)},
     {ARGUMENT("x-message-group", TYPE_BOTH), POLICY("message-group", TYPE_BOTH, "header name"),
      TEXT, FIELD(group_header)},
+    {ARGUMENT("x-fair-by", TYPE_BOTH), POLICY("fair-by", TYPE_BOTH, "header name"), TEXT,
+     FIELD(fair_header)},
+    {ARGUMENT("x-rate-limit", TYPE_BOTH), POLICY("rate-limit", TYPE_BOTH, "rate limit"),
+     NUMBER(1, 1000000000), FIELD(rate_limit)},
+    {ARGUMENT("x-rate-limit-by", TYPE_BOTH), POLICY("rate-limit-by", TYPE_BOTH, "header name"),
+     TEXT, FIELD(rate_header)},
+    {ARGUMENT("x-rate-period", TYPE_BOTH), POLICY("rate-period", TYPE_BOTH, "rate period"),
+     NUMBER(1, 86400000), FIELD(rate_period_ms)},
+    {ARGUMENT("x-rate-burst", TYPE_BOTH), POLICY("rate-burst", TYPE_BOTH, "rate burst"),
+     NUMBER(1, 100000), FIELD(rate_burst)},
 
     /* Only in policies. */
     {POLICY("stream-skip-damaged", TYPE_STREAM, "stream-skip-damaged value"), OPERATOR,

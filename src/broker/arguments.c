@@ -7,6 +7,7 @@
 #include "core/table.h"
 
 #include <stdio.h>
+#include "core/queue/steering.h"
 
 static int refuse_missing(struct refusal *refusal, struct str argument)
 {
@@ -142,6 +143,10 @@ int arguments_queue_settings(struct str name, struct str vhost, struct str argum
     if (arguments_check_next(&check, refusal) != 0)
         return ERR_REFUSED;
     arguments_apply(arguments, settings);
+    if (steering_conflict(&settings->effective))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "invalid args for queue '%.*s' in vhost '%.*s': %s", STR_ARG(name),
+                      STR_ARG(vhost), steering_conflict(&settings->effective));
     return 0;
 }
 

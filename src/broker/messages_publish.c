@@ -101,6 +101,9 @@ static bool send_message(struct publish_call *ask, struct message *message)
     if (rc == 0 && throttle_is_paused(session))
         rc = refuse(&ask->refusal, REFUSAL_RESOURCE_LOCKED,
                     "publishing to one of the message's queues is paused");
+    if (rc == 0 && !throttle_try_count(session))
+        rc = refuse(&ask->refusal, REFUSAL_RESOURCE_LOCKED,
+                    "max-publish-rate is reached: try again later");
     if (rc != 0 || result.is_unroutable) {
         message_unref(here->shard, &here->queues.descriptors, message);
         return false;

@@ -37,6 +37,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 #include "broker/undo.h"
+#include "broker/throttle.h"
 
 /* ---- views ---- */
 
@@ -543,6 +544,7 @@ int node_new(const struct node_settings *settings, struct node **out)
         mem_free(node);
         return rc;
     }
+    node->quotas = quotas_new();
     node->reclaim = reclaim_new(node->shards->count);
     node->catalog = catalog_new(node->reclaim, random[1]);
     for (uint16_t i = 0; i < node->shards->count; i++)
@@ -679,6 +681,7 @@ void node_free(struct node *node)
     pthread_mutex_destroy(&node->spill_mutex);
     node_free_limits(node);
     usage_table_fini(&node->usage);
+    quotas_free(node->quotas);
     recent_events_free(node->recent_events);
     mem_free(node);
 }

@@ -113,7 +113,7 @@ static void follow_sessions(struct operation *operation, struct broker_shard *he
 
 static bool concerns_sessions(enum setting_kind kind)
 {
-    return kind == SETTING_QUEUE;
+    return kind == SETTING_QUEUE || kind == SETTING_USER_LIMITS || kind == SETTING_VHOST_LIMITS;
 }
 
 /* ---- the change ---- */

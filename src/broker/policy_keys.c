@@ -3,6 +3,7 @@
 #include "broker/policy.h"
 
 #include <stdio.h>
+#include "core/queue/steering.h"
 
 #define TERM_MAX 100
 
@@ -122,6 +123,15 @@ static void check_division(struct str definition, char *out, size_t cap)
     }
 }
 
+static void check_headers(struct str definition, char *out, size_t cap)
+{
+    struct queue_effective effective = queue_effective_of(STR(""), definition, STR(""));
+    const char *conflict = steering_conflict(&effective);
+
+    if (conflict)
+        snprintf(out, cap, "%s", conflict);
+}
+
 void policy_check_together(struct str definition, char *out, size_t cap)
 {
     out[0] = '\0';
@@ -132,4 +142,6 @@ void policy_check_together(struct str definition, char *out, size_t cap)
         check_retries(definition, out, cap);
     if (out[0] == '\0')
         check_division(definition, out, cap);
+    if (out[0] == '\0')
+        check_headers(definition, out, cap);
 }

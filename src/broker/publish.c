@@ -328,6 +328,7 @@ bool session_fills_rings(const struct session *session)
 bool session_is_congested(const struct session *session)
 {
     return UNLIKELY(durable_is_behind(session->broker) || dead_letters_are_behind(session) ||
-                    failover_is_behind(session) || memories_are_behind(session)) ||
+                    failover_is_behind(session) || memories_are_behind(session) ||
+                    session->over_quota_until_ms > session->broker->shard->now_ms) ||
            session_fills_rings(session);
 }

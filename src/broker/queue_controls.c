@@ -25,5 +25,6 @@ struct queue_controls queue_controls_read(const struct vhost_view *view, uint64_
     return (struct queue_controls){
         .is_delivery_paused = is_on(table, STR(CONTROL_DELIVERY_PAUSED)),
         .is_publishing_paused = is_on(table, STR(CONTROL_PUBLISHING_PAUSED)),
+        .publish_rate = table_number(table, STR(LIMIT_PUBLISH_RATE)),
     };
 }

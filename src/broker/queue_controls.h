@@ -8,10 +8,13 @@
 /* Entries of a SETTING_QUEUE. */
 #define CONTROL_DELIVERY_PAUSED "delivery_paused"
 #define CONTROL_PUBLISHING_PAUSED "publishing_paused"
+/* Messages in a second. The limits of users and vhosts have it, too. */
+#define LIMIT_PUBLISH_RATE "max-publish-rate"
 
 struct queue_controls {
     bool is_delivery_paused;
     bool is_publishing_paused;
+    uint64_t publish_rate; /* 0: no quota */
 };
 
 /* The table of the queue with this incarnation, borrowed; empty when nothing is set. Thread: any reader of the view. */

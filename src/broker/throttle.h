@@ -19,4 +19,25 @@ static inline bool throttle_is_paused(const struct session *session)
     return UNLIKELY(session->is_throttled) && throttle_finds_pause(session);
 }
 
+/* ---- quotas ---- */
+
+/* The token buckets of a node's users, vhosts and queues. Owner: the node. Thread: any shard. */
+struct quotas *quotas_new(void);
+void quotas_free(struct quotas *quotas);
+
+bool throttle_take_tokens(struct session *session, bool may_owe);
+
+/* A message goes by the session's last route, and counts. True: a quota is used up, and the session is congested until it has
+ * a token again. Parse no more of its input then. */
+static inline bool throttle_count(struct session *session)
+{
+    return UNLIKELY(session->is_throttled) && !throttle_take_tokens(session, true);
+}
+
+/* For a publisher that cannot be slowed. False: a quota is used up, and the message does not count. */
+static inline bool throttle_try_count(struct session *session)
+{
+    return !session->is_throttled || throttle_take_tokens(session, false);
+}
+
 #endif

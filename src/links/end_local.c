@@ -209,6 +209,7 @@ static void local_publish(struct end *end, const struct parcel *parcel)
         session_publish_reply(session, &publication, &message);
     } else {
         publication_apply(session, &publication, &message);
+        (void)throttle_count(session);
         session_publish(session, &message);
     }
     connection_note_traffic(session->broker, &self->connection);

@@ -100,6 +100,8 @@ int client_publish(struct client *client, struct session *session, struct messag
         trace_apply(session, &publication, message);
     else
         publication_apply(session, &publication, message);
+    if (throttle_count(session))
+        client->broker->work += CONN_WORK_MAX; /* ends the parse */
     session_publish(session, message);
     return (int)session->route->count;
 }

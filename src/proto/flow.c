@@ -3,6 +3,7 @@
 #include "proto/flow.h"
 
 #include "io/input.h"
+#include "broker/alarm.h"
 
 /* While consumers are behind, a read takes about this many messages, and at least READ_MIN bytes.
  * Measured: with 128, 95 % of the messages arrived within 2 ms; with 256 it took 30 to 60 ms, with
@@ -95,9 +96,40 @@ static void tell_alarms(struct flow *flow, uint32_t alarms)
         flow->ops->tell_alarms(flow, alarms);
 }
 
+/* What a connection has sent counts half after this time. */
+#define HALF_LIFE_MS 10000U
+/* A light publisher has recently sent less than this part of the headroom. */
+#define LIGHT_PART 16U
+
+static uint64_t recent_bytes(struct flow *flow)
+{
+    uint64_t halvings = (flow->stream->shard->now_ms - flow->aged_ms) / HALF_LIFE_MS;
+    uint64_t total = flow->stream->received_total;
+    uint64_t recent = (total - flow->old_bytes) >> MIN(halvings, 63ULL);
+
+    flow->aged_ms += halvings * HALF_LIFE_MS;
+    flow->old_bytes = total - recent;
+    return recent;
+}
+
+/* A memory alarm blocks those who fill the memory first. Light publishers go on while the headroom lasts. */
+static uint32_t alarms_for(struct flow *flow)
+{
+    const struct node *node = flow_broker(flow)->node;
+    const struct limits *limits = node_limits(node);
+    uint32_t alarms = node_alarms(node);
+    uint64_t headroom = limits->alarm_headroom_bytes;
+
+    if (UNLIKELY(headroom > 0) && recent_bytes(flow) < headroom / LIGHT_PART &&
+        alarms == ALARM_MEMORY && limits->memory_bytes > 0 &&
+        node_bytes_in_use(node) < limits->memory_bytes + headroom)
+        return 0;
+    return alarms;
+}
+
 void flow_check(struct flow *flow)
 {
-    uint32_t alarms = node_alarms(flow_broker(flow)->node);
+    uint32_t alarms = alarms_for(flow);
 
     if (UNLIKELY(alarms != 0 && flow->has_published && !(flow->stops & STOP_ALARM))) {
         flow->blocked_ms = clock_wall_ms();

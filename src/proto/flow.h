@@ -43,6 +43,8 @@ struct flow {
     struct stream *stream;
     struct deferred rest;
     uint64_t blocked_ms; /* when STOP_ALARM was set */
+    uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
+    uint64_t aged_ms;    /* ... as of then */
     uint8_t stops;       /* enum flow_stop */
     bool is_output_full; /* consumers wait */
     bool was_congested;  /* after its last read: read less at a time */

@@ -51,4 +51,13 @@ check("rewind", async ({ open, api }) => {
   await waitForMessages(api, "replayed", 1);
 });
 
+check("a quota", async ({ open, api }) => {
+  const page = await openQueue({ open, api }, "limited");
+  await button(page, "Limit publishers").click();
+  await page.getByLabel("Publishes per second").fill("1,000");
+  await button(page, "Set limit").click();
+  await button(page, "Set limit").waitFor({ state: "detached" });
+  if ((await api("GET", "queues/%2F/limited")).max_publish_rate !== 1000) throw new Error("no quota");
+});
+
 await main();

@@ -27,6 +27,12 @@ static struct sim_rules random_rules(struct sim *sim)
     effective->is_paused = hits(sim, 1, 10);
     if (hits(sim, 1, 4))
         effective->group_header = STR("k");
+    if (hits(sim, 1, 6))
+        effective->fair_header = STR("k");
+    if (hits(sim, 1, 6))
+        effective->rate_header = STR("k");
+    if (hits(sim, 1, 4))
+        effective->rate_limit = 1 + roll(sim, 500);
     if (hits(sim, 1, 3))
         effective->history = hits(sim, 1, 2) ? (struct retention){.ms = roll(sim, 3000)}
                                              : (struct retention){.bytes = roll(sim, 30000)};
@@ -74,6 +80,7 @@ static void change_rules(struct sim *sim)
     shard_current = shard_of(sim, queue)->shard;
     for (size_t i = 0; i < queue->count; i++)
         queue->messages[i].owns_group &= sim->rules[queue->name].effective.group_header.len > 0;
+    memset(queue->rated, 0, sizeof queue->rated);
     queue_set_effective(queue->queue, &sim->rules[queue->name].effective);
     operation_dispatch(sim, queue);
 }

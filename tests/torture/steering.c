@@ -24,6 +24,20 @@ static bool is_occupied(const struct sim_queue *queue, const struct live_message
     return false;
 }
 
+/* A count begins anew after a rest: else the rest would excuse a burst. */
+static void check_rate(const struct sim_queue *queue, struct rated *rated, uint64_t limit)
+{
+    uint64_t now_ms = queue->sim->now_ms;
+
+    if (rated->count * 1000 <= (now_ms - rated->since_ms) * limit)
+        *rated = (struct rated){.since_ms = now_ms};
+    CHECK(queue->sim,
+          rated->count * 1000 <=
+              (now_ms - rated->since_ms + BUCKET_SLACK_NS / BUCKET_NS_PER_MS) * limit,
+          "queue %u delivers too fast", queue->name);
+    rated->count++;
+}
+
 void steering_check(struct sim_queue *queue, struct live_message *live)
 {
     const struct queue_effective *rules = &queue->queue->settings.effective;
@@ -31,13 +45,16 @@ void steering_check(struct sim_queue *queue, struct live_message *live)
     CHECK(queue->sim, !is_occupied(queue, live, live->consumer),
           "queue %u gives message %u to a second owner of its group", queue->name, live->number);
     live->owns_group = rules->group_header.len > 0;
+    if (rules->rate_limit > 0)
+        check_rate(queue, &queue->rated[rules->rate_header.len > 0 ? body_key(live->number) : 0],
+                   rules->rate_limit);
 }
 
 bool steering_may_rest(const struct sim_queue *queue)
 {
     const struct queue_effective *rules = &queue->queue->settings.effective;
 
-    if (rules->is_paused)
+    if (rules->is_paused || rules->rate_limit > 0)
         return true;
     for (size_t i = 0; i < queue->count; i++)
         if (queue_state_at(queue->queue, queue->messages[i].position) == MESSAGE_READY &&

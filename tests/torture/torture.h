@@ -195,6 +195,10 @@ struct sim_queue {
     size_t capacity;
     struct consumer *consumer; /* NULL: nobody consumes */
     uint32_t getters;          /* clients that got QUEUE_GOT_LATER */
+    struct rated {
+        uint64_t since_ms;
+        uint64_t count;
+    } rated[SIM_HEADER_VALUES]; /* deliveries under the present rate limit */
 };
 
 struct sim_transaction {

@@ -54,6 +54,11 @@ const policyKeys = [
   ["Beyond RabbitMQ", [
     row("history", "json", "Acknowledged messages are kept for a rewind: a time (2h) or a size (500MB)."),
     row("message-group", "text", "Messages with the same value of this header go to one consumer at a time."),
+    row("fair-by", "text", "The values of this header take turns."),
+    row("rate-limit", "number", "Deliveries in a second, or in the rate-period."),
+    row("rate-limit-by", "text", "The limit holds for each value of this header."),
+    row("rate-period", "time", "The time that the rate limit counts in."),
+    row("rate-burst", "number", "How many deliveries may come at once after a rest."),
   ]],
   ["More", [
     row("x-message-deduplication", "yes", "Messages that came already are dropped."),

@@ -3,7 +3,9 @@
 import { Component, h } from "preact";
 import { path, post, put, remove } from "../lib/api.js";
 import { permits } from "../lib/rights.js";
+import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
+import { readNumber } from "../lib/units.js";
 import { Chip, Section } from "./basics.jsx";
 import { Entry, RequestForm } from "./request_form.jsx";
 import { act, noteJob } from "./tray.jsx";
@@ -36,8 +38,16 @@ function Rewind({ queue, close }) {
   );
 }
 
+const Quota = ({ queue, close }) => (
+  <RequestForm start={{ rate: String(queue.max_publish_rate || "") }} send={({ rate }) => put(`${where(queue)}/limits`, { "max-publish-rate": rate ? readNumber(rate) : 0 })}
+    button={t("Set limit")} onDone={close} onCancel={close} takesFocus>
+    <Entry name="rate" width="h" title={t("Publishes per second")} inputmode="numeric" placeholder={t("no limit")} />
+  </RequestForm>
+);
+
 const FORMS = [
   { title: "Rewind", Form: Rewind, needs: "read" },
+  { title: "Limit publishers", Form: Quota, needs: "configure", isFor: may.makePolicies },
 ];
 
 export class QueueControls extends Component {
@@ -48,7 +58,7 @@ export class QueueControls extends Component {
         <div class="bar">
           <Pause queue={queue} what="delivery" pause={t("Pause delivery")} resume={t("Resume delivery")} refresh={refresh} />
           <Pause queue={queue} what="publishing" pause={t("Pause publishing")} resume={t("Resume publishing")} refresh={refresh} />
-          {FORMS.map(({ title, Form, needs }) => (
+          {FORMS.filter(({ isFor }) => !isFor || isFor()).map(({ title, Form, needs }) => (
             <button class="btn" aria-expanded={String(Form === Open)} disabled={!permits(needs, queue.vhost, queue.name)} onClick={open(Form)}>{t(title)}</button>
           ))}
         </div>

@@ -6,6 +6,7 @@
 #include "core/table.h"
 
 #include <stdio.h>
+#include "broker/queue_controls.h"
 
 static json_t *describe_user(struct str vhost, const struct setting *setting)
 {
@@ -90,7 +91,8 @@ static json_t *former_limits(const struct request *request)
 /* What the body does not name stays. */
 void patch_user_limits(struct request *request)
 {
-    static const char *const names[] = {"max-connections", "max-channels", NULL};
+    static const char *const names[] = {"max-connections", "max-channels", LIMIT_PUBLISH_RATE,
+                                        NULL};
     json_t *limits;
 
     if (!are_limits(request, names) || !request_finds_user(request, request->names[0]))
@@ -103,7 +105,7 @@ void patch_user_limits(struct request *request)
 
 void put_vhost_limits(struct request *request)
 {
-    static const char *const names[] = {"max-connections", "max-queues", NULL};
+    static const char *const names[] = {"max-connections", "max-queues", LIMIT_PUBLISH_RATE, NULL};
     struct str vhost = request->names[0];
     struct refusal refusal;
 

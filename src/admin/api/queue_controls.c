@@ -82,3 +82,15 @@ void delete_queue_pause(struct request *request)
 {
     change_pause(request, NULL);
 }
+
+void put_queue_limits(struct request *request)
+{
+    static const char *const names[] = {LIMIT_PUBLISH_RATE, NULL};
+    json_t *rate = json_object_get(request->body, LIMIT_PUBLISH_RATE);
+    char reason[300];
+
+    if (json_are_limits(request->body, names, reason, sizeof reason))
+        change(request, LIMIT_PUBLISH_RATE, json_integer_value(rate) > 0 ? rate : NULL);
+    else
+        request_refuse(request, REQUEST_BAD, "%s", reason);
+}

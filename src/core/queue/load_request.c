@@ -280,8 +280,7 @@ bool lane_is_ahead(struct lane *lane, uint64_t number)
     uint64_t first;
 
     if (turns_of(lane->queue))
-        return (lane->queue->consumer_count > 0 || lane->queue->getters) &&
-               turns_reads(turns_of(lane->queue), lane, number);
+        return turns_reads(turns_of(lane->queue), lane, number);
     if (lane->ready == 0 || (lane->queue->consumer_count == 0 && !lane->queue->getters) ||
         is_far_behind(lane))
         return false;

@@ -5,14 +5,63 @@
 #include "core/queue/load.h"
 #include "core/queue/consumer.h"
 #include "base/mem.h"
+#include "base/log.h"
 
 /* ---- life ---- */
+
+static void on_token(struct timer *timer)
+{
+    queue_mark_dirty(CONTAINER_OF(timer, struct steering, timer)->queue);
+}
+
+/* A new rate begins with full buckets. */
+static void follow_rate(struct steering *steering)
+{
+    const struct queue_effective *now = &steering->queue->settings.effective;
+    bool is_per_key = now->rate_limit > 0 && now->rate_header.len > 0;
+    struct bucket_rate rate = {0};
+
+    if (now->rate_limit > 0)
+        rate = bucket_rate_of(now->rate_limit, now->rate_period_ms > 0 ? now->rate_period_ms : 1000,
+                              MAX(now->rate_burst, 1ULL));
+    if (memcmp(&rate, &steering->rate, sizeof rate) == 0 && is_per_key == steering->is_rate_per_key)
+        return;
+    steering->rate = rate;
+    steering->is_rate_per_key = is_per_key;
+    steering->bucket = 0;
+    if (steering->turns)
+        turns_fill_buckets(steering->turns);
+}
+
+const char *steering_conflict(const struct queue_effective *effective)
+{
+    struct str header = key_header(effective);
+
+    if ((effective->rate_header.len > 0 && !str_equals(effective->rate_header, header)) ||
+        (effective->fair_header.len > 0 && !str_equals(effective->fair_header, header)))
+        return "message-group, rate-limit-by and fair-by must name the same header";
+    return NULL;
+}
+
+/* An argument and a policy are each checked alone. */
+static void warn_of_conflict(const struct queue *queue)
+{
+    const char *conflict = steering_conflict(&queue->settings.effective);
+
+    if (conflict)
+        log_warn_rarely(conflict, "queue='%.*s' vhost='%.*s' uses='%.*s'", STR_ARG(queue->name),
+                        STR_ARG(queue->vhost), STR_ARG(key_header(&queue->settings.effective)));
+}
 
 static struct steering *steering_of(struct queue *queue)
 {
     if (queue->steering)
         return queue->steering;
     queue->steering = mem_alloc_zero(sizeof *queue->steering);
+    queue->steering->queue = queue;
+    timer_init(&queue->steering->timer, on_token);
+    follow_rate(queue->steering);
+    warn_of_conflict(queue);
     if (key_header(&queue->settings.effective).len > 0)
         queue->steering->turns = turns_new(queue);
     return queue->steering;
@@ -22,6 +71,7 @@ void steering_reset(struct queue *queue)
 {
     if (!queue->steering)
         return;
+    timer_stop(&queue->host->shard->timers, &queue->steering->timer);
     turns_free(queue->steering->turns);
     mem_free(queue->steering);
     queue->steering = NULL;
@@ -34,6 +84,10 @@ void steering_follow(struct queue *queue, const struct queue_effective *old)
     if (!queue->is_steered || !str_equals(key_header(old), key_header(now)) ||
         !str_equals(old->group_header, now->group_header))
         steering_reset(queue);
+    if (!queue->steering)
+        return;
+    follow_rate(queue->steering);
+    warn_of_conflict(queue);
 }
 
 /* ---- which message is next ---- */
@@ -60,11 +114,19 @@ static enum queue_got find_first(struct queue *queue, struct candidate *next)
 static enum queue_got take_next(struct queue *queue, struct candidate *next)
 {
     struct steering *steering = steering_of(queue);
+    struct shard *shard = queue->host->shard;
+    uint64_t due_ms = bucket_due_ms(steering->bucket, steering->rate);
     enum queue_got got;
 
+    if (due_ms > shard->now_ms) {
+        timer_start(&shard->timers, &steering->timer, due_ms);
+        return QUEUE_GOT_NONE;
+    }
     got = steering->turns ? turns_take(steering->turns, next) : find_first(queue, next);
     if (got == QUEUE_GOT_MESSAGE && !steering->turns)
         take_first(next->lane, next->position, next->message);
+    if (got == QUEUE_GOT_MESSAGE && !steering->is_rate_per_key)
+        bucket_take(&steering->bucket, steering->rate, shard->now_ms);
     return got;
 }
 

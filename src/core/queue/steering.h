@@ -4,6 +4,7 @@
 #define TOKKI_CORE_QUEUE_STEERING_H
 
 #include "core/queue/lane.h"
+#include "base/bucket.h"
 
 /* Such a queue has a delivery loop of its own, so that the loop of all others has no test for these features. */
 
@@ -15,13 +16,15 @@ static inline bool keeps_history(const struct queue_effective *effective)
 /* The header by which the queue takes turns (turns.h); empty: it does not. */
 static inline struct str key_header(const struct queue_effective *effective)
 {
-    return effective->group_header;
+    if (effective->group_header.len > 0)
+        return effective->group_header;
+    return effective->rate_header.len > 0 ? effective->rate_header : effective->fair_header;
 }
 
 /* May a ready message have to wait though a consumer is free? */
 static inline bool holds_back(const struct queue_effective *effective)
 {
-    return key_header(effective).len > 0;
+    return key_header(effective).len > 0 || effective->rate_limit > 0;
 }
 
 static inline bool needs_steering(const struct queue_effective *effective)
@@ -31,9 +34,16 @@ static inline bool needs_steering(const struct queue_effective *effective)
 
 /* Owner: the queue. Thread: its shard. Freed by: steering_reset. */
 struct steering {
-    struct turns *turns; /* or NULL */
+    struct queue *queue;
+    struct turns *turns;     /* or NULL */
+    struct bucket_rate rate; /* of the queue or of each key; interval 0: no limit */
+    bool is_rate_per_key;
+    uint64_t bucket;    /* of the queue */
+    struct timer timer; /* for its next token */
 };
 
+/* What is wrong with these settings together; NULL: nothing. */
+const char *steering_conflict(const struct queue_effective *effective);
 /* Forget all of it: the queue ends or changes its role. */
 void steering_reset(struct queue *queue);
 /* Its settings were `old` until now. */

@@ -13,15 +13,26 @@
 
 /* ---- keys ---- */
 
+static struct shard *shard_of(const struct turn_key *key)
+{
+    return key->turns->queue->host->shard;
+}
+
+static uint64_t key_full_ms(const struct turn_key *key)
+{
+    return bucket_due_ms(key->bucket, (struct bucket_rate){0});
+}
+
 static bool key_is_needed(const struct turn_key *key)
 {
-    return key->waiting.count > 0 || key->unsettled > 0;
+    return key->waiting.count > 0 || key->unsettled > 0 || key_full_ms(key) > shard_of(key)->now_ms;
 }
 
 static void key_free(struct turn_key *key)
 {
     list_remove(&key->link);
     positions_fini(&key->waiting);
+    timer_stop(&shard_of(key)->timers, &key->timer);
     mem_free(key);
 }
 
@@ -32,6 +43,28 @@ static void key_update(struct turns *turns, struct turn_key *key)
         key_free(id_map_remove(&turns->keys, key->id));
     else if (key->waiting.count > 0 && !list_is_linked(&key->link))
         list_push_back(&turns->ready, &key->link);
+    else if (key->waiting.count == 0 && key->unsettled == 0)
+        timer_start(&shard_of(key)->timers, &key->timer, key_full_ms(key));
+}
+
+static void on_key_timer(struct timer *timer)
+{
+    struct turn_key *key = CONTAINER_OF(timer, struct turn_key, timer);
+
+    queue_mark_dirty(key->turns->queue);
+    key_update(key->turns, key);
+}
+
+/* False: the key has left turns.ready until it has a token. */
+static bool key_has_token(struct turn_key *key)
+{
+    uint64_t due_ms = bucket_due_ms(key->bucket, key->turns->queue->steering->rate);
+
+    if (due_ms <= shard_of(key)->now_ms)
+        return true;
+    list_remove(&key->link);
+    timer_start(&shard_of(key)->timers, &key->timer, due_ms);
+    return false;
 }
 
 void turns_note(struct turns *turns, uint64_t id, uint64_t rank)
@@ -40,7 +73,8 @@ void turns_note(struct turns *turns, uint64_t id, uint64_t rank)
 
     if (!key) {
         key = mem_alloc(sizeof *key);
-        *key = (struct turn_key){.id = id};
+        *key = (struct turn_key){.id = id, .turns = turns};
+        timer_init(&key->timer, on_key_timer);
         list_init(&key->link);
         id_map_add(&turns->keys, id, key);
     }
@@ -190,6 +224,8 @@ static enum queue_got take_from(struct turns *turns, struct turn_key *key, struc
         end_turn(turns, key);
         return QUEUE_GOT_NONE;
     }
+    if (!key_has_token(key))
+        return QUEUE_GOT_NONE;
     if (is_group(turns, key) && (got = choose_owner(turns, key, next)) != QUEUE_GOT_MESSAGE)
         return got;
     if ((turns->queue->copy && must_wait_for_copies(next->lane, next->position)) ||
@@ -201,6 +237,8 @@ static enum queue_got take_from(struct turns *turns, struct turn_key *key, struc
     turns->noted--;
     if (is_group(turns, key))
         occupy(turns, key, next);
+    if (turns->queue->steering->is_rate_per_key)
+        bucket_take(&key->bucket, turns->queue->steering->rate, shard_of(key)->now_ms);
     end_turn(turns, key);
     return QUEUE_GOT_MESSAGE;
 }
@@ -247,6 +285,16 @@ static void scan_anew(struct turns *turns)
         turns->scans[i].next = 0;
 }
 
+void turns_fill_buckets(struct turns *turns)
+{
+    for (uint32_t i = 0; i < turns->keys.capacity; i++) {
+        struct turn_key *key = turns->keys.slots[i].value;
+        if (key)
+            key->bucket = 0;
+    }
+    scan_anew(turns);
+}
+
 static void count_memory(struct turns *turns, uint64_t bytes)
 {
     turns->queue->host->store.index_bytes += bytes - turns->counted_bytes;
@@ -262,6 +310,10 @@ void turns_begin(struct turns *turns)
         scan_anew(turns);
     while ((link = list_pop_front(&turns->stalled)))
         list_push_back(&turns->ready, link);
+    /* For fair turns all keys must be known, not only those at the head. */
+    if (turns->queue->settings.effective.fair_header.len > 0)
+        while (turns_scan(turns) == QUEUE_GOT_MESSAGE)
+            ;
     count_memory(turns, turns->keys.count * KEY_BYTES + turns->noted * sizeof(struct position_run) +
                             ((uint64_t)turns->keys.capacity + turns->unsettled.capacity) *
                                 sizeof(struct id_slot));

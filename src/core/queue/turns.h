@@ -32,6 +32,8 @@ void turns_settled(struct turns *turns, struct lane *lane, uint64_t first, uint6
 void turns_came_back(struct turns *turns, struct lane *lane, uint64_t first, uint64_t count);
 /* A consumer has come: busy groups pause until their messages are settled, and are then shared out anew. */
 void turns_rebalance(struct turns *turns);
+/* The rate has changed. */
+void turns_fill_buckets(struct turns *turns);
 /* Is chunk `number` being read back? Then it stays in memory. */
 bool turns_reads(const struct turns *turns, const struct lane *lane, uint64_t number);
 

@@ -19,7 +19,10 @@ struct turn_key {
     struct consumer_ref
         owner; /* of a group, while it has unsettled messages; {0}: nobody may get more */
     uint32_t unsettled;
-    uint32_t epoch; /* turns.epoch when it got its owner */
+    uint32_t epoch;     /* turns.epoch when it got its owner */
+    uint64_t bucket;    /* with a rate per key */
+    struct timer timer; /* for its next token, or for its end when the bucket is full */
+    struct turns *turns;
 };
 
 struct lane_scan {

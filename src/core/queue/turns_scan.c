@@ -66,8 +66,12 @@ static void read_ahead(struct lane *lane, uint64_t position)
 bool turns_reads(const struct turns *turns, const struct lane *lane, uint64_t number)
 {
     uint64_t scanned = turns->scans[lane->number].next;
+    const struct queue *queue = turns->queue;
+    bool is_wanted =
+        queue->consumer_count > 0 || queue->getters ||
+        (queue->settings.effective.fair_header.len > 0 && scanned < lane->entries.tail);
 
-    if (lane->ready == 0)
+    if (lane->ready == 0 || !is_wanted)
         return false;
     return turns->wanted - rank_of(lane, number * ENTRIES_PER_CHUNK) < ENTRIES_PER_CHUNK ||
            (scanned < lane->entries.tail &&

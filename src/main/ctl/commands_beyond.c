@@ -17,6 +17,15 @@ static int change_pause(struct invocation *invocation, const struct command *com
                                 : ask_path(invocation, command, command->method, path, NULL, NULL);
 }
 
+static json_t *limits_body(const struct invocation *invocation)
+{
+    json_t *limits = json_loads(invocation->arguments[1], 0, NULL);
+
+    if (!limits)
+        fputs("Error:\nthe limits are JSON, such as {\"max-publish-rate\": 100}\n", stderr);
+    return limits;
+}
+
 static const struct command commands[] = {
     {.name = "pause_queue",
      .usage = "[-p <vhost>] <queue> [--publishing]",
@@ -79,6 +88,16 @@ static const struct command commands[] = {
      .run = run_job,
      .help = "deliver again what was acknowledged in that time. A time is 10:30, \"2026-01-31 "
              "10:30\" or 15m (ago)"},
+    {.name = "set_queue_limits",
+     .usage = "[-p <vhost>] <queue> <definition>",
+     .least = 2,
+     .most = 2,
+     .banner = "Setting limits of queue '$1' in vhost '$p' to $2 ...",
+     .method = "PUT",
+     .path = "/api/queues/$p/$1/limits",
+     .body = limits_body,
+     .help = "slow its publishers down: {\"max-publish-rate\": 100} messages in a second; {} ends "
+             "that"},
 };
 
 const struct command_table beyond_commands = {"Beyond RabbitMQ", commands, ARRAY_LEN(commands)};

@@ -61,15 +61,19 @@ static void render_message(struct writer *w, const struct batch_template *t, uin
     /* The key is followed by the byte of the two bits and the frame end. */
     slot->key = t->keys == BATCH_KEYS_FIXED ? 0 : writer_len(w) - 2 - key.len;
 
-    uint8_t flags[16];
+    uint8_t flags[32];
     struct writer props = writer_of(flags, sizeof flags);
     const struct content_props p = {
-        .flags = t->is_persistent ? CONTENT_HAS_DELIVERY_MODE : 0,
+        .flags = (t->is_persistent ? CONTENT_HAS_DELIVERY_MODE : 0) |
+                 (t->header_values ? CONTENT_HAS_HEADERS : 0),
+        .headers = STR("\3keyI\0\0\0\0"),
         .delivery_mode = CONTENT_PERSISTENT,
     };
     content_props_write(&props, &p);
     amqp_frame_content_header(w, t->channel, AMQP_CLASS_BASIC, size,
                               str_of(flags, writer_len(&props)));
+    /* Its value is followed by the delivery mode and the frame end. */
+    slot->header = t->header_values ? writer_len(w) - 1 - t->is_persistent - 4 : 0;
     slot->stamp = size >= STAMP_BYTES ? writer_len(w) + AMQP_FRAME_HEADER_SIZE : 0;
     render_body(w, t, size);
     BUG_ON(w->failed, "a message of %u bytes did not fit its batch", size);
@@ -91,7 +95,7 @@ void batch_render(struct batch *b, const struct batch_template *t, uint64_t seed
     size_t capacity;
     const uint32_t most = messages_wanted(t, &capacity);
     capacity = MIN(capacity, BATCH_BYTES + capacity / (most / t->size_count));
-    *b = (struct batch){.keys = t->keys, .random = seed | 1};
+    *b = (struct batch){.keys = t->keys, .random = seed | 1, .header_values = t->header_values};
     b->bytes = mem_alloc(capacity);
     b->slots = mem_alloc_zero((most + 1) * sizeof *b->slots);
     struct writer w = writer_of(b->bytes, capacity);
@@ -101,7 +105,7 @@ void batch_render(struct batch *b, const struct batch_template *t, uint64_t seed
             render_message(&w, t, b->count, &b->slots[b->count]);
     } while (writer_len(&w) < BATCH_BYTES && b->count < most);
     b->slots[b->count].start = writer_len(&w);
-    b->is_patched = t->keys != BATCH_KEYS_FIXED;
+    b->is_patched = t->keys != BATCH_KEYS_FIXED || t->header_values > 0;
     for (uint32_t i = 0; i < t->size_count; i++)
         b->is_patched = b->is_patched || t->sizes[i] >= STAMP_BYTES;
 }
@@ -137,4 +141,7 @@ void batch_patch(struct batch *b, uint32_t first, uint32_t n, uint64_t now_ns, u
     }
     if (b->keys != BATCH_KEYS_FIXED)
         patch_keys(b, first, n);
+    for (uint32_t i = first; b->header_values > 0 && i < first + n; i++)
+        store_u32(b->bytes + b->slots[i].header,
+                  (uint32_t)(keys_random(&b->random) % b->header_values));
 }

@@ -23,7 +23,8 @@ struct batch_template {
     enum batch_keys keys;
     bool is_persistent;
     bool is_mandatory;
-    const uint32_t *sizes; /* used in turn */
+    uint32_t header_values; /* the header "key" has one of so many numbers; 0: there is none */
+    const uint32_t *sizes;  /* used in turn */
     uint32_t size_count;
 };
 
@@ -32,6 +33,7 @@ struct batch_slot {
     size_t start;
     size_t key;
     size_t stamp;
+    size_t header;
     uint32_t key_len;
 };
 
@@ -42,6 +44,7 @@ struct batch {
     uint32_t count;
     enum batch_keys keys;
     uint64_t random; /* state of the key generator */
+    uint32_t header_values;
     bool is_patched; /* false: every send is the same bytes */
 };
 

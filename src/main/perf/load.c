@@ -77,6 +77,7 @@ static struct batch_template template_of(const struct load *l, const struct clie
                                                          : BATCH_KEYS_RANDOM,
         .is_persistent = o->is_persistent,
         .is_mandatory = o->is_mandatory,
+        .header_values = (uint32_t)o->header_values,
         .sizes = o->sizes,
         .size_count = o->size_count,
     };

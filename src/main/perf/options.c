@@ -250,6 +250,8 @@ static const struct option_spec specs[] = {
     CUSTOM("f", "flag", "FLAGS", parse_flags, "persistent and/or mandatory, by commas or repeated"),
     COUNT("c", "confirm", confirm_window, 0, 10000000,
           "publisher confirms; at most N messages of a publisher unconfirmed"),
+    COUNT("hv", "header-values", header_values, 0, INT32_MAX,
+          "a header \"key\" with one of so many numbers, by chance"),
     COUNT("q", "qos", prefetch, 0, 65535, "prefetch of each consumer (default 0, no limit)"),
     COUNT("Q", "global-qos", channel_prefetch, 0, 65535, "prefetch of each consumer channel"),
     COUNT("A", "multi-ack-every", ack_every, 1, 1000000,

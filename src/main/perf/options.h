@@ -52,6 +52,7 @@ struct options {
     uint64_t rate, confirm_window, prefetch, channel_prefetch, ack_every;
     bool is_autoack, is_persistent, is_mandatory;
     uint64_t frame_max;
+    uint64_t header_values;
 
     uint64_t duration_ns, warmup_ns, interval_ns;
     uint64_t producer_messages, consumer_messages;

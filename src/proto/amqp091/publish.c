@@ -87,6 +87,8 @@ static bool pass_throttle(struct amqp_channel *channel, const struct message *me
         channel_await_resume(channel);
         return false;
     }
+    if (throttle_count(&channel->session))
+        channel->session.broker->work += CONN_WORK_MAX; /* ends the parse */
     return true;
 }
 

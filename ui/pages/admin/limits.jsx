@@ -12,9 +12,9 @@ import { Entry } from "../../parts/request_form.jsx";
 import { EditableList } from "../../parts/editable_list.jsx";
 
 const KINDS = {
-  vhost: { title: "Limits of virtual hosts", whom: "Virtual host", limits: [["max-connections", "Connections"], ["max-queues", "Queues"]],
+  vhost: { title: "Limits of virtual hosts", whom: "Virtual host", limits: [["max-connections", "Connections"], ["max-queues", "Queues"], ["max-publish-rate", "Publishes per second"]],
     empty: "No virtual host has a limit.", add: "Limit a virtual host" },
-  user: { title: "Limits of users", whom: "User", limits: [["max-connections", "Connections"], ["max-channels", "Channels"]],
+  user: { title: "Limits of users", whom: "User", limits: [["max-connections", "Connections"], ["max-channels", "Channels"], ["max-publish-rate", "Publishes per second"]],
     empty: "No user has a limit.", add: "Limit a user" },
 };
 

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+# Quotas and a memory alarm stop the offender, and nobody else.
+import contextlib
+
+from beyond import *
+from cluster import Node
+
+node = Node("a", options=["--management-port=0", "--memory-limit=8MiB"], starts=False)
+node.configure("tokkimq.alarm_headroom = 16MiB")
+node.start()
+site = Site("q", node, node)
+
+
+def flood_under(limit, **login):
+    ch = site.channel(**login)
+    queue = ch.queue(unique(), exclusive=False)
+    ch.rpc("confirm.select")
+    ch.publish("", queue, b"before")
+    ch.confirms(1)
+    site.api.put(limit, {"value": 1})
+    for _ in range(500):
+        ch.publish("", queue, b"flood")
+    site.fill(site.declare(), numbers(0, 500))
+    assert site.channel(**login).count(queue) < 400
+    site.api.delete(limit)
+    ch.confirms(500, 2)
+
+
+@check
+def quota_of_a_user():
+    site.api.put("/users/batch", {"password": "p", "tags": ""})
+    site.ctl("set_permissions", "batch", ".*", ".*", ".*")
+    flood_under("/user-limits/batch/max-publish-rate", user="batch", password="p")
+
+
+@check
+def quota_of_a_vhost():
+    site.api.put("/vhosts/test")
+    flood_under("/vhost-limits/test/max-publish-rate", vhost="test")
+
+
+@check
+def an_alarm_blocks_who_fills_the_memory():
+    queue, heavy = site.declare(), site.channel()
+
+    def flood():
+        with contextlib.suppress(OSError):
+            for _ in range(300):
+                heavy.publish("", queue, b"x" * 100_000)
+
+    flooding = threading.Thread(target=flood, daemon=True)
+    flooding.start()
+    until(lambda: "blocked" in site.ctl("list_connections", "state"))
+    site.ctl("set_vm_memory_high_watermark", "absolute", "2MB")
+    for body in numbers(0, 3):
+        node.publish(queue, body)
+    eq(site.ctl("list_connections", "state").count("blocked"), 1)
+    site.api.delete(f"/queues/%2F/{queue}")
+    node.await_log("short_of=memory")
+    site.ctl("set_vm_memory_high_watermark", "0.4")
+    flooding.join()
+    for connection in site.connections:
+        connection.close()
+    eq(node.stop(), [])
+
+
+main()
