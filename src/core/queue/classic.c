@@ -207,6 +207,8 @@ static COLD void set_expiry(struct lane *lane, struct message *message)
         if (message->expires_ms == 0 || message->expires_ms > limit)
             message->expires_ms = limit;
     }
+    if (is_expired(lane, message) && holds_back(&lane->queue->settings.effective))
+        message->expires_ms = now + 1; /* TTL 0: the next dispatch decides */
 }
 
 /* The message is copied only once, straight into its entry. A second copy on the stack, changed
@@ -260,8 +262,6 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
     struct message message = *from;
 
     set_expiry(lane, &message);
-    if (is_expired(lane, &message) && holds_back(&lane->queue->settings.effective))
-        message.expires_ms = lane->host->shard->now_ms + 1; /* TTL 0: the next dispatch decides */
     if (!is_expired(lane, &message))
         return append_message(lane, &message);
     if (deliver_at_once(lane, &message))
