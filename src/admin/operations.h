@@ -237,7 +237,7 @@ operation_handler put_queue, purge_queue, delete_queue, put_exchange, delete_exc
 operation_handler browse_queue;
 
 /* queue_controls.c */
-operation_handler put_queue_limits, put_queue_pause, delete_queue_pause;
+operation_handler put_queue_limits, put_queue_lease, put_queue_pause, delete_queue_pause;
 
 /* undo.c */
 operation_handler get_deleted_queues, merge_deleted_queues, undelete_queue, forget_deleted_queue;

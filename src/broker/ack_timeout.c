@@ -4,6 +4,7 @@
 
 #include "broker/session.h"
 #include "core/catalog/replicated.h"
+#include "broker/lease.h"
 
 /* A policy may set a shorter timeout for queues that are consumed already. */
 #define LOOK_MS_MAX 60000U
@@ -77,15 +78,17 @@ static void look_at(struct session *session)
     uint64_t now_ms = here->shard->now_ms;
     const struct ack_note *last = &session->ack_notes[(session->ack_note - 1) % ACK_NOTES];
     struct ledger_run oldest;
+    bool may_be_late;
     uint64_t timeout_ms;
 
     if (session->is_closing || !session->events->timed_out || session->ledger.total == 0)
         return;
     oldest = ledger_lowest(&session->ledger);
+    may_be_late = lease_skip(session, &oldest);
     timeout_ms = timeout_of(session, oldest.queue);
     if (timeout_ms == SHARED_NUMBER_NONE || oldest.queue.type == QUEUE_STREAM)
         return;
-    if (is_late(session, oldest.tag, now_ms, timeout_ms))
+    if (may_be_late && is_late(session, oldest.tag, now_ms, timeout_ms))
         session->events->timed_out(session, timeout_ms);
     else if (last->ms == 0 || now_ms - last->ms > timeout_ms / ACK_NOTES)
         session->ack_notes[session->ack_note++ % ACK_NOTES] =

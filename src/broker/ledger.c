@@ -223,6 +223,24 @@ static struct ledger_run delivery_at(const struct ledger_block *block, uint32_t 
     };
 }
 
+bool ledger_next(const struct ledger *ledger, struct ledger_run *delivery)
+{
+    const struct ledger_block *block = find_block(ledger, delivery->tag / LEDGER_BLOCK_TAGS);
+    uint32_t i;
+    uint64_t open;
+
+    BUG_ON(!block, "tag %llu is not open", (unsigned long long)delivery->tag);
+    i = ((uint32_t)(block - ledger->blocks) - ledger->first) & (ledger->capacity - 1);
+    for (open = block->open & (~1ULL << delivery->tag % LEDGER_BLOCK_TAGS); open == 0;
+         open = block->open) {
+        if (++i == ledger->count)
+            return false;
+        block = block_at(ledger, i);
+    }
+    *delivery = delivery_at(block, (uint32_t)__builtin_ctzll(open));
+    return true;
+}
+
 struct ledger_run ledger_lowest(const struct ledger *ledger)
 {
     uint32_t i = 0;

@@ -51,6 +51,7 @@ sources += files(
   'import.c',
   'import_pieces.c',
   'late_publish.c',
+  'lease.c',
   'ledger.c',
   'letter_form.c',
   'limits.c',

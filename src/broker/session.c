@@ -12,6 +12,7 @@
 #include "broker/published.h"
 #include "broker/trace.h"
 #include "broker/throttle.h"
+#include "broker/lease.h"
 
 #define NO_SLOT UINT32_MAX
 
@@ -199,6 +200,7 @@ void session_end(struct session *session)
     if (session->connection)
         event_channel_closed(session);
     trace_session_end(session);
+    lease_session_end(session);
     session_detach(session);
     ledger_fini(&session->ledger);
     confirms_fini(&session->confirms);

@@ -3,6 +3,7 @@
 import glob
 import inspect
 import runpy
+import tempfile
 
 from harness import *
 from management import Api
@@ -13,6 +14,8 @@ OPTIONS = ["--management-port=0", "--queue-memory=1MiB"]
 BACKLOG = [b"%d " % i + b"x" * 1000 for i in range(1500)] + [b"y" * 700_000]
 
 _scenarios = []
+_config = tempfile.NamedTemporaryFile(suffix=".conf")
+os.environ["RABBITMQ_CONFIG_FILE"] = _config.name
 
 
 def scenario(function):
@@ -29,6 +32,11 @@ class Site:
     @property
     def api(self):
         return Api(self.node.http_port())
+
+    def reload(self, settings):
+        with open(_config.name, "w") as file:
+            file.write(settings)
+        self.ctl("reload")
 
     def declare(self, arguments=None, name=None):
         name = name or unique(self.kind)

@@ -60,4 +60,11 @@ check("a quota", async ({ open, api }) => {
   if ((await api("GET", "queues/%2F/limited")).max_publish_rate !== 1000) throw new Error("no quota");
 });
 
+check("lease", async ({ open, api }) => {
+  const page = await openQueue({ open, api }, "leased");
+  await button(page, "Lease").click();
+  await button(page, "Give more time").click();
+  await page.getByLabel("Minutes from now").waitFor({ state: "detached" });
+});
+
 await main();

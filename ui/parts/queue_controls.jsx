@@ -45,8 +45,15 @@ const Quota = ({ queue, close }) => (
   </RequestForm>
 );
 
+const Lease = ({ queue, close }) => (
+  <RequestForm start={{ minutes: "60" }} send={({ minutes }) => put(`${where(queue)}/lease`, { seconds: Math.round(minutes * 60) })} button={t("Give more time")} onDone={close} onCancel={close} takesFocus>
+    <Entry name="minutes" inputmode="numeric" title={t("Minutes from now")} hint={t("What consumers work on now does not time out for so long.")} />
+  </RequestForm>
+);
+
 const FORMS = [
   { title: "Rewind", Form: Rewind, needs: "read" },
+  { title: "Lease", Form: Lease, needs: "configure" },
   { title: "Limit publishers", Form: Quota, needs: "configure", isFor: may.makePolicies },
 ];
 

@@ -5,6 +5,7 @@
 #include "admin/queue_request.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "broker/lease.h"
 
 static json_t *read_controls(const struct request *request, uint64_t incarnation)
 {
@@ -93,4 +94,19 @@ void put_queue_limits(struct request *request)
         change(request, LIMIT_PUBLISH_RATE, json_integer_value(rate) > 0 ? rate : NULL);
     else
         request_refuse(request, REQUEST_BAD, "%s", reason);
+}
+
+void put_queue_lease(struct request *request)
+{
+    const json_t *seconds = json_object_get(request->body, "seconds");
+    struct queue_ref queue;
+
+    if (!request_finds_queue(request, PERMISSION_CONFIGURE, &queue))
+        return;
+    if (!json_is_integer(seconds) || (uint64_t)json_integer_value(seconds) > LEASE_MAX_MS / 1000)
+        request_refuse(request, REQUEST_BAD, "'seconds' must be a number from 0 to %llu",
+                       LEASE_MAX_MS / 1000);
+    else
+        request_end(request, lease_queue(request->node, queue.incarnation,
+                                         (uint64_t)json_integer_value(seconds) * 1000));
 }

@@ -26,6 +26,17 @@ static json_t *limits_body(const struct invocation *invocation)
     return limits;
 }
 
+/* The node says what is wrong with a text that is no number. */
+static json_t *number_body(const char *name, const char *text)
+{
+    return json_pack("{s:o?}", name, json_loads(text, JSON_DECODE_ANY, NULL));
+}
+
+static json_t *lease_body(const struct invocation *invocation)
+{
+    return number_body("seconds", invocation->arguments[1]);
+}
+
 static const struct command commands[] = {
     {.name = "pause_queue",
      .usage = "[-p <vhost>] <queue> [--publishing]",
@@ -98,6 +109,15 @@ static const struct command commands[] = {
      .body = limits_body,
      .help = "slow its publishers down: {\"max-publish-rate\": 100} messages in a second; {} ends "
              "that"},
+    {.name = "extend_lease",
+     .usage = "[-p <vhost>] <queue> <seconds>",
+     .least = 2,
+     .most = 2,
+     .banner = "Giving the open deliveries of queue '$1' in vhost '$p' $2 seconds ...",
+     .method = "PUT",
+     .path = "/api/queues/$p/$1/lease",
+     .body = lease_body,
+     .help = "what its consumers work on now does not time out for so long"},
 };
 
 const struct command_table beyond_commands = {"Beyond RabbitMQ", commands, ARRAY_LEN(commands)};

@@ -7,6 +7,7 @@
 #include "broker/operation_exchange.h"
 #include "broker/operation_queue.h"
 #include "proto/amqp091/channel.h"
+#include "broker/lease.h"
 
 static void remember_queue(struct amqp_channel *channel, struct str name)
 {
@@ -74,6 +75,21 @@ static bool declare_reply_to(struct amqp_channel *channel, const struct amqp_que
     return true;
 }
 
+/* Every client library can declare a queue passively, and none repeats that when it recovers a connection. */
+static bool declare_lease(struct amqp_channel *channel, const struct amqp_queue_declare *declare)
+{
+    struct amqp_queue_declare_ok ok = {declare->queue, 0, 0};
+    struct refusal refusal;
+
+    if (!declare->passive || !str_starts_with(declare->queue, STR(LEASE_PREFIX)))
+        return false;
+    if (lease_by_name(&channel->session, declare->queue, &refusal) != 0)
+        channel_fail(channel, REFUSAL_PRECONDITION_FAILED, AMQP_QUEUE_DECLARE, "%s", refusal.text);
+    else if (!declare->nowait)
+        channel_send(channel, AMQP_QUEUE_DECLARE_OK, &ok);
+    return true;
+}
+
 static void start_declare(struct amqp_channel *channel, const struct amqp_queue_declare *declare,
                           struct str name, bool is_server_named)
 {
@@ -128,7 +144,7 @@ void channel_queue_declare(struct amqp_channel *channel, union amqp_args *args, 
     bool is_server_named = name.len == 0 && !declare->passive;
     uint16_t home;
 
-    if (declare_reply_to(channel, declare))
+    if (declare_reply_to(channel, declare) || declare_lease(channel, declare))
         return;
     if (is_server_named) {
         name = name_for_client(channel, generated);
