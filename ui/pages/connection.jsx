@@ -182,7 +182,7 @@ export const Connection = live(sources, ({ connection, channels, query }) => (
     ]} />
     <Because connection={connection} />
     <Charts connection={connection} channels={channels} span={spans[query.span] ? query.span : usualSpan} />
-    {connection.protocol === "stream" && connection.vhost ? <StreamClients connection={connection} /> : <Channels channels={channels} />}
+    {connection.protocol === "stream" && connection.vhost ? <div class="nested"><StreamClients connection={connection} /></div> : <Channels channels={channels} />}
     <Client connection={connection} />
   </div>
 ), { Gone });

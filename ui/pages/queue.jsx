@@ -97,7 +97,7 @@ function Because({ queue }) {
 
 const Charts = ({ queue, span }) => {
   const stats = queue.message_stats || {};
-  const out = isStream(queue) ? { title: t("Deliver / get"), samples: rates(stats.deliver_get_details) }
+  const out = isStream(queue) ? { title: t("Outgoing"), samples: rates(stats.deliver_get_details) }
     : { title: t("Finished"), samples: sum(rates(stats.ack_details), rates(stats.deliver_no_ack_details), rates(stats.get_no_ack_details)) };
   return (
     <div class="two">
@@ -136,7 +136,7 @@ const hasCounts = (queue) => queue.messages !== undefined;
 function UsersOfStream({ queue }) {
   const others = queue.consumer_details.filter(({ arguments: all }) => !all["x-stream-chunks"] && !all["x-stream-group"]);
   return (
-    <div>
+    <div class="nested">
       <StreamClients queue={queue} />
       {(others.length > 0 || !queue.consumer_details.length) && <Consumers consumers={others} />}
       {hasCounts(queue) && <StoredOffsets queue={queue} />}
