@@ -22,7 +22,7 @@ struct queue_scope job_scope(const struct job_choice *choice)
     const json_t *order = choice->order;
 
     if (choice->action != JOB_UNDO && choice->action != JOB_REWIND)
-        return (struct queue_scope){0};
+        return (struct queue_scope){.has_delay_lane = choice->action == JOB_FORK};
     return (struct queue_scope){
         .has_delay_lane = true,
         .is_past = true,
@@ -40,7 +40,8 @@ static bool is_meant(const struct job_choice *choice, const struct browsed_messa
     char place[PLACE_TEXT_MAX];
     size_t i;
 
-    if (message->is_unacked || !message->copy || !message_filter_takes(&filter, message->copy))
+    if ((message->is_unacked && choice->action != JOB_FORK) || !message->copy ||
+        !message_filter_takes(&filter, message->copy))
         return false;
     if (!positions)
         return true;
@@ -119,6 +120,12 @@ bool job_chooses(const struct job_choice *choice, const struct browsed_message *
 {
     const struct message_copy *copy = message->copy;
 
+    if (message->logged.entry.body != 0) {
+        *out = (struct chosen_message){.place = message->place,
+                                       .logged = message->logged,
+                                       .queue = text_of(choice, "to_queue")};
+        return true;
+    }
     if (!is_meant(choice, message))
         return false;
     *out = (struct chosen_message){

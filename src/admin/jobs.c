@@ -124,7 +124,7 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 static json_t *describe(const struct job *job)
 {
     static const char *const actions[] = {
-        "delete", "copy", "move", "requeue", "return-dead-letters", "undo", "rewind"};
+        "delete", "copy", "move", "requeue", "return-dead-letters", "undo", "rewind", "fork"};
     static const char *const states[] = {"running", "done", "stopped", "failed"};
     json_t *json = json_deep_copy(job->order);
     const char *user = job->caller.is_local ? "" : job->caller.identity.name;
@@ -200,7 +200,8 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                                      [JOB_REQUEUE] = MESSAGES_MOVE,
                                                      [JOB_RETURN_DEAD_LETTERS] = MESSAGES_MOVE,
                                                      [JOB_UNDO] = MESSAGES_RESTORE,
-                                                     [JOB_REWIND] = MESSAGES_COPY};
+                                                     [JOB_REWIND] = MESSAGES_COPY,
+                                                     [JOB_FORK] = MESSAGES_COPY};
     struct message_change change = {.kind = kinds[job->choice.action],
                                     .by = caller_identity(&job->caller),
                                     .vhost = json_text(json_object_get(job->order, "vhost")),
@@ -220,17 +221,29 @@ static int change_part(struct job *job, const struct browsing *browsing,
     return rc;
 }
 
+/* A fork has no rate, so `list` is a whole batch. From a message that could not be shared on, one batch is read and copied. */
+static void plan_fork(struct browsing *browsing, const struct chosen_message *list, uint32_t count)
+{
+    browsing->skips_logged = true;
+    for (uint32_t i = 0; i < count; i++) {
+        if (list[i].result != CHOSEN_MUST_BE_READ)
+            continue;
+        browsing->next = list[i].place;
+        browsing->is_over = browsing->skips_logged = false;
+    }
+}
+
 /* Returns as above. */
-static int change_batch(struct job *job, const struct browsing *browsing)
+static int change_batch(struct job *job, struct browsing *browsing)
 {
     struct chosen_message list[BROWSE_BATCH];
-    uint64_t most = job->rate > 0 ? job->rate / PARTS_PER_SECOND + 1 : BROWSE_BATCH;
+    uint64_t most = job->rate / PARTS_PER_SECOND + 1;
     uint32_t count = 0;
     int rc = 0;
 
     for (uint32_t i = 0; i < browsing->count && rc == 0; i++) {
         count += job_chooses(&job->choice, &browsing->batch[i], &list[count]);
-        if (count < MIN(most, (uint64_t)BROWSE_BATCH))
+        if (job->rate == 0 || count < most)
             continue;
         rc = change_part(job, browsing, list, count);
         count = 0;
@@ -238,7 +251,11 @@ static int change_batch(struct job *job, const struct browsing *browsing)
     pthread_mutex_lock(&job->jobs->mutex);
     job->read += browsing->count;
     pthread_mutex_unlock(&job->jobs->mutex);
-    return rc == 0 ? change_part(job, browsing, list, count) : rc;
+    if (rc == 0)
+        rc = change_part(job, browsing, list, count);
+    if (job->choice.action == JOB_FORK)
+        plan_fork(browsing, list, count);
+    return rc;
 }
 
 /* The messages may be in a deleted queue, and not in the one that has its name now. */
@@ -269,6 +286,7 @@ static int work(struct job *job, struct refusal *refusal)
                      json_text(json_object_get(job->order, "vhost")), job->choice.queue, refusal);
 
     browsing.is_bounded = true;
+    browsing.skips_logged = job->choice.action == JOB_FORK;
     browsing.scope = job_scope(&job->choice);
     browsing.body_max = job_body_max(&job->choice);
     if (rc == 0 && job->choice.action == JOB_UNDO)

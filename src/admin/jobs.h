@@ -31,6 +31,7 @@ enum job_action {
     JOB_RETURN_DEAD_LETTERS, /* to the queues in which they died first */
     JOB_UNDO,                /* purged messages, or those of a deleted queue */
     JOB_REWIND,              /* copies of acknowledged messages */
+    JOB_FORK,                /* copies of all, which share their bytes on the disk */
 };
 
 void jobs_init(struct jobs *jobs);

@@ -243,7 +243,8 @@ operation_handler put_queue_limits, put_queue_lease, put_queue_pause, delete_que
 operation_handler get_deleted_queues, merge_deleted_queues, undelete_queue, forget_deleted_queue;
 
 /* jobs.c */
-operation_handler post_job, rewind_queue, return_dead_letters, get_jobs, get_job, delete_job;
+operation_handler post_job, fork_queue, rewind_queue, return_dead_letters, get_jobs, get_job,
+    delete_job;
 
 /* traces.c */
 operation_handler get_traces, get_traces_of_vhost, get_trace, put_trace, delete_trace;

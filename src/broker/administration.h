@@ -126,6 +126,8 @@ struct object_change {
     struct str source; /* of a binding, like the rest */
     struct str routing_key;
     bool is_to_exchange;
+    bool is_placed;        /* a new queue is a classic one of this node ... */
+    uint16_t shard;        /* ... on this shard */
     struct str partitions; /* of a super stream: a table of streams and their binding keys */
 };
 

@@ -80,7 +80,8 @@ static void change_queue(struct change_call *ask, struct broker_shard *here, str
                                                     .name = change->name,
                                                     .arguments = change->arguments,
                                                     .durable = change->durable,
-                                                    .auto_delete = change->auto_delete});
+                                                    .auto_delete = change->auto_delete,
+                                                    .place_here = change->is_placed});
     else if (change->kind == QUEUE_DELETE)
         queue_delete_start(here, &(struct queue_delete){.operation = operation_of(ask, on_deleted),
                                                         .vhost = vhost,
@@ -214,7 +215,9 @@ int objects_change(struct node *node, const struct identity *by, struct str vhos
                    const struct object_change *change, uint64_t *dropped, struct refusal *refusal)
 {
     struct change_call *ask = make_call(by, vhost, change);
-    int rc = call_wait(&ask->call, node->shards->shards[CATALOG_SHARD], start, TIMEOUT_MS);
+    int rc = call_wait(&ask->call,
+                       node->shards->shards[change->is_placed ? change->shard : CATALOG_SHARD],
+                       start, TIMEOUT_MS);
 
     if (rc == -ETIMEDOUT)
         return rc; /* and `ask` is the call's */

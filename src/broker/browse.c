@@ -21,6 +21,7 @@ struct browse_call {
     struct queue_place place;
     struct queue_scope scope;
     uint64_t body_max;
+    bool skips_logged;
     uint64_t bytes;
     struct message message; /* a chained one, being copied; its block is NULL when none is */
     uint32_t next_part;
@@ -60,7 +61,9 @@ static void add_entry(struct browse_call *ask, struct broker_shard *here,
                                    .is_redelivered = entry->flags & MESSAGE_REDELIVERED,
                                    .body = sight->body,
                                    .body_bytes = entry->body_bytes};
-    if (entry->flags & MESSAGE_OUT)
+    if (ask->skips_logged)
+        to->logged = queue_logged_at(queue_find(&here->queues, ask->queue), ask->place);
+    if ((entry->flags & MESSAGE_OUT) || to->logged.entry.body != 0)
         return;
     to->copy = message_copy_new(message_whole_image(entry), entry->names_len, ask->body_max);
     ask->bytes += sizeof *to->copy + to->copy->properties.len + to->copy->body.len + to->copy->room;
@@ -244,6 +247,7 @@ int browse_next(struct browsing *browsing)
     ask->place = browsing->next;
     ask->scope = browsing->scope;
     ask->body_max = browsing->body_max;
+    ask->skips_logged = browsing->skips_logged;
     rc = call_wait(&ask->call, browsing->node->shards->shards[ask->queue.shard], look, TIMEOUT_MS);
     if (rc == -ETIMEDOUT)
         return rc; /* and `ask` is the call's */

@@ -7,6 +7,7 @@
 #include "core/message_copy.h"
 #include "core/queue/browse.h"
 #include "core/refusal.h"
+#include "core/queue/fork.h"
 
 /* Batch by batch, in the order of delivery:
  *
@@ -25,9 +26,10 @@ struct browsed_message {
     struct queue_place place;
     bool is_unacked;
     bool is_redelivered;
-    struct message_copy *copy; /* NULL: it cannot be read */
-    uint64_t body;             /* browse_read.c: the record with the body; 0: it is copied */
-    uint32_t body_bytes;       /* about; of one that is not copied */
+    struct message_copy *copy;    /* NULL: it cannot be read */
+    uint64_t body;                /* browse_read.c: the record with the body; 0: it is copied */
+    uint32_t body_bytes;          /* about; of one that is not copied */
+    struct logged_message logged; /* with `skips_logged`: instead of a copy */
 };
 
 /* Owner: who browses, on its stack. Freed by: browse_end. */
@@ -37,6 +39,7 @@ struct browsing {
     struct queue_place next;  /* may be set to go on elsewhere */
     struct queue_scope scope; /* may be set before the first batch */
     uint64_t body_max;        /* bytes of each body that are copied */
+    bool skips_logged;        /* messages that are in the log are not read */
     bool is_over;             /* nothing is behind the batch */
     /* Only what is there at the first batch: who puts messages into the same queue would never come to an end. */
     bool is_bounded;

@@ -35,12 +35,15 @@ static void add_entries(struct browsing *browsing, const struct browsed_page *pa
 {
     for (uint32_t i = bits_next(&page->live, (uint32_t)(from - page->first)); i < ENTRIES_PER_CHUNK;
          i = bits_next(&page->live, i + 1))
-        browsing->batch[browsing->count++] =
-            (struct browsed_message){.place = {page->lane, page->first + i},
-                                     .is_unacked = bits_has(&page->unacked, i),
-                                     .is_redelivered = bits_has(&page->redelivered, i),
-                                     .body = entries[i].body,
-                                     .body_bytes = entries[i].body_bytes};
+        browsing->batch[browsing->count++] = (struct browsed_message){
+            .place = {page->lane, page->first + i},
+            .is_unacked = bits_has(&page->unacked, i),
+            .is_redelivered = bits_has(&page->redelivered, i),
+            .body = entries[i].body,
+            .body_bytes = entries[i].body_bytes,
+            .logged = browsing->skips_logged && !(entries[i].body & SPILLED)
+                          ? (struct logged_message){entries[i], page->id}
+                          : (struct logged_message){0}};
 }
 
 /* What cannot be read stays in the batch, without a body. */
@@ -116,7 +119,7 @@ static int copy_record(const struct browsing *browsing, const struct log_fetched
 
 static bool is_missing(const struct browsed_message *message)
 {
-    return !message->copy && message->body != 0;
+    return !message->copy && message->body != 0 && message->logged.entry.body == 0;
 }
 
 /* Read neighbours in the batch that are in the same log. Returns the index behind them. */

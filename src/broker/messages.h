@@ -8,6 +8,7 @@
 #include "core/message_copy.h"
 #include "core/queue/pick.h"
 #include "core/refusal.h"
+#include "core/queue/fork.h"
 
 /* Both wait for the end, and return 0 or
  *   ERR_REFUSED     why is in `refusal`, as a client is told
@@ -70,12 +71,14 @@ void taken_messages_free(struct taken_messages *taken);
 /* One that was found by browsing (browse.h). */
 struct chosen_message {
     struct queue_place place;
-    struct message_draft draft; /* what is published; of one to be deleted: nothing */
+    struct message_draft draft;   /* what is published; of one to be deleted: nothing */
+    struct logged_message logged; /* instead: `queue` is to share its record */
     struct str queue; /* it goes to this queue; without data: wherever draft.exchange sends it */
     enum {
         CHOSEN_IS_GONE, /* somebody else had it first */
         CHOSEN_STAYS,   /* no queue took it */
         CHOSEN_IS_DONE,
+        CHOSEN_MUST_BE_READ, /* it cannot be shared; nothing was done with those behind it */
     } result;
     uint64_t
         publish; /* messages_change.c: its number among the publishes that wait for a confirm; 0: none */

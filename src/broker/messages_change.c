@@ -9,6 +9,7 @@
 #include "io/call.h"
 #include "core/queue/past.h"
 #include "core/queue/remains.h"
+#include "broker/deliver.h"
 
 /* When the log has failed no confirm comes: look for that. */
 #define WATCH_MS 200U
@@ -158,6 +159,32 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
     return true;
 }
 
+/* False: try again in the next turn. */
+static bool share_next(struct change_call *ask, const struct queue *source, struct vhost *vhost)
+{
+    struct chosen_message *chosen = &ask->change->list[ask->next];
+    struct broker_shard *here = ask->session.broker;
+    struct queue *fork = NULL;
+    struct queue_ref target;
+    lsn_t lsn;
+
+    if (atomic_load(&here->node->checkpoint) && !node_has_failed(here->node))
+        return false;
+    if (find_target(ask, chosen, vhost, &target) && target.shard == here->shard->id)
+        fork = queue_find(&here->queues, target);
+    lsn = fork ? queue_share(fork, source, chosen->place, &chosen->logged) : 0;
+    if (lsn == 0) {
+        chosen->result = CHOSEN_MUST_BE_READ;
+        ask->next = ask->change->count;
+        return true;
+    }
+    ask->next++;
+    ask->waiting++;
+    chosen->publish = confirms_add(&ask->session.confirms, 1);
+    confirm_when_safe(here, fork, lsn, ask->session.ref, chosen->publish);
+    return true;
+}
+
 /* ---- one after the other ---- */
 
 /* False: the rest of it follows in the next turn. */
@@ -166,6 +193,8 @@ static bool change_next(struct change_call *ask, struct queue *queue, struct vho
     struct message_change *change = ask->change;
     struct chosen_message *chosen = &change->list[ask->next];
 
+    if (chosen->logged.entry.body != 0)
+        return share_next(ask, queue, vhost);
     if (picks(change) && !ask->is_picked && !queue_pick(queue, chosen->place)) {
         chosen->result = CHOSEN_IS_GONE;
         ask->next++;

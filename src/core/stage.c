@@ -109,17 +109,37 @@ static HOT void place(struct stage *stage, struct writer *w, const struct queue_
 }
 
 /* What recovery must know of a body without reading it: its size, and in which parts it is. */
+static void write_reference(struct writer *w, const struct record_page_entry *entry)
+{
+    writer_u64(w, entry->body);
+    writer_u32(w, entry->image_len);
+    writer_u32(w, entry->body_bytes);
+    writer_u32(w, entry->span);
+    writer_u32(w, 0);
+}
+
 static void refer(struct writer *w, const struct message_shared *shared)
 {
-    uint32_t span = 0;
+    struct record_page_entry entry = {.body = shared->body_id,
+                                      .image_len = shared->place.length,
+                                      .body_bytes =
+                                          (uint32_t)MIN(shared->body_bytes, (uint64_t)UINT32_MAX)};
 
     if (shared->logged_chunk_count > 0)
-        span = record_span_of(shared->body_id, shared->logged_chunks[0]);
-    writer_u64(w, shared->body_id);
-    writer_u32(w, shared->place.length);
-    writer_u32(w, (uint32_t)MIN(shared->body_bytes, (uint64_t)UINT32_MAX));
-    writer_u32(w, span);
-    writer_u32(w, 0);
+        entry.span = record_span_of(shared->body_id, shared->logged_chunks[0]);
+    write_reference(w, &entry);
+}
+
+lsn_t stage_reference(struct stage *stage, const struct queue_identity *queue, uint64_t position,
+                      const struct record_page_entry *entry)
+{
+    uint64_t id;
+    struct writer w = begin_record(stage, RECORD_ENQUEUE_REF, RECORD_REF_BYTES, &id);
+
+    stage->is_urgent = true;
+    place(stage, &w, queue, position, &(struct message){0});
+    write_reference(&w, entry);
+    return end_record(stage, &w);
 }
 
 HOT lsn_t stage_enqueue(struct stage *stage, const struct queue_identity *queue, uint64_t position,

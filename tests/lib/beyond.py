@@ -9,7 +9,7 @@ from harness import *
 from management import Api
 from replicated import PERSISTENT, QUORUM, bodies, empty, fill, numbers
 
-OPTIONS = ["--management-port=0", "--queue-memory=1MiB"]
+OPTIONS = ["--management-port=0", "--metrics-port=0", "--queue-memory=1MiB"]
 # More than the queue memory holds, and a body that takes several records.
 BACKLOG = [b"%d " % i + b"x" * 1000 for i in range(1500)] + [b"y" * 700_000]
 

@@ -67,4 +67,12 @@ check("lease", async ({ open, api }) => {
   await page.getByLabel("Minutes from now").waitFor({ state: "detached" });
 });
 
+check("fork", async ({ open, api }) => {
+  const page = await openQueue({ open, api }, "forked");
+  await button(page, "Fork").click();
+  await button(page, "Make the fork").click();
+  await page.getByText("Forking forked").waitFor();
+  await waitForMessages(api, "forked.fork", 1);
+});
+
 await main();

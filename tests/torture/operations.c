@@ -3,6 +3,7 @@
 #include "torture.h"
 
 #include "base/bug.h"
+#include "core/queue/fork.h"
 
 /* ---- on the queue's shard ---- */
 
@@ -194,6 +195,42 @@ void publish_random(struct sim *sim, uint16_t shard, uint64_t transaction)
     if (hits(sim, 1, 8))
         message.expires_ms = sim->now_ms + roll(sim, hits(sim, 1, 2) ? 200 : 4000);
     publish_to(sim, shard, to, count, message, number, transaction);
+}
+
+/* As in a fork, a message of one queue comes into another by reference. */
+static void share(struct sim *sim, const struct sim_queue *source,
+                  const struct live_message *original, struct sim_queue *fork)
+{
+    struct queue_place place = {lane_number(original->position), original->position & LANE_REST};
+    struct live_message live = {
+        .position = fork->queue->lanes->entries.tail, .number = original->number, .is_kept = true};
+    uint16_t shard = fork->queue->ref.shard;
+    struct logged_message logged = queue_logged_at(source->queue, place);
+
+    if (logged.entry.body == 0 || queue_share(fork->queue, source->queue, place, &logged) == 0)
+        return;
+    say(sim, "queue %u shares message %u of queue %u", fork->name, live.number, source->name);
+    (void)queue_remember(fork, &live);
+    shard_note(sim, shard,
+               (struct event){.kind = EVENT_ADD,
+                              .incarnation = fork->queue->ref.incarnation,
+                              .position = live.position,
+                              .number = live.number,
+                              .name = fork->name});
+    shard_settled(sim, shard);
+    torture_counts.shared++;
+}
+
+static void share_random(struct sim *sim, const struct sim_queue *source)
+{
+    shard_make_room(sim, source->queue->ref.shard);
+    for (uint8_t i = 0; i < SIM_QUEUES && source->count > 0; i++) {
+        struct sim_queue *fork = &sim->queues[i];
+        if (fork != source && is_open(sim, fork) &&
+            fork->queue->ref.shard == source->queue->ref.shard &&
+            sim->checkpoint.step == CHECKPOINT_NONE)
+            share(sim, source, &source->messages[roll(sim, source->count)], fork);
+    }
 }
 
 /* ---- settling ---- */
@@ -408,6 +445,9 @@ static void queue_random(struct sim *sim)
     case 5:
     case 6:
         operation_get(sim, queue);
+        break;
+    case 7:
+        share_random(sim, queue);
         break;
     default:
         operation_dispatch(sim, queue);

@@ -105,7 +105,7 @@ void queue_look_at_times(const struct sim *sim, const struct sim_queue *at)
     }
 }
 
-void queue_look(const struct sim *sim, const struct sim_queue *at)
+void queue_check(const struct sim *sim, const struct sim_queue *at)
 {
     const struct queue *queue = at->queue;
     uint64_t returned = 0; /* as the queue says, less as this program knows */
@@ -251,7 +251,7 @@ void page_out_random(struct sim *sim)
     shard_settled(sim, shard);
     for (int i = 0; i < SIM_QUEUES; i++)
         if (sim->queues[i].queue && sim->queues[i].queue->ref.shard == shard)
-            queue_look(sim, &sim->queues[i]);
+            queue_check(sim, &sim->queues[i]);
     look_at_host(sim, shard);
 }
 

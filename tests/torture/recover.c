@@ -238,7 +238,7 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
               "queue %u has no message at %llu", name, (unsigned long long)message->position);
         (void)queue_remember(&sim->queues[name], &live);
     }
-    queue_look(sim, &sim->queues[name]);
+    queue_check(sim, &sim->queues[name]);
     return 0;
 }
 

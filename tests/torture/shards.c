@@ -224,7 +224,7 @@ void queue_observe(struct sim *sim, struct sim_queue *queue)
     queue->count = kept;
     for (uint32_t i = 0; (lane = queue_lane(queue->queue, i)); i++)
         note_delivered(sim, queue, lane, delivered[i]);
-    queue_look(sim, queue);
+    queue_check(sim, queue);
     shard_settled(sim, queue->queue->ref.shard);
 }
 

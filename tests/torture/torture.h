@@ -456,7 +456,7 @@ struct entry_page *page_at(const struct queue *queue, uint64_t position);
 struct entry_chunk *chunk_at(const struct queue *queue, uint64_t position);
 struct message *entry_at(const struct queue *queue, uint64_t position);
 /* Everything that is known of a queue must be what this program knows. */
-void queue_look(const struct sim *sim, const struct sim_queue *queue);
+void queue_check(const struct sim *sim, const struct sim_queue *queue);
 /* Timers have fired: nothing that is ready is past its time, but for what has to be read first, or for later turns. */
 void queue_look_at_times(const struct sim *sim, const struct sim_queue *queue);
 enum message_state queue_state_at(const struct queue *queue, uint64_t position);
@@ -560,6 +560,7 @@ struct torture_counts {
     uint64_t failures; /* the log ended by a planned fault */
     uint64_t second_cuts;
     uint64_t checkpoints;
+    uint64_t shared;
     uint64_t transactions;
     uint64_t events;
     uint64_t unsure; /* events that a recovery could have either way */

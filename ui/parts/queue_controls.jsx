@@ -51,8 +51,15 @@ const Lease = ({ queue, close }) => (
   </RequestForm>
 );
 
+const Fork = ({ queue, close }) => (
+  <RequestForm start={{ destination: `${queue.name}.fork` }} send={(values) => post(`${where(queue)}/fork`, values).then(noteJob)} button={t("Make the fork")} onDone={close} onCancel={close} takesFocus>
+    <Entry name="destination" title={t("Name")} hint={t("A new queue with the same messages. This one stays as it is.")} />
+  </RequestForm>
+);
+
 const FORMS = [
   { title: "Rewind", Form: Rewind, needs: "read" },
+  { title: "Fork", Form: Fork, needs: "read" },
   { title: "Lease", Form: Lease, needs: "configure" },
   { title: "Limit publishers", Form: Quota, needs: "configure", isFor: may.makePolicies },
 ];

@@ -41,6 +41,7 @@ const JOB_TEXTS = {
   requeue: "Moving messages to the end of {queue}",
   "return-dead-letters": "Returning dead letters of {queue}",
   undo: "Bringing back messages of {queue}",
+  fork: "Forking {queue}",
   rewind: "Rewinding {queue}",
 };
 

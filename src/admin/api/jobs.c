@@ -9,6 +9,7 @@
 #include "broker/access.h"
 #include "admin/queue_request.h"
 #include "core/queue/steering.h"
+#include "broker/administration.h"
 
 #define RATE_MAX 10000000
 
@@ -239,6 +240,57 @@ void rewind_queue(struct request *request)
         request_refuse(request, REQUEST_BAD, "'from' is needed, and must not be later than 'to'");
     else
         job_request_start(request, JOB_REWIND, order);
+    json_decref(order);
+}
+
+/* All is checked first, so that a refusal leaves no queue behind. */
+static int declare_fork(const struct request *request, const json_t *order, uint16_t shard,
+                        struct refusal *refusal)
+{
+    struct object_change change = {.kind = QUEUE_DECLARE,
+                                   .name = json_text(json_object_get(order, "to_queue")),
+                                   .durable = true,
+                                   .is_placed = shard < request->node->shards->count,
+                                   .shard = shard};
+    struct reclaim_pin pin;
+    int rc = check_source(request, refusal);
+
+    if (rc != 0)
+        return rc;
+    if (change.name.len == 0 || change.name.len > UINT8_MAX ||
+        str_starts_with(change.name, STR("amq.")))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "'destination' must be a name for a new queue");
+    reclaim_pin(request->node->reclaim, &pin);
+    rc = check_target(request, order, refusal);
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (rc == 0)
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "queue '%.*s' exists already",
+                      STR_ARG(change.name));
+    if (rc != ERR_REFUSED || refusal->code != REFUSAL_NOT_FOUND)
+        return rc;
+    return objects_change(request->node, caller_identity(&request->caller), request->names[0],
+                          &change, NULL, refusal);
+}
+
+void fork_queue(struct request *request)
+{
+    struct refusal refusal;
+    struct queue_ref source;
+    struct str name;
+    json_t *order;
+    int rc;
+
+    if (!request_finds_queue(request, PERMISSION_READ, &source) ||
+        !request_text(request, "destination", &name))
+        return;
+    order = new_order(request);
+    json_object_set_new(order, "to_queue", json_of_text(name));
+    rc = declare_fork(request, order, source.shard, &refusal);
+    if (rc == 0)
+        job_request_start(request, JOB_FORK, order);
+    else
+        object_refuse(request, rc, &refusal);
     json_decref(order);
 }
 

@@ -20,6 +20,7 @@ sources += files(
   'dead.c',
   'entries.c',
   'expiry.c',
+  'fork.c',
   'holds.c',
   'host.c',
   'lane.c',

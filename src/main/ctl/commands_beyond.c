@@ -37,6 +37,11 @@ static json_t *lease_body(const struct invocation *invocation)
     return number_body("seconds", invocation->arguments[1]);
 }
 
+static json_t *fork_body(const struct invocation *invocation)
+{
+    return json_pack("{s:s}", "destination", invocation->arguments[1]);
+}
+
 static const struct command commands[] = {
     {.name = "pause_queue",
      .usage = "[-p <vhost>] <queue> [--publishing]",
@@ -118,6 +123,16 @@ static const struct command commands[] = {
      .path = "/api/queues/$p/$1/lease",
      .body = lease_body,
      .help = "what its consumers work on now does not time out for so long"},
+    {.name = "fork_queue",
+     .usage = "[-p <vhost>] <queue> <new queue>",
+     .least = 2,
+     .most = 2,
+     .banner = "Forking queue '$1' in vhost '$p' as '$2' ...",
+     .method = "POST",
+     .path = "/api/queues/$p/$1/fork",
+     .body = fork_body,
+     .run = run_job,
+     .help = "make a new queue with the same messages, which share their bytes on the disk"},
 };
 
 const struct command_table beyond_commands = {"Beyond RabbitMQ", commands, ARRAY_LEN(commands)};
