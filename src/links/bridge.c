@@ -84,6 +84,8 @@ static void finish_stop(struct bridge *bridge)
 {
     enum bridge_stop why = bridge->stop;
 
+    if (bridge->plan.kind->stopping)
+        bridge->plan.kind->stopping(bridge);
     mover_close(&bridge->mover);
     if (why >= BRIDGE_LEAVES) {
         tell(bridge, LOG_INFO, "has stopped", "");

@@ -38,6 +38,7 @@ struct bridge_kind {
     void (*catalog_changed)(struct bridge *bridge);     /* while it runs */
     void (*clean_up)(
         struct bridge *bridge); /* ask the source to delete what was made for this bridge */
+    void (*stopping)(struct bridge *bridge); /* it has drained, and its ends are closed next */
     void (*finished)(struct bridge *bridge); /* after BRIDGE_FINISHES */
     void (*fini)(struct bridge *bridge);
 };

@@ -148,7 +148,7 @@ static void stop_here(struct call *call, struct shard *here)
 
     (void)here;
     host_stop(visit->host);
-    visit->found += visit->host->count + visit->host->site.outside_ends;
+    visit->found += visit->host->count + visit->host->storing + visit->host->site.outside_ends;
     call_end(call, 0);
 }
 

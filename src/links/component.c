@@ -146,6 +146,14 @@ void shovel_check(struct str definition, struct mistakes *mistakes)
     check_destination(definition, mistakes);
 }
 
+static void check_offset(struct str definition, struct mistakes *mistakes)
+{
+    static const struct definition_key keys[] = {
+        NUMBER("offset", 0, INT64_MAX), NUMBER("source", 0, INT64_MAX), {0}};
+
+    definition_check(definition, keys, mistakes);
+}
+
 /* ---- federation ---- */
 
 static void check_upstream_with(struct str definition, const char *required,
@@ -173,6 +181,7 @@ const struct component *component_find(struct str name)
 {
     static const struct component all[] = {
         {COMPONENT_SHOVEL, 'F', shovel_check},
+        {COMPONENT_SHOVEL_OFFSET, 'F', check_offset},
         {COMPONENT_UPSTREAM, 'F', upstream_check},
         {COMPONENT_UPSTREAM_SET, 'A', check_member},
     };

@@ -6,6 +6,7 @@
 #include "links/definition.h"
 
 #define COMPONENT_SHOVEL "shovel"
+#define COMPONENT_SHOVEL_OFFSET "shovel-offset" /* stream_offset.h */
 #define COMPONENT_UPSTREAM "federation-upstream"
 #define COMPONENT_UPSTREAM_SET "federation-upstream-set"
 

@@ -19,6 +19,7 @@ struct end;
 /* A message on its way over a bridge. All of it is borrowed for one call. */
 struct parcel {
     struct message_draft message;
+    int64_t stream_offset; /* set by a shovel */
     bool is_redelivered;
     bool is_mandatory; /* the destination fails if no queue takes it */
     struct str

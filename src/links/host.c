@@ -73,7 +73,7 @@ static void on_scan(struct timer *timer)
 
     /* An atomic exchange, so that the scan sees the changes of every thread that found the flag already set. */
     (void)atomic_exchange(&host->is_woken, false);
-    if (!is_importing(broker->node)) {
+    if (!is_importing(broker->node) && host->storing_last == 0) {
         host->scan++;
         host->started = 0;
         plans_walk(host);

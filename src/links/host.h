@@ -12,7 +12,9 @@ struct bridge_host {
     struct end_site site;
     struct list buckets[HOST_BUCKETS]; /* struct bridge, by id */
     uint32_t count;
-    uint32_t started; /* by the scan at hand */
+    uint32_t storing; /* stream offsets on their way to the catalog: a stop waits for them ... */
+    uint32_t storing_last; /* ... and a scan for those of shovels that have stopped */
+    uint32_t started;      /* by the scan at hand */
     uint64_t scan;
     uint64_t next_scan_ms; /* not before */
     struct timer timer;

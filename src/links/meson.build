@@ -24,5 +24,6 @@ sources += files(
   'rewrite.c',
   'shovel.c',
   'static_shovels.c',
+  'stream_offset.c',
   'webhook.c',
 )

@@ -57,6 +57,11 @@ static void drop_copy(struct mover *mover, struct transfer *transfer)
     transfer->copy = NULL;
 }
 
+const struct parcel *mover_oldest(const struct mover *mover)
+{
+    return transfer_at(mover, mover->finished)->copy;
+}
+
 static void keep_oldest(struct mover *mover, uint32_t count)
 {
     while (mover->transfers.count > count)

@@ -50,6 +50,9 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
 /* The message is not for the destination: the source may forget it. */
 void mover_discard(struct mover *mover, uint64_t tag);
 
+/* Of those that are pending; there is one. */
+const struct parcel *mover_oldest(const struct mover *mover);
+
 static inline uint64_t mover_in_flight(const struct mover *mover)
 {
     return mover->pending - mover->unsent;

@@ -4,6 +4,7 @@
 #include "broker/operation_setting.h"
 #include "links/component.h"
 #include "links/host.h"
+#include "links/stream_offset.h"
 
 #include <stdio.h>
 
@@ -12,6 +13,7 @@
 
 struct shovel {
     struct bridge bridge;
+    struct stream_offset offset;
     char queue[256];  /* that it consumes */
     uint64_t limit;   /* of mover.forwarded, by src-delete-after */
     uint64_t ends_ms; /* by src-delete-after-duration; 0: never */
@@ -105,6 +107,12 @@ static void check_limit(struct bridge *bridge)
         bridge_stop(bridge, BRIDGE_RESTARTS);
 }
 
+static void on_progress(struct bridge *bridge)
+{
+    stream_offset_update(&shovel_of(bridge)->offset, bridge);
+    check_limit(bridge);
+}
+
 static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct shovel *self = shovel_of(bridge);
@@ -113,13 +121,14 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
     self->has_skipped |= bridge->mover.forwarded + bridge->mover.pending >= self->limit;
     if (self->has_skipped)
         return;
+    stream_offset_note(&self->offset, parcel);
     if ((self->properties.len > 0 || self->signature.data || self->adds_timestamp) &&
         !change_properties(self, parcel))
         return;
     self->length = self->length == 0 ? -1 : self->length;
     change_address(self, parcel);
     mover_forward(&bridge->mover, parcel, tag);
-    check_limit(bridge);
+    on_progress(bridge);
 }
 
 /* ---- the source ---- */
@@ -143,6 +152,7 @@ static void tick(struct bridge *bridge)
 
     if (watches || self->ends_ms != 0)
         bridge_tick_in(bridge, WATCH_MS);
+    stream_offset_update(&self->offset, bridge);
     if (self->ends_ms != 0 && bridge_broker(bridge)->shard->now_ms >= self->ends_ms)
         bridge_stop(bridge, BRIDGE_FINISHES);
     else if (watches && !bridge->mover.source->is_asking)
@@ -158,7 +168,7 @@ static void consume(struct shovel *self)
     const struct amqp_basic_consume request = {
         .queue = str_from_c(self->queue),
         .no_ack = bridge->mover.mode == ACK_NEVER,
-        .arguments = definition_bytes(definition, "src-consumer-args"),
+        .arguments = stream_offset_begin(&self->offset, bridge),
     };
 
     check_limit(bridge);
@@ -259,9 +269,15 @@ static void prepare_source(struct bridge *bridge)
 
 /* ---- beginning and end ---- */
 
+static void on_stopping(struct bridge *bridge)
+{
+    stream_offset_stop(&shovel_of(bridge)->offset, bridge);
+}
+
 static void fini(struct bridge *bridge)
 {
-    mem_free((void *)(uintptr_t)shovel_of(bridge)->signature.data);
+    str_free(shovel_of(bridge)->signature);
+    stream_offset_fini(&shovel_of(bridge)->offset);
 }
 
 static void sign(struct bridge *bridge)
@@ -275,7 +291,7 @@ static void sign(struct bridge *bridge)
     if (bridge->plan.vhost)
         table_put_longstr(&w, STR("shovel-vhost"), bridge->plan.vhost->name);
     put_places(bridge, false, &w);
-    fini(bridge);
+    str_free(shovel_of(bridge)->signature);
     shovel_of(bridge)->signature = str_dup(writer_text(&w));
 }
 
@@ -395,7 +411,8 @@ const struct bridge_kind shovel_kind = {
     .forward = forward,
     .describe = describe,
     .prepare_destination = prepare_destination,
-    .confirmed = check_limit,
+    .confirmed = on_progress,
+    .stopping = on_stopping,
     .tick = tick,
     .finished = delete_parameter,
     .fini = fini,

@@ -171,17 +171,24 @@ def an_alarm_blocks_it():
 
 
 @only("rabbitmq3", "rabbitmq4")
-def a_stream_is_read_from_an_offset():
-    here, there = Site(ours), Site(other)
-    there.fill(there.queue("in", x_queue_type="stream"), numbers(10))
-    here.shovel(
-        src_uri=there.uri,
-        src_queue="in",
-        src_consumer_args={"x-stream-offset": 6},
-        dest_uri=here.local,
-        dest_queue="out",
-    )
-    eq(here.bodies("out", 4), numbers(4, 6))
+def a_stream_is_read_from_an_offset_and_only_once():
+    for here, source, uri in ends()[1:]:
+        shovel = {"src_uri": uri, "src_queue": "in", "dest_uri": here.local, "dest_queue": "out"}
+        source.fill(source.queue("in", x_queue_type="stream"), numbers(10))
+        here.shovel(src_consumer_args={"x-stream-offset": 6}, **shovel)
+        eq(here.bodies("out", 4), numbers(4, 6))
+        for interrupt in (
+            lambda: ctl(ours, "restart_shovel", "-p", here.vhost, "s"),
+            lambda: here.shovel(src_consumer_args={"x-stream-offset": 6}, src_prefetch_count=5, **shovel),
+            lambda: (eq(ours.halt(), []), ours.start()),
+        ):
+            interrupt()
+            source.fill("in", ["next"])
+            eq(here.bodies("out", 1), ["next"])
+        here.shovel(src_consumer_args={"x-stream-offset": "first"}, **shovel)
+        eq(here.bodies("out", 13)[0], "0")
+        here.delete_shovel()
+        until(lambda: not here.names("parameters/shovel-offset"))
 
 
 @check
