@@ -105,6 +105,31 @@ const struct stomp_header *stomp_read_queue_arguments(const struct stomp_frame *
     return NULL;
 }
 
+/* "offset=N", "timestamp=SECONDS", or a word that the stream checks. */
+static bool put_stream_offset(struct writer *table, struct stomp_header header)
+{
+    uint64_t seconds;
+
+    if (text_skip(&header.value, STR("offset=")))
+        return put_integer(table, &header);
+    if (!text_skip(&header.value, STR("timestamp=")))
+        table_put_longstr(table, header.name, header.value);
+    else if (text_to_number(header.value, INT64_MAX / 1000, &seconds))
+        table_put_timestamp(table, header.name, seconds);
+    else
+        return false;
+    return true;
+}
+
+static void put_list(struct writer *table, struct stomp_header header)
+{
+    size_t mark = table_begin_nested(table, header.name, 'A');
+
+    while (header.value.len > 0)
+        array_put_longstr(table, text_cut(&header.value, ','));
+    table_end(table, mark);
+}
+
 const struct stomp_header *stomp_read_consumer_arguments(const struct stomp_frame *frame,
                                                          struct writer *table)
 {
@@ -112,8 +137,14 @@ const struct stomp_header *stomp_read_consumer_arguments(const struct stomp_fram
         const struct stomp_header *header = &frame->headers[i];
         if (str_equals(header->name, STR("x-priority")) && !put_integer(table, header))
             return header;
-        if (str_equals(header->name, STR("x-stream-offset")))
-            table_put_longstr(table, header->name, header->value);
+        if (str_equals(header->name, STR("x-stream-offset")) && !put_stream_offset(table, *header))
+            return header;
+        if (str_equals(header->name, STR("x-stream-filter")))
+            put_list(table, *header);
+        if (str_equals(header->name, STR("x-stream-match-unfiltered")))
+            table_put_bool(table, header->name, stomp_flag(frame, header->name, false));
+        if (table->failed)
+            return header;
     }
     return NULL;
 }
