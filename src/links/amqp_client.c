@@ -5,17 +5,11 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/content.h"
-#include "io/dial.h"
-#include "io/transport.h"
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 #define CLOSE_OK_MS 3000U
-#define PEM_FILE_MAX (4L * 1024 * 1024)
 /* Above any frame_max that we agree on: RabbitMQ sends a content header whole, however large it is. */
 #define PAYLOAD_MAX (512U * 1024U)
 /* Room for a method without a table. */
@@ -27,9 +21,8 @@ static void finish(struct deferred *work, struct shard *shard)
 {
     struct amqp_client *client = CONTAINER_OF(work, struct amqp_client, finish);
 
-    stream_close(&client->stream);
+    client_socket_close(&client->socket);
     input_fini(&client->input, shard);
-    tls_context_free(client->tls);
     mem_free((void *)(uintptr_t)client->title.data);
     explicit_bzero(&client->address, sizeof client->address);
     client->events->closed(client);
@@ -41,8 +34,7 @@ static void drop(struct amqp_client *client)
     if (client->state == CLIENT_DONE)
         return;
     client->state = CLIENT_DONE;
-    if (client->dial)
-        dial_give_up(client->dial);
+    client_socket_stop_dialling(&client->socket);
     timer_stop(&client->shard->timers, &client->timer);
     shard_defer(client->shard, &client->finish, finish);
 }
@@ -73,7 +65,7 @@ void amqp_client_close(struct amqp_client *client)
     }
     amqp_client_send(client, 0, AMQP_CONNECTION_CLOSE, &close);
     client->state = CLIENT_CLOSING;
-    stream_resume(&client->stream);
+    stream_resume(&client->socket.stream);
     timer_start(&client->shard->timers, &client->timer, client->shard->now_ms + CLOSE_OK_MS);
 }
 
@@ -86,7 +78,7 @@ static COLD void send_long_method(struct amqp_client *client, uint16_t channel, 
 
     amqp_frame_method(&w, channel, method, args);
     BUG_ON(w.failed, "method %08x does not fit", method);
-    stream_write(&client->stream, w.start, writer_len(&w));
+    stream_write(&client->socket.stream, w.start, writer_len(&w));
     mem_free(w.start);
 }
 
@@ -94,13 +86,13 @@ void amqp_client_send(struct amqp_client *client, uint16_t channel, uint32_t met
                       const void *args)
 {
     struct writer w =
-        writer_of(stream_reserve(&client->stream, SHORT_METHOD_BYTES), SHORT_METHOD_BYTES);
+        writer_of(stream_reserve(&client->socket.stream, SHORT_METHOD_BYTES), SHORT_METHOD_BYTES);
 
     amqp_frame_method(&w, channel, method, args);
     if (w.failed)
         send_long_method(client, channel, method, args);
     else
-        stream_commit(&client->stream, writer_len(&w));
+        stream_commit(&client->socket.stream, writer_len(&w));
 }
 
 /* Its payload is `head`, which is short, and `rest`. */
@@ -131,10 +123,10 @@ void amqp_client_send_content(struct amqp_client *client, uint16_t channel, stru
     writer_u16(&w, 0); /* weight */
     writer_u64(&w, body.len);
     writer_u16(&w, cursor_u16(&values) & CONTENT_HAS_ALL);
-    send_frame(&client->stream, AMQP_FRAME_HEADER, channel, writer_text(&w),
+    send_frame(&client->socket.stream, AMQP_FRAME_HEADER, channel, writer_text(&w),
                cursor_str(&values, cursor_left(&values)));
     for (size_t at = 0; at < body.len; at += most)
-        send_frame(&client->stream, AMQP_FRAME_BODY, channel, STR(""),
+        send_frame(&client->socket.stream, AMQP_FRAME_BODY, channel, STR(""),
                    str_of(body.data + at, MIN(most, body.len - at)));
 }
 
@@ -154,7 +146,7 @@ static void plan_heartbeat(struct amqp_client *client)
 
 static void check_heartbeat(struct amqp_client *client)
 {
-    struct stream *stream = &client->stream;
+    struct stream *stream = &client->socket.stream;
     uint64_t now_ms = client->shard->now_ms;
 
     if (stream->is_paused) /* silence says nothing while we do not read */
@@ -248,19 +240,23 @@ static void parse(struct amqp_client *client)
 
 static void on_failed(struct stream *stream, int error)
 {
-    struct amqp_client *client = CONTAINER_OF(stream, struct amqp_client, stream);
-    const char *why = stream->transport ? stream->transport->ops->why(stream->transport) : NULL;
+    struct amqp_client *client = CONTAINER_OF(stream, struct amqp_client, socket.stream);
+    char why[TLS_ERROR_MAX];
 
-    if (!why)
-        why = error == ERR_EOF ? "the server closed the socket" : err_text(error);
-    amqp_client_fail(client, "connection lost: %s", why);
+    amqp_client_fail(client, "%s", client_socket_explain(&client->socket, error, why));
 }
 
 static void on_readable(struct stream *stream)
 {
-    struct amqp_client *client = CONTAINER_OF(stream, struct amqp_client, stream);
+    struct amqp_client *client = CONTAINER_OF(stream, struct amqp_client, socket.stream);
     long n = input_fill(&client->input, stream, INPUT_READ_MAX);
 
+    if (client->state == CLIENT_DIALLING) {
+        client->state = CLIENT_SECURING;
+        if (client->address.timeout_ms != 0)
+            timer_start(&client->shard->timers, &client->timer,
+                        client->shard->now_ms + client->address.timeout_ms);
+    }
     if (client->state == CLIENT_SECURING && tls_is_ready(stream)) {
         client->state = CLIENT_GREETING;
         client->awaited = AMQP_CONNECTION_START;
@@ -275,99 +271,24 @@ static void on_readable(struct stream *stream)
 
 static void on_sent(struct stream *stream)
 {
-    struct amqp_client *client = CONTAINER_OF(stream, struct amqp_client, stream);
+    struct amqp_client *client = CONTAINER_OF(stream, struct amqp_client, socket.stream);
 
     if (client->state == CLIENT_OPEN)
         client->events->sent(client);
-}
-
-/* ---- connecting ---- */
-
-/* What the server's certificate must name; NULL: anything. */
-static const char *server_name(const struct address *address)
-{
-    if (address->server_name[0] == '\0')
-        return address->uri.host;
-    return strcmp(address->server_name, "disable") == 0 ? NULL : address->server_name;
-}
-
-static void on_dialled(void *context, int fd)
-{
-    static const struct stream_events events = {on_readable, on_sent, on_failed};
-    struct amqp_client *client = context;
-    int rc = fd < 0 ? fd : stream_open(&client->stream, client->shard, fd, &events);
-
-    client->dial = NULL;
-    if (rc != 0) {
-        amqp_client_fail(client, "cannot connect: %s", err_text(rc));
-        return;
-    }
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    if (client->tls)
-        stream_set_transport(&client->stream,
-                             tls_transport_to_server(client->tls, server_name(&client->address)));
-    client->state = CLIENT_SECURING;
-    if (client->address.timeout_ms != 0)
-        timer_start(&client->shard->timers, &client->timer,
-                    client->shard->now_ms + client->address.timeout_ms);
-    on_readable(&client->stream); /* the client speaks first */
-}
-
-static const char *text_or_null(const char *text)
-{
-    return text[0] ? text : NULL;
-}
-
-/* The shard reads these files itself, so a pipe, a device or a huge file would stop all its clients. */
-static bool may_block(const char *path)
-{
-    struct stat file;
-
-    return stat(path, &file) == 0 &&
-           (!S_ISREG(file.st_mode) || file.st_size == 0 || file.st_size > PEM_FILE_MAX);
-}
-
-/* For each connection anew, so renewed certificates need no restart. */
-static int load_tls(struct amqp_client *client, char why[TLS_ERROR_MAX])
-{
-    const struct address *address = &client->address;
-    const struct tls_settings settings = {
-        .is_client = true,
-        .checks_server = !address->trusts_anyone,
-        .authorities_file = text_or_null(address->ca_file),
-        .certificate_file = text_or_null(address->certificate_file),
-        .key_file = text_or_null(address->key_file),
-        .password = text_or_null(address->key_password),
-        .depth = address->depth,
-    };
-
-    if (may_block(address->ca_file) || may_block(address->certificate_file) ||
-        may_block(address->key_file)) {
-        snprintf(why, TLS_ERROR_MAX,
-                 "cacertfile, certfile and keyfile must be regular files of 1 byte to 4 MiB");
-        return ERR_USAGE;
-    }
-    return tls_context_new(&settings, &client->tls, why);
 }
 
 int amqp_client_start(struct amqp_client *client, struct shard *shard,
                       const struct address *address, struct str title,
                       const struct amqp_client_events *events, char why[TLS_ERROR_MAX])
 {
+    static const struct stream_events socket_events = {on_readable, on_sent, on_failed};
+
     client->events = events;
     client->shard = shard;
     client->address = *address;
-    client->stream.fd = -1;
     timer_init(&client->timer, on_timer);
-    if (address->uri.is_tls && load_tls(client, why) != 0)
+    if (client_socket_open(&client->socket, shard, &client->address, &socket_events, why) != 0)
         return ERR_USAGE;
-    client->dial = dial_start(shard, str_from_c(address->uri.host), address->uri.port,
-                              address->timeout_ms, on_dialled, client);
-    if (!client->dial) {
-        tls_context_free(client->tls);
-        snprintf(why, TLS_ERROR_MAX, "cannot start a thread to connect");
-        return ERR_USAGE;
-    }
     client->title = str_dup(title);
     return 0;
 }

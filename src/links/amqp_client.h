@@ -4,9 +4,7 @@
 #define TOKKI_LINKS_AMQP_CLIENT_H
 
 #include "io/input.h"
-#include "io/shard.h"
-#include "io/tls.h"
-#include "links/address.h"
+#include "links/client_socket.h"
 #include "proto/amqp091/codec.h"
 
 struct amqp_client;
@@ -48,10 +46,8 @@ struct amqp_client {
     enum amqp_client_state state;
     uint32_t awaited; /* the next method of the handshake */
     struct address address;
-    struct str title;        /* heap */
-    struct dial *dial;       /* while CLIENT_DIALLING */
-    struct tls_context *tls; /* NULL: plain */
-    struct stream stream;
+    struct str title; /* heap */
+    struct client_socket socket;
     struct input input;
     struct timer timer; /* login, then heartbeats, then the wait for close-ok */
     struct deferred finish;

@@ -140,7 +140,7 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
         return;
     if (self->arrival.expects != AMQP_FRAME_METHOD || !self->end.owner.events->delivered)
         amqp_client_fail(&self->client, "unexpected basic.deliver");
-    else if (self->client.stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
+    else if (self->client.socket.stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
         amqp_client_fail(&self->client, "the server delivers messages, but does not read the acks");
     else
         begin_arrival(&self->arrival, deliver);
@@ -185,7 +185,7 @@ static void update_flow(struct amqp_client *client)
 {
     struct end *end = &remote_of(client)->end;
 
-    end_set_full(end, end->is_blocked || client->stream.out_bytes > END_BUFFER_BYTES);
+    end_set_full(end, end->is_blocked || client->socket.stream.out_bytes > END_BUFFER_BYTES);
 }
 
 static void on_method(struct amqp_client *client, uint16_t channel, uint32_t method,
@@ -304,9 +304,9 @@ static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum que
 static void remote_pause(struct end *end)
 {
     if (end->is_paused)
-        stream_pause(&client_of(end)->stream);
+        stream_pause(&client_of(end)->socket.stream);
     else
-        stream_resume(&client_of(end)->stream);
+        stream_resume(&client_of(end)->socket.stream);
 }
 
 static void remote_close(struct end *end)

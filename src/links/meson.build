@@ -8,6 +8,7 @@ sources += files(
   'binding_mirror.c',
   'bridge.c',
   'bridges.c',
+  'client_socket.c',
   'component.c',
   'definition.c',
   'end.c',
