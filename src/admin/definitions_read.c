@@ -268,10 +268,7 @@ static void put_component_parameter(struct reader *reader, const struct componen
 
     if (reader_take_text(reader, "name", 1, &name) && reader_take_vhost(reader, &vhost) &&
         reader_write_table(reader, whole, &setting)) {
-        int rc = component_check(component, name, setting, &refusal);
-        if (refusal.code == REFUSAL_NOT_IMPLEMENTED)
-            reader_note(reader, refusal.text);
-        if (rc == 0 || refusal.code == REFUSAL_NOT_IMPLEMENTED)
+        if (component_check(component, name, setting, &refusal) == 0)
             reader_put(reader, vhost, SETTING_PARAMETER, str_from_c(component->name), name,
                        setting);
         else

@@ -3,6 +3,7 @@
 #include "links/address.h"
 
 #include "base/err.h"
+#include "core/table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,6 +33,9 @@ static const struct parameter {
     TEXT("keyfile", key_file),
     TEXT("password", key_password),
     TEXT("server_name_indication", server_name),
+    TEXT("hostname", hostname),
+    NUMBER("idle_time_out", idle_timeout_ms, INT32_MAX),
+    NUMBER("max_frame_size", frame_max, INT32_MAX),
 };
 
 const char *address_mechanism_name(enum address_mechanism mechanism)
@@ -39,6 +43,24 @@ const char *address_mechanism_name(enum address_mechanism mechanism)
     static const char *const names[] = {"PLAIN", "AMQPLAIN", "EXTERNAL", "ANONYMOUS"};
 
     return names[__builtin_ctz(mechanism)];
+}
+
+struct str address_response(const struct address *address, enum address_mechanism mechanism,
+                            char out[ADDRESS_RESPONSE_MAX])
+{
+    struct writer w = writer_of(out, ADDRESS_RESPONSE_MAX);
+    const struct uri *uri = &address->uri;
+
+    if (mechanism == MECHANISM_PLAIN) {
+        writer_u8(&w, 0);
+        writer_str(&w, str_from_c(uri->user));
+        writer_u8(&w, 0);
+        writer_str(&w, str_from_c(uri->password));
+    } else if (mechanism == MECHANISM_AMQPLAIN) {
+        table_put_longstr(&w, STR("LOGIN"), str_from_c(uri->user));
+        table_put_longstr(&w, STR("PASSWORD"), str_from_c(uri->password));
+    }
+    return writer_text(&w);
 }
 
 static bool take_mechanism(struct address *address, const char *value)
@@ -71,6 +93,11 @@ static bool take_parameter(struct address *address, struct str name, const char 
 {
     if (str_equals(name, STR("auth_mechanism")))
         return take_mechanism(address, value);
+    if (str_equals(name, STR("sasl"))) {
+        address->skips_sasl = strcmp(value, "none") == 0;
+        return address->skips_sasl ||
+               take_mechanism(address, strcmp(value, "anon") == 0 ? "anonymous" : value);
+    }
     if (str_equals(name, STR("verify"))) {
         address->has_verify = true;
         address->trusts_anyone = strcmp(value, "verify_none") == 0;

@@ -33,6 +33,10 @@ struct address {
     char key_file[URI_PART_MAX + 1];
     char key_password[URI_PART_MAX + 1];
     char server_name[URI_PART_MAX + 1];
+    /* AMQP 1.0 only. */
+    char hostname[URI_PART_MAX + 1]; /* in the open frame */
+    uint32_t idle_timeout_ms;        /* 0: as `heartbeat_s` says */
+    bool skips_sasl;
 };
 
 /* ERR_USAGE fills `why`, without any part of `text`. */
@@ -48,6 +52,10 @@ static inline bool address_is_local(const struct address *address)
 
 /* "PLAIN" */
 const char *address_mechanism_name(enum address_mechanism mechanism);
+/* The credentials for SASL. */
+#define ADDRESS_RESPONSE_MAX (2U * URI_PART_MAX + 64U)
+struct str address_response(const struct address *address, enum address_mechanism mechanism,
+                            char out[ADDRESS_RESPONSE_MAX]);
 
 bool address_is_http(struct str text);
 

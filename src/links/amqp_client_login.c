@@ -20,21 +20,6 @@ static enum address_mechanism choose_mechanism(const struct address *address, st
     return 0;
 }
 
-static struct str write_response(struct writer w, enum address_mechanism mechanism,
-                                 const struct uri *uri)
-{
-    if (mechanism == MECHANISM_PLAIN) {
-        writer_u8(&w, 0);
-        writer_str(&w, str_from_c(uri->user));
-        writer_u8(&w, 0);
-        writer_str(&w, str_from_c(uri->password));
-    } else if (mechanism == MECHANISM_AMQPLAIN) {
-        table_put_longstr(&w, STR("LOGIN"), str_from_c(uri->user));
-        table_put_longstr(&w, STR("PASSWORD"), str_from_c(uri->password));
-    }
-    return writer_text(&w);
-}
-
 static struct str write_properties(struct writer w, struct str title)
 {
     static const char *const capabilities[] = {
@@ -55,7 +40,7 @@ void amqp_client_log_in(struct amqp_client *client, const struct amqp_connection
     enum address_mechanism mechanism = choose_mechanism(&client->address, start->mechanisms);
     struct amqp_connection_start_ok reply = {.locale = STR("en_US")};
     char properties[2048];
-    char response[2 * URI_PART_MAX + 64];
+    char response[ADDRESS_RESPONSE_MAX];
 
     if (mechanism == 0) {
         amqp_client_fail(client, "the server offers only these auth mechanisms: %.*s",
@@ -65,8 +50,7 @@ void amqp_client_log_in(struct amqp_client *client, const struct amqp_connection
     reply.mechanism = str_from_c(address_mechanism_name(mechanism));
     reply.client_properties =
         write_properties(writer_of(properties, sizeof properties), client->title);
-    reply.response =
-        write_response(writer_of(response, sizeof response), mechanism, &client->address.uri);
+    reply.response = address_response(&client->address, mechanism, response);
     amqp_client_send(client, 0, AMQP_CONNECTION_START_OK, &reply);
     client->events->greeted(client, start->server_properties);
 }

@@ -258,6 +258,27 @@ static struct str uri_of(const struct bridge *bridge, bool is_source)
     return key ? definition_uri(plan->definition, key, bridge->turns[is_source]) : STR("amqp://");
 }
 
+static struct end *open_address(const struct bridge *bridge, const struct end_owner *owner,
+                                struct address *address, bool is_source, char why[END_ERROR_MAX])
+{
+    const struct bridge_plan *plan = &bridge->plan;
+    char text[BRIDGE_TITLE_MAX];
+    struct str title = title_of(bridge, text);
+
+    if (definition_says(plan->definition, is_source ? "src-protocol" : "dest-protocol", "amqp10")) {
+        address_add_defaults(address, &owner->site->settings->amqp10_tls);
+        return end_open_amqp10(owner, address, title, plan->definition, why);
+    }
+    if (!is_source && !plan->kind->destination_key)
+        snprintf(address->uri.vhost, sizeof address->uri.vhost, "%.*s", STR_ARG(plan->vhost->name));
+    if (address_is_local(address))
+        return end_open_local(owner, address, title, why);
+    address_add_defaults(address, &owner->site->settings->amqp091_tls);
+    address->has_command_channel = plan->kind == &exchange_link_kind &&
+                                   !definition_says(plan->definition, "channel-use-mode", "single");
+    return end_open_remote(owner, address, title, why);
+}
+
 static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_ERROR_MAX])
 {
     static const struct end_events of_source = {
@@ -268,7 +289,6 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
     const struct end_owner owner = {&bridge->host->site, is_source ? &of_source : &of_destination,
                                     bridge};
     struct str uri = uri_of(bridge, is_source);
-    char title[BRIDGE_TITLE_MAX];
     struct address address;
 
     if (address_is_http(uri))
@@ -279,14 +299,7 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
     bridge->patience_ms = SETUP_TIMEOUTS * address.timeout_ms;
     if (bridge->patience_ms > 0)
         start_timer(bridge, bridge->patience_ms);
-    if (!is_source && !plan->kind->destination_key)
-        snprintf(address.uri.vhost, sizeof address.uri.vhost, "%.*s", STR_ARG(plan->vhost->name));
-    if (address_is_local(&address))
-        return end_open_local(&owner, &address, title_of(bridge, title), why);
-    address_add_defaults(&address, &owner.site->settings->amqp091_tls);
-    address.has_command_channel = plan->kind == &exchange_link_kind &&
-                                  !definition_says(plan->definition, "channel-use-mode", "single");
-    return end_open_remote(&owner, &address, title_of(bridge, title), why);
+    return open_address(bridge, &owner, &address, is_source, why);
 }
 
 /* An import or an older version may have stored a definition that this one cannot run. */

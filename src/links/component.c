@@ -3,6 +3,8 @@
 #include "links/component.h"
 
 #include "base/err.h"
+#include "base/text.h"
+#include "links/amqp10_additions.h"
 #include "links/rewrite.h"
 
 #define KEY(key, of_type)                                                                          \
@@ -26,7 +28,8 @@ static const struct definition_key shovel_keys[] = {
     NUMBER("reconnect-delay", 0, INT32_MAX),
     KEY("internal", FLAG),
     KEY("internal_owner", ANY),
-    WORD("src-protocol", "amqp091 local"),
+    WORD("src-protocol", "amqp091 amqp10 local"),
+    KEY("src-address", NAME),
     KEY("src-queue", NAME),
     KEY("src-queue-args", TABLE),
     KEY("src-exchange", NAME),
@@ -41,7 +44,11 @@ static const struct definition_key shovel_keys[] = {
      .most = INT64_MAX},
     NUMBER("src-delete-after-duration", 1, INT32_MAX),
     KEY("src-watch-length", FLAG),
-    WORD("dest-protocol", "amqp091 local http"),
+    WORD("dest-protocol", "amqp091 amqp10 local http"),
+    KEY("dest-address", NAME),
+    KEY("dest-properties", TABLE),
+    KEY("dest-application-properties", TABLE),
+    KEY("dest-message-annotations", TABLE),
     KEY("dest-queue", NAME),
     KEY("dest-queue-args", TABLE),
     KEY("dest-exchange", NAME),
@@ -102,9 +109,50 @@ static void check_properties(struct str properties, struct mistakes *mistakes)
                 STR_ARG(name));
 }
 
+/* `keys` have a space between them. */
+static void forbid(struct str definition, struct str keys, const char *why,
+                   struct mistakes *mistakes)
+{
+    while (keys.len > 0) {
+        struct str key = text_cut(&keys, ' ');
+        if (table_find(definition, key, &(struct table_value){0}))
+            definition_complain(mistakes, "'%.*s' %s", STR_ARG(key), why);
+    }
+}
+
+static void check_amqp10_source(struct str definition, struct mistakes *mistakes)
+{
+    forbid(definition,
+           STR("src-queue src-queue-args src-exchange src-exchange-key src-consumer-args "
+               "src-watch-length"),
+           "is not for the protocol amqp10", mistakes);
+    if (!has(definition, "src-address"))
+        definition_complain(mistakes, "Must specify 'src-address'");
+    if (definition_says(definition, "src-delete-after", "queue-length"))
+        definition_complain(mistakes, "The protocol amqp10 has no 'queue-length'");
+    if (!has(definition, "dest-queue") && !has(definition, "dest-exchange") &&
+        !has(definition, "dest-exchange-key") && !has(definition, "dest-address") &&
+        !definition_says(definition, "dest-protocol", "http"))
+        definition_complain(mistakes, "Must specify 'dest-queue' or 'dest-exchange': a message of "
+                                      "AMQP 1.0 may have no routing key");
+}
+
+static void check_amqp10_destination(struct str definition, struct mistakes *mistakes)
+{
+    forbid(definition, STR("dest-queue dest-queue-args dest-exchange dest-exchange-key"),
+           "is not for the protocol amqp10", mistakes);
+    if (!has(definition, "dest-address"))
+        definition_complain(mistakes, "Must specify 'dest-address'");
+    amqp10_additions_check(definition, mistakes);
+}
+
 static void check_source(struct str definition, struct mistakes *mistakes)
 {
-    if (!has(definition, "src-exchange") && !has(definition, "src-queue"))
+    if (definition_says(definition, "src-protocol", "amqp10"))
+        check_amqp10_source(definition, mistakes);
+    else if (has(definition, "src-address"))
+        definition_complain(mistakes, "'src-address' needs the 'src-protocol' amqp10");
+    else if (!has(definition, "src-exchange") && !has(definition, "src-queue"))
         definition_complain(mistakes, "Must specify 'src-exchange' or 'src-queue'");
     if (has(definition, "src-exchange") && has(definition, "src-queue"))
         definition_complain(mistakes, "Cannot specify 'src-exchange' and 'src-queue'");
@@ -115,8 +163,6 @@ static void check_source(struct str definition, struct mistakes *mistakes)
 
 static void check_destination(struct str definition, struct mistakes *mistakes)
 {
-    static const char *const of_http[] = {"dest-secret", "dest-cacertfile", "dest-timeout",
-                                          "dest-max-attempts"};
     bool is_http = definition_says(definition, "dest-protocol", "http");
 
     if (has(definition, "dest-exchange") && has(definition, "dest-queue"))
@@ -127,20 +173,21 @@ static void check_destination(struct str definition, struct mistakes *mistakes)
         !(has(definition, "dest-queue") && definition_says(definition, "dest-protocol", "local")))
         definition_complain(mistakes,
                             "'dest-keep-address' needs 'dest-queue' and the 'dest-protocol' local");
-    for (size_t i = 0; i < ARRAY_LEN(of_http); i++)
-        if (!is_http && has(definition, of_http[i]))
-            definition_complain(mistakes, "'%s' needs the 'dest-protocol' http", of_http[i]);
+    if (!is_http)
+        forbid(definition, STR("dest-secret dest-cacertfile dest-timeout dest-max-attempts"),
+               "needs the 'dest-protocol' http", mistakes);
+    if (definition_says(definition, "dest-protocol", "amqp10"))
+        check_amqp10_destination(definition, mistakes);
+    else
+        forbid(definition,
+               STR("dest-address dest-properties dest-application-properties "
+                   "dest-message-annotations"),
+               "needs the 'dest-protocol' amqp10", mistakes);
     check_properties(definition_bytes(definition, "dest-publish-properties"), mistakes);
 }
 
 void shovel_check(struct str definition, struct mistakes *mistakes)
 {
-    if (definition_says(definition, "src-protocol", "amqp10") ||
-        definition_says(definition, "dest-protocol", "amqp10")) {
-        refuse(&mistakes->refusal, REFUSAL_NOT_IMPLEMENTED,
-               "this version has no shovels with the protocol amqp10");
-        return;
-    }
     definition_check(definition, shovel_keys, mistakes);
     check_source(definition, mistakes);
     check_destination(definition, mistakes);

@@ -20,7 +20,7 @@ struct component {
 const struct component *component_find(struct str name);
 
 /* May a parameter of this name have the value? The value stands in a table with one entry, "value", as in the catalog
- * (SETTING_PARAMETER). ERR_REFUSED: `refusal` says why not; with REFUSAL_NOT_IMPLEMENTED a later version may run it. */
+ * (SETTING_PARAMETER). ERR_REFUSED: `refusal` says why not. */
 MUST_CHECK int component_check(const struct component *component, struct str name,
                                struct str setting, struct refusal *refusal);
 

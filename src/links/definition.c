@@ -138,6 +138,8 @@ static void check_uris(struct str definition, const char *key, struct mistakes *
             definition_complain(mistakes, "%s: %s", key, why);
         else if (definition_says(definition, protocol, "local") && !address_is_local(&address))
             definition_complain(mistakes, "%s: with the protocol local a URI has no host", key);
+        else if (definition_says(definition, protocol, "amqp10") && address_is_local(&address))
+            definition_complain(mistakes, "%s: with the protocol amqp10 a URI needs a host", key);
     }
 }
 

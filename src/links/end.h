@@ -103,7 +103,10 @@ MUST_CHECK struct end *end_open_local(const struct end_owner *owner, const struc
                                       struct str title, char why[END_ERROR_MAX]);
 MUST_CHECK struct end *end_open_remote(const struct end_owner *owner, const struct address *address,
                                        struct str title, char why[END_ERROR_MAX]);
-/* `definition` is a shovel's. */
+/* `definition` is a shovel's, and stays until end_close. */
+MUST_CHECK struct end *end_open_amqp10(const struct end_owner *owner, const struct address *address,
+                                       struct str title, struct str definition,
+                                       char why[END_ERROR_MAX]);
 MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str url,
                                      struct str definition, char why[END_ERROR_MAX]);
 

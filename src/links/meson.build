@@ -3,6 +3,9 @@
 
 sources += files(
   'address.c',
+  'amqp10_additions.c',
+  'amqp10_client.c',
+  'amqp10_client_login.c',
   'amqp_client.c',
   'amqp_client_login.c',
   'binding_mirror.c',
@@ -12,6 +15,9 @@ sources += files(
   'component.c',
   'definition.c',
   'end.c',
+  'end_amqp10.c',
+  'end_amqp10_destination.c',
+  'end_amqp10_source.c',
   'end_http.c',
   'end_local.c',
   'end_local_requests.c',

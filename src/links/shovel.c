@@ -37,6 +37,8 @@ static const char *const places[][2] = {
     {"dest-queue", "dest_queue"},
     {"dest-exchange", "dest_exchange"},
     {"dest-exchange-key", "dest_exchange_key"},
+    {"src-address", "src_address"},
+    {"dest-address", "dest_address"},
 };
 
 static struct shovel *shovel_of(struct bridge *bridge)
@@ -254,7 +256,8 @@ static void prepare_source(struct bridge *bridge)
                                          .routing_key =
                                              definition_bytes(definition, "src-exchange-key")};
 
-    bridge->owns_source_queue = definition_bytes(definition, "src-queue").len == 0;
+    bridge->owns_source_queue = definition_bytes(definition, "src-queue").len == 0 &&
+                                !definition_bytes(definition, "src-address").data;
     declare_all(source, definition_bytes(definition, "src-declarations"), on_source_declared);
     declare_queue(source, definition_bytes(definition, "src-queue"),
                   definition_bytes(definition, "src-queue-args"),

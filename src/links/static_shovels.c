@@ -156,6 +156,8 @@ static struct str key_for(struct arena *arena, const char *prefix, struct str na
 {
     if (str_has_word(STR("uris broker brokers"), name))
         name = STR("uri");
+    else if (str_has_word(STR("source_address target_address"), name))
+        name = STR("address");
     else if (str_equals(name, STR("routing_key")))
         name = STR("exchange_key");
     else if (!prefix[0] && str_equals(name, STR("queue"))) /* before RabbitMQ 3.7 */

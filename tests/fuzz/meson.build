@@ -23,6 +23,7 @@ fuzzers += {
   'definitions': files('definitions/fuzz_definitions.c'),
   'epmd': files('epmd/fuzz_epmd.c'),
   'frames': files('frames/fuzz_frames.c'),
+  'link_clients': files('link_clients/fuzz_link_clients.c'),
   'links': files('links/fuzz_links.c'),
   'methods': files('methods/fuzz_methods.c'),
   'mqtt': files('mqtt/fuzz_mqtt.c'),

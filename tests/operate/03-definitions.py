@@ -123,9 +123,9 @@ def a_mistake_stops_all():
 
 
 @check
-def parameters_of_later_features_are_kept():
-    """An estate with shovels and federation moves over whole; what has no effect yet is told."""
-    shovel = {"src-uri": "amqp://", "src-queue": "a", "dest-uri": ["amqp://one", "amqp://two"], "dest-protocol": "amqp10"}
+def parameters_of_links_are_kept():
+    """An estate with shovels and federation moves over whole."""
+    shovel = {"src-uri": "amqp://", "src-queue": "a", "dest-uri": ["amqp://u:p@127.0.0.1:1", "amqp://127.0.0.1:2"]}
     values = {
         "shovel": ("move", shovel),
         "federation-upstream": ("up", {"uri": "amqp://elsewhere", "expires": 3600000}),
@@ -135,8 +135,7 @@ def parameters_of_later_features_are_kept():
     definition = {"federation-upstream-set": "all", "shards-per-node": 2, "routing-key": "1"}
     policy = {"name": "fed", "vhost": "/", "pattern": "^fed", "definition": definition}
     with TokkiMQ() as broker:
-        _, notes = ctl(broker, "import_definitions", file_of({"parameters": parameters, "policies": [policy]}))
-        assert "parameter 'move' in vhost '/': this version has no shovels with the protocol amqp10" in notes, notes
+        ctl(broker, "import_definitions", file_of({"parameters": parameters, "policies": [policy]}))
         exported = export(broker)
         eq(sorted(exported["parameters"], key=str), sorted(parameters, key=str))
         eq(exported["policies"][0]["definition"], policy["definition"])

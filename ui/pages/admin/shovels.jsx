@@ -16,7 +16,7 @@ const KEYS = [
 ];
 
 const ends = (read) => [{ title: "Source", end: "src" }, { title: "Destination", end: "dest" }].map(({ title, end }) => (
-  { title, draw: (row) => <Place uri={read(row, end, "uri")} name={read(row, end, "queue") || read(row, end, "exchange")} /> }
+  { title, draw: (row) => <Place uri={read(row, end, "uri")} name={read(row, end, "queue") || read(row, end, "exchange") || read(row, end, "address")} /> }
 ));
 
 export const Shovels = live(sourcesOf("shovels", "shovel"), ({ bridges, parameters, vhosts, refresh }) => (
