@@ -170,23 +170,30 @@ def an_alarm_blocks_it():
         eq(target.bodies("out", 100), numbers(100))
 
 
-@only("rabbitmq3", "rabbitmq4")
+@check
 def a_stream_is_read_from_an_offset_and_only_once():
-    for here, source, uri in ends()[1:]:
+    stored = lambda site: [row["value"]["offset"] for row in site.api.get(f"/parameters/shovel-offset/{site.vhost}")]
+    for here, source, uri in ends():
         shovel = {"src_uri": uri, "src_queue": "in", "dest_uri": here.local, "dest_queue": "out"}
-        source.fill(source.queue("in", x_queue_type="stream"), numbers(10))
+        Site(source.broker, source.vhost).queue("in", x_queue_type="stream")  # a restart has closed source.ch
+        source.fill("in", numbers(10))
         here.shovel(src_consumer_args={"x-stream-offset": 6}, **shovel)
-        eq(here.bodies("out", 4), numbers(4, 6))
-        for interrupt in (
+        here.status(forwarded=4)
+        interrupts = (
             lambda: ctl(ours, "restart_shovel", "-p", here.vhost, "s"),
             lambda: here.shovel(src_consumer_args={"x-stream-offset": 6}, src_prefetch_count=5, **shovel),
             lambda: (eq(ours.halt(), []), ours.start()),
-        ):
+            lambda: (until(lambda: stored(here) == [13]), ours.kill(), ours.start()),
+        )
+        for i, interrupt in enumerate(interrupts):
             interrupt()
-            source.fill("in", ["next"])
-            eq(here.bodies("out", 1), ["next"])
+            source.fill("in", numbers(1, 10 + i))
+            channel = here.channel()
+            until(lambda: channel.count("out") >= 5 + i)
+            channel.c.end()
+        eq(here.bodies("out", 8), numbers(8, 6))
         here.shovel(src_consumer_args={"x-stream-offset": "first"}, **shovel)
-        eq(here.bodies("out", 13)[0], "0")
+        eq(here.bodies("out", 14)[0], "0")
         here.delete_shovel()
         until(lambda: not here.names("parameters/shovel-offset"))
 

@@ -144,5 +144,24 @@ def the_consumer_with_the_higher_priority_is_served():
     eq([client.message()["subscription"] for _ in range(2)], ["high", "high"])
 
 
+@only("tokkimq", "rabbitmq4")
+def a_stream_is_read_from_an_offset_and_with_a_filter():
+    stream, writer = f"/queue/{unique()}", server.client()
+    for colour in "red", "green", "blue", None:
+        writer.publish(stream, b"x", persistent="true", x_queue_type="stream", x_stream_filter_value=colour)
+    for offset, more, wanted in (
+        ("first", {}, "0123"),
+        ("offset=2", {}, "23"),
+        ("timestamp=1000000000", {}, "0123"),
+        ("first", {"x_stream_filter": "red,blue"}, "02"),
+        ("first", {"x_stream_filter": "green", "x_stream_match_unfiltered": "true"}, "13"),
+    ):
+        reader = server.client().subscribe("/amq" + stream, ack="client", prefetch_count=9, x_stream_offset=offset, **more)
+        eq("".join(reader.message()["x-stream-offset"] for _ in wanted), wanted)
+    if TOKKI:
+        writer.send("SUBSCRIBE", destination=stream, id=1, x_stream_offset="offset=x")
+        writer.error("Invalid header", "x-stream-offset")
+
+
 with Server() as server:
     main()
