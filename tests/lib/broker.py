@@ -247,7 +247,8 @@ class Oracle:
 
     def kill(self):
         """kill -9 of the node that our directory's pid file names."""
-        with open(os.path.join(os.environ["ORACLE_DIR"], "node.pid")) as file:
+        name = "node.pid" if "rabbitmq3" in self.script else "root/var/lib/rabbitmq/oracle.pid"
+        with open(os.path.join(os.environ["ORACLE_DIR"], name)) as file:
             pid = int(file.read())
         os.kill(pid, signal.SIGKILL)
         while answers(self.port):
