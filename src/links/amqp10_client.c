@@ -8,9 +8,6 @@
 #include <stdio.h>
 
 #define CLOSE_MS 3000U
-/* The engine keeps the messages that come behind our close. More input than this is dropped. */
-#define LATE_MAX_BYTES (4U * 1024U * 1024U)
-#define FRAME_MAX_BYTES 131072U
 /* Whatever heartbeats the server asks for. */
 #define TICK_MIN_MS 50U
 
@@ -69,29 +66,10 @@ void amqp10_client_close(struct amqp10_client *client)
 
 /* ---- the engine ---- */
 
-/* NULL: the event ends nothing. */
-static pn_condition_t *ending_of(pn_event_t *event)
-{
-    switch (pn_event_type(event)) {
-    case PN_TRANSPORT_ERROR:
-    case PN_TRANSPORT_CLOSED:
-        return pn_transport_condition(pn_event_transport(event));
-    case PN_CONNECTION_REMOTE_CLOSE:
-        return pn_connection_remote_condition(pn_event_connection(event));
-    case PN_SESSION_REMOTE_CLOSE:
-        return pn_session_remote_condition(pn_event_session(event));
-    case PN_LINK_REMOTE_CLOSE:
-    case PN_LINK_REMOTE_DETACH:
-        return pn_link_remote_condition(pn_event_link(event));
-    default:
-        return NULL;
-    }
-}
-
 static void fail_with(struct amqp10_client *client, pn_condition_t *condition)
 {
     const char *description = pn_condition_get_description(condition);
-    char reason[TLS_ERROR_MAX] = "the server has closed the link";
+    char reason[TLS_ERROR_MAX] = "protocol error";
 
     if (pn_condition_is_set(condition))
         snprintf(reason, sizeof reason, "%s - %s", pn_condition_get_name(condition),
@@ -104,9 +82,8 @@ static void handle_events(struct amqp10_client *client)
     pn_event_t *event;
 
     while (has_engine(client) && (event = pn_connection_driver_next_event(&client->driver))) {
-        pn_condition_t *ending = ending_of(event);
-        if (ending)
-            fail_with(client, ending);
+        if (pn_event_type(event) == PN_TRANSPORT_ERROR)
+            fail_with(client, pn_transport_condition(client->driver.transport));
         else if (client->state == CLIENT10_OPEN)
             client->events->event(client, event);
     }
@@ -131,6 +108,8 @@ static void run_engine(struct amqp10_client *client)
         timer_start(&shard->timers, &client->timer,
                     MAX((uint64_t)due_ms, shard->now_ms + TICK_MIN_MS));
     handle_events(client);
+    if (!has_engine(client))
+        return;
     write_output(client);
     handle_events(client);
     if (client->state == CLIENT10_OPEN)
@@ -189,22 +168,36 @@ void amqp10_client_pause(struct amqp10_client *client, bool is_paused)
     set_idle_timeout(client);
 }
 
-static size_t feed_engine(struct amqp10_client *client, struct str input)
+static void feed_engine(struct amqp10_client *client, struct str bytes)
 {
-    pn_rwbytes_t room = pn_connection_driver_read_buffer(&client->driver);
-    size_t len = MIN(room.size, input.len);
-
-    if (client->state == CLIENT10_CLOSING && (client->late_bytes += len) > LATE_MAX_BYTES)
-        return input.len;
-    if (len == 0) {
-        amqp10_client_fail(client, "the server sent a malformed frame");
-        return 0;
+    while (bytes.len > 0) {
+        pn_rwbytes_t room = pn_connection_driver_read_buffer(&client->driver);
+        size_t len = MIN(room.size, bytes.len);
+        if (len == 0) /* it has failed, and an event says why */
+            return;
+        memcpy(room.start, bytes.data, len);
+        pn_connection_driver_read_done(&client->driver, len);
+        bytes = str_of(bytes.data + len, bytes.len - len);
     }
-    memcpy(room.start, input.data, len);
-    pn_connection_driver_read_done(&client->driver, len);
+}
+
+/* Returns the bytes that it has used. Behind our close the engine would only pile messages up. */
+static size_t take_frame(struct amqp10_client *client, struct str input)
+{
+    struct screened_frame frame;
+    int rc = amqp10_screen_frame(&client->screen, input, &frame);
+
+    if (rc == ERR_REFUSED)
+        amqp10_client_fail(client, frame.reason);
+    if (rc != 0)
+        return 0;
+    if (client->state == CLIENT10_CLOSING && frame.is_transfer)
+        return frame.used;
+    feed_engine(client, str_of(frame.head, frame.head_len));
+    feed_engine(client, frame.payload);
     handle_events(client);
     set_idle_timeout(client);
-    return len;
+    return frame.used;
 }
 
 static void parse(struct amqp10_client *client)
@@ -214,7 +207,7 @@ static void parse(struct amqp10_client *client)
     for (size_t used = 1;
          used > 0 && input->start < input->end && client->state != CLIENT10_DONE;) {
         struct str rest = str_of(input->block->data + input->start, input->end - input->start);
-        used = has_engine(client) ? feed_engine(client, rest) : amqp10_client_log_in(client, rest);
+        used = has_engine(client) ? take_frame(client, rest) : amqp10_client_log_in(client, rest);
         input->start += (uint32_t)used;
     }
     if (client->state == CLIENT10_DONE)
@@ -273,7 +266,7 @@ int amqp10_client_start(struct amqp10_client *client, struct shard *shard,
                         const struct amqp10_client_events *events, char why[TLS_ERROR_MAX])
 {
     static const struct stream_events socket_events = {on_readable, on_sent, on_failed};
-    uint32_t frame_max = address->frame_max != 0 ? address->frame_max : FRAME_MAX_BYTES;
+    uint32_t frame_max = address->frame_max != 0 ? address->frame_max : SCREEN_FRAME_MAX;
     int rc;
 
     client->events = events;
@@ -283,11 +276,14 @@ int amqp10_client_start(struct amqp10_client *client, struct shard *shard,
         return ERR_USAGE;
     rc = pn_connection_driver_init(&client->driver, NULL, NULL);
     BUG_ON(rc != 0, "no memory for an AMQP 1.0 connection");
-    pn_transport_set_max_frame(client->driver.transport, MIN(frame_max, FRAME_MAX_BYTES));
+    pn_transport_set_max_frame(client->driver.transport, MIN(frame_max, SCREEN_FRAME_MAX));
     set_idle_timeout(client);
     set_names(client->driver.connection, address, title);
     pn_connection_open(client->driver.connection);
     while (pn_connection_driver_next_event(&client->driver)) /* the first binds the transport */
         continue;
+    /* This writes the open frame with the limit. A screened frame may be a little larger. */
+    (void)pn_connection_driver_write_buffer(&client->driver);
+    pn_transport_set_max_frame(client->driver.transport, SCREEN_FRAME_MAX + SCREEN_HEAD_MAX);
     return 0;
 }

@@ -4,6 +4,7 @@
 #define TOKKI_SRC_LINKS_AMQP10_CLIENT_H
 
 #include "io/input.h"
+#include "links/amqp10_screen.h"
 #include "links/client_socket.h"
 
 #include <proton/connection_driver.h>
@@ -38,10 +39,10 @@ struct amqp10_client {
     struct address address;
     struct client_socket socket;
     struct input input;
+    struct amqp10_screen screen;
     pn_connection_driver_t driver;
     struct timer timer; /* heartbeats, then the wait for the server's close */
     struct deferred work;
-    uint64_t late_bytes; /* input since our close */
     bool has_work;
 };
 

@@ -30,11 +30,10 @@ static void on_attached(struct amqp10_end *self)
 static void on_event(struct amqp10_client *client, pn_event_t *event)
 {
     struct amqp10_end *self = of_client(client);
-    pn_session_t *session = pn_event_session(event);
     pn_link_t *link = pn_event_link(event);
 
-    if ((link && link != self->link) || (session && session != pn_link_session(self->link)))
-        amqp10_client_fail(client, "the server opens a link or session of its own");
+    if (link && link != self->link)
+        amqp10_client_fail(client, "the server opens a link of its own");
     else if (pn_event_type(event) == PN_CONNECTION_REMOTE_OPEN)
         pn_session_open(pn_link_session(self->link));
     else if (pn_event_type(event) == PN_SESSION_REMOTE_OPEN && pn_link_is_receiver(self->link))

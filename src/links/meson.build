@@ -6,6 +6,7 @@ sources += files(
   'amqp10_additions.c',
   'amqp10_client.c',
   'amqp10_client_login.c',
+  'amqp10_screen.c',
   'amqp_client.c',
   'amqp_client_login.c',
   'binding_mirror.c',
