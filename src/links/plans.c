@@ -164,7 +164,7 @@ static void walk_queues(struct federated object)
         object.plan.name = queue->name;
         object.plan.incarnation = queue->ref.incarnation;
         if (queue->ref.shard == broker->shard->id && queue_home(queue) == broker->node->home &&
-            !queue->exclusive &&
+            !queue->exclusive && queue->ref.type != QUEUE_STREAM &&
             !definition_says(queue->arguments, "x-internal-purpose", "federation"))
             follow_policy(&object, type_bit_of(queue->ref.type));
     }
