@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The leader: when a change is committed, and when the queue may deliver.
  *
- * All changes of one turn are a *round*. The leader seals it at the end of the turn, and its feeds send it. Confirms wait for the
- * round's number, as those of other queues wait for a part of the log. */
+ * All changes of one turn are a *round*. The leader seals it at the end of the turn, a small one a little later
+ * (gathers_changes), and its feeds send it. Confirms wait for the round's number, as those of other queues wait for
+ * a part of the log. */
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
 
