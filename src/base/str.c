@@ -70,18 +70,23 @@ static size_t utf8_sequence(const unsigned char *p, size_t left)
     return len;
 }
 
-bool str_is_utf8(struct str s)
+struct str str_valid_utf8(struct str s)
 {
     const unsigned char *p = (const unsigned char *)s.data;
     size_t left = s.len;
     while (left > 0) {
         size_t n = utf8_sequence(p, left);
         if (n == 0)
-            return false;
+            break;
         p += n;
         left -= n;
     }
-    return true;
+    return str_of(s.data, s.len - left);
+}
+
+bool str_is_utf8(struct str s)
+{
+    return str_valid_utf8(s).len == s.len;
 }
 
 size_t str_distance(struct str a, struct str b)

@@ -67,6 +67,8 @@ static inline struct str str_place(struct str s, char **at)
 
 /* True when `s` is well-formed UTF-8 (RFC 3629: no surrogates, no overlong forms). */
 bool str_is_utf8(struct str s);
+/* The longest beginning of `s` that is. */
+struct str str_valid_utf8(struct str s);
 
 /* How many letters have to be changed, added or taken away to make `b` of `a`; SIZE_MAX for long ones. */
 size_t str_distance(struct str a, struct str b);

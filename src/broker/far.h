@@ -20,6 +20,9 @@ static inline bool far_is_here(const struct broker_shard *here)
     return here->far != NULL;
 }
 
+/* Nodes know FAR_PROBE, FAR_ANNOTATE, QUEUE_SETTLE_RELEASE and messages with an origin from this version on. */
+#define PEER_VERSION_AMQP10 4U
+
 enum far_kind {
     FAR_COUNT,         /* how many messages and consumers it has */
     FAR_PURGE,         /* the messages dropped */
@@ -30,6 +33,8 @@ enum far_kind {
     FAR_BARRIER,       /* all that was sent to any node before was handled there */
     FAR_REPLY_ADDRESS, /* somebody waits there for direct replies */
     FAR_STREAM,        /* its facts; `tag` is the name that is asked for */
+    FAR_PROBE,         /* the messages for a consumer; `consumers` is 1 if it is active */
+    FAR_ANNOTATE,      /* nothing; `arguments` are the annotations */
     FAR_KINDS,
 };
 
@@ -49,7 +54,8 @@ struct far_question {
     struct str tag;
     struct str arguments;
     const struct consumer_owner *owner; /* FAR_CONSUME: who gets the deliveries */
-    struct consumer_ref consumer;       /* FAR_CANCEL */
+    struct consumer_ref consumer;       /* FAR_CANCEL, FAR_PROBE, FAR_ANNOTATE */
+    uint64_t position;                  /* FAR_ANNOTATE */
     uint64_t transaction;               /* FAR_BARRIER: it ends this one; or 0 */
     uint32_t home;                      /* FAR_REPLY_ADDRESS: the node; `name` is the address */
 };

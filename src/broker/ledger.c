@@ -241,6 +241,14 @@ bool ledger_next(const struct ledger *ledger, struct ledger_run *delivery)
     return true;
 }
 
+bool ledger_find(const struct ledger *ledger, uint64_t tag, struct ledger_run *out)
+{
+    if (!ledger_has(ledger, tag))
+        return false;
+    *out = delivery_at(find_block(ledger, tag / LEDGER_BLOCK_TAGS), tag % LEDGER_BLOCK_TAGS);
+    return true;
+}
+
 struct ledger_run ledger_lowest(const struct ledger *ledger)
 {
     uint32_t i = 0;

@@ -86,6 +86,8 @@ bool ledger_next(const struct ledger *ledger, struct ledger_run *delivery);
 
 /* Is this tag unacknowledged? */
 bool ledger_has(const struct ledger *ledger, uint64_t tag);
+/* The same, and fill `out` with its delivery. */
+bool ledger_find(const struct ledger *ledger, uint64_t tag, struct ledger_run *out);
 
 void ledger_fini(struct ledger *ledger);
 

@@ -67,6 +67,7 @@ sources += files(
   'operation.c',
   'operation_barrier.c',
   'operation_consume.c',
+  'operation_delivery.c',
   'operation_exchange.c',
   'operation_queue.c',
   'operation_queue_end.c',

@@ -46,3 +46,21 @@ uint64_t token_generate(void)
     fill_random(&token, sizeof token);
     return token;
 }
+
+bool name_has_line_break(struct str name)
+{
+    return name.len > 0 && (memchr(name.data, '\n', name.len) || memchr(name.data, '\r', name.len));
+}
+
+int name_check_queue(struct str name, struct refusal *refusal)
+{
+    if (name.len == 0)
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "a queue name must not be empty");
+    if (name_has_line_break(name))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "a queue name must not contain a line break");
+    if (str_starts_with(name, STR("amq.")))
+        return refuse(refusal, REFUSAL_ACCESS_REFUSED,
+                      "queue name '%.*s' contains reserved prefix 'amq.*'", STR_ARG(name));
+    return 0;
+}

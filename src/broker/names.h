@@ -4,6 +4,7 @@
 #define TOKKI_BROKER_NAMES_H
 
 #include "base/str.h"
+#include "core/refusal.h"
 
 #define GENERATED_NAME_MAX 64
 #define NAME_BYTES 16
@@ -13,6 +14,11 @@ struct str name_generate(struct str prefix, char text[GENERATED_NAME_MAX]);
 /* The same with these bits. */
 struct str name_of_bits(struct str prefix, const uint8_t bytes[NAME_BYTES],
                         char text[GENERATED_NAME_MAX]);
+
+/* AMQP 0-9-1 drops line breaks from names, so its clients could not use one that has them. */
+bool name_has_line_break(struct str name);
+/* May a client give a new queue this name? ERR_REFUSED: 403 for "amq.", else 406. */
+MUST_CHECK int name_check_queue(struct str name, struct refusal *refusal);
 
 uint64_t token_generate(void);
 

@@ -196,6 +196,8 @@ void consume_start(struct broker_shard *here, const struct consume *request)
     consume->subscription->prefetch = consume->prefetch;
     consume->subscription->priority = consume->priority;
     consume->subscription->is_exclusive = consume->exclusive;
+    if (consume->needs_credit)
+        consume->subscription->credit = 0;
     if (request->arguments.len > 0)
         consume->subscription->arguments = str_dup(request->arguments);
     session->touched |= 1ULL << consume->queue.shard;

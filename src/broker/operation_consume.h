@@ -15,6 +15,7 @@ struct consume {
     struct str arguments; /* a table, for listings */
     bool no_ack;
     bool exclusive;
+    bool needs_credit; /* nothing is delivered before places_set_credit */
     int32_t priority;
     uint32_t prefetch;
 

@@ -68,13 +68,14 @@ static void lend(struct subscription *subscription)
     uint32_t count;
 
     list_remove(&subscription->waiting);
-    if (subscription->is_cancelling || share == 0 || 2 * subscription->lent > share)
+    if (subscription->is_cancelling || share == 0 || 2 * subscription->lent > share ||
+        subscription->lent >= subscription->credit)
         return;
     adapt_window(subscription);
     share = share_of_one(subscription);
     if (subscription->lent >= share)
         return;
-    count = share - subscription->lent;
+    count = MIN(share, subscription->credit) - subscription->lent;
     if (places->limit > 0)
         count = (uint32_t)MIN((uint64_t)count, places->limit - places->taken - places->lent);
     subscription->lent += count;
@@ -136,6 +137,8 @@ void places_returned(struct subscription *subscription, uint32_t count)
     places->lent -= count;
     subscription->is_recalled = false;
     places->recalls--;
+    if (subscription->lent > subscription->credit)
+        recall(subscription);
     if (UNLIKELY(subscription->session->events->returned != NULL))
         subscription->session->events->returned(subscription, count);
     else
@@ -243,6 +246,8 @@ void places_ask(struct subscription *subscription)
         subscription->session->events->asked(subscription);
         return;
     }
+    if (subscription->credit == 0)
+        return; /* places_set_credit answers */
     if (!list_is_linked(&subscription->waiting))
         list_push_back(&places->waiting, &subscription->waiting);
     if (!is_full(places) || (places->lent > 0 && places->recalls == 0))
@@ -267,6 +272,19 @@ void places_set_limit(struct session *session, uint32_t limit)
         list_push_back(&session->broker->sharing, &places->changed);
 }
 
+void places_set_credit(struct subscription *subscription, uint32_t credit)
+{
+    subscription->credit = MIN(credit, NO_CREDIT - 1);
+    if (subscription->local) {
+        subscription->local->window = 0;
+        consumer_let_in(subscription->local, subscription->credit);
+    } else if (subscription->lent > subscription->credit) {
+        recall(subscription);
+    } else {
+        places_look(subscription->session);
+    }
+}
+
 void places_join(struct subscription *subscription)
 {
     struct session *session = subscription->session;
@@ -275,6 +293,8 @@ void places_join(struct subscription *subscription)
     session->places.remote_count += is_remote(subscription);
     subscription->window =
         subscription->queue.type == QUEUE_STREAM ? STREAM_WINDOW_MIN : REMOTE_WINDOW;
+    if (subscription->credit != NO_CREDIT)
+        places_set_credit(subscription, subscription->credit);
     LIST_FOR_EACH (link, &session->subscriptions) {
         struct subscription *other = CONTAINER_OF(link, struct subscription, link);
         if (other != subscription && queue_ref_equals(other->queue, subscription->queue)) {

@@ -25,6 +25,15 @@
 /* 0: no limit. */
 void places_set_limit(struct session *session, uint32_t limit);
 
+/* A subscription that was started with consume.needs_credit gets at most `credit` more deliveries, settled or not. Its
+ * session must have no limit. When the credit shrinks, up to `lent` deliveries may still arrive. */
+void places_set_credit(struct subscription *subscription, uint32_t credit);
+/* Its protocol calls this for each delivery, so that others need no test for it. */
+static inline void places_use_credit(struct subscription *subscription)
+{
+    subscription->credit -= subscription->credit > 0;
+}
+
 /* A subscription has its consumer / ends. */
 void places_join(struct subscription *subscription);
 void places_leave(struct subscription *subscription);

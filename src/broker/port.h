@@ -15,6 +15,17 @@ struct proxy_rules {
     uint32_t balancer_count;
 };
 
+/* A connection that turns out to speak the port's other protocol. Who adopts it takes socket, transport and input. */
+struct handover {
+    struct shard *shard;
+    struct port *port;
+    const struct sockaddr_storage *peer;
+    int fd;
+    struct transport *transport; /* or NULL */
+    uint8_t *input;              /* heap: all that the client has sent */
+    uint32_t input_len;
+};
+
 struct protocol {
     const char *name;     /* "amqp", as listings have it */
     const char *tls_name; /* "amqp/ssl" */
@@ -31,6 +42,7 @@ struct port_rules {
     const struct proxy_rules *proxy; /* NULL: no PROXY headers */
     struct websocket_rules websocket;
     uint64_t clients_max;
+    void (*adopt)(const struct handover *handover); /* AMQP 1.0 on the port of 0-9-1; else NULL */
 };
 
 #define PORTS_MAX 80U

@@ -4,6 +4,8 @@
 #define TOKKI_BROKER_PRODUCT_H
 
 #define RABBITMQ_VERSION "3.13.7"
+/* RabbitMQ's clients of AMQP 1.0 refuse a 3.x, and choose features by this. */
+#define RABBITMQ_VERSION_OF_AMQP10 "4.2.0"
 
 struct node;
 struct writer;

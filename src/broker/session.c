@@ -158,6 +158,7 @@ struct subscription *session_add_subscription(struct session *session, struct st
     subscription->queue_name = str_place(queue_name, &names);
     subscription->id = ++session->next_subscription;
     subscription->no_ack = no_ack;
+    subscription->credit = NO_CREDIT;
     list_init(&subscription->waiting);
     list_init(&subscription->peers);
     list_push_back(&session->subscriptions, &subscription->link);

@@ -30,10 +30,15 @@ struct session_events {
     void (*describe)(const struct session *session, struct session_description *out);
     /* Only when its messages are batches: count what is in them. Such a session is not traced. */
     void (*count_batched)(const struct session *session, struct counters *out);
+    /* Of AMQP 1.0, else NULL: its windows and links, as a table on the heap. */
+    struct str (*describe_links)(const struct session *session);
     /* With GATE_RELAYING, else NULL: the queue asks for a place / gives back so many. */
     void (*asked)(struct subscription *subscription);
     void (*returned)(struct subscription *subscription, uint32_t places);
 };
+
+/* Of a subscription whose client does not count deliveries. */
+#define NO_CREDIT UINT32_MAX
 
 /* One consumer, as its session sees it.
  * Owner: the session. Thread: its shard. Freed by: cancel, the queue's end, the session's end. */
@@ -58,6 +63,7 @@ struct subscription {
     bool is_recalled;         /* what was lent is asked back */
     uint32_t lent;            /* deliveries that its queue, on another shard, may still send ... */
     uint32_t window;          /* ... and how many these may be */
+    uint32_t credit;          /* deliveries that its client still takes (places.h); or NO_CREDIT */
     uint32_t pauses;          /* places.pauses when that was set */
     struct list waiting;      /* on session->places.waiting */
     struct list peers;        /* a ring of the session's subscriptions to the same queue */

@@ -5,6 +5,8 @@
 #include "core/amqp10/codes.h"
 #include "core/table.h"
 
+#define DESCRIPTORS_MAX 4U
+
 static const uint8_t type_of_code[256] = {
     [CODE_TRUE] = AMQP10_BOOLEAN,        [CODE_FALSE] = AMQP10_BOOLEAN,
     [CODE_UINT0] = AMQP10_UINT,          [CODE_ULONG0] = AMQP10_ULONG,
@@ -77,15 +79,17 @@ static void read_content(struct cursor *in, uint8_t code, struct amqp10_value *o
         read_compound(in, code, out);
 }
 
-/* Of several descriptors the outermost one counts. */
+/* Of several descriptors the outermost one counts. Decoders that get these bytes from us recurse for each,
+ * so there must be few, and none with items. */
 static uint8_t read_constructor(struct cursor *in, struct str *descriptor)
 {
     uint8_t code;
 
-    while ((code = cursor_u8(in)) == CODE_DESCRIBED && !in->failed) {
+    for (unsigned count = 1; (code = cursor_u8(in)) == CODE_DESCRIBED && !in->failed; count++) {
         const uint8_t *start = in->pos;
-        struct amqp10_value ignored;
-        read_content(in, cursor_u8(in), &ignored);
+        struct amqp10_value one;
+        read_content(in, cursor_u8(in), &one);
+        in->failed |= count > DESCRIPTORS_MAX || one.type >= AMQP10_LIST;
         if (descriptor->len == 0)
             *descriptor = str_of(start, (size_t)(in->pos - start));
     }

@@ -114,6 +114,30 @@ void amqp10_sections_parse_head(struct str head, struct amqp10_sections *out)
     find_sections(head, out);
 }
 
+enum amqp10_property amqp10_property_named(struct str name)
+{
+    static const struct str names[] = {
+        STR("message-id message_id"),
+        STR("user-id user_id"),
+        STR("to"),
+        STR("subject"),
+        STR("reply-to reply_to"),
+        STR("correlation-id correlation_id"),
+        STR("content-type content_type"),
+        STR("content-encoding content_encoding"),
+        STR("absolute-expiry-time absolute_expiry_time"),
+        STR("creation-time creation_time"),
+        STR("group-id group_id"),
+        STR("group-sequence group_sequence"),
+        STR("reply-to-group-id reply_to_group_id"),
+    };
+    enum amqp10_property field = 0;
+
+    while (field < AMQP10_PROPERTY_FIELDS && !str_has_word(names[field], name))
+        field++;
+    return field;
+}
+
 struct amqp10_value amqp10_property(const struct amqp10_sections *sections,
                                     enum amqp10_property field)
 {

@@ -65,6 +65,8 @@ MUST_CHECK int amqp10_sections_parse(struct str encoded, struct amqp10_sections 
 /* Only the sections before the body, of which `head` may lack all or a part. */
 void amqp10_sections_parse_head(struct str head, struct amqp10_sections *out);
 
+/* By "message-id" or "message_id". AMQP10_PROPERTY_FIELDS: there is none. */
+enum amqp10_property amqp10_property_named(struct str name);
 /* One field of the properties; null when it is not set. */
 struct amqp10_value amqp10_property(const struct amqp10_sections *sections,
                                     enum amqp10_property field);

@@ -96,7 +96,8 @@ bool lane_retries_later(const struct lane *lane, enum queue_settle_how how)
         return false;
     if (how == QUEUE_SETTLE_FAILED)
         return effective->retry_type != RETRY_RETURNED_LATER;
-    return how == QUEUE_SETTLE_REQUEUE && effective->retry_type != RETRY_FAILED_LATER;
+    return (how == QUEUE_SETTLE_REQUEUE || how == QUEUE_SETTLE_RELEASE) &&
+           effective->retry_type != RETRY_FAILED_LATER;
 }
 
 static uint64_t wait_ms(const struct lane *lane, uint64_t position)

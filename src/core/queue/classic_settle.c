@@ -96,7 +96,7 @@ static void requeue_run(struct lane *lane, struct settling *settling, uint64_t f
 
 static bool was_delivered(enum queue_settle_how how)
 {
-    return how == QUEUE_SETTLE_REQUEUE || how == QUEUE_SETTLE_FAILED;
+    return how == QUEUE_SETTLE_REQUEUE || how == QUEUE_SETTLE_FAILED || how == QUEUE_SETTLE_RELEASE;
 }
 
 static bool is_requeue(enum queue_settle_how how)
@@ -107,7 +107,9 @@ static bool is_requeue(enum queue_settle_how how)
 /* One that never reached its client does not count. */
 static bool counts_returns(const struct lane *lane, const struct settling *settling)
 {
-    return settling->retries_later || (was_delivered(settling->how) && tells_returns(lane->queue));
+    return settling->retries_later ||
+           (was_delivered(settling->how) && settling->how != QUEUE_SETTLE_RELEASE &&
+            tells_returns(lane->queue));
 }
 
 static void settle_entry(struct lane *lane, struct settling *settling, uint64_t position)

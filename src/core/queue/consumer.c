@@ -205,6 +205,13 @@ static void choose_active(struct queue *queue)
     }
 }
 
+uint64_t consumer_available(const struct consumer *consumer)
+{
+    if (consumer->reader)
+        return stream_reader_available(consumer);
+    return consumer->is_waiting || consumer->is_yielding ? 0 : queue_count(consumer->queue).ready;
+}
+
 /* ---- changes ---- */
 
 void consumer_wake(struct consumer *consumer)

@@ -110,6 +110,9 @@ static inline bool consumer_is_active(const struct consumer *consumer)
     return !consumer->is_waiting;
 }
 
+/* How many messages wait that it could get. It is not cancelled. */
+uint64_t consumer_available(const struct consumer *consumer);
+
 static inline bool consumer_is_ready(const struct consumer *consumer)
 {
     return *consumer->gate == 0 && consumer->window > 0 &&

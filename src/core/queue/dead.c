@@ -244,6 +244,17 @@ static void leave_unreadable(struct queue *queue, struct lane *lane, uint64_t po
     queue->host->events->set_aside(queue, 1, id, ERR_CORRUPT);
 }
 
+static COLD void hand_over_annotated(struct lane *lane, struct message *message,
+                                     const struct dead_run *run)
+{
+    struct queue_host *host = lane->host;
+    struct message copy = message_reference(host->shard, message);
+
+    tell_annotations(lane, run->first & LANE_REST, &copy);
+    host->events->dead_letter(lane->queue, &copy, run->first, run->reason);
+    message_unref(host->shard, &host->descriptors, &copy);
+}
+
 /* The first dead message of the queue. False: it is being read. */
 static bool hand_over_first(struct dead_queue *dead)
 {
@@ -269,6 +280,8 @@ static bool hand_over_first(struct dead_queue *dead)
     dead->requests = 0;
     if (is_out)
         leave_unreadable(queue, lane, position);
+    else if (message && UNLIKELY(lane->entries.returns != NULL))
+        hand_over_annotated(lane, message, &run);
     else if (message)
         queue->host->events->dead_letter(queue, message, run.first, run.reason);
     return true;

@@ -123,6 +123,7 @@ enum queue_settle_how {
     QUEUE_SETTLE_FAILED,  /* the same, by basic.reject or since its session ended: it was tried */
     QUEUE_SETTLE_RETURN,  /* never reached the client: ready again, not marked */
     QUEUE_SETTLE_DEAD,    /* given up (dead.h), and the dead letter is safe: gone */
+    QUEUE_SETTLE_RELEASE, /* like REQUEUE, but the client has not tried it: it is not counted */
 };
 
 enum queue_got {
@@ -294,6 +295,10 @@ static inline void queue_note_change(struct queue *queue)
  * had them; NULL for basic.get. */
 lsn_t queue_settle(struct queue *queue, uint64_t first, uint64_t count, enum queue_settle_how how,
                    struct consumer *consumer);
+
+/* The unacknowledged message at `position` gets these annotations (core/amqp10/annotate.h) when it is delivered again or
+ * becomes a dead letter. Only queues that count returns keep them, and only in memory. */
+void queue_annotate(struct queue *queue, uint64_t position, struct str annotations);
 
 static inline enum queue_got queue_get(struct queue *queue, bool no_ack, struct message *message,
                                        uint64_t *position)

@@ -49,6 +49,8 @@ static struct return_counts *grow(struct return_counts *counts)
     counts = mem_resize(counts, sizeof *counts + capacity * sizeof counts->chunks[0]);
     counts->count = count;
     counts->capacity = capacity;
+    if (count == 0)
+        counts->annotation_bytes = 0;
     return counts;
 }
 
@@ -63,11 +65,49 @@ struct return_counts *return_counts_set(struct return_counts *counts, uint64_t p
         memmove(&counts->chunks[at + 1], &counts->chunks[at],
                 (counts->count - at) * sizeof counts->chunks[0]);
         counts->chunks[at] = (struct returned_chunk){
-            number, mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *counts->chunks[0].returns)};
+            number, mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *counts->chunks[0].returns), NULL};
         counts->count++;
     }
     counts->chunks[at].returns[position % ENTRIES_PER_CHUNK] = returns;
     return counts;
+}
+
+struct str return_counts_annotations(const struct return_counts *counts, uint64_t position)
+{
+    const struct returned_chunk *chunk = return_counts_next(counts, position / ENTRIES_PER_CHUNK);
+
+    if (!chunk || !chunk->annotations || chunk->number != position / ENTRIES_PER_CHUNK)
+        return STR("");
+    return chunk->annotations[position % ENTRIES_PER_CHUNK];
+}
+
+struct return_counts *return_counts_annotate(struct return_counts *counts, uint64_t position,
+                                             struct str annotations)
+{
+    struct returned_chunk *chunk;
+    struct str *kept;
+
+    counts = return_counts_set(counts, position, return_counts_get(counts, position));
+    chunk = &counts->chunks[find(counts, position / ENTRIES_PER_CHUNK)];
+    if (!chunk->annotations) {
+        chunk->annotations = mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *kept);
+        counts->annotation_bytes += ENTRIES_PER_CHUNK * sizeof *kept;
+    }
+    kept = &chunk->annotations[position % ENTRIES_PER_CHUNK];
+    counts->annotation_bytes += annotations.len - kept->len;
+    str_free(*kept);
+    *kept = str_dup(annotations);
+    return counts;
+}
+
+static void free_chunk(struct return_counts *counts, struct returned_chunk *chunk)
+{
+    for (uint32_t i = 0; chunk->annotations && i < ENTRIES_PER_CHUNK; i++) {
+        counts->annotation_bytes -= sizeof *chunk->annotations + chunk->annotations[i].len;
+        str_free(chunk->annotations[i]);
+    }
+    mem_free(chunk->annotations);
+    mem_free(chunk->returns);
 }
 
 struct return_counts *return_counts_drop(struct return_counts *counts, uint64_t number)
@@ -76,7 +116,7 @@ struct return_counts *return_counts_drop(struct return_counts *counts, uint64_t 
 
     if (!counts || at == counts->count || counts->chunks[at].number != number)
         return counts;
-    mem_free(counts->chunks[at].returns);
+    free_chunk(counts, &counts->chunks[at]);
     counts->count--;
     memmove(&counts->chunks[at], &counts->chunks[at + 1],
             (counts->count - at) * sizeof counts->chunks[0]);
@@ -90,12 +130,13 @@ size_t return_counts_bytes(const struct return_counts *counts)
 {
     if (!counts)
         return 0;
-    return counts->count * (sizeof counts->chunks[0] + ENTRIES_PER_CHUNK * sizeof(uint32_t));
+    return counts->count * (sizeof counts->chunks[0] + ENTRIES_PER_CHUNK * sizeof(uint32_t)) +
+           counts->annotation_bytes;
 }
 
 void return_counts_free(struct return_counts *counts)
 {
     for (uint32_t i = 0; counts && i < counts->count; i++)
-        mem_free(counts->chunks[i].returns);
+        free_chunk(counts, &counts->chunks[i]);
     mem_free(counts);
 }

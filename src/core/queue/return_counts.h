@@ -3,14 +3,14 @@
 #ifndef TOKKI_CORE_QUEUE_RETURN_COUNTS_H
 #define TOKKI_CORE_QUEUE_RETURN_COUNTS_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "base/str.h"
 
 /* Only quorum queues count, and few of their messages ever come back. So the numbers are not in the entries, but
  * in a table beside them. It does not matter to it whether a chunk is in memory or a page. */
 struct returned_chunk {
-    uint64_t number;   /* position / ENTRIES_PER_CHUNK */
-    uint32_t *returns; /* heap: one for each position of the chunk */
+    uint64_t number;         /* position / ENTRIES_PER_CHUNK */
+    uint32_t *returns;       /* heap: one for each position of the chunk */
+    struct str *annotations; /* likewise, or NULL (queue_annotate) */
 };
 
 /* Sorted by number. NULL is an empty table. Owner: the entries, or the model of a queue that is recovered. Freed by:
@@ -18,6 +18,7 @@ struct returned_chunk {
 struct return_counts {
     uint32_t count;
     uint32_t capacity;
+    size_t annotation_bytes;
     struct returned_chunk chunks[];
 };
 
@@ -31,6 +32,10 @@ uint32_t return_counts_get(const struct return_counts *counts, uint64_t position
 /* Returns the table, which may have moved. */
 struct return_counts *return_counts_set(struct return_counts *counts, uint64_t position,
                                         uint32_t returns);
+struct str return_counts_annotations(const struct return_counts *counts, uint64_t position);
+/* Keeps a copy. Returns the table, which may have moved. */
+struct return_counts *return_counts_annotate(struct return_counts *counts, uint64_t position,
+                                             struct str annotations);
 /* Chunk `number` is gone. Returns the table, NULL when it is empty now. */
 struct return_counts *return_counts_drop(struct return_counts *counts, uint64_t number);
 /* The first chunk with this number or a higher one; NULL: there is none. */

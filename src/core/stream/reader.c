@@ -138,6 +138,17 @@ void stream_reader_begin(struct consumer *consumer, struct str arguments)
         go_to(reader, find_start(arguments));
 }
 
+uint64_t stream_reader_available(const struct consumer *consumer)
+{
+    const struct stream_reader *reader = consumer->reader;
+    const struct tape_point *committed = &reader->cursor.stream->tape.committed;
+    uint64_t next = MAX(reader->within.offset, reader->from_offset);
+
+    if (reader->group || reader->cursor.position >= committed->position)
+        return 0;
+    return committed->offset > next ? committed->offset - next : 1;
+}
+
 void stream_reader_end(struct consumer *consumer)
 {
     if (consumer->reader->group)

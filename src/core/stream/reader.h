@@ -15,6 +15,8 @@ bool stream_filter_is_valid(const struct table_value *value);
 
 /* Right after consumer_add. Arguments that are not valid have no effect. */
 void stream_reader_begin(struct consumer *consumer, struct str arguments);
+/* 0 when it has read all that is committed; else about how many records are left. */
+uint64_t stream_reader_available(const struct consumer *consumer);
 /* The consumer leaves its stream. */
 void stream_reader_end(struct consumer *consumer);
 

@@ -128,7 +128,7 @@ struct peer_question {
     uint32_t id;
     uint8_t kind; /* enum far_kind */
     uint8_t flags;
-    uint64_t incarnation; /* of the queue */
+    uint64_t incarnation; /* of the queue; FAR_ANNOTATE: the tag of the delivery */
     uint32_t consumer;
     int32_t priority;
     uint32_t prefetch;

@@ -79,7 +79,8 @@ static void send_question(const struct peer_request *question)
         .id = question->id,
         .kind = (uint8_t)asked->kind,
         .flags = flags_of(asked),
-        .incarnation = asked->queue.incarnation,
+        .incarnation = asked->kind == FAR_ANNOTATE ? asked->position - question->client->base
+                                                   : asked->queue.incarnation,
         .consumer = question->consumer.slot,
         .priority = asked->priority,
         .prefetch = asked->prefetch,
@@ -152,6 +153,16 @@ static void answer_alone(struct peer_links *links, const struct peer_client *cli
     answered(operation, links->here, &none);
 }
 
+static bool can_answer(const struct peer_client *client, const struct far_question *asked)
+{
+    bool is_of_amqp10 = asked->kind == FAR_PROBE || asked->kind == FAR_ANNOTATE;
+
+    if (is_of_amqp10 && client->version < PEER_VERSION_AMQP10)
+        return false;
+    return !(is_of_amqp10 || asked->kind == FAR_CANCEL) ||
+           far_consumer_find(client->links, asked->consumer);
+}
+
 void question_ask(struct broker_shard *here, struct operation *operation,
                   const struct far_question *asked, far_answered *answered)
 {
@@ -167,7 +178,7 @@ void question_ask(struct broker_shard *here, struct operation *operation,
                                               : client_by_number(links, asked->queue.slot);
     /* Another node's question is never passed on. Its queue has just moved, and that node asks the new leader itself. */
     if (!client || !client->is_up || operation->origin == here->shard->id ||
-        (asked->kind == FAR_CANCEL && !far_consumer_find(links, asked->consumer))) {
+        !can_answer(client, asked)) {
         answer_alone(links, client, operation, asked, answered);
         return;
     }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "broker/operation_barrier.h"
 #include "broker/operation_consume.h"
+#include "broker/operation_delivery.h"
 #include "broker/operation_queue.h"
 #include "broker/operation_stream.h"
 #include "proto/peer/server.h"
@@ -226,6 +227,38 @@ static void end_consumer(struct peer_server *server, const struct peer_question 
     cancel_start(server->links->here, &cancel);
 }
 
+static void on_probed(struct operation *operation, struct broker_shard *here)
+{
+    const struct probe *probe = CONTAINER_OF(operation, struct probe, operation);
+
+    (void)here;
+    answer(operation, probe->available, probe->is_active);
+}
+
+static void probe_consumer(struct peer_server *server, const struct peer_question *question)
+{
+    const struct subscription *subscription = question->consumer < server->consumer_capacity
+                                                  ? server->consumers[question->consumer]
+                                                  : NULL;
+
+    if (!subscription) {
+        answer_gone(server, question);
+        return;
+    }
+    probe_start(server->links->here,
+                &(struct probe){.operation = operation_for(server, question, on_probed),
+                                .queue = subscription->queue,
+                                .consumer = subscription->consumer});
+}
+
+static void annotate(struct peer_server *server, const struct peer_question *question)
+{
+    struct peer_answer out = answer_of(server, question->id);
+
+    session_annotate(&server->session, question->incarnation, question->arguments);
+    send_answer(server, &out);
+}
+
 static void pass_barrier(struct peer_server *server, const struct peer_question *question)
 {
     struct barrier barrier = {.session = &server->session};
@@ -332,17 +365,20 @@ static enum link_progress ask_queue(struct peer_server *server, struct vhost *vh
 
 enum link_progress server_on_question(struct peer_server *server, struct cursor *in)
 {
+    static void (*const without_queue[FAR_KINDS])(struct peer_server *,
+                                                  const struct peer_question *) = {
+        [FAR_CANCEL] = end_consumer,
+        [FAR_BARRIER] = pass_barrier,
+        [FAR_PROBE] = probe_consumer,
+        [FAR_ANNOTATE] = annotate,
+    };
     struct peer_question question;
     struct vhost *vhost;
 
     if (peer_question_read(in, &question) != 0)
         return LINK_BROKEN;
-    if (question.kind == FAR_CANCEL) {
-        end_consumer(server, &question);
-        return LINK_TAKEN;
-    }
-    if (question.kind == FAR_BARRIER) {
-        pass_barrier(server, &question);
+    if (question.kind < FAR_KINDS && without_queue[question.kind]) {
+        without_queue[question.kind](server, &question);
         return LINK_TAKEN;
     }
     vhost = catalog_find_vhost(server->node->catalog, question.vhost);

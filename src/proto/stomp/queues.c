@@ -37,18 +37,6 @@ bool stomp_is_durable(const struct stomp_frame *frame)
     return stomp_flag(frame, STR("durable"), false) || stomp_flag(frame, STR("persistent"), false);
 }
 
-/* AMQP drops line breaks from the names of queues, so its clients could not use one that has them. */
-static int check_name(struct str name, struct refusal *refusal)
-{
-    if (memchr(name.data, '\n', name.len) || memchr(name.data, '\r', name.len))
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "a queue name must not contain a line break");
-    if (str_starts_with(name, STR("amq.")))
-        return refuse(refusal, REFUSAL_ACCESS_REFUSED,
-                      "queue name '%.*s' contains reserved prefix 'amq.*'", STR_ARG(name));
-    return 0;
-}
-
 /* `request` has the defaults, which the frame's headers change. */
 static enum stomp_result declare(struct stomp_conn *conn, const struct stomp_frame *frame,
                                  struct queue_declare request)
@@ -58,7 +46,7 @@ static enum stomp_result declare(struct stomp_conn *conn, const struct stomp_fra
     const struct stomp_header *wrong = stomp_read_queue_arguments(frame, &w);
     struct refusal refusal;
 
-    if (check_name(request.name, &refusal) != 0)
+    if (name_check_queue(request.name, &refusal) != 0)
         return stomp_refuse(conn, &refusal);
     if (wrong)
         return stomp_reject_header(conn, wrong->name);

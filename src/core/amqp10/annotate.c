@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* New annotations go into the headers, and into the origin if the message has one. */
+#include "core/amqp10/annotate.h"
+
+#include "base/mem.h"
+#include "core/amqp10/convert_internal.h"
+
+/* Lengths of a table and an origin, and the beginning of a section. */
+#define FIXED_BYTES 32U
+
+bool amqp10_annotations_are_valid(struct str annotations)
+{
+    struct amqp10_value value = amqp10_decode(annotations);
+    struct amqp10_items items = amqp10_items_of(&value);
+    struct amqp10_value key;
+
+    if (value.type != AMQP10_MAP || annotations.len > AMQP10_ANNOTATIONS_MAX ||
+        value.count > 2 * AMQP10_ANNOTATION_KEYS_MAX || !amqp10_is_valid(&value))
+        return false;
+    while (amqp10_next_pair(&items, &key, &value))
+        if (!amqp10_is_short_text(&key) || !str_starts_with(key.bytes, STR("x-")))
+            return false;
+    return true;
+}
+
+static bool has_key(const struct amqp10_value *map, struct str key)
+{
+    return amqp10_find(map, key).encoded.len > 0;
+}
+
+static void merge(struct writer *w, const struct amqp10_value *newer, struct str older)
+{
+    struct amqp10_value value = amqp10_decode(older);
+    struct amqp10_items items = amqp10_items_of(&value);
+    size_t mark = amqp10_begin(w, AMQP10_MAP);
+    uint32_t count = newer->count;
+    struct amqp10_value key;
+
+    writer_str(w, newer->bytes);
+    while (amqp10_next_pair(&items, &key, &value)) {
+        if (has_key(newer, key.bytes))
+            continue;
+        writer_str(w, key.encoded);
+        writer_str(w, value.encoded);
+        count += 2;
+    }
+    amqp10_end(w, mark, count);
+}
+
+void amqp10_merge_annotations(struct writer *w, struct str newer, struct str older)
+{
+    struct amqp10_value map = amqp10_decode(newer);
+
+    merge(w, &map, older);
+    w->failed = w->failed || !amqp10_annotations_are_valid(writer_text(w));
+}
+
+static struct str merge_headers(struct writer w, const struct amqp10_value *newer,
+                                struct str headers)
+{
+    struct table_value field;
+    struct table_iter iter;
+    struct str name;
+
+    amqp10_to_table(&w, newer);
+    table_iter_init(&iter, headers);
+    while (table_next(&iter, &name, &field))
+        if (!has_key(newer, name))
+            table_put(&w, name, &field);
+    return writer_text(&w);
+}
+
+static struct str merge_origin(struct writer w, const struct amqp10_value *newer, struct str bytes)
+{
+    struct origin origin = origin_read(bytes);
+    size_t mark = table_begin(&w);
+
+    amqp10_put_descriptor(&w, AMQP10_MESSAGE_ANNOTATIONS);
+    merge(&w, newer, origin.annotations);
+    table_end(&w, mark);
+    writer_longstr(&w, origin.before_body);
+    writer_str(&w, origin.footer);
+    return writer_text(&w);
+}
+
+void amqp10_annotate(struct shard *shard, struct pool *descriptors, struct message *message,
+                     struct str annotations)
+{
+    uint32_t more_bytes = (AMQP10_TO_FIELD_GROWTH + 1) * (uint32_t)annotations.len + FIXED_BYTES;
+    size_t half = message_properties(message).len + more_bytes;
+    struct amqp10_value map = amqp10_decode(annotations);
+    struct content_props props;
+    uint8_t *bytes;
+
+    message_separate(shard, descriptors, message);
+    if (content_props_parse(message_properties(message), &props) != 0)
+        return;
+    bytes = mem_alloc(2 * half);
+    props.flags |= CONTENT_HAS_HEADERS;
+    props.headers = merge_headers(writer_of(bytes, half), &map, props.headers);
+    if (props.origin.len > 0)
+        props.origin = merge_origin(writer_of(bytes + half, half), &map, props.origin);
+    image_replace_properties(shard, descriptors, message, &props, more_bytes);
+    mem_free(bytes);
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Annotations that a consumer adds to a message when it gives it back (the outcome `modified`). */
+#ifndef TOKKI_SRC_CORE_AMQP10_ANNOTATE_H
+#define TOKKI_SRC_CORE_AMQP10_ANNOTATE_H
+
+#include "core/message.h"
+
+/* For one message, all together. */
+#define AMQP10_ANNOTATIONS_MAX 4096U
+#define AMQP10_ANNOTATION_KEYS_MAX 32U
+
+/* Is this an encoded map within the limits, whose keys are symbols that begin with "x-"? */
+bool amqp10_annotations_are_valid(struct str annotations);
+/* One map with all of `newer` and what else `older` has. w->failed: the result is not valid. */
+void amqp10_merge_annotations(struct writer *w, struct str newer, struct str older);
+/* Give `message` an image of its own with these valid annotations. Thread: the shard that it is on. */
+void amqp10_annotate(struct shard *shard, struct pool *descriptors, struct message *message,
+                     struct str annotations);
+
+#endif
