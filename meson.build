@@ -128,6 +128,7 @@ foreach folder : [
     'broker',
     'proto',
     'proto/amqp091',
+    'proto/amqp10',
     'proto/mqtt',
     'proto/peer',
     'proto/stomp',

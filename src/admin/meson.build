@@ -38,6 +38,7 @@ sources += files(
   'api/route.c',
   'api/rebalance.c',
   'api/reference.c',
+  'api/sessions.c',
   'api/source_ranges.c',
   'api/statistics.c',
   'api/stream_clients.c',

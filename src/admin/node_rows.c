@@ -47,7 +47,7 @@ json_t *node_listener_rows(const struct request *request)
     for (uint32_t i = 0; i < request->node->port_count && !node_is_paused(request->node); i++) {
         const struct port *port = &request->node->ports[i];
         char text[ADDRESS_TEXT_MAX];
-        char purpose[40];
+        char purpose[64];
         if (port->is_disabled)
             continue;
         address_format(listener_where(port->listener), text);

@@ -134,6 +134,9 @@ operation_handler get_feature_flags, enable_feature_flag;
 operation_handler get_user, get_users_without_permissions, delete_users;
 operation_handler get_users, check_password, put_user, patch_user, delete_user;
 
+/* sessions.c */
+operation_handler get_sessions_of_connection;
+
 /* source_ranges.c */
 operation_handler put_source_ranges, delete_source_ranges;
 

@@ -18,6 +18,7 @@ static const struct {
     {"stomp/ssl", "stomps"},
     {"stream", "stream streams"},
     {"stream/ssl", "stream+tls stream+ssl streams/ssl"},
+    {"http/web-amqp", "webamqp web-amqp web_amqp"},
     {"http/web-mqtt", "webmqtt web-mqtt web_mqtt"},
     {"http/web-stomp", "webstomp web-stomp web_stomp"},
 };

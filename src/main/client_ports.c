@@ -25,7 +25,9 @@ static const struct protocol_row {
     const char *plain_key; /* these two for error messages */
     const char *tls_key;
 } rows[] = {
-    {&amqp_protocol, NULL, FIELD(amqp), FIELD(limits), "--port", "listeners.ssl.default"},
+    {&amqp_protocol, NULL, FIELD(amqp), FIELD(amqp10), "--port", "listeners.ssl.default"},
+    {&web_amqp_protocol, "rabbitmq_web_amqp", FIELD(web_amqp), FIELD(amqp10), "web_amqp.tcp.port",
+     "web_amqp.ssl.port"},
     {&stomp_protocol, "rabbitmq_stomp", FIELD(stomp_ports), FIELD(stomp),
      "stomp.listeners.tcp.default", "stomp.listeners.ssl.default"},
     {&web_stomp_protocol, "rabbitmq_web_stomp", FIELD(web_stomp), FIELD(stomp),
@@ -76,6 +78,7 @@ static struct plan plan_of(const struct protocol_row *row, const struct settings
     else
         plan.ports = *(const struct tcp_ports *)ports;
     plan.rules.settings = (const char *)settings + row->settings;
+    plan.rules.adopt = row->protocol == &amqp_protocol ? amqp10_adopt : NULL;
     plan.rules.clients_max = plan.ports.clients_max;
     plan.rules.proxy = plan.ports.expects_proxy ? &settings->proxy : NULL;
     return plan;

@@ -64,7 +64,7 @@ static const char usage[] =
     "\n"
     "  --data-dir DIR      where the node keeps its data (default: data)\n"
     "  --address IP        listen on this address only (default: all, IPv4 and IPv6)\n"
-    "  --port N            AMQP 0-9-1 port (default: 5672, or $RABBITMQ_NODE_PORT); 0 = any\n"
+    "  --port N            AMQP port (default: 5672, or $RABBITMQ_NODE_PORT); 0 = any\n"
     "  --management-port N  port of the management API (default: 15672); 0 = any\n"
     "  --metrics-port N    port for Prometheus (default: 15692); 0 = any\n"
     "  --shards N          threads that serve clients (default: one per core)\n"

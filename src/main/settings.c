@@ -563,6 +563,8 @@ int settings_take_items(struct settings *settings, uint64_t total_bytes, bool is
         .metrics = {.port = 15692},
         .far_tools = {.has_port_mapper = true},
         .amqp = TCP_PORTS_DEFAULT(5672),
+        .web_amqp = WEB_PORTS_DEFAULT(15678),
+        .amqp10 = AMQP10_SETTINGS_DEFAULT,
         .stomp_ports = TCP_PORTS_DEFAULT(61613),
         .web_stomp = WEB_PORTS_DEFAULT(15674),
         .stomp = STOMP_SETTINGS_DEFAULT,

@@ -17,6 +17,7 @@
 #include "io/tls.h"
 #include "links/settings.h"
 #include "main/port_settings.h"
+#include "proto/amqp10/amqp10.h"
 #include "proto/stomp/stomp.h"
 #include "proto/stream/rsp.h"
 #include "proto/mqtt/settings.h"
@@ -59,6 +60,8 @@ struct settings {
     uint32_t name_index;
     struct proxy_rules proxy;
 
+    struct web_ports web_amqp;
+    struct amqp10_settings amqp10;
     struct tcp_ports stomp_ports;
     struct web_ports web_stomp;
     struct stomp_settings stomp;

@@ -158,8 +158,16 @@ const struct setting_key setting_keys[] = {
     LIMIT("vhost_max", vhosts_max, 0),
     LIMIT("cluster_queue_limit", queues_max, 0),
     LIMIT("cluster_exchange_limit", exchanges_max, 0),
-    LATER("session_max_per_connection", "AMQP 1.0"),
-    LATER("link_max_per_session", "AMQP 1.0"),
+
+    /* AMQP 1.0. */
+    WORKS("session_max_per_connection", SETTING_NUMBER32, amqp10.sessions_max, 1, 32767),
+    WORKS("link_max_per_session", SETTING_NUMBER32, amqp10.links_max, 1, 32767),
+    WORKS("amqp1_0.default_vhost", SETTING_TEXT, amqp10.default_vhost, 0, 255),
+    CHOICE("amqp1_0.default_user", amqp10.default_user, rule_amqp10_user),
+    TUNING("amqp1_0.protocol_strict_mode"),
+    TUNING("amqp1_0.convert_amqp091_headers_to_app_props"), /* both are always converted */
+    TUNING("amqp1_0.convert_app_props_to_amqp091_headers"),
+    WEB_PORTS("web_amqp", web_amqp),
 
     /* MQTT. */
     TCP_PORTS("mqtt", mqtt_ports),
@@ -565,7 +573,6 @@ const struct setting_key setting_keys[] = {
     WORKS("tracing.dir", SETTING_TEXT, traces_dir, 0, 0),
     TUNING("tracing.username"), /* a trace needs no login */
     TUNING("tracing.password"),
-    LATER("amqp1_0.*", "AMQP 1.0"),
     ITEM("shovel.shovels", rule_any),
     WORKS("shovel.topology.predeclared", SETTING_BOOL, links.is_predeclared, 0, 0),
     LATER("shovel.*", "settings for all shovels"),

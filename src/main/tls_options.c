@@ -175,6 +175,7 @@ int tls_options_take(struct settings *settings, struct lines *errors)
         {settings, STR("web_mqtt.ssl"), &settings->web_mqtt.http.tls},
         {settings, STR("management.ssl"), &settings->management.tls},
         {settings, STR("prometheus.ssl"), &settings->metrics.tls},
+        {settings, STR("web_amqp.ssl"), &settings->web_amqp.http.tls},
         {settings, STR("web_stomp.ssl"), &settings->web_stomp.http.tls},
     };
     int rc = take_name_source(settings, errors);

@@ -3,6 +3,7 @@
 #include "proto/client_internal.h"
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "broker/event.h"
 #include "broker/operation_queue.h"
 #include "io/websocket.h"
@@ -261,31 +262,55 @@ static const struct connection_events connection_events = {
     .describe = client_describe,
 };
 
-void client_accept(struct client *client, struct shard *shard, int fd,
-                   const struct sockaddr_storage *peer, struct port *port,
-                   uint32_t login_timeout_ms)
+/* False: the client is freed. */
+static bool open_socket(struct client *client, const struct handover *from)
 {
-    int rc = stream_open(&client->stream, shard, fd, &client_stream_events);
+    int rc;
 
-    client->broker = broker_of(shard);
+    client->broker = broker_of(from->shard);
+    client->peer = *from->peer;
+    client->stream.events = &client_stream_events;
+    rc = stream_attach(&client->stream, from->shard, from->fd, from->transport);
     if (rc != 0) {
         log_warn("cannot watch a new connection", "error='%s'", err_text(rc));
+        mem_free(from->input);
         client->ops->free(client);
-        return;
     }
-    client->peer = *peer;
+    return rc == 0;
+}
+
+static void begin(struct client *client, struct port *port, uint32_t login_timeout_ms)
+{
     client->flow = (struct flow){
         .ops = &client_flow_ops, .connection = &client->base, .stream = &client->stream};
     connection_init(&client->base);
     client->base.events = &connection_events;
     client->base.stream = &client->stream;
     client->base.port = port;
-    port_set_transport(port, &client->stream, &client->peer);
     timer_init(&client->timer, on_timer);
-    wake_at(client, shard->now_ms + login_timeout_ms);
+    wake_at(client, now_ms(client) + login_timeout_ms);
     broker_add_connection(client->broker, &client->base);
     if (atomic_fetch_add(&port->clients, 1) >= port->rules.clients_max) {
         client_log_end(client, LOG_ERROR, "the listener has reached max_connections");
         client_drop(client);
     }
+}
+
+void client_accept(struct client *client, struct shard *shard, int fd,
+                   const struct sockaddr_storage *peer, struct port *port,
+                   uint32_t login_timeout_ms)
+{
+    if (!open_socket(client, &(struct handover){.shard = shard, .peer = peer, .fd = fd}))
+        return;
+    port_set_transport(port, &client->stream, &client->peer);
+    begin(client, port, login_timeout_ms);
+}
+
+void client_adopt(struct client *client, const struct handover *handover, uint32_t login_timeout_ms)
+{
+    if (!open_socket(client, handover))
+        return;
+    input_attach(&client->input, handover->shard, handover->input, handover->input_len);
+    begin(client, handover->port, login_timeout_ms);
+    client_schedule(client);
 }

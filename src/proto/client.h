@@ -87,6 +87,8 @@ struct client {
     const struct client_ops *ops;
     struct sockaddr_storage peer;
     enum client_state state;
+    const char *title;                /* of its protocol, for the log; NULL: the port's */
+    const struct sasl_settings *sasl; /* NULL: the node's */
 
     /* Private to client*.c. */
     struct input input;
@@ -117,6 +119,9 @@ struct client {
 void client_accept(struct client *client, struct shard *shard, int fd,
                    const struct sockaddr_storage *peer, struct port *port,
                    uint32_t login_timeout_ms);
+/* The same for a connection that another protocol has accepted. */
+void client_adopt(struct client *client, const struct handover *handover,
+                  uint32_t login_timeout_ms);
 /* From ops->parse, before the login: move to another shard, where the frame is parsed again. */
 void client_move(struct client *client, uint16_t shard);
 /* Log in and enter `vhost`; the strings are copied. `password` NULL: `user` is the name in a verified certificate.

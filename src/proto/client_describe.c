@@ -46,7 +46,8 @@ static void write_line(const struct client *client, enum log_level level, const 
         snprintf(user, sizeof user, ", vhost: '%.*s', user: '%s'", STR_ARG(base->vhost->name),
                  base->identity.name);
     log_text(LOG_CONNECTION, level, "%s%s connection %s (%s%s)%s%s", verb,
-             base->port->protocol->title, pid, names.name, user, text[0] ? ": " : "", text);
+             client->title ? client->title : base->port->protocol->title, pid, names.name, user,
+             text[0] ? ": " : "", text);
 }
 
 void client_log_end(struct client *client, enum log_level level, const char *reason)

@@ -195,7 +195,8 @@ void client_authenticate(struct client *client, struct str mechanism, struct str
     struct str name;
     struct str password;
 
-    if (found == SASL_UNKNOWN || !sasl_is_offered(&node->settings.sasl, found)) {
+    if (found == SASL_UNKNOWN ||
+        !sasl_is_offered(client->sasl ? client->sasl : &node->settings.sasl, found)) {
         refuse_sasl(client, CLIENT_UNKNOWN_MECHANISM, "unknown authentication mechanism");
         return;
     }

@@ -45,7 +45,7 @@ def wrong_versions_get_our_header():
         eq(refused(b"AMQP" + version), HEADER, version)
 
 
-@only("rabbitmq3", "tokkimq")
+@only("rabbitmq3")
 def amqp_1_0_without_its_plugin_gets_our_header():
     for version in b"\0\x01\0\0", b"\x03\x01\0\0":
         eq(refused(b"AMQP" + version), HEADER, version)

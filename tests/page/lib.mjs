@@ -24,7 +24,7 @@ export async function startBroker() {
   let amqp = null;
   for await (const line of createInterface({ input: child.stdout })) {
     url = (line.match(/management +(\S+)/) || [])[1] || url;
-    amqp = (line.match(/AMQP 0-9-1 on (\S+)/) || [])[1] || amqp;
+    amqp = (line.match(/AMQP 1\.0 on (\S+)/) || [])[1] || amqp;
     if (url && line.includes("memory limit")) break;
   }
   if (!url) throw new Error("the broker did not start");

@@ -13,6 +13,7 @@ import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
 import { Field, onEscape } from "../parts/form.jsx";
 import { Mark } from "../parts/icons.jsx";
 import { StreamClients } from "../parts/streams.jsx";
+import { Links } from "../parts/links.jsx";
 import { act } from "../parts/tray.jsx";
 import { ChannelState, modeOf } from "./channels.jsx";
 import { client, received, sent } from "./connections.jsx";
@@ -141,6 +142,7 @@ function Client({ connection }) {
   const rows = [
     ...Object.entries(properties).map(([name, value]) => [name.replace(/_/g, " "), typeof value === "object" ? JSON.stringify(value) : String(value)]),
     able.length && [t("can"), able.join(", ").replace(/_/g, " ")],
+    [t("container id"), connection.container_id],
     [t("login by"), connection.auth_mechanism],
     [t("largest frame"), bytes(connection.frame_max)],
     [t("most channels"), number(connection.channel_max)],
@@ -183,6 +185,7 @@ export const Connection = live(sources, ({ connection, channels, query }) => (
     <Because connection={connection} />
     <Charts connection={connection} channels={channels} span={spans[query.span] ? query.span : usualSpan} />
     {connection.protocol === "stream" && connection.vhost ? <div class="nested"><StreamClients connection={connection} /></div> : <Channels channels={channels} />}
+    {"container_id" in connection && <div class="nested"><Links name={connection.name} /></div>}
     <Client connection={connection} />
   </div>
 ), { Gone });

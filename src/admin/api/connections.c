@@ -218,6 +218,18 @@ void get_connections_of_user(struct request *request)
     answer_connections(request, &(struct connection_filter){.user = request->names[0]});
 }
 
+/* They share their port with 0-9-1, and only they have a container id. */
+static void answer_amqp10_connections(struct request *request)
+{
+    json_t *array = describe_all(request, &(struct connection_filter){.protocol = "amqp"});
+
+    for (size_t i = json_array_size(array); i-- > 0;)
+        if (!json_object_get(json_array_get(array, i), "container_id"))
+            json_array_remove(array, i);
+    if (array)
+        request_answer(request, array);
+}
+
 void get_connections_of_protocol(struct request *request)
 {
     static const char *const protocols[] = {"amqp", "mqtt", "web-mqtt", "stomp"};
@@ -227,7 +239,10 @@ void get_connections_of_protocol(struct request *request)
             answer_connections(request, &(struct connection_filter){.protocol = protocols[i]});
             return;
         }
-    request_refuse(request, REQUEST_NOT_FOUND, "There is no such protocol");
+    if (str_equals(request->names[0], STR("amqp10")))
+        answer_amqp10_connections(request);
+    else
+        request_refuse(request, REQUEST_NOT_FOUND, "There is no such protocol");
 }
 
 /* ---- one ---- */

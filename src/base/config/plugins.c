@@ -18,7 +18,7 @@
 
 /* In the order of their names. */
 const struct plugin plugins[] = {
-    {"rabbitmq_amqp1_0", "", "AMQP 1.0", "AMQP 1.0 support"},
+    {"rabbitmq_amqp1_0", "", NULL, "AMQP 1.0 support (always on)"},
     {"rabbitmq_auth_backend_cache", "", NULL, "Cache of logins"},
     {"rabbitmq_auth_backend_http", "", NULL, "Logins by an HTTP server"},
     {"rabbitmq_auth_backend_ldap", "", NULL, "Logins by an LDAP server"},
@@ -57,6 +57,7 @@ const struct plugin plugins[] = {
     {"rabbitmq_top", "rabbitmq_management", MANAGEMENT, "What keeps the node busy"},
     {"rabbitmq_tracing", "rabbitmq_management", NULL, "Messages logged to files"},
     {"rabbitmq_trust_store", "", "TLS", "Trusted certificates of clients"},
+    {"rabbitmq_web_amqp", "rabbitmq_web_dispatch", NULL, "AMQP 1.0 over WebSockets"},
     {"rabbitmq_web_dispatch", "", NULL, "What all HTTP listeners share"},
     {"rabbitmq_web_mqtt", "rabbitmq_mqtt rabbitmq_web_dispatch", NULL, "MQTT over WebSockets"},
     {"rabbitmq_web_mqtt_examples", "rabbitmq_web_mqtt rabbitmq_web_dispatch", "example pages",

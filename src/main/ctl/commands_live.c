@@ -34,7 +34,7 @@ static const struct command commands[] = {
          "pid name port host peer_port peer_host ssl ssl_protocol ssl_key_exchange ssl_cipher "
          "ssl_hash peer_cert_subject peer_cert_issuer peer_cert_validity state channels protocol "
          "auth_mechanism user vhost timeout frame_max channel_max client_properties connected_at "
-         "recv_oct recv_cnt send_oct send_cnt send_pend",
+         "recv_oct recv_cnt send_oct send_cnt send_pend container_id",
      .help = "who is connected"},
     {.name = "list_mqtt_connections",
      .usage = "[<column> ...]",
@@ -61,6 +61,19 @@ static const struct command commands[] = {
      .most = 1,
      .run = decommission_mqtt_node,
      .help = "not needed here: forget_cluster_node is enough"},
+    {.name = "list_amqp10_connections",
+     .usage = "[<column> ...]",
+     .most = ARGUMENTS_MAX,
+     .banner = "Listing AMQP 1.0 connections ...",
+     .method = "GET",
+     .path = "/api/protocols/amqp10/connections",
+     .columns = "pid",
+     .more_columns =
+         "pid name node container_id state user vhost auth_mechanism host port peer_host peer_port "
+         "protocol sessions=channels frame_max timeout recv_oct recv_cnt send_oct send_cnt "
+         "client_properties ssl ssl_protocol ssl_key_exchange ssl_cipher ssl_hash "
+         "peer_cert_subject peer_cert_issuer peer_cert_validity",
+     .help = "who is connected over AMQP 1.0"},
     {.name = "list_stomp_connections",
      .usage = "[<column> ...]",
      .most = ARGUMENTS_MAX,

@@ -367,5 +367,7 @@ static void accept_client(struct shard *shard, int fd, const struct sockaddr_sto
     broker_add_connection(conn->broker, &conn->base);
 }
 
-const struct protocol amqp_protocol = {
-    .name = "amqp", .tls_name = "amqp/ssl", .title = "AMQP 0-9-1", .accept = accept_client};
+const struct protocol amqp_protocol = {.name = "amqp",
+                                       .tls_name = "amqp/ssl",
+                                       .title = "AMQP 0-9-1 and AMQP 1.0",
+                                       .accept = accept_client};

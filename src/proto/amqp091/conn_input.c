@@ -172,6 +172,12 @@ static size_t parse_frame(struct amqp_conn *conn, const uint8_t *p, size_t n)
     return conn->is_moving || conn->inquiry ? 0 : used;
 }
 
+/* With SASL or without. */
+static bool is_of_amqp10(const uint8_t *header)
+{
+    return memcmp(header, "AMQP\3\1\0\0", 8) == 0 || memcmp(header, "AMQP\0\1\0\0", 8) == 0;
+}
+
 /* Handle what comes first in the input. Returns its size, 0 when more bytes are needed. */
 static HOT size_t parse_next(struct amqp_conn *conn, const uint8_t *p, size_t n)
 {
@@ -192,6 +198,9 @@ static HOT size_t parse_next(struct amqp_conn *conn, const uint8_t *p, size_t n)
     if (conn->state != CONN_HEADER)
         return parse_frame(conn, p, n);
     if (n < 8)
+        return 0;
+    conn->is_moving = is_of_amqp10(p) && conn->base.port->rules.adopt;
+    if (conn->is_moving)
         return 0;
     conn_on_header(conn, p);
     return 8;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A connection moves to the shard of its first queue: then no mail is needed between them. */
+/* A connection moves to the shard of its first queue, to save mail; or to AMQP 1.0, by its header. */
 #include "base/mem.h"
 #include "broker/entry.h"
 #include "io/transport.h"
@@ -85,12 +85,11 @@ static void arrive(struct broker_shard *there, void *moving)
     connection_check_end(there, &conn->base);
 }
 
-void conn_move_now(struct amqp_conn *conn)
+static void move_to_shard(struct amqp_conn *conn)
 {
     struct arrival *arrival = mem_alloc_zero(sizeof *arrival);
     struct shard *shard = conn->stream.shard;
 
-    conn->is_moving = false;
     arrival->conn = conn;
     arrival->carry = input_detach(&conn->input, shard, &arrival->carry_len);
     arrival->fd = stream_detach(&conn->stream, &arrival->transport);
@@ -99,4 +98,29 @@ void conn_move_now(struct amqp_conn *conn)
         session_detach(&conn_channel_at(link)->session);
     broker_lend_connection(conn->broker, &conn->base);
     broker_move(conn->broker, conn->move_to, arrival, arrive);
+}
+
+/* TLS may have its session tickets left to send. */
+static void hand_over(struct amqp_conn *conn)
+{
+    struct handover handover = {
+        .shard = conn->stream.shard, .port = conn->base.port, .peer = &conn->peer};
+
+    if (stream_holds_output(&conn->stream))
+        stream_send(&conn->stream);
+    if (conn->stream.fd != -1 && !stream_holds_output(&conn->stream)) {
+        handover.input = input_detach(&conn->input, handover.shard, &handover.input_len);
+        handover.fd = stream_detach(&conn->stream, &handover.transport);
+        handover.port->rules.adopt(&handover);
+    }
+    conn_drop(conn);
+}
+
+void conn_move_now(struct amqp_conn *conn)
+{
+    conn->is_moving = false;
+    if (conn->state == CONN_HEADER)
+        hand_over(conn);
+    else
+        move_to_shard(conn);
 }

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Parsing addresses. Only version 2 is percent-encoded; version 1 knows just %2F. */
+#include "proto/amqp10/address.h"
+
+#include "base/percent.h"
+#include "base/text.h"
+
+static bool has_slash(struct str text)
+{
+    return text.len > 0 && memchr(text.data, '/', text.len);
+}
+
+bool amqp10_address_decode_name(struct str text, char buffer[UINT8_MAX], struct str *out)
+{
+    struct writer w = writer_of(buffer, UINT8_MAX);
+
+    *out = percent_decode(&w, text);
+    return !w.failed && !has_slash(text) && str_is_utf8(*out);
+}
+
+static bool decode_v1(struct str text, char buffer[UINT8_MAX], struct str *out)
+{
+    struct writer w = writer_of(buffer, UINT8_MAX);
+
+    while (text.len > 0) {
+        writer_str(&w, text_cut(&text, '%'));
+        if (text.data[-1] == '%')
+            writer_u8(&w, text_skip(&text, STR("2F")) ? '/' : '%');
+    }
+    *out = writer_text(&w);
+    return !w.failed && str_is_utf8(*out);
+}
+
+static bool parse_v1(struct str text, struct amqp10_address *out)
+{
+    out->is_v1 = true;
+    if (text_skip(&text, STR("/exchange/"))) {
+        out->has_subject = !has_slash(text);
+        if (!decode_v1(text_cut(&text, '/'), out->names[0], &out->exchange))
+            return false;
+    } else if (text_skip(&text, STR("/topic/"))) {
+        out->exchange = STR("amq.topic");
+    } else if (str_equals(text, STR("/queue"))) {
+        out->has_subject = true;
+        return true;
+    } else {
+        out->is_queue = true;
+        out->declares = !text_skip(&text, STR("/amq/queue/"));
+        if (out->declares)
+            text_skip(&text, STR("/queue/"));
+        if (text.len == 0 || text.data[0] == '/')
+            return false;
+    }
+    return decode_v1(text, out->names[1], &out->key);
+}
+
+bool amqp10_address_parse(struct str text, struct amqp10_address *out)
+{
+    memset(out, 0, offsetof(struct amqp10_address, names));
+    if (text_skip(&text, STR("/queues/"))) {
+        out->is_queue = true;
+        return text.len > 0 && amqp10_address_decode_name(text, out->names[1], &out->key);
+    }
+    if (!text_skip(&text, STR("/exchanges/")))
+        return parse_v1(text, out);
+    return amqp10_address_decode_name(text_cut(&text, '/'), out->names[0], &out->exchange) &&
+           out->exchange.len > 0 && !str_equals(out->exchange, STR("amq.default")) &&
+           amqp10_address_decode_name(text, out->names[1], &out->key);
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A connection of AMQP 1.0 and its sessions. */
+#ifndef TOKKI_SRC_PROTO_AMQP10_CONN_H
+#define TOKKI_SRC_PROTO_AMQP10_CONN_H
+
+#include "base/ring.h"
+#include "proto/amqp10/amqp10.h"
+#include "proto/amqp10/engine.h"
+#include "proto/amqp10/progress.h"
+
+/* What is expected next. Each phase leads to the one below it; a SASL response is rarely needed. */
+enum phase {
+    PHASE_SASL_HEADER,
+    PHASE_SASL_INIT,
+    PHASE_SASL_RESPONSE,
+    PHASE_HEADER,
+    PHASE_OPEN,
+    PHASE_FRAMES
+};
+
+/* Senders get no credit during a resource alarm (incoming_credit.c). */
+struct blockade {
+    struct timer timer;
+    uint64_t since_ms;   /* since 1970; 0: there is none */
+    uint64_t read_bytes; /* of messages since then */
+};
+
+/* Owner: itself. Thread: its shard's. Freed by: client_ops.free. */
+struct amqp10_conn {
+    struct client client;
+    const struct amqp10_settings *settings;
+    struct sasl_settings sasl;
+    enum phase phase;
+    enum sasl_mechanism mechanism; /* PHASE_SASL_RESPONSE */
+    struct engine *engine;         /* from PHASE_FRAMES on */
+    uint32_t frame_max;            /* of the client's frames */
+    uint32_t piece_max;            /* of the payload of ours */
+    uint32_t heartbeat_s;
+    struct str properties; /* these two: heap, tables for listings */
+    struct str details;
+    struct list sessions;
+
+    struct progress progress;
+    bool is_fed; /* the engine has the frame at hand, which is handled once more */
+
+    struct list chores; /* links with work that no callback of the broker may do */
+    struct deferred tidy;
+    bool is_tidy_due;
+    bool has_ending_session;
+
+    struct blockade blockade;
+    size_t partial_bytes; /* of messages that have not arrived completely */
+    uint32_t unconfirmed; /* messages of the client that wait for their outcome */
+};
+
+/*            amqp10_session_fail         amqp10_session_release            the client's end
+ *     BEGUN ---------------------> ENDING ------------------------> RELEASED ----------------> freed */
+enum session_state { SESSION_BEGUN, SESSION_ENDING, SESSION_RELEASED };
+
+/* Owner: its connection. Thread: its shard's. Freed by: amqp10_session_free. */
+struct amqp10_session {
+    struct session core;
+    struct amqp10_conn *conn;
+    struct list in_conn;
+    struct pn_session_t *in_engine;
+    enum session_state state;
+    uint16_t channel; /* the client's */
+    uint16_t own_channel;
+    struct list links;
+    uint32_t link_count;
+
+    /* Counts of transfer frames. The engine has them, too, but does not show them. */
+    uint32_t next_incoming;
+    uint32_t next_outgoing;
+    uint32_t window; /* the client takes so many more */
+    uint32_t remote_outgoing_window;
+
+    struct ring unconfirmed; /* incoming.c: by confirm number, from ... */
+    uint64_t first_unconfirmed;
+};
+
+#define CONN_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_conn, member)
+#define SESSION_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_session, member)
+
+/* What a handler has done with its frame. AGAIN: call it again when the client no longer waits. */
+enum handled { DONE, AGAIN };
+
+/* ---- conn.c ---- */
+
+void amqp10_write(void *conn, struct str bytes);
+/* Close the connection with an error. Like all that fail something it returns DONE, and is safe in any callback. */
+enum handled amqp10_fail(struct amqp10_conn *conn, const char *condition, const char *text);
+const char *amqp10_condition_of(const struct refusal *refusal);
+/* Have the chores done and ending sessions released, soon. */
+void amqp10_tidy_later(struct amqp10_conn *conn);
+
+/* ---- handshake.c ---- */
+
+/* Returns the bytes used, like client_ops.parse. */
+size_t amqp10_on_header(struct amqp10_conn *conn, struct str input);
+/* Any frame before PHASE_FRAMES. */
+enum handled amqp10_on_handshake(struct amqp10_conn *conn, const struct frame *frame);
+void amqp10_authenticated(struct client *client, enum client_verdict verdict);
+void amqp10_logged_in(struct client *client, enum client_admission admission, const char *reason);
+
+/* ---- session.c ---- */
+
+enum handled amqp10_on_session_frame(struct amqp10_conn *conn, const struct frame *frame);
+enum handled amqp10_session_fail(struct amqp10_session *session, const char *condition,
+                                 const char *text);
+/* End the broker's session; the client waits for that. No operation of the session may be under way. */
+void amqp10_session_release(struct amqp10_session *session);
+void amqp10_session_free(struct amqp10_session *session);
+
+/* ---- describe.c ---- */
+
+void amqp10_describe(const struct client *client, struct connection_description *out);
+void amqp10_describe_session(const struct session *core, struct session_description *out);
+struct str amqp10_describe_links(const struct session *core);
+
+#endif

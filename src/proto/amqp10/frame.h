@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Frames of a client, read and checked before the engine sees them (AMQP 1.0, 2.3 and 2.7). */
+#ifndef TOKKI_SRC_PROTO_AMQP10_FRAME_H
+#define TOKKI_SRC_PROTO_AMQP10_FRAME_H
+
+#include "core/amqp10/types.h"
+
+#define AMQP10_FRAME_HEADER 8U
+#define FRAME_SIZE_MIN 512U
+#define FRAME_FIELDS_MAX 14U
+#define FRAME_NAME_MAX 1024U /* of a link */
+
+/* Described lists, by their codes. */
+enum composite {
+    UNKNOWN_COMPOSITE = 0, /* of a frame: it is empty */
+    AMQP10_OPEN = 0x10,
+    AMQP10_BEGIN,
+    AMQP10_ATTACH,
+    AMQP10_FLOW,
+    AMQP10_TRANSFER,
+    AMQP10_DISPOSITION,
+    AMQP10_DETACH,
+    AMQP10_END,
+    AMQP10_CLOSE,
+    OUTCOME_ACCEPTED = 0x24,
+    OUTCOME_REJECTED,
+    OUTCOME_RELEASED,
+    OUTCOME_MODIFIED,
+    TERMINUS_SOURCE,
+    TERMINUS_TARGET,
+    TERMINUS_COORDINATOR = 0x30,
+    AMQP10_SASL_MECHANISMS = 0x40,
+    AMQP10_SASL_INIT,
+    AMQP10_SASL_CHALLENGE,
+    AMQP10_SASL_RESPONSE,
+    AMQP10_SASL_OUTCOME,
+};
+
+/* The fields that we read. */
+enum {
+    OPEN_CONTAINER,
+    OPEN_HOSTNAME,
+    OPEN_FRAME_MAX,
+    OPEN_CHANNEL_MAX,
+    OPEN_IDLE_MS,
+    OPEN_PROPERTIES = 9
+};
+enum { BEGIN_NEXT_OUTGOING = 1, BEGIN_INCOMING_WINDOW, BEGIN_OUTGOING_WINDOW };
+enum {
+    ATTACH_NAME,
+    ATTACH_HANDLE,
+    ATTACH_IS_RECEIVER,
+    ATTACH_SEND_MODE,
+    ATTACH_SOURCE = 5,
+    ATTACH_TARGET,
+    ATTACH_UNSETTLED,
+    ATTACH_DELIVERY_COUNT = 9,
+    ATTACH_MESSAGE_MAX,
+    ATTACH_PROPERTIES = 13
+};
+enum {
+    FLOW_NEXT_INCOMING,
+    FLOW_INCOMING_WINDOW,
+    FLOW_OUTGOING_WINDOW = 3,
+    FLOW_HANDLE,
+    FLOW_DELIVERY_COUNT,
+    FLOW_CREDIT,
+    FLOW_DRAIN = 8,
+    FLOW_ECHO,
+    FLOW_PROPERTIES
+};
+enum {
+    TRANSFER_HANDLE,
+    TRANSFER_ID,
+    TRANSFER_TAG,
+    TRANSFER_FORMAT,
+    TRANSFER_SETTLED,
+    TRANSFER_MORE,
+    TRANSFER_RESUME = 8,
+    TRANSFER_ABORTED
+};
+enum { DISPOSITION_IS_RECEIVER, DISPOSITION_SETTLED = 3, DISPOSITION_STATE };
+enum { DETACH_HANDLE, DETACH_CLOSED };
+enum { MODIFIED_FAILED, MODIFIED_UNDELIVERABLE, MODIFIED_ANNOTATIONS };
+enum {
+    TERMINUS_ADDRESS,
+    TERMINUS_DURABLE,
+    TERMINUS_DYNAMIC = 4,
+    SOURCE_DISTRIBUTION = 6,
+    SOURCE_FILTER,
+    SOURCE_CAPABILITIES = 10
+};
+enum { SASL_INIT_MECHANISM, SASL_INIT_RESPONSE };
+
+enum send_mode { SEND_UNSETTLED, SEND_SETTLED, SEND_MIXED };
+
+/* Each field is null or has the type that the standard gives it. All is borrowed. */
+struct fields {
+    enum composite kind;
+    struct amqp10_value at[FRAME_FIELDS_MAX];
+};
+
+struct frame {
+    uint32_t size;
+    uint16_t channel;
+    struct str payload;
+    struct fields fields;
+};
+
+enum frame_status { FRAME_COMPLETE, FRAME_INCOMPLETE, FRAME_BAD_HEADER, FRAME_BAD_BODY };
+
+enum frame_status frame_read(struct str input, uint32_t size_max, struct frame *out);
+/* A terminus or an outcome. False: it is unknown or malformed, and all its fields are null. */
+bool fields_read(const struct amqp10_value *value, struct fields *out);
+
+/* The frame as the engine gets it: no payload, and only the numbers and names that it needs. */
+#define FRAME_STRIPPED_MAX (FRAME_NAME_MAX + 128U)
+struct str frame_strip(const struct frame *frame, uint8_t bytes[FRAME_STRIPPED_MAX]);
+
+/* Write a frame at the start of `w`: its `count` fields stand between these two. */
+void frame_begin(struct writer *w, enum composite kind, uint16_t channel);
+struct str frame_end(struct writer *w, uint32_t count);
+
+static inline bool frame_has(const struct frame *frame, unsigned field)
+{
+    return frame->fields.at[field].type != AMQP10_NULL;
+}
+
+/* 0 or false when it is not set. */
+static inline uint32_t frame_number(const struct frame *frame, unsigned field)
+{
+    return (uint32_t)frame->fields.at[field].number;
+}
+
+#endif

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Transfers from the client become publishes, or requests to the management node. */
+#include "proto/amqp10/link.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "core/amqp10/convert.h"
+#include "proto/amqp10/management.h"
+
+/* Unfinished messages of a connection may take twice max_message_size, and this. */
+#define PARTIAL_MORE_BYTES (16U << 20)
+#define RESPONSES_HELD_MAX 64U
+/* The engine frees settled deliveries when it is flushed. After so many they are still in the CPU's cache. */
+#define FLUSH_EVERY 16U
+
+/* ---- messages of several frames ---- */
+
+static void set_partial_room(struct amqp10_link *link, size_t room)
+{
+    struct writer *partial = &link->in.partial;
+    size_t change = room - (size_t)(partial->end - partial->start);
+    size_t len = MIN(writer_len(partial), room);
+
+    link->conn->partial_bytes += change;
+    link->conn->client.broker->other_bytes += change;
+    if (room == 0)
+        mem_free(partial->start);
+    *partial = writer_of(room > 0 ? mem_resize(partial->start, room) : NULL, room);
+    partial->pos += len;
+}
+
+void incoming_drop_partial(struct amqp10_link *link)
+{
+    if (link->in.partial.start)
+        set_partial_room(link, 0);
+}
+
+static void gather(struct amqp10_link *link, struct str payload)
+{
+    struct amqp10_conn *conn = link->conn;
+    struct writer *partial = &link->in.partial;
+
+    if (payload.len > (size_t)(partial->end - partial->pos))
+        set_partial_room(link, MIN(2 * (writer_len(partial) + payload.len), link->message_max));
+    writer_str(partial, payload);
+    if (conn->partial_bytes >
+        2 * node_limits(conn->client.broker->node)->message_max_bytes + PARTIAL_MORE_BYTES)
+        amqp10_fail(conn, "amqp:resource-limit-exceeded", "too many large messages are unfinished");
+}
+
+/* ---- outcomes that are known at once ---- */
+
+static enum handled settle(struct amqp10_link *link, enum composite outcome,
+                           const struct engine_error *error)
+{
+    engine_settle(link->in.delivery, outcome, error);
+    return DONE;
+}
+
+/* A client that has settled would not hear of a rejection, so its link ends. */
+static enum handled reject(struct amqp10_link *link, const struct refusal *refusal)
+{
+    struct engine_error error = {amqp10_condition_of(refusal), refusal->text};
+
+    settle(link, OUTCOME_REJECTED, &error);
+    if (link->in.is_settled || refusal->code == REFUSAL_ACCESS_REFUSED)
+        amqp10_link_fail(link, error.condition, error.text);
+    return DONE;
+}
+
+static enum handled lose_target(struct amqp10_link *link)
+{
+    settle(link, OUTCOME_RELEASED, NULL);
+    return amqp10_link_fail(link, "amqp:resource-deleted", "the target was deleted");
+}
+
+/* ---- publishing ---- */
+
+/* `to` is room for the address of a relayed message. */
+static int find_names(const struct amqp10_link *link, const struct amqp10_sections *sections,
+                      struct amqp10_address *to, struct amqp10_incoming *out,
+                      struct refusal *refusal)
+{
+    const struct amqp10_address *address = link->node == NODE_RELAY ? to : &link->address;
+    struct amqp10_value field;
+
+    if (link->node == NODE_RELAY) {
+        field = amqp10_property(sections, AMQP10_TO);
+        if (!amqp10_address_parse(amqp10_text(&field), to) || to->is_v1)
+            return refuse(
+                refusal, REFUSAL_PRECONDITION_FAILED,
+                "on a link without an address 'to' must begin with /exchanges/ or /queues/");
+    }
+    *out = (struct amqp10_incoming){.exchange = address->exchange, .routing_key = address->key};
+    if (address->has_subject) {
+        field = amqp10_property(sections, AMQP10_SUBJECT);
+        out->routing_key = amqp10_text(&field);
+    }
+    return out->routing_key.len > UINT8_MAX ? refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                                                     "the subject is too long for a routing key")
+                                            : 0;
+}
+
+/* Returns what client_publish does. */
+static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sections *sections,
+                               struct refusal *refusal)
+{
+    struct session *core = &link->session->core;
+    struct amqp10_incoming names;
+    struct message message;
+    struct amqp10_address to;
+
+    if (find_names(link, sections, &to, &names, refusal) != 0)
+        return ERR_REFUSED;
+    if (amqp10_message_new(core->broker->shard, &core->broker->queues.descriptors, sections, &names,
+                           &message) != 0)
+        return refuse(refusal, REFUSAL_RESOURCE_ERROR,
+                      "the properties and annotations are too large");
+    core->is_confirming = !link->in.is_settled;
+    return client_publish(&link->conn->client, core, &message, refusal);
+}
+
+static enum handled refuse_publish(struct amqp10_link *link, struct refusal *refusal)
+{
+    if (refusal->code == REFUSAL_NOT_FOUND && link->node == NODE_FIXED)
+        return lose_target(link);
+    /* RabbitMQ calls another user's user-id a failed precondition only in 0-9-1. */
+    if (str_starts_with(str_from_c(refusal->text), STR("user_id ")))
+        refusal->code = REFUSAL_ACCESS_REFUSED;
+    return reject(link, refusal);
+}
+
+static enum handled publish(struct amqp10_link *link, const struct amqp10_sections *sections)
+{
+    struct refusal refusal;
+    int queues = convert_and_publish(link, sections, &refusal);
+
+    if (queues < 0)
+        return queues == ERR_AGAIN ? AGAIN : refuse_publish(link, &refusal);
+    if (!link->in.is_settled)
+        incoming_await_confirm(link, queues > 0 ? link->in.delivery : NULL);
+    if (queues == 0)
+        return link->address.is_queue ? lose_target(link) : settle(link, OUTCOME_RELEASED, NULL);
+    return link->in.is_settled ? settle(link, OUTCOME_ACCEPTED, NULL) : DONE;
+}
+
+/* ---- management ---- */
+
+static struct amqp10_link *find_partner(const struct amqp10_link *link)
+{
+    LIST_FOR_EACH (at, &link->session->links) {
+        struct amqp10_link *other = LINK_OF(at, in_session);
+        if (other->is_outgoing && other->node == NODE_MANAGEMENT && other->state == LINK_ATTACHED &&
+            str_equals(other->name, link->name))
+            return other;
+    }
+    return NULL;
+}
+
+static enum handled serve(struct amqp10_link *link, const struct amqp10_sections *sections)
+{
+    struct amqp10_link *partner = find_partner(link);
+    struct arena arena = {0};
+    struct refusal refusal;
+    struct str response;
+
+    if (!partner || partner->out.held.count >= RESPONSES_HELD_MAX) {
+        refuse(&refusal, partner ? REFUSAL_RESOURCE_ERROR : REFUSAL_PRECONDITION_FAILED,
+               "responses need a link of the same name from /management, with credit");
+        return reject(link, &refusal);
+    }
+    response = management_serve(&link->conn->progress, sections, &arena);
+    if (response.len > 0)
+        outgoing_send(partner, response, 0);
+    arena_fini(&arena);
+    return response.len > 0 ? settle(link, OUTCOME_ACCEPTED, NULL) : AGAIN;
+}
+
+/* ---- frames ---- */
+
+static void count_frame(struct amqp10_link *link, const struct frame *transfer)
+{
+    if (!link->in.delivery) {
+        link->delivery_count++;
+        link->credit -= link->credit > 0;
+        link->in.is_settled = false;
+    }
+    link->in.is_settled |= frame_number(transfer, TRANSFER_SETTLED) != 0;
+    link->session->next_incoming++;
+    if (link->node != NODE_MANAGEMENT) {
+        link->conn->client.flow.has_published = true;
+        link->conn->blockade.read_bytes += transfer->size;
+    }
+}
+
+/* Once for each frame. The engine must count those of a link that we have detached, too. */
+static void take_frame(struct amqp10_link *link, const struct frame *transfer)
+{
+    count_frame(link, transfer);
+    link->in.delivery = engine_receive(link->conn->engine, link->in_engine, transfer);
+    link->conn->is_fed = true;
+    if (frame_number(transfer, TRANSFER_RESUME))
+        amqp10_link_fail(link, "amqp:not-implemented", "link recovery is not supported");
+    else if (frame_number(transfer, TRANSFER_FORMAT) != 0)
+        amqp10_link_fail(link, "amqp:not-implemented", "only message-format 0 is supported");
+    else if (writer_len(&link->in.partial) + transfer->payload.len > link->message_max)
+        amqp10_link_fail(link, "amqp:link:message-size-exceeded",
+                         "the message is larger than max-message-size");
+    if (link->state != LINK_ATTACHED)
+        incoming_drop_partial(link);
+    else if (link->in.partial.start || frame_number(transfer, TRANSFER_MORE))
+        gather(link, transfer->payload);
+}
+
+static enum handled take_message(struct amqp10_link *link, const struct frame *last)
+{
+    struct amqp10_sections sections;
+    struct refusal refusal;
+
+    if (!amqp10_link_is_up(link) || frame_number(last, TRANSFER_ABORTED))
+        return settle(link, OUTCOME_RELEASED, NULL);
+    if (amqp10_sections_parse(link->in.partial.start ? writer_text(&link->in.partial)
+                                                     : last->payload,
+                              &sections) == 0)
+        return link->node == NODE_MANAGEMENT ? serve(link, &sections) : publish(link, &sections);
+    refuse(&refusal, REFUSAL_FRAME_ERROR, "the message has malformed sections, or no body");
+    return reject(link, &refusal);
+}
+
+enum handled incoming_on_transfer(struct amqp10_link *link, const struct frame *transfer)
+{
+    if (!link->conn->is_fed)
+        take_frame(link, transfer);
+    if (!link->in.delivery ||
+        (frame_number(transfer, TRANSFER_MORE) && !frame_number(transfer, TRANSFER_ABORTED)))
+        return DONE;
+    if (take_message(link, transfer) == AGAIN)
+        return AGAIN;
+    link->in.delivery = NULL;
+    incoming_drop_partial(link);
+    incoming_top_up(link);
+    if (link->delivery_count % FLUSH_EVERY == 0)
+        engine_flush(link->conn->engine);
+    return DONE;
+}

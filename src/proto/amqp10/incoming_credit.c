@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Confirms become outcomes; a sender gets credit as its queues keep up, and none during an alarm. */
+#include "proto/amqp10/link.h"
+
+/* RabbitMQ gives 170, with which a sender of durable messages waits for the disk most of the time. */
+#define CREDIT 1024U
+#define MANAGEMENT_CREDIT 8U
+/* Of a connection: the engine needs about 1.5 KiB for each. */
+#define UNCONFIRMED_MAX 262144U
+/* What may still arrive after the credit was taken back. Then the connection is not read. */
+#define BLOCKADE_GRACE_BYTES (1U << 20)
+#define BLOCKADE_POLL_MS 100U
+
+struct unconfirmed {
+    struct amqp10_link *link; /* NULL: nobody waits any more */
+    struct pn_delivery_t *delivery;
+};
+
+/* ---- credit ---- */
+
+static void grant(struct amqp10_link *link, uint32_t credit)
+{
+    link->credit = credit;
+    engine_grant(link->in_engine, credit);
+}
+
+static void for_each_publisher(struct amqp10_conn *conn, void (*visit)(struct amqp10_link *))
+{
+    LIST_FOR_EACH (in_conn, &conn->sessions) {
+        LIST_FOR_EACH (at, &SESSION_OF(in_conn, in_conn)->links) {
+            struct amqp10_link *link = LINK_OF(at, in_session);
+            if (!link->is_outgoing && link->node != NODE_MANAGEMENT && amqp10_link_is_up(link))
+                visit(link);
+        }
+    }
+}
+
+static void take_credit_back(struct amqp10_link *link)
+{
+    grant(link, 0);
+}
+
+static void poll_blockade(struct amqp10_conn *conn)
+{
+    struct shard *shard = conn->client.broker->shard;
+
+    timer_start(&shard->timers, &conn->blockade.timer, shard->now_ms + BLOCKADE_POLL_MS);
+}
+
+/* Begins the blockade if there is an alarm. */
+static bool is_blocked(struct amqp10_conn *conn)
+{
+    if (conn->blockade.since_ms == 0 && node_alarms(conn->client.broker->node) != 0) {
+        conn->blockade.since_ms = clock_wall_ms();
+        conn->blockade.read_bytes = 0;
+        for_each_publisher(conn, take_credit_back);
+        poll_blockade(conn);
+    }
+    return conn->blockade.since_ms != 0;
+}
+
+void incoming_top_up(struct amqp10_link *link)
+{
+    uint32_t full = link->node == NODE_MANAGEMENT ? MANAGEMENT_CREDIT : CREDIT;
+
+    if (link->credit <= full / 2 && link->in.unconfirmed < full && amqp10_link_is_up(link) &&
+        (link->node == NODE_MANAGEMENT || !is_blocked(link->conn)))
+        grant(link, full);
+}
+
+void incoming_on_flow(struct amqp10_link *link, const struct frame *flow)
+{
+    uint32_t count = frame_number(flow, FLOW_DELIVERY_COUNT);
+
+    link->credit = allowance_left(link->credit, link->delivery_count, count);
+    link->delivery_count = count;
+    incoming_top_up(link);
+    if (frame_number(flow, FLOW_ECHO))
+        amqp10_send_state(link->session, link, NULL);
+}
+
+/* A client that heeds its credit is still read, so that its consumers can settle. */
+void incoming_mind_alarms(struct amqp10_conn *conn)
+{
+    struct flow *flow = &conn->client.flow;
+
+    if (flow->has_published && is_blocked(conn) &&
+        conn->blockade.read_bytes <= BLOCKADE_GRACE_BYTES) {
+        flow->has_published = false;
+        flow->may_be_congested = true;
+    }
+}
+
+void incoming_on_blockade_timer(struct timer *timer)
+{
+    struct amqp10_conn *conn = CONN_OF(timer, blockade.timer);
+
+    if (node_alarms(conn->client.broker->node) != 0) {
+        poll_blockade(conn);
+        return;
+    }
+    conn->blockade.since_ms = 0;
+    for_each_publisher(conn, incoming_top_up);
+    engine_flush(conn->engine);
+}
+
+/* ---- confirms ---- */
+
+static struct unconfirmed *entry_at(const struct amqp10_session *session, uint64_t i)
+{
+    return RING_AT(&session->unconfirmed, struct unconfirmed, i);
+}
+
+static void forget(struct unconfirmed *entry)
+{
+    entry->link->in.unconfirmed--;
+    entry->link->conn->unconfirmed--;
+    entry->link = NULL;
+}
+
+void incoming_await_confirm(struct amqp10_link *link, struct pn_delivery_t *delivery)
+{
+    *RING_PUSH(&link->session->unconfirmed, struct unconfirmed) =
+        (struct unconfirmed){delivery ? link : NULL, delivery};
+    if (!delivery)
+        return;
+    if (++link->in.unconfirmed > 3 * CREDIT)
+        amqp10_link_fail(link, "amqp:link:transfer-limit-exceeded",
+                         "messages were sent without credit");
+    if (++link->conn->unconfirmed > UNCONFIRMED_MAX)
+        amqp10_fail(link->conn, "amqp:resource-limit-exceeded",
+                    "too many messages wait for their queues");
+}
+
+void incoming_forget_confirms(struct amqp10_link *link)
+{
+    for (uint32_t i = 0; link->in.unconfirmed > 0; i++)
+        if (entry_at(link->session, i)->link == link)
+            forget(entry_at(link->session, i));
+}
+
+static void tell(struct unconfirmed *entry, bool is_refused)
+{
+    static const struct engine_error refused = {"amqp:resource-limit-exceeded",
+                                                "a queue is full or unavailable"};
+    struct amqp10_link *link = entry->link;
+
+    if (!link)
+        return;
+    engine_settle(entry->delivery, is_refused ? OUTCOME_REJECTED : OUTCOME_ACCEPTED,
+                  is_refused ? &refused : NULL);
+    forget(entry);
+    incoming_top_up(link);
+}
+
+void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer)
+{
+    struct amqp10_session *session = SESSION_OF(core, core);
+    uint64_t first = session->first_unconfirmed;
+
+    for (uint64_t at = answer == CONFIRM_ALL_UP_TO ? first : MAX(first, number); at <= number; at++)
+        tell(entry_at(session, at - first), answer == CONFIRM_REFUSED);
+    while (session->unconfirmed.count > 0 && !entry_at(session, 0)->link) {
+        ring_pop(&session->unconfirmed);
+        session->first_unconfirmed++;
+    }
+    engine_flush(session->conn->engine);
+}

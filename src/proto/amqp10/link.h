@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Links: incoming ones publish, outgoing ones consume. */
+#ifndef TOKKI_SRC_PROTO_AMQP10_LINK_H
+#define TOKKI_SRC_PROTO_AMQP10_LINK_H
+
+#include "broker/operation_delivery.h"
+#include "proto/amqp10/address.h"
+#include "proto/amqp10/conn.h"
+#include "proto/amqp10/filter.h"
+
+/*                amqp10_on_attach            amqp10_link_fail            the client's detach
+ *     ATTACHING ------------------> ATTACHED ----------------> DETACHED -------------------> freed */
+enum link_state { LINK_ATTACHING, LINK_ATTACHED, LINK_DETACHED };
+
+/* What the link's address stands for. */
+enum link_node { NODE_FIXED, NODE_RELAY, NODE_MANAGEMENT, NODE_REPLIES };
+
+struct incoming {
+    struct pn_delivery_t *delivery; /* that is arriving; or NULL */
+    bool is_settled;
+    struct writer partial; /* heap: its frames so far, if it has several */
+    uint32_t unconfirmed;
+};
+
+/* A message that waits for credit or for the session window. */
+struct held {
+    struct str sections; /* heap */
+    uint64_t tag;
+};
+
+/* What a flow has asked for that only the queue can answer (outgoing_flow.c). */
+struct review {
+    struct amqp10_link **ticket; /* heap: the context of the probe under way; or NULL */
+    struct timer timer;
+    uint32_t pause_ms;
+    uint32_t count; /* the link's delivery-count at the last probe */
+    bool is_stale;  /* another flow has come since the probe began */
+    bool drains;
+    bool is_stopping; /* the drain has found the queue empty, and takes its credit back */
+    bool echoes;
+};
+
+struct outgoing {
+    struct subscription *subscription; /* NULL: none, or not any more */
+    bool is_stream;
+    struct filter filter;
+    struct ring held;  /* of struct held */
+    size_t sent_bytes; /* of the first of them, which has taken its credit then */
+    struct ring acks;  /* of tags: what a stream has delivered and no client will settle */
+    struct review review;
+};
+
+/* Owner: its session. Thread: its shard's. Freed by: amqp10_link_free. */
+struct amqp10_link {
+    struct amqp10_session *session;
+    struct amqp10_conn *conn;
+    struct list in_session;
+    struct list chore;
+    struct pn_link_t *in_engine;
+    enum link_state state;
+    enum link_node node;
+    enum send_mode mode;
+    bool is_outgoing;
+    uint32_t handle; /* the client's */
+    uint32_t own_handle;
+    uint32_t delivery_count;
+    uint32_t credit;
+    uint64_t message_max; /* of its receiver */
+    struct str name;      /* these three: heap */
+    struct str address_text;
+    struct str own_queue; /* made for this link, and deleted with it */
+    struct amqp10_address address;
+    union {
+        struct incoming in;
+        struct outgoing out;
+    };
+};
+
+#define LINK_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_link, member)
+
+static inline bool amqp10_link_is_up(const struct amqp10_link *link)
+{
+    return link->state == LINK_ATTACHED && link->session->state == SESSION_BEGUN &&
+           link->conn->client.state == CLIENT_OPEN;
+}
+
+/* Of a window or a credit that was `granted` when the counter, now at `count`, was at `seen`. Counters wrap. */
+static inline uint32_t allowance_left(uint32_t granted, uint32_t seen, uint32_t count)
+{
+    return granted - MIN(granted, count - seen);
+}
+
+/* ---- link.c ---- */
+
+/* NULL: the engine has failed. */
+struct amqp10_link *amqp10_link_new(struct amqp10_session *session, const struct frame *attach);
+enum handled amqp10_link_fail(struct amqp10_link *link, const char *condition, const char *text);
+enum handled amqp10_on_detach(struct amqp10_link *link, const struct frame *detach);
+void amqp10_link_add_chore(struct amqp10_link *link);
+void amqp10_link_do_chore(struct amqp10_link *link);
+void amqp10_link_delete_queue(struct amqp10_link *link);
+void amqp10_link_free(struct amqp10_link *link);
+/* Tell our flow state, which the engine cannot do on request. `link` and `probe` may be NULL. */
+void amqp10_send_state(struct amqp10_session *session, const struct amqp10_link *link,
+                       const struct probe *probe);
+
+/* ---- attach.c, attach_node.c ---- */
+
+enum handled amqp10_on_attach(struct amqp10_link *link, const struct frame *attach);
+/* Find or make what `terminus` names, and start the consumer. DONE: see progress.refusal. */
+enum handled amqp10_prepare_node(struct amqp10_link *link, const struct frame *attach,
+                                 const struct fields *terminus);
+
+/* ---- incoming.c, incoming_credit.c ---- */
+
+enum handled incoming_on_transfer(struct amqp10_link *link, const struct frame *transfer);
+void incoming_drop_partial(struct amqp10_link *link);
+/* The message was published with the session's last confirm number. `delivery` NULL: it has its outcome already. */
+void incoming_await_confirm(struct amqp10_link *link, struct pn_delivery_t *delivery);
+void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer);
+void incoming_forget_confirms(struct amqp10_link *link);
+void incoming_top_up(struct amqp10_link *link);
+void incoming_on_flow(struct amqp10_link *link, const struct frame *flow);
+/* After the frames of one read. */
+void incoming_mind_alarms(struct amqp10_conn *conn);
+void incoming_on_blockade_timer(struct timer *timer);
+
+/* ---- outgoing.c, outgoing_flow.c, outgoing_settle.c ---- */
+
+void outgoing_subscribe(struct amqp10_link *link, struct subscription *subscription);
+void outgoing_deliver(struct subscription *subscription, struct message *message, uint64_t tag);
+void outgoing_on_cancelled(struct subscription *subscription);
+/* Send these sections (borrowed), now or later. */
+void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag);
+/* The window or the credit may have grown. */
+void outgoing_resume(struct amqp10_session *session);
+/* The engine may have fewer unsettled deliveries. */
+void outgoing_resume_all(struct amqp10_conn *conn);
+/* Held messages but for the first `kept` return to their queue. */
+void outgoing_give_back(struct amqp10_link *link, uint32_t kept);
+
+void outgoing_on_flow(struct amqp10_link *link, const struct frame *flow);
+/* Tell the queue how many messages the link takes. */
+void outgoing_pass_credit(struct amqp10_link *link);
+void outgoing_on_review_timer(struct timer *timer);
+void outgoing_end_review(struct amqp10_link *link);
+
+enum handled outgoing_on_disposition(struct amqp10_session *session,
+                                     const struct frame *disposition);
+void outgoing_flush_acks(struct amqp10_link *link);
+/* Its consumer has ended: what is not settled returns to the queue. */
+void outgoing_release(struct amqp10_link *link);
+
+#endif

@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+# Files of proto/amqp10/: AMQP 1.0; the lists are explained in the root meson.build.
+
+sources += files(
+  'address.c',
+  'attach.c',
+  'attach_node.c',
+  'conn.c',
+  'describe.c',
+  'engine.c',
+  'engine_link.c',
+  'engine_transfer.c',
+  'filter.c',
+  'frame.c',
+  'handshake.c',
+  'incoming.c',
+  'incoming_credit.c',
+  'link.c',
+  'management.c',
+  'management_queues.c',
+  'management_routing.c',
+  'outgoing.c',
+  'outgoing_flow.c',
+  'outgoing_settle.c',
+  'progress.c',
+  'session.c',
+  'sql_lex.c',
+  'sql_parse.c',
+  'sql_run.c',
+)
+
+unit_tests += {
+  'proto-amqp10-sql': files('sql_test.c'),
+}

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A receiver's outcomes become acks, requeues and dead letters. */
+#include "proto/amqp10/link.h"
+
+#include "core/amqp10/annotate.h"
+
+/* What a disposition counts towards CONN_WORK_MAX: the engine may look at all unsettled deliveries for it. */
+#define DISPOSITION_WORK 64U
+
+/* Neighbouring tags are settled together. */
+struct settlement {
+    struct session *core;
+    enum queue_settle_how how;
+    struct str annotations;
+    uint64_t first;
+    uint32_t count;
+};
+
+static void finish(struct settlement *run)
+{
+    if (run->count == 0)
+        return;
+    session_settle_range(run->core, run->first, run->count, run->how);
+    run->core->counts.acked += run->how == QUEUE_SETTLE_ACK ? run->count : 0;
+    run->count = 0;
+}
+
+static void add(void *context, uint64_t tag)
+{
+    struct settlement *run = context;
+
+    if (run->annotations.len > 0)
+        session_annotate(run->core, tag, run->annotations);
+    if (tag != run->first + run->count) {
+        finish(run);
+        run->first = tag;
+    }
+    run->count++;
+}
+
+/* Without an outcome the default one holds: released. */
+static enum queue_settle_how how_of(const struct fields *outcome)
+{
+    bool is_modified = outcome->kind == OUTCOME_MODIFIED;
+
+    if (outcome->kind == OUTCOME_ACCEPTED)
+        return QUEUE_SETTLE_ACK;
+    if (outcome->kind == OUTCOME_REJECTED ||
+        (is_modified && outcome->at[MODIFIED_UNDELIVERABLE].number))
+        return QUEUE_SETTLE_REJECT;
+    return is_modified && outcome->at[MODIFIED_FAILED].number ? QUEUE_SETTLE_FAILED
+                                                              : QUEUE_SETTLE_RELEASE;
+}
+
+/* A sender's disposition says nothing new: we settle first. */
+enum handled outgoing_on_disposition(struct amqp10_session *session,
+                                     const struct frame *disposition)
+{
+    struct settlement run = {.core = &session->core};
+    struct fields outcome;
+    bool has_outcome = fields_read(&disposition->fields.at[DISPOSITION_STATE], &outcome) &&
+                       outcome.kind >= OUTCOME_ACCEPTED && outcome.kind <= OUTCOME_MODIFIED;
+
+    if (!frame_number(disposition, DISPOSITION_IS_RECEIVER) ||
+        (!has_outcome && !frame_number(disposition, DISPOSITION_SETTLED)))
+        return DONE;
+    if (outcome.kind == OUTCOME_MODIFIED && outcome.at[MODIFIED_ANNOTATIONS].count > 0) {
+        run.annotations = outcome.at[MODIFIED_ANNOTATIONS].encoded;
+        if (!amqp10_annotations_are_valid(run.annotations))
+            return amqp10_session_fail(
+                session, "amqp:invalid-field",
+                "annotations must begin with 'x-', and be at most 32 in 4096 bytes");
+    }
+    run.how = how_of(&outcome);
+    engine_dispose(session->conn->engine, disposition, outcome.kind, add, &run);
+    finish(&run);
+    session->core.broker->work += DISPOSITION_WORK;
+    outgoing_resume_all(session->conn);
+    return DONE;
+}
+
+void outgoing_flush_acks(struct amqp10_link *link)
+{
+    struct settlement run = {.core = &link->session->core, .how = QUEUE_SETTLE_ACK};
+
+    for (struct ring *acks = &link->out.acks; acks->count > 0; ring_pop(acks))
+        add(&run, *RING_AT(acks, uint64_t, 0));
+    finish(&run);
+}
+
+void outgoing_release(struct amqp10_link *link)
+{
+    struct settlement run = {.core = &link->session->core, .how = QUEUE_SETTLE_RELEASE};
+
+    outgoing_flush_acks(link);
+    outgoing_give_back(link, 0);
+    engine_each_unsettled(link->in_engine, add, &run);
+    finish(&run);
+}

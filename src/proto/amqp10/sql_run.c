@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Running the program of an SQL expression on one message. Null stands for unknown. */
+#include "proto/amqp10/sql_internal.h"
+
+#include <math.h>
+
+/* LIKE may take as long as text times pattern. After so many steps for one message it is unknown. */
+#define LIKE_STEPS_MAX 65536U
+#define DEFAULT_PRIORITY 4
+
+static const struct amqp10_value unknown;
+
+static struct amqp10_value truth(bool is_true)
+{
+    return (struct amqp10_value){.type = AMQP10_BOOLEAN, .number = is_true};
+}
+
+static struct amqp10_value integer(int64_t number)
+{
+    return (struct amqp10_value){.type = AMQP10_LONG, .integer = number};
+}
+
+static struct amqp10_value real(double number)
+{
+    return isfinite(number) ? (struct amqp10_value){.type = AMQP10_DOUBLE, .real = number}
+                            : unknown;
+}
+
+static bool is(const struct amqp10_value *value, bool wanted)
+{
+    return value->type == AMQP10_BOOLEAN && value->number == wanted;
+}
+
+/* Numbers become longs or doubles; all that is compared by its bytes becomes a string. */
+static struct amqp10_value simplify(struct amqp10_value value)
+{
+    if (value.type == AMQP10_ULONG && value.integer < 0)
+        return real((double)value.number);
+    if (amqp10_is_integer(&value) || value.type == AMQP10_TIMESTAMP)
+        return integer(value.integer);
+    if (value.type == AMQP10_FLOAT || value.type == AMQP10_DOUBLE)
+        return real(value.real);
+    if (value.type >= AMQP10_UUID && value.type <= AMQP10_SYMBOL)
+        value.type = AMQP10_STRING;
+    return value;
+}
+
+/* NaN: it is no number. */
+static double as_real(const struct amqp10_value *value)
+{
+    if (value->type == AMQP10_LONG)
+        return (double)value->integer;
+    return value->type == AMQP10_DOUBLE ? value->real : (double)NAN;
+}
+
+/* ---- operators ---- */
+
+static bool find_order(const struct amqp10_value *a, const struct amqp10_value *b, int *order)
+{
+    if (a->type == b->type && a->type == AMQP10_STRING)
+        *order = str_compare(a->bytes, b->bytes);
+    else if (a->type == b->type && (a->type == AMQP10_LONG || a->type == AMQP10_BOOLEAN))
+        *order = (a->integer > b->integer) - (a->integer < b->integer);
+    else if (!isunordered(as_real(a), as_real(b)))
+        *order = (as_real(a) > as_real(b)) - (as_real(a) < as_real(b));
+    else
+        return false;
+    return true;
+}
+
+static struct amqp10_value compare(enum sql_kind how, const struct amqp10_value *a,
+                                   const struct amqp10_value *b)
+{
+    int order;
+
+    if (!find_order(a, b, &order))
+        return unknown;
+    if (order == 0)
+        return truth(how == SQL_EQUAL || how == SQL_LESS_EQUAL || how == SQL_GREATER_EQUAL);
+    if (order < 0)
+        return truth(how == SQL_UNEQUAL || how == SQL_LESS || how == SQL_LESS_EQUAL);
+    return truth(how == SQL_UNEQUAL || how == SQL_GREATER || how == SQL_GREATER_EQUAL);
+}
+
+/* Integers that overflow go on as doubles. */
+static struct amqp10_value calculate(enum sql_kind how, const struct amqp10_value *a,
+                                     const struct amqp10_value *b)
+{
+    bool are_integers = a->type == AMQP10_LONG && b->type == AMQP10_LONG;
+    int64_t n;
+
+    switch (how) {
+    case SQL_PLUS:
+        return are_integers && !__builtin_add_overflow(a->integer, b->integer, &n)
+                   ? integer(n)
+                   : real(as_real(a) + as_real(b));
+    case SQL_MINUS:
+        return are_integers && !__builtin_sub_overflow(a->integer, b->integer, &n)
+                   ? integer(n)
+                   : real(as_real(a) - as_real(b));
+    case SQL_TIMES:
+        return are_integers && !__builtin_mul_overflow(a->integer, b->integer, &n)
+                   ? integer(n)
+                   : real(as_real(a) * as_real(b));
+    case SQL_DIVIDE:
+        return as_real(b) != 0 ? real(as_real(a) / as_real(b)) : unknown;
+    default:
+        if (!are_integers || b->integer == 0)
+            return unknown;
+        return integer(b->integer == -1 ? 0 : a->integer % b->integer);
+    }
+}
+
+static struct amqp10_value combine(enum sql_kind how, const struct amqp10_value *a,
+                                   const struct amqp10_value *b)
+{
+    bool decisive = how == SQL_OR;
+
+    if (how >= SQL_PLUS)
+        return calculate(how, a, b);
+    if (how >= SQL_EQUAL)
+        return compare(how, a, b);
+    if (is(a, decisive) || is(b, decisive))
+        return truth(decisive);
+    return is(a, !decisive) && is(b, !decisive) ? truth(!decisive) : unknown;
+}
+
+/* Is values[0] one of the `count` behind it? */
+static struct amqp10_value is_in(const struct amqp10_value *values, uint32_t count)
+{
+    int order;
+
+    for (uint32_t i = 1; i <= count; i++)
+        if (find_order(&values[0], &values[i], &order) && order == 0)
+            return truth(true);
+    return values[0].type == AMQP10_NULL ? unknown : truth(false);
+}
+
+/* ---- LIKE ---- */
+
+static void skip_character(struct cursor *text)
+{
+    do
+        cursor_u8(text);
+    while (cursor_left(text) > 0 && (*text->pos & 0xC0) == 0x80);
+}
+
+/* After a mismatch only the last % needs to take one more character. */
+static struct amqp10_value like(struct str value, const struct amqp10_value *how,
+                                uint32_t *steps_left)
+{
+    struct cursor text = cursor_of_str(value);
+    struct cursor pattern = cursor_of_str(how->bytes);
+    struct cursor retry_text = {0};
+    struct cursor retry_pattern = {0};
+
+    for (; *steps_left > 0; --*steps_left) {
+        uint8_t wanted = cursor_u8(&pattern);
+        bool is_escaped = wanted != 0 && wanted == how->count && cursor_left(&pattern) > 0;
+        if (pattern.failed && cursor_left(&text) == 0)
+            return truth(true);
+        if (!is_escaped && wanted == '%') {
+            if (cursor_left(&pattern) == 0)
+                return truth(true);
+            retry_text = text;
+            retry_pattern = pattern;
+        } else if (cursor_left(&text) == 0) {
+            return truth(false);
+        } else if (!is_escaped && wanted == '_') {
+            skip_character(&text);
+        } else if (pattern.failed ||
+                   cursor_u8(&text) != (is_escaped ? cursor_u8(&pattern) : wanted)) {
+            if (!retry_pattern.pos)
+                return truth(false);
+            skip_character(&retry_text);
+            text = retry_text;
+            pattern = retry_pattern;
+        }
+    }
+    return unknown;
+}
+
+/* ---- the machine ---- */
+
+static struct amqp10_value load(const struct sql_token *step, const struct amqp10_sections *message,
+                                uint64_t now_ms)
+{
+    struct amqp10_value fields[AMQP10_PRIORITY + 1];
+    struct amqp10_value section;
+
+    switch (step->kind) {
+    case SQL_PRIORITY:
+        section = amqp10_decode(message->header);
+        amqp10_fields(&section, fields, ARRAY_LEN(fields));
+        return fields[AMQP10_PRIORITY].type == AMQP10_NULL ? integer(DEFAULT_PRIORITY)
+                                                           : fields[AMQP10_PRIORITY];
+    case SQL_PROPERTY:
+        return amqp10_property(message, (enum amqp10_property)step->value.number);
+    case SQL_APPLICATION_PROPERTY:
+        section = amqp10_decode(message->application_properties);
+        return amqp10_find(&section, step->value.bytes);
+    case SQL_UTC:
+        return integer((int64_t)now_ms);
+    default:
+        return step->value;
+    }
+}
+
+static struct amqp10_value apply(const struct sql_token *step, const struct amqp10_value *value,
+                                 uint32_t *like_steps)
+{
+    const struct amqp10_value zero = integer(0);
+
+    switch (step->kind) {
+    case SQL_NOT:
+        return value->type == AMQP10_BOOLEAN ? truth(!value->number) : unknown;
+    case SQL_NEGATE:
+        return calculate(SQL_MINUS, &zero, value);
+    case SQL_IS:
+        return truth(value->type == AMQP10_NULL);
+    default:
+        return value->type == AMQP10_STRING && str_is_utf8(value->bytes)
+                   ? like(value->bytes, &step->value, like_steps)
+                   : unknown;
+    }
+}
+
+bool sql_matches(const struct sql_program *program, const struct amqp10_sections *message,
+                 uint64_t now_ms)
+{
+    struct amqp10_value stack[SQL_TOKENS_MAX];
+    struct amqp10_value *top = stack;
+    uint32_t like_steps = LIKE_STEPS_MAX;
+
+    *top = unknown;
+    for (const struct sql_token *step = program->steps; step < program->steps + program->count;
+         step++) {
+        if (step->kind <= SQL_UTC) {
+            *++top = simplify(load(step, message, now_ms));
+        } else if (step->kind <= SQL_LIKE) {
+            *top = apply(step, top, &like_steps);
+        } else if (step->kind == SQL_IN) {
+            top -= step->value.count;
+            *top = is_in(top, step->value.count);
+        } else {
+            top--;
+            *top = combine(step->kind, top, top + 1);
+        }
+    }
+    return is(top, true);
+}
