@@ -18,6 +18,8 @@ settings_sources = files(
 )
 
 fuzzers += {
+  'amqp10_frames': files('amqp10_frames/fuzz_amqp10_frames.c'),
+  'amqp10_messages': files('amqp10_messages/fuzz_amqp10_messages.c'),
   'catalog_commands': files('catalog_commands/fuzz_catalog_commands.c'),
   'conf': files('conf/fuzz_conf.c') + settings_sources,
   'definitions': files('definitions/fuzz_definitions.c'),

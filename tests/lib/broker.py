@@ -72,6 +72,11 @@ def rss_kib(pid):
         return next(int(line.split()[1]) for line in status if line.startswith("VmRSS:"))
 
 
+def cpu_ns(pid):
+    tasks = f"/proc/{pid}/task"
+    return sum(int(open(f"{tasks}/{task}/schedstat").read().split()[0]) for task in os.listdir(tasks))
+
+
 def open_files(pid):
     return len(os.listdir(f"/proc/{pid}/fd"))
 

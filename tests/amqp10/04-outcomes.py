@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+# Outcomes and settle modes, both ways.
+from amqp10_client import *
+from harness import *
+
+
+def with_dead_letters(s, kind):
+    dead = s.queue()
+    return s.queue(kind, dead_letter_exchange="", dead_letter_routing_key=name_of(dead)), s.receiver(dead)
+
+
+@check
+def publishers_learn_what_happened():
+    s = Session()
+    eq(s.sender("/exchanges/amq.direct/nowhere").outcome(b"1").kind, "released")
+    link = s.sender(s.queue(max_length=Typed("long", 1), overflow="reject-publish"))
+    eq([link.outcome(b"1").kind for _ in range(3)], ["accepted", "rejected", "rejected"])
+
+
+@check
+def settled_deliveries_need_no_answer():
+    s = Session()
+    s.sender(address := s.queue(), snd_mode=SETTLED).transfer(b"1", settled=True)
+    link = s.receiver(address, snd_mode=SETTLED)
+    eq(link.get().settled, True)
+    link.detach()
+    eq((s.count(address), [f for f in s.peer.frames if f.kind == "disposition"]), (0, []))
+
+
+@check
+def a_range_may_span_links_and_holes():
+    s = Session()
+    addresses, got = [s.queue(), s.queue("quorum")], []
+    links = [s.receiver(address) for address in addresses]
+    for i in range(6):
+        s.sender(addresses[i % 2]).put(b"%d" % i)
+        got.append(links[i % 2].get())
+    s.settle(got[2])
+    s.settle(got[1], last=got[4])
+    s.peer.close()
+    eq([Session().receiver(address).get().data for address in addresses], [b"0", b"5"])
+    until(lambda: all(Session().count(address) <= 1 for address in addresses))
+
+
+@check
+def an_outcome_that_is_not_settled_gets_settled():
+    s = Session()
+    s.sender(address := s.queue()).put(b"1")
+    got = s.receiver(address, rcv_mode=Typed("ubyte", by_target(0, 1))).get()
+    s.send("disposition", role=True, first=got.id, settled=False, state=Fields("accepted"))
+    s.wait("disposition", role=False, first=got.id, settled=True)
+
+
+@check
+def only_failed_deliveries_count():
+    s = Session()
+    s.sender(address := s.queue("quorum")).put(b"1")
+    got = (link := s.receiver(address)).get()
+    for outcome, failed, count in ("released", None, 0), ("modified", False, 0), ("modified", True, 1):
+        s.settle(got, outcome, failed=failed)
+        got = link.get()
+        eq((got.header.delivery_count or 0, bool(got.header.first_acquirer)), (count, False))
+
+
+@check
+def rejected_messages_die_with_their_bare_bytes():
+    s, bare = Session(), message(value=[1, "a"], properties={"subject": "s"})
+    address, dead = with_dead_letters(s, "classic")
+    s.sender(address).put(Raw(message(header={"ttl": 99000}) + bare))
+    s.settle(s.receiver(address).get(), "rejected")
+    got = dead.get()
+    (death,) = got.annotations["x-opt-deaths"]
+    assert got.payload.endswith(bare) and death.pop("first-time") == death.pop("last-time")
+    name = name_of(address)
+    eq(death, {"queue": name, "reason": "rejected", "count": 1, "exchange": "", "routing-keys": [name], "ttl": 99000})
+    eq((got.annotations["x-first-death-reason"], got.header.ttl), ("rejected", None))
+
+
+@check
+def modified_adds_annotations():
+    for sent in Raw(b"\0Su\xa0\0"), message(bytes(300_000), annotations={"x-opt-a": "old"}):
+        s = Session()
+        address, dead = with_dead_letters(s, "quorum")
+        s.sender(address).put(sent)
+        link = s.receiver(address)
+        s.settle(link.get(), "modified", annotations=symbols({"x-opt-a": "new", "x-opt-b": 1}))
+        eq((got := link.get()).annotations["x-opt-a"], "new")
+        s.settle(got, "modified", undeliverable=True, annotations=symbols({"x-opt-b": 2}))
+        annotations = dead.get().annotations
+        eq((annotations["x-opt-a"], annotations["x-opt-b"]), ("new", 2))
+
+
+@check
+def the_user_id_is_checked():
+    s = Session()
+    link = s.sender(s.queue()).put(message(b"1", properties={"user": b"guest"}))
+    link.transfer(message(b"1", properties={"user": b"boss"}))
+    s.fails(by_target("end", "detach"), "unauthorized-access", "user_id property set to 'boss'")
+
+
+@only("tokkimq")  # and RabbitMQ 4.1
+def x_cc_names_further_keys():
+    s = Session()
+    s.sender(s.queue()).put(message(b"1", annotations={"x-cc": [name_of(other := s.queue())]}))
+    eq(s.receiver(other).get().data, b"1")
+
+
+main()

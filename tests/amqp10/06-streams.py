@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+# Streams as sources: offsets, filters by value, by property and by SQL.
+from amqp10_client import *
+from harness import *
+
+OFFSET = "rabbitmq:stream-offset-spec"
+s = Session()
+stream = s.queue("stream")
+SENT = [
+    message(
+        b"%d" % i,
+        properties={"subject": f"order {i}"},
+        application={"n": i, "color": color},
+        annotations={"x-stream-filter-value": color},
+    )
+    for i, color in enumerate(["red", "green", "blue"] * 2)
+]
+s.sender(stream).put(*SENT)
+
+
+def source(filters, address=stream):
+    filters = {OFFSET: Symbol("first")} | filters
+    return Fields("source", address=address, filter={Symbol(k): Described(k, v) for k, v in filters.items()})
+
+
+def read(filters, **fields):
+    link = s.receiver(None, 0, source=source(filters), **fields)
+    eq(set(link.attach.source.filter), {OFFSET, *filters} - {"unknown"})
+    return [int(one.data) for one in link.drain()]
+
+
+@check
+def offsets():
+    for spec, first in ("first", 0), (Typed("ulong", 4), 4), ("last", 5), ("next", 6), (Typed("timestamp", 1000), 0):
+        eq(read({OFFSET: spec, "unknown": 1}), list(range(first, 6)), spec)
+    eq(len(read({}, snd_mode=SETTLED)), 6)
+
+
+@check
+def messages_keep_their_bytes():
+    got = s.receiver(None, 1, source=source({OFFSET: Typed("ulong", 2)})).get()
+    eq((got.annotations["x-stream-offset"], got.annotations["x-stream-filter-value"]), (2, "blue"))
+    assert got.payload.endswith(SENT[2][SENT[2].index(b"\0Ss") :])
+
+
+@check
+def by_filter_value():
+    eq(read({"rabbitmq:stream-filter": ["red", "blue"], "rabbitmq:stream-match-unfiltered": False}), [0, 2, 3, 5])
+
+
+@only("tokkimq")  # and RabbitMQ 4.2
+def by_property_and_by_sql():
+    eq(read({"amqp:properties-filter": symbols({"subject": "&s: 4"})}), [4])
+    eq(read({"amqp:application-properties-filter": {"color": "&p:re", "n": Typed("long", 3)}}), [3])
+    eq(read({"amqp:sql-filter": "p.subject LIKE 'order%' AND (n % 2 = 1 OR color IN ('red'))"}), [0, 1, 3, 5])
+    Receiver(s, None, source=source({"amqp:sql-filter": "n = "}))
+    s.fails("detach", "invalid-field", "a value is missing")
+
+
+@only("tokkimq")
+def messages_that_are_filtered_out_take_no_credit(ch):
+    ch.rpc("confirm.select")
+    for address in s.queue("stream"), s.queue("stream"):
+        for i in range(3000):
+            ch.publish("", name_of(address), b"%d" % i, {"headers": {"n": i}})
+        until(lambda: s.count(address) == 3000)
+        link = s.receiver(None, 1, source=source({"amqp:sql-filter": "n IN (1500, 1501, 1502, 2999)"}, address))
+        eq([link.get().data, bodies(link.drain(1)), bodies(link.drain())], [b"1500", [b"1501"], [b"1502", b"2999"]])
+
+
+main()

@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+# Every protocol to every other, with all properties that both have.
+import json
+import subprocess
+
+from amqp10_client import *
+from broker import free_port
+from harness import *
+from stomp_client import Server
+
+# Names are those of 0-9-1; "color" is a header.
+ALL = dict(body="hello", content_type="a/b", correlation_id="c", color="red", delivery_mode=2, expiration="900000")
+OF_MQTT = set(ALL) - {"expiration"}  # it counts down
+ALL |= dict(content_encoding="e", priority=3, message_id="m", timestamp=7, type="t", app_id="a", user_id="guest")
+MQTT_PORT = str(free_port() if TOKKI else os.environ.get("ORACLE_MQTT_PORT"))
+
+
+class Amqp091:
+    def __init__(self, key):
+        self.ch, self.key = server.amqp(), key
+        self.ch.bind(queue := self.ch.queue(), "amq.topic", key)
+        self.ch.consume(queue, no_ack=True)
+
+    def send(self, body, color, **props):
+        self.ch.publish("amq.topic", self.key, body.encode(), props | {"headers": {"color": color}})
+
+    def receive(self):
+        got = self.ch.delivery()
+        return got.props | got.props["headers"] | {"body": got.body.decode()}
+
+
+class Amqp10:
+    NAMES = dict(id="message_id", correlation_id="correlation_id", content_type="content_type", group="app_id")
+
+    def __init__(self, key):
+        s = Session(Peer(server.broker and server.broker.port).sasl().open())
+        self.out, self.into = s.sender(f"/exchanges/amq.topic/{key}"), s.receiver(f"/topic/{key}")
+
+    def send(self, body, color, **props):
+        header = dict(durable=True, priority=Typed("ubyte", props["priority"]), ttl=int(props["expiration"]))
+        own = {field: props[name] for field, name in self.NAMES.items()} | {"user": props["user_id"].encode()}
+        own |= dict(content_type=Symbol(props["content_type"]), encoding=Symbol(props["content_encoding"]))
+        own["created"] = Typed("timestamp", 1000 * props["timestamp"])
+        more = dict(application={"color": color}, annotations={"x-basic-type": props["type"]})
+        self.out.put(message(body.encode(), header=header, properties=own, **more))
+
+    def receive(self):
+        got = self.into.get()
+        header, own = got.header, got.properties
+        props = {name: getattr(own, field) for field, name in self.NAMES.items()} | got.application
+        props |= dict(body=got.data, delivery_mode=1 + header.durable, priority=header.priority, expiration=header.ttl)
+        props |= dict(content_encoding=own.encoding, timestamp=(own.created or 0) // 1000, user_id=own.user)
+        return props | {"type": got.annotations.get("x-basic-type")}
+
+
+class Stomp:
+    def __init__(self, key):
+        self.client, self.key = server.client().subscribe(f"/topic/{key}"), key
+
+    def send(self, body, message_id, delivery_mode, **props):
+        self.client.publish(f"/topic/{self.key}", body.encode(), amqp_message_id=message_id, persistent="true", **props)
+
+    def receive(self):
+        got = self.client.message()
+        own = dict(body=got.body, message_id=got.get("amqp-message-id"), delivery_mode=1 + ("persistent" in got))
+        return {name.replace("-", "_"): value for name, value in got.items()} | own
+
+
+class Mqtt:
+    def __init__(self, key):
+        self.key = key
+        self.run("sub", "-c", "-i", key, "-E")
+
+    def run(self, program, *words):
+        command = [f"mosquitto_{program}", "-h", HOST, "-p", MQTT_PORT, "-V", "mqttv5", "-q", "1", "-t", self.key]
+        return subprocess.run([*command, *words], stdout=subprocess.PIPE, timeout=PATIENCE, check=True).stdout
+
+    def send(self, body, content_type, correlation_id, color, **_):
+        own = f"content-type {content_type}", f"correlation-data {correlation_id}", f"user-property color {color}"
+        self.run("pub", "-m", body, *(word for one in own for word in f"-D publish {one}".split()))
+
+    def receive(self):
+        got = json.loads(self.run("sub", "-c", "-i", self.key, "-C", "1", "-F", "%j"))
+        own = got["properties"]
+        props = dict(content_type=own["content-type"], correlation_id=own["correlation-data"], body=got["payload"])
+        return props | {"delivery_mode": 1 + got["qos"], "color": "red" * ('"red"' in json.dumps(own))}
+
+
+def as_text(props, names):
+    return {name: props[name].decode() if isinstance(props[name], bytes) else str(props[name]) for name in names}
+
+
+@check
+def all_to_all():
+    for i in range(4):
+        key = unique()
+        clients = [kind(key) for kind in (Amqp091, Amqp10, Stomp, Mqtt)]
+        clients[i].send(**ALL)
+        for client in clients:
+            names = OF_MQTT if Mqtt in (type(client), type(clients[i])) else ALL
+            eq(as_text(client.receive(), names), as_text(ALL, names), f"{clients[i]} to {client}")
+
+
+@check
+def what_only_one_side_has():
+    old, new = Amqp091(key := unique()), Amqp10(key)
+    body, urn = message(value={"a": [1]}), uuid.uuid4()
+    more = dict(properties={"id": urn, "correlation_id": b"\xff"}, application={"t": Typed("timestamp", 5000)})
+    new.out.put(message(value={"a": [1]}, **more))
+    got, _ = old.ch.delivery(), new.into.get()
+    eq((got.props["type"], got.props["message_id"], got.body[:3]), ("amqp-1.0", urn.urn, body[:3]))
+    assert {"x-correlation-id", "t"} <= set(got.props["headers"])
+    old.ch.publish("amq.topic", key, body, got.props | {"headers": {"x-list": [1], "list": [1], "n": -1}})
+    got = new.into.get()
+    eq((got.value, got.properties.id, got.annotations["x-list"], got.application), ({"a": [1]}, urn, [1], {"n": -1}))
+
+
+@only("tokkimq")
+def a_client_of_091_cannot_forge_a_bare_message(ch):
+    ch.send("basic.publish", exchange="", routing_key="q")
+    header = struct.pack(">HHQH", 60, 0, 0, 2) + bytes(8)
+    ch.c.write(struct.pack(">BHI", 2, 1, len(header)) + header + b"\xce")
+    ch.c.closes(502, "SYNTAX_ERROR - malformed content properties", "basic.publish")
+
+
+with Server(*[f"mqtt.listeners.tcp.1 = {MQTT_PORT}"] * TOKKI, plugins="rabbitmq_mqtt,rabbitmq_stomp") as server:
+    main()

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# Credit, drain and outcomes work with queues of other nodes, and links outlive the leader of a quorum queue.
+import shutil
+
+from amqp10_client import *
+from cluster import Node, await_cluster
+from harness import *
+
+if not TOKKI or not shutil.which("etcd"):
+    skip("needs TokkiMQ and etcd")
+
+a, b, c = nodes = [Node(name) for name in "abc"]
+b.join(a)
+c.join(a)
+await_cluster(nodes)
+home, s = session_at(a), session_at(b)
+BARE = message(b"1", properties={"subject": "s"})
+
+
+@check
+def credit_and_drain():
+    for kind in "classic", "quorum":
+        s.sender(address := home.queue(kind)).put(*[BARE] * 5)
+        eq(s.request("GET", address)[1]["leader"], a.name)
+        link = s.receiver(address, 1)
+        assert link.get().payload.endswith(BARE)
+        eq(link.flow(0, echo=True).wait("flow").available, 4)
+        eq([len(link.drain(3)) for _ in range(3)], [3, 1, 0])
+        link.detach()
+        until(lambda: s.count(address) == 5)
+
+
+@check
+def modified_and_released():
+    s.sender(address := home.queue("quorum")).put(BARE)
+    link = s.receiver(address)
+    s.settle(link.get(), "modified", failed=True, annotations=symbols({"x-opt-why": "later"}))
+    s.settle(link.get(), "released")
+    got = link.get()
+    eq((got.annotations["x-opt-why"], got.header.delivery_count), ("later", 1))
+    link.detach()
+
+
+@check
+def links_go_on_after_a_failover():
+    out = s.sender(address := home.queue("quorum")).put(BARE, b"2", b"3")
+    eq(sorted(s.request("GET", address)[1]["replicas"]), [node.name for node in nodes])
+    links = [session_at(node).receiver(address, 0) for node in (b, c)]
+    a.kill()
+    assert links[0].flow(1).get().payload.endswith(BARE)
+    eq(links[1].flow(1).get().data, b"2")
+    out.put(b"4")
+    eq(bodies(links[0].drain()), [b"3", b"4"])
+    for one in s, *(link.session for link in links):
+        one.peer.close()
+    eq(b.halt() + c.halt(), [])
+
+
+main()
