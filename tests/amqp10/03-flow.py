@@ -47,6 +47,14 @@ def a_waiting_consumer_drains_nothing_and_priorities_count():
     eq(bodies([high.get(), high.get()]), [b"1", b"2"])
 
 
+@only("tokkimq")
+def a_drain_does_not_wait_for_the_group_of_another_consumer():
+    s = Session()
+    s.sender(address := s.queue(message_group="key")).put(*[message(b"1", application={"key": "a"})] * 2)
+    owner, other = s.receiver(address, 0), s.receiver(address, 0)
+    eq((len(owner.drain(1)), other.drain()), (1, []))
+
+
 @check
 def the_session_window_counts_frames():
     s, body = Session(), os.urandom(1200)

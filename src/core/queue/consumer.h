@@ -110,7 +110,7 @@ static inline bool consumer_is_active(const struct consumer *consumer)
     return !consumer->is_waiting;
 }
 
-/* How many messages wait that it could get. It is not cancelled. */
+/* How many messages wait that it could get. It is not cancelled, and its queue was just dispatched. */
 uint64_t consumer_available(const struct consumer *consumer);
 
 static inline bool consumer_is_ready(const struct consumer *consumer)
