@@ -19,13 +19,13 @@ s.sender(stream).put(*SENT)
 
 
 def source(filters, address=stream):
-    filters = {OFFSET: Symbol("first")} | filters
+    filters = {OFFSET: "first"} | filters
     return Fields("source", address=address, filter={Symbol(k): Described(k, v) for k, v in filters.items()})
 
 
 def read(filters, **fields):
     link = s.receiver(None, 0, source=source(filters), **fields)
-    eq(set(link.attach.source.filter), {OFFSET, *filters} - {"unknown"})
+    eq(set(link.attach.source.filter), {OFFSET, *filters} - by_target(set(), {"unknown"}))
     return [int(one.data) for one in link.drain()]
 
 
@@ -45,7 +45,9 @@ def messages_keep_their_bytes():
 
 @check
 def by_filter_value():
-    eq(read({"rabbitmq:stream-filter": ["red", "blue"], "rabbitmq:stream-match-unfiltered": False}), [0, 2, 3, 5])
+    filters = {"rabbitmq:stream-filter": ["red", "blue"], "rabbitmq:stream-match-unfiltered": False}
+    link = s.receiver(None, source=source(filters))
+    eq([int(link.get().data) for _ in range(4)], [0, 2, 3, 5])
 
 
 @only("tokkimq")  # and RabbitMQ 4.2

@@ -112,7 +112,7 @@ export async function main() {
       return pages[pages.length - 1];
     };
     try {
-      await work({ open, api: broker.api, url: broker.url, startClients: (...options) => ends.push(startClients(broker.amqp, ...options)) });
+      await work({ open, api: broker.api, url: broker.url, amqp: broker.amqp, startClients: (...options) => ends.push(startClients(broker.amqp, ...options)) });
       for (const page of pages) if (page.complaints.length) throw new Error(page.complaints.join("\n"));
       console.log(`ok   ${name}`);
     } catch (error) {

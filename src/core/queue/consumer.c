@@ -210,6 +210,8 @@ uint64_t consumer_available(const struct consumer *consumer)
 {
     if (consumer->reader)
         return stream_reader_available(consumer);
+    if (consumer->queue->settings.effective.is_paused)
+        return 0;
     if (holds_back(&consumer->queue->settings.effective) && consumer_is_ready(consumer))
         return 0; /* the dispatch has passed it over */
     return consumer->is_waiting || consumer->is_yielding ? 0 : queue_count(consumer->queue).ready;
