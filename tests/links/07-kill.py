@@ -33,11 +33,19 @@ for name, source, destination in (
         prefetch_count=PREFETCH,
         reconnect_delay=1,
     )
+FED = {"pulled": there, "pushed": here, "moved": here}
+if TARGET != "rabbitmq3":
+    WAYS["amqp10"] = FED["amqp10"] = there
+    ends = {"src": there.queue("to-be-amqp10"), "dest": there.queue("amqp10")}
+    shovel = {"prefetch_count": PREFETCH, "reconnect_delay": 1}
+    for side, queue in ends.items():
+        shovel |= {f"{side}_protocol": "amqp10", f"{side}_uri": far, f"{side}_address": f"/queues/{queue}"}
+    here.shovel("amqp10", **shovel)
 
 
 def feed(bodies):
     there.fill("", bodies, "x")
-    for site, name in ((there, "pulled"), (here, "pushed"), (here, "moved")):
+    for name, site in FED.items():
         site.fill(f"to-be-{name}", bodies)
 
 
