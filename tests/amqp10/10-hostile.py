@@ -37,6 +37,7 @@ def frames_that_break_the_rules():
         (frame("flow", 7, **FLOW), "close", "illegal-state"),
         (frame("attach", name="n" * 2000, handle=1, role=True), "close", "decode-error"),
         (frame("attach", name="n", handle=0, role=True), "end", "session:handle-in-use"),
+        (frame("attach", name="n", handle=2**31, role=True), "close", "connection:framing-error"),
         (frame("flow", **FLOW, handle=9), "end", "session:unattached-handle"),
         (frame("transfer", handle=9), "end", "session:unattached-handle"),
         (frame("transfer", handle=0, more=True), "close", "invalid-field"),  # Proton would abort

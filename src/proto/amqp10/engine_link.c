@@ -6,6 +6,9 @@
 
 pn_link_t *engine_attach(struct engine *engine, const struct frame *attach)
 {
+    /* Proton takes a link with such a handle for detached, and would give it to the next attach of its name. */
+    if (frame_number(attach, ATTACH_HANDLE) > INT32_MAX)
+        engine_fail(engine, "amqp:connection:framing-error", "a handle must be below 2147483648");
     return engine_feed(engine, attach) ? pn_event_link(engine_next(engine, PN_LINK_REMOTE_OPEN))
                                        : NULL;
 }
