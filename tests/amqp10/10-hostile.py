@@ -86,6 +86,22 @@ def who_takes_nothing_gets_little():
     s.peer.close()
 
 
+@check
+def publishers_of_a_paused_queue_wait_and_others_go_on():
+    s, stomp = session_at(server.broker), server.client()
+    link = s.sender(address := s.queue())
+    server.ctl("pause_queue", name_of(address), "--publishing")
+    number = link.transfer(b"in parts", part=5)
+    stomp.send("SEND", b"stomp", destination="/amq/queue/" + name_of(address), receipt="r")
+    until(lambda: server.ctl("list_connections", "state").split().count("flow") == 2)
+    server.ctl("resume_queue", name_of(address), "--publishing")
+    eq(s.wait("disposition", first=number).state.kind, "accepted")
+    stomp.wait("RECEIPT")
+    eq(sorted(bodies(s.receiver(address, 0).drain())), [b"in parts", b"stomp"])
+    stomp.disconnect()
+    s.peer.close()
+
+
 def random_frame(pick, ids):
     number = lambda: pick([0, 0, 1, 2, 3, 50, 2**31, 2**32 - 1])
     flag, handle, channel = lambda: pick([None, None, False, True]), pick([0, 1, 2, 3]), pick([0, 0, 0, 1])

@@ -78,7 +78,7 @@ static enum handled dispatch(struct amqp10_conn *conn, const struct frame *frame
 static size_t handle_frame(struct amqp10_conn *conn, const struct frame *frame)
 {
     while (dispatch(conn, frame) == AGAIN)
-        if (!may_work(conn))
+        if (!may_work(conn) || conn->client.awaits_resume)
             return 0;
     progress_clear(&conn->progress);
     conn->is_fed = false;

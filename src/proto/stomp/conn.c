@@ -111,7 +111,7 @@ static bool handle_frame(struct stomp_conn *conn, const struct stomp_frame *fram
     do {
         result = dispatch(conn, frame);
     } while (result == FRAME_AGAIN && conn->client.state == CLIENT_OPEN &&
-             !client_is_waiting(&conn->client));
+             !client_is_waiting(&conn->client) && !conn->client.awaits_resume);
     if (result == FRAME_DONE && conn->progress.receipt.data)
         stomp_add_receipt(conn, conn->progress.receipt);
     conn->progress.receipt = str_of(NULL, 0);
