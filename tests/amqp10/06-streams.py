@@ -57,6 +57,10 @@ def by_property_and_by_sql():
     eq(read({"amqp:sql-filter": "p.subject LIKE 'order%' AND (n % 2 = 1 OR color IN ('red'))"}), [0, 1, 3, 5])
     Receiver(s, None, source=source({"amqp:sql-filter": "n = "}))
     s.fails("detach", "invalid-field", "a value is missing")
+    bloated = source({})
+    bloated.filter = {Raw(encode([None] * 30_000)): Described("rabbitmq:stream-offset-spec", "first")}
+    Receiver(s, None, source=bloated)
+    s.fails("detach", "invalid-field", "too many values")
 
 
 @only("tokkimq")

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "core/amqp10/fields.h"
+#include "core/stream/reader.h"
 #include "core/stream/requests.h"
 
 #define ENTRIES_MAX 16U
@@ -76,6 +77,18 @@ static const char *read_one(enum kind kind, const struct amqp10_value *value, st
     return arguments->failed ? "it is too long" : error;
 }
 
+/* The engine keeps each filter as long as its link, and needs some 70 bytes for an item of one byte. */
+static bool has_few_items(const struct amqp10_value *key, const struct amqp10_value *value)
+{
+    struct amqp10_items items = amqp10_items_of(value);
+    struct amqp10_value item;
+
+    while (amqp10_next(&items, &item))
+        if (item.count > 0)
+            return false;
+    return key->count == 0 && value->count <= STREAM_FILTER_VALUES_MAX;
+}
+
 int filter_read(const struct amqp10_value *set, struct filter *out, struct writer *arguments,
                 struct refusal *refusal)
 {
@@ -90,6 +103,8 @@ int filter_read(const struct amqp10_value *set, struct filter *out, struct write
         if (kind == KINDS)
             continue;
         error = is_seen[kind] ? "it is given twice" : read_one(kind, &value, out, arguments);
+        if (!error && !has_few_items(&key, &value))
+            error = "it is nested, or has too many values";
         if (error)
             return refuse(refusal, REFUSAL_SYNTAX_ERROR, "invalid filter %s: %s",
                           kinds[kind].name.data, error);

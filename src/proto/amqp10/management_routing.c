@@ -167,7 +167,8 @@ static struct str with_spaces(struct arena *arena, struct str query)
 enum status management_get_bindings(struct management_request *request)
 {
     struct bind wanted = read_parameters(request, with_spaces(request->arena, request->rest), '&');
-    size_t each_bytes = 256 + 4 * request->rest.len;
+    size_t each_bytes =
+        256 + 4 * (wanted.source.len + wanted.destination.len + wanted.routing_key.len);
     size_t room = each_bytes;
     const struct binding *binding;
     struct hamt_iter iter;
