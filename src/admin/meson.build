@@ -4,6 +4,7 @@
 sources += files(
   'api/auth_attempts.c',
   'api/bindings.c',
+  'api/biography.c',
   'api/bridges.c',
   'api/browse.c',
   'api/channels.c',
@@ -103,6 +104,7 @@ sources += files(
   'server.c',
   'shared_answers.c',
   'source_ranges.c',
+  'span_export.c',
   'stream_copies.c',
   'sums.c',
   'sums_json.c',

@@ -245,6 +245,10 @@ operation_handler put_queue_limits, put_queue_lease, put_queue_pause, delete_que
 /* undo.c */
 operation_handler get_deleted_queues, merge_deleted_queues, undelete_queue, forget_deleted_queue;
 
+/* biography.c */
+operation_handler get_message_traces, put_message_trace, delete_message_trace, get_biography,
+    sort_biography;
+
 /* jobs.c */
 operation_handler post_job, fork_queue, rewind_queue, return_dead_letters, get_jobs, get_job,
     delete_job;

@@ -19,6 +19,8 @@ sources += files(
   'alarm.c',
   'argument_rules.c',
   'arguments.c',
+  'biography.c',
+  'biography_log.c',
   'browse.c',
   'browse_read.c',
   'catalog_watch.c',

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include "broker/throttle.h"
+#include "broker/biography.h"
 
 #define TIMEOUT_MS 30000U
 /* When the log has failed no confirm comes: look for that. */
@@ -104,11 +105,14 @@ static bool send_message(struct publish_call *ask, struct message *message)
     if (rc == 0 && !throttle_try_count(session))
         rc = refuse(&ask->refusal, REFUSAL_RESOURCE_LOCKED,
                     "max-publish-rate is reached: try again later");
+    if (rc == 0 && result.is_unroutable)
+        biography_publish(session, BIOGRAPHY_BY_API, message);
     if (rc != 0 || result.is_unroutable) {
         message_unref(here->shard, &here->queues.descriptors, message);
         return false;
     }
     publication_apply(session, &publication, message);
+    biography_publish(session, BIOGRAPHY_BY_API, message);
     session_publish(session, message);
     return true;
 }

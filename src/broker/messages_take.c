@@ -10,6 +10,7 @@
 #include "io/call.h"
 
 #include <errno.h>
+#include "broker/biography.h"
 
 #define TIMEOUT_MS 60000U
 
@@ -119,6 +120,10 @@ static void on_got(struct operation *operation, struct broker_shard *here)
         ask->is_over = true;
     else
         add_message(ask, get);
+    if (operation->refusal.code == 0 && get->found)
+        biography_deliver(
+            here, &(struct biography_client){get->vhost, operation->by.identity, BIOGRAPHY_BY_API},
+            get->queue_name, &get->message);
     if (!ask->is_getting)
         call_go_on(&ask->call, here->shard, go_on);
 }

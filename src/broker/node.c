@@ -38,6 +38,8 @@
 #include <unistd.h>
 #include "broker/undo.h"
 #include "broker/throttle.h"
+#include "broker/biography.h"
+#include "broker/biography_log.h"
 
 /* ---- views ---- */
 
@@ -450,6 +452,7 @@ static const struct queue_host_events host_events = {
     .dead_letter = dead_letter_publish,
     .committed = durable_committed,
     .undo_window_ms = undo_window_ms,
+    .traced = biography_in_queue,
 };
 
 static struct str find_alternate(struct route_result *route, const struct vhost_view *view,
@@ -545,6 +548,7 @@ int node_new(const struct node_settings *settings, struct node **out)
         return rc;
     }
     node->quotas = quotas_new();
+    node->biographies = biography_log_new();
     node->reclaim = reclaim_new(node->shards->count);
     node->catalog = catalog_new(node->reclaim, random[1]);
     for (uint16_t i = 0; i < node->shards->count; i++)
@@ -682,6 +686,7 @@ void node_free(struct node *node)
     node_free_limits(node);
     usage_table_fini(&node->usage);
     quotas_free(node->quotas);
+    biography_log_free(node->biographies);
     recent_events_free(node->recent_events);
     mem_free(node);
 }

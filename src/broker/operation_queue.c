@@ -19,6 +19,7 @@
 #include "broker/room.h"
 #include "broker/slots.h"
 #include "broker/streams.h"
+#include "broker/biography.h"
 
 /* ---- declare ---- */
 
@@ -95,6 +96,8 @@ static void declare_follow_policies(struct queue_declare *declare, struct broker
                     &match))
         declare->settings.effective =
             queue_effective_of(declare->arguments, match.definition, match.operator_definition);
+    declare->settings.effective.is_traced =
+        view_has_biographies(catalog_working_view(declare->vhost));
 }
 
 static void declare_make_queue(struct queue_declare *declare, struct broker_shard *here)

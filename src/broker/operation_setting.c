@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include "broker/throttle.h"
+#include "broker/trace.h"
 
 /* On each shard, one after the other. They see that the user is gone: no connection begins behind this. */
 static void end_user(struct operation *operation, struct broker_shard *here)
@@ -104,6 +105,7 @@ static void follow_sessions(struct operation *operation, struct broker_shard *he
         if (!session)
             continue;
         throttle_follow(session);
+        trace_follow(session);
     }
     if (here->shard->id + 1U < here->shard->count)
         operation_next_shard(operation, here, follow_sessions);
@@ -113,7 +115,8 @@ static void follow_sessions(struct operation *operation, struct broker_shard *he
 
 static bool concerns_sessions(enum setting_kind kind)
 {
-    return kind == SETTING_QUEUE || kind == SETTING_USER_LIMITS || kind == SETTING_VHOST_LIMITS;
+    return kind == SETTING_QUEUE || kind == SETTING_BIOGRAPHY || kind == SETTING_USER_LIMITS ||
+           kind == SETTING_VHOST_LIMITS;
 }
 
 /* ---- the change ---- */

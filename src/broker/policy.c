@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 #include "broker/queue_controls.h"
+#include "broker/biography.h"
 
 struct policy {
     struct str name; /* the catalog's, like the definition */
@@ -277,6 +278,7 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
 
     (void)policy_find(cache, view, type, name, &match);
     effective = queue_effective_of(arguments, match.definition, match.operator_definition);
+    effective.is_traced = view_has_biographies(view);
     effective.is_paused =
         queue && queue_controls_read(view, queue->ref.incarnation).is_delivery_paused;
     return effective;

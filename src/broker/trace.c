@@ -13,6 +13,7 @@
 #include "io/call.h"
 
 #include <errno.h>
+#include "broker/biography.h"
 
 #define TIMEOUT_MS 30000U
 
@@ -74,7 +75,9 @@ void trace_session_end(struct session *session)
 
 void trace_follow(struct session *session)
 {
-    bool is_traced = session->connection && session->vhost && vhost_is_traced(session->vhost) &&
+    bool is_traced = session->connection && session->vhost &&
+                     (vhost_is_traced(session->vhost) ||
+                      view_has_biographies(broker_view(session->broker, session->vhost))) &&
                      !session->events->count_batched;
 
     if (LIKELY(is_traced == (session->trace != NULL)))
@@ -264,7 +267,8 @@ static void send_copy(const struct copy *copy, struct message *message)
 /* Copies of copies would never end. */
 static bool is_wanted(const struct session *session, const struct message *message)
 {
-    return !str_equals(message_exchange(message), STR(TRACE_EXCHANGE)) &&
+    return vhost_is_traced(session->vhost) &&
+           !str_equals(message_exchange(message), STR(TRACE_EXCHANGE)) &&
            own_exchange_is_bound(session->broker, session->vhost, STR(TRACE_EXCHANGE));
 }
 
@@ -316,8 +320,8 @@ static void free_text(struct str text)
     mem_free((void *)(uintptr_t)text.data);
 }
 
-void trace_apply(struct session *session, const struct publication *publication,
-                 struct message *message)
+static void apply_and_copy(struct session *session, const struct publication *publication,
+                           struct message *message)
 {
     struct copy copy = {.session = session, .what = "publish."};
 
@@ -336,13 +340,27 @@ void trace_apply(struct session *session, const struct publication *publication,
     free_text(copy.queues);
 }
 
+void trace_apply(struct session *session, const struct publication *publication,
+                 struct message *message)
+{
+    apply_and_copy(session, publication, message);
+    biography_publish(session, session->trace->names.name, message);
+}
+
+void trace_commit(struct session *session, const struct publication *publication,
+                  struct message *message)
+{
+    publication_apply(session, publication, message);
+    biography_publish(session, session->trace->names.name, message);
+}
+
 void trace_publish(struct session *session, const struct publication *publication,
                    struct message *message)
 {
     struct broker_shard *here = session->broker;
     struct message copy = message_reference(here->shard, message);
 
-    trace_apply(session, publication, &copy);
+    apply_and_copy(session, publication, &copy);
     message_unref(here->shard, &here->queues.descriptors, &copy);
 }
 
@@ -362,7 +380,10 @@ static struct str keys_of(const struct message *message)
 void trace_delivery(struct session *session, struct str queue, struct message *message)
 {
     struct copy copy = {.session = session, .what = "deliver.", .name = queue, .is_delivery = true};
+    struct biography_client client = {session->vhost, session->identity,
+                                      session->trace->names.name};
 
+    biography_deliver(session->broker, &client, queue, message);
     if (!is_wanted(session, message))
         return;
     copy.keys = keys_of(message);

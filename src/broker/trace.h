@@ -33,6 +33,9 @@ void trace_apply(struct session *session, const struct publication *publication,
 /* The same, when `message` is not published yet, or is a reply, which no queue gets: it stays as it is. */
 void trace_publish(struct session *session, const struct publication *publication,
                    struct message *message);
+/* Instead of trace_apply, for a message of a transaction: trace_publish has made its copy. */
+void trace_commit(struct session *session, const struct publication *publication,
+                  struct message *message);
 /* The session gets a message of this queue. */
 void trace_delivery(struct session *session, struct str queue, struct message *message);
 

@@ -20,6 +20,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include "admin/span_export.h"
 
 /* Clients wait so long at most for links to other nodes. */
 #define LINKS_MS 3000U
@@ -206,8 +207,10 @@ static int serve(struct node *node, const struct settings *settings,
     if (rc != 0) {
         disk_watch_stop(out->watch);
         (void)node_stop(node);
+        return rc;
     }
-    return rc;
+    out->spans = span_export_start(node, settings->otlp_traces_url);
+    return 0;
 }
 
 /* What the definitions bring needs no default. */
@@ -269,6 +272,7 @@ int served_node_stop(struct served_node *self, const char *directory)
 
     partition_watch_stop(self->partitions);
     disk_watch_stop(self->watch);
+    span_export_stop(self->spans);
     bridges_stop(self->node);
     rc = node_stop(self->node);
     if (self->node->agreed)

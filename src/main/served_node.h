@@ -12,6 +12,7 @@
 struct served_node {
     struct node *node;
     struct disk_watch *watch;
+    struct span_export *spans;
     struct partition_watch *partitions; /* NULL: it never pauses */
 };
 

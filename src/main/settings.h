@@ -84,6 +84,7 @@ struct settings {
     const char *default_vhost;
     const char *event_vhost;        /* of amq.rabbitmq.event; NULL: the default one */
     const char *default_queue_type; /* NULL: classic */
+    const char *otlp_traces_url;    /* NULL: no spans are sent */
     struct replicas_settings replicas;
     const char *queue_leader_locator; /* NULL: see the next one, then client-local */
     const char *queue_master_locator;

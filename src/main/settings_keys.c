@@ -123,6 +123,7 @@ const struct setting_key setting_keys[] = {
     WORKS("tokkimq.address", SETTING_TEXT, address, 0, 0),
     WORKS("tokkimq.shards", SETTING_NUMBER, shards, 1, 63),
     WORKS("tokkimq.spin", SETTING_NUMBER, spin_us, 0, 100000),
+    WORKS("tokkimq.otlp_traces_url", SETTING_TEXT, otlp_traces_url, 0, 0),
     WORKS("tokkimq.alarm_headroom", SETTING_SIZE, limits.alarm_headroom_bytes, 0, 1ULL << 40),
     WORKS("tokkimq.queue_memory", SETTING_SIZE, limits.queue_memory_bytes, 1U << 20,
           SIZE_MAX_BYTES),

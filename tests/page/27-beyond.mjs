@@ -75,4 +75,18 @@ check("fork", async ({ open, api }) => {
   await waitForMessages(api, "forked.fork", 1);
 });
 
+check("biography", async ({ open, api }) => {
+  const page = await openQueue({ open, api }, "told");
+  await page.goto("/#/biographies");
+  await button(page, "Start a trace").click();
+  await page.getByLabel("Name", { exact: true }).fill("told");
+  await page.keyboard.press("Enter");
+  await page.getByRole("cell", { name: "told", exact: true }).waitFor();
+  await api("POST", "exchanges/%2F/amq.default/publish", { routing_key: "told", properties: { message_id: "m1" }, payload: "", payload_encoding: "string" });
+  await page.getByLabel("Id, correlation id").fill("m1");
+  await button(page, "Look it up").click();
+  await page.getByRole("cell", { name: "enqueued" }).waitFor();
+  await picture(page, "biography");
+});
+
 await main();

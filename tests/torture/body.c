@@ -10,10 +10,14 @@
 #include "storage/format.h"
 
 #include <string.h>
+#include "core/story.h"
+#include "core/table.h"
+#include <stdio.h>
 
 #define NAMES "\1x\3key"
 #define NAMES_LEN 6U
-#define PROPERTIES_LEN 19U
+#define HEADERS_LEN (4U + 17U + MARK_LEN)
+#define PROPERTIES_LEN (15U + HEADERS_LEN)
 #define HEADER_LEN (20U + PROPERTIES_LEN)
 #define FRAME_AT (NAMES_LEN + MESSAGE_NAMES_TAIL + HEADER_LEN)
 #define CHUNKS_MAX 4U
@@ -102,6 +106,15 @@ uint8_t body_priority(uint32_t number)
     return (uint8_t)(mix(number, 5) % (SIM_LANES + 2));
 }
 
+/* The number is the span. Three of four marks are not valid. */
+static void write_mark(struct writer *w, uint32_t number)
+{
+    char mark[MARK_LEN + 1];
+
+    snprintf(mark, sizeof mark, "%032d-%016u", number % 4 == 0, number);
+    table_put_longstr(w, STR(MARK_HEADER), str_from_c(mark));
+}
+
 /* The number is the timestamp. */
 static uint32_t write_image(uint8_t *at, uint32_t number)
 {
@@ -116,7 +129,9 @@ static uint32_t write_image(uint8_t *at, uint32_t number)
     writer_bytes(&w, "\0\74\0\0", 4);
     writer_u64(&w, whole);
     writer_u16(&w, CONTENT_HAS_HEADERS | CONTENT_HAS_PRIORITY | CONTENT_HAS_TIMESTAMP);
-    writer_bytes(&w, "\0\0\0\4\1kb", 7);
+    writer_u32(&w, HEADERS_LEN);
+    write_mark(&w, number);
+    writer_bytes(&w, "\1kb", 3);
     writer_u8(&w, body_key(number));
     writer_u8(&w, body_priority(number));
     writer_u64(&w, number);

@@ -25,6 +25,7 @@ static struct sim_rules random_rules(struct sim *sim)
         effective->dead_letter_exchange = STR("");
     rules.dead_to = (uint8_t)roll(sim, SIM_QUEUES);
     effective->is_paused = hits(sim, 1, 10);
+    effective->is_traced = hits(sim, 1, 4);
     if (hits(sim, 1, 4))
         effective->group_header = STR("k");
     if (hits(sim, 1, 6))

@@ -91,7 +91,8 @@ void open_shards(struct sim *sim)
                                                     .loaded = on_loaded,
                                                     .set_aside = on_set_aside,
                                                     .dead_letter = on_dead_letter,
-                                                    .undo_window_ms = on_undo_window};
+                                                    .undo_window_ms = on_undo_window,
+                                                    .traced = on_traced};
 
     sim->set = still_shards_new(sim->shard_count, sim->now_ms);
     for (uint16_t i = 0; i < sim->shard_count; i++) {

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What must be true of queues that do not deliver in plain order. */
 #include "torture.h"
+#include "core/queue/stories.h"
+#include "core/table.h"
+#include "base/text.h"
 
 bool steering_keeps_order(const struct sim_queue *queue, const struct live_message *before,
                           const struct live_message *live)
@@ -61,4 +64,24 @@ bool steering_may_rest(const struct sim_queue *queue)
             !is_occupied(queue, &queue->messages[i], queue->consumer->ref))
             return false;
     return true;
+}
+
+/* What a queue tells is about the message that the model has at that place. */
+void on_traced(struct queue *queue, const struct story_event *event)
+{
+    struct sim *sim = CONTAINER_OF(queue->host, struct sim_shard, host)->sim;
+    uint64_t number = 0;
+    struct str span;
+
+    CHECK(
+        sim,
+        table_find_longstr(str_of(event->story->table, event->story->len), STR("span_id"), &span) &&
+            text_to_number(span, UINT32_MAX, &number) && number % 4 == 0,
+        "a story without a mark is %s", event->what);
+    for (const struct sim_queue *of = sim->queues; of < sim->queues + SIM_QUEUES; of++)
+        for (size_t i = of->count; of->queue == queue && i-- > 0;)
+            if (of->messages[i].position == event->position)
+                CHECK(sim, of->messages[i].number == number,
+                      "queue %u: another message than %u is %s", of->name, of->messages[i].number,
+                      event->what);
 }

@@ -434,6 +434,7 @@ void on_dead_letter(struct queue *queue, struct message *message, uint64_t posit
 /* Must `before`, which is ready, be delivered before `live`? */
 bool steering_keeps_order(const struct sim_queue *queue, const struct live_message *before,
                           const struct live_message *live);
+void on_traced(struct queue *queue, const struct story_event *event);
 /* `live` is delivered to `live->consumer`. */
 void steering_check(struct sim_queue *queue, struct live_message *live);
 /* Has each ready message a reason to wait, though a consumer is free? */

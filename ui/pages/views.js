@@ -40,6 +40,7 @@ export const views = [
   { path: "feature-flags", View: admin.FeatureFlags, tab: "admin", title: "Feature flags" },
   { path: "plugins", View: admin.Plugins, tab: "admin", title: "Plugins" },
   { path: "traces", View: admin.Traces, tab: "admin", title: "Tracing" },
+  { path: "biographies", View: admin.Biographies, tab: "admin", title: "Biographies" },
   { path: "cluster-name", View: admin.Cluster, tab: "admin", title: "Cluster" },
   { path: "nodes", names: 1, View: admin.Cluster, tab: "admin", title: "Cluster" },
 ];

@@ -247,6 +247,8 @@ static lsn_t bury(struct lane *lane, const struct message *message, enum queue_d
     lsn_t lsn;
 
     if (!has_dead_letters(lane)) {
+        if (reason == DEATH_EXPIRED)
+            stories_turn_away(lane, message, "expired");
         message_unref(lane->host->shard, &lane->host->descriptors, message);
         return 0;
     }
@@ -300,6 +302,7 @@ static struct enqueue_result refuse_message(struct lane *lane, const struct mess
     struct message message = *from;
 
     set_expiry(lane, &message);
+    stories_turn_away(lane, from, "refused");
     if (lane->queue->settings.effective.overflow == OVERFLOW_REJECT_PUBLISH_DLX)
         (void)bury(lane, &message, DEATH_MAXLEN);
     else
@@ -312,6 +315,7 @@ static struct enqueue_result drop_duplicate(struct lane *lane, const struct mess
 {
     lsn_t lsn = is_kept(lane, message) ? stage_all(lane->host->stage) : 0;
 
+    stories_turn_away(lane, message, "duplicate");
     message_unref(lane->host->shard, &lane->host->descriptors, message);
     return (struct enqueue_result){.lsn = lsn};
 }
@@ -333,6 +337,7 @@ static COLD struct enqueue_result enqueue_delayed(struct classic_queue *classic,
     message.expires_ms = lane_expiry_after(lane, from, until_ms);
     if (!classic_has_room(classic, &message))
         return refuse_message(lane, &message);
+    stories_arrive(lane, &message);
     position = lane->entries.tail;
     lsn = lane_append_held(lane, &message, until_ms);
     return (struct enqueue_result){.lsn = key ? classic_note_key(lane, position, key, lsn) : lsn};
@@ -354,6 +359,8 @@ static struct enqueue_result enqueue_by_rules(struct classic_queue *classic,
         return enqueue_delayed(classic, message, has_key ? &key : NULL);
     if (!classic_has_room(classic, message))
         return refuse_message(lane, message);
+    if (is_traced(lane))
+        stories_arrive(lane, message);
     return (struct enqueue_result){.lsn = has_key ? append_with_key(lane, message, &key)
                                                   : append_dated(lane, message)};
 }
@@ -456,6 +463,7 @@ static uint64_t classic_purge(struct queue *queue, lsn_t *lsn)
     uint64_t purged = 0;
 
     *lsn = 0;
+    stories_purge(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         purged += lane_purge(lane, lsn);
     return purged;

@@ -126,6 +126,9 @@ void lane_give_up_in_page(struct lane *lane, struct entry_page *page, uint64_t n
     uint64_t base = number * ENTRIES_PER_CHUNK;
     uint64_t ready_bytes;
 
+    for (uint32_t i = 0; is_traced(lane) && i < ENTRIES_PER_CHUNK; i++)
+        if (bits_has(entries, i))
+            stories_die(lane, base + i, reason);
     lane->queue->stats.died[reason] += bits_count(entries);
     if (!has_dead_letters(lane)) {
         remove_from_page(lane, page, number, entries, gone);

@@ -4,6 +4,7 @@
 #define TOKKI_CORE_QUEUE_DEAD_H
 
 #include "core/queue/classic_internal.h"
+#include "core/queue/stories.h"
 
 /* A queue gives a message up when a consumer rejects it, when it expires, when the queue is too long or when the
  * message came back too often. Without a dead-letter exchange it is gone at once. Else:
@@ -54,6 +55,8 @@ void lane_note_dead(struct lane *lane, uint64_t first, uint64_t count, enum queu
 static inline void lane_give_up(struct lane *lane, struct gone_run *gone, uint64_t position,
                                 struct message *message, enum queue_death reason)
 {
+    if (is_traced(lane))
+        stories_die(lane, position, reason);
     lane->queue->stats.died[reason]++;
     if (has_dead_letters(lane)) {
         message->state = MESSAGE_UNACKED;

@@ -43,6 +43,7 @@ sources += files(
   'spans.c',
   'stamps.c',
   'steering.c',
+  'stories.c',
   'turns.c',
   'turns_scan.c',
   'spill.c',

@@ -6,6 +6,7 @@
 #include "core/queue/consumer.h"
 #include "base/mem.h"
 #include "base/log.h"
+#include "core/queue/stories.h"
 
 /* ---- life ---- */
 
@@ -53,7 +54,7 @@ static void warn_of_conflict(const struct queue *queue)
                         STR_ARG(queue->vhost), STR_ARG(key_header(&queue->settings.effective)));
 }
 
-static struct steering *steering_of(struct queue *queue)
+struct steering *steering_of(struct queue *queue)
 {
     if (queue->steering)
         return queue->steering;
@@ -73,6 +74,7 @@ void steering_reset(struct queue *queue)
         return;
     timer_stop(&queue->host->shard->timers, &queue->steering->timer);
     turns_free(queue->steering->turns);
+    stories_free(queue->steering->stories);
     mem_free(queue->steering);
     queue->steering = NULL;
 }
@@ -167,6 +169,7 @@ void steering_dispatch(struct queue *queue)
         if (!next.consumer || take_next(queue, &next) != QUEUE_GOT_MESSAGE)
             break;
         retires = next.consumer->no_ack && keeps_history(&queue->settings.effective);
+        stories_deliver(next.lane, next.position, next.message);
         lane_deliver_taken(next.lane, next.consumer, next.position, next.message, retires);
         if (retires)
             (void)retire_acked(next.lane, next.position, 1, NULL);
@@ -186,6 +189,7 @@ enum queue_got steering_get(struct queue *queue, bool no_ack, struct message *ou
     if (got != QUEUE_GOT_MESSAGE)
         return got;
     *position = position_with_lane(next.lane, next.position);
+    stories_deliver(next.lane, next.position, next.message);
     lane_get_taken(next.lane, no_ack && !retires, next.position, next.message, out);
     if (retires)
         queue->stats.got_no_ack += retire_acked(next.lane, next.position, 1, NULL);
@@ -197,6 +201,7 @@ lsn_t steering_settle(struct lane *lane, uint64_t first, uint64_t count, enum qu
     struct queue *queue = lane->queue;
     lsn_t lsn;
 
+    stories_settle(lane, first, count, how);
     if (how == QUEUE_SETTLE_ACK && keeps_history(&queue->settings.effective))
         queue->stats.acked += retire_acked(lane, first, count, &lsn);
     else

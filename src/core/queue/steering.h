@@ -29,13 +29,14 @@ static inline bool holds_back(const struct queue_effective *effective)
 
 static inline bool needs_steering(const struct queue_effective *effective)
 {
-    return keeps_history(effective) || holds_back(effective);
+    return keeps_history(effective) || holds_back(effective) || effective->is_traced;
 }
 
 /* Owner: the queue. Thread: its shard. Freed by: steering_reset. */
 struct steering {
     struct queue *queue;
     struct turns *turns;     /* or NULL */
+    struct stories *stories; /* or NULL */
     struct bucket_rate rate; /* of the queue or of each key; interval 0: no limit */
     bool is_rate_per_key;
     uint64_t bucket;    /* of the queue */
@@ -44,6 +45,8 @@ struct steering {
 
 /* What is wrong with these settings together; NULL: nothing. */
 const char *steering_conflict(const struct queue_effective *effective);
+/* Made when it is missing. */
+struct steering *steering_of(struct queue *queue);
 /* Forget all of it: the queue ends or changes its role. */
 void steering_reset(struct queue *queue);
 /* Its settings were `old` until now. */

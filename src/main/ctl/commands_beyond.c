@@ -42,6 +42,13 @@ static json_t *fork_body(const struct invocation *invocation)
     return json_pack("{s:s}", "destination", invocation->arguments[1]);
 }
 
+static json_t *sample_body(const struct invocation *invocation)
+{
+    const char *sample = invocation_option(invocation, "sample");
+
+    return number_body("sample", sample ? sample : "1");
+}
+
 static const struct command commands[] = {
     {.name = "pause_queue",
      .usage = "[-p <vhost>] <queue> [--publishing]",
@@ -133,6 +140,41 @@ static const struct command commands[] = {
      .body = fork_body,
      .run = run_job,
      .help = "make a new queue with the same messages, which share their bytes on the disk"},
+    {.name = "trace_messages",
+     .usage = "[-p <vhost>] <queue | user | vhost> <name> [--sample <n>]",
+     .options = "sample=",
+     .least = 2,
+     .most = 2,
+     .banner = "Tracing messages of $1 '$2' in vhost '$p' ...",
+     .method = "PUT",
+     .path = "/api/message-traces/$p/$1/$2",
+     .body = sample_body,
+     .help = "write the biography of each message, or of one in n"},
+    {.name = "untrace_messages",
+     .usage = "[-p <vhost>] <queue | user | vhost> <name>",
+     .least = 2,
+     .most = 2,
+     .banner = "Ending the trace of $1 '$2' in vhost '$p' ...",
+     .method = "DELETE",
+     .path = "/api/message-traces/$p/$1/$2",
+     .help = "end what trace_messages began"},
+    {.name = "list_message_traces",
+     .usage = "",
+     .banner = "Listing message traces ...",
+     .method = "GET",
+     .path = "/api/message-traces",
+     .columns = "vhost scope name sample",
+     .help = "which messages get a biography"},
+    {.name = "biography",
+     .usage = "[-p <vhost>] <id | header=value>",
+     .least = 1,
+     .most = 1,
+     .banner = "Listing what happened to '$1' in vhost '$p' ...",
+     .method = "GET",
+     .path = "/api/biography/$p/$1",
+     .columns = "time event queue node span_id details",
+     .help = "what happened to a traced message, by its message id, correlation id, trace id or a "
+             "header"},
 };
 
 const struct command_table beyond_commands = {"Beyond RabbitMQ", commands, ARRAY_LEN(commands)};

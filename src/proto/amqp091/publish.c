@@ -126,11 +126,12 @@ static bool route_and_send(struct amqp_channel *channel, struct message *message
     if (UNLIKELY(session->is_throttled) && source != PUBLISH_FROM_COMMIT &&
         !pass_throttle(channel, message, publication))
         return false;
-    /* In a transaction it was seen when the client sent it. */
-    if (UNLIKELY(session->trace != NULL) && source != PUBLISH_FROM_COMMIT)
-        trace_apply(session, publication, message);
-    else
+    if (LIKELY(!session->trace))
         publication_apply(session, publication, message);
+    else if (source == PUBLISH_FROM_COMMIT)
+        trace_commit(session, publication, message);
+    else
+        trace_apply(session, publication, message);
     if (result.is_unroutable)
         return_message(channel, message);
     session_publish(session, message);

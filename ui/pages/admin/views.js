@@ -11,6 +11,7 @@ import { Plugins } from "./plugins.jsx";
 import { OperatorPolicies, Policies } from "./policies.jsx";
 import { Shovels } from "./shovels.jsx";
 import { Traces } from "./traces.jsx";
+import { Biographies } from "./biographies.jsx";
 import { User } from "./user.jsx";
 import { Users } from "./users.jsx";
 import { Vhost } from "./vhost.jsx";
@@ -31,5 +32,6 @@ export const admin = {
   FeatureFlags: framed("feature-flags", FeatureFlags),
   Plugins: framed("plugins", Plugins),
   Traces: framed("traces", Traces),
+  Biographies: framed("biographies", Biographies),
   Cluster: framed("cluster-name", Cluster),
 };
