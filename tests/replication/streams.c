@@ -10,6 +10,8 @@
 #define ENTRY_MAX 300000U
 /* The first publisher writes only at the beginning, so retention takes all that tells of it. */
 #define PUBLISHERS "eabc"
+/* Properties with a correlation id that no publisher reaches. */
+#define BEHIND_A_MISSING_BATCH STR("\4\0\10ZZZZZZZZ")
 
 /* ---- a node's archive ---- */
 
@@ -67,7 +69,8 @@ static struct str publisher_of(uint32_t index)
     return str_of(&PUBLISHERS[index < 10 ? 0 : 1 + index % 3], 1);
 }
 
-static struct enqueue_result send_entry(struct sim_copy *copy, uint32_t index)
+static struct enqueue_result send_entry(struct sim_copy *copy, uint32_t index,
+                                        struct str properties)
 {
     uint32_t bytes = index % 199 == 0 ? ENTRY_MAX : 4 + index * 37 % 500;
     struct queue_host *host = &copy->node->queues;
@@ -78,13 +81,13 @@ static struct enqueue_result send_entry(struct sim_copy *copy, uint32_t index)
     store_u32(batch + 8, bytes);
     store_u32(batch + 12, index);
     message = image_new(host->shard, &host->descriptors,
-                        &(struct message_draft){STR(STREAM_BATCH), publisher_of(index),
-                                                NO_PROPERTIES, str_of(batch, 12 + bytes)});
+                        &(struct message_draft){STR(STREAM_BATCH), publisher_of(index), properties,
+                                                str_of(batch, 12 + bytes)});
     mem_free(batch);
     return queue_enqueue(copy->queue, &message);
 }
 
-/* Its publisher also sends a confirmed entry again, which must not come twice. */
+/* Its publisher also sends a confirmed entry again, and one behind a batch that is missing. The stream takes neither. */
 struct enqueue_result streams_publish(struct sim_copy *copy, struct fate *fate)
 {
     struct stream_queue *stream = stream_of(copy->queue);
@@ -92,10 +95,11 @@ struct enqueue_result streams_publish(struct sim_copy *copy, struct fate *fate)
     uint32_t again = (uint32_t)roll(copy->node->sim, index);
     const struct fate *old = &copy->of->fates[again];
     uint64_t before = stream->tape.end.offset;
-    struct enqueue_result result = send_entry(copy, index);
+    struct enqueue_result result = send_entry(copy, index, NO_PROPERTIES);
 
     if (old->is_confirmed && old->term <= stream->term && copy->of->claimed_epoch == 0)
-        (void)send_entry(copy, again);
+        (void)send_entry(copy, again, NO_PROPERTIES);
+    (void)send_entry(copy, index + 3, BEHIND_A_MISSING_BATCH);
     stream_close_chunk(stream);
     CHECK(copy->node->sim, stream->tape.end.offset == before + !result.is_refused,
           "q%u n%u takes m%u twice", copy->of->id, copy->node->id, again);

@@ -223,6 +223,18 @@ static bool obey(struct stream_queue *stream, struct str request, struct str nam
     return true;
 }
 
+static bool has_predecessor(const struct stream_queue *stream, const struct message *batch)
+{
+    struct content_props props;
+    const struct tracked *last;
+
+    if (content_props_parse(message_properties(batch), &props) != 0 ||
+        props.correlation_id.len != sizeof(uint64_t))
+        return true;
+    last = tracking_find(&stream->tape.tracking, TRACKED_SEQUENCE, message_routing_key(batch));
+    return last && last->value >= load_u64(props.correlation_id.data);
+}
+
 static bool take_request(struct stream_queue *stream, const struct message *message)
 {
     struct str body = STR("");
@@ -294,7 +306,7 @@ struct enqueue_result stream_enqueue(struct queue *queue, const struct message *
     if (!has_memory(stream))
         is_taken = false;
     else if (str_starts_with(message_exchange(message), STR(STREAM_REQUEST_PREFIX)))
-        is_taken = take_request(stream, message);
+        is_taken = has_predecessor(stream, message) && take_request(stream, message);
     else
         add_message(stream, message);
     message_unref(queue->host->shard, &queue->host->descriptors, message);

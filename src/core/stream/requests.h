@@ -20,7 +20,8 @@
  *
  * So a batch is the end of a Publish frame of version 1 or 2. The length 0xFFFF means: no filter value.
  * storage/stream/chunk.h draws an entry. The stream drops entries of a named publisher whose ids do not rise, and
- * confirms them all the same. */
+ * confirms them all the same. A batch's correlation id, if it has one, is the last id of the batch before. The stream
+ * refuses it unless it has that id: else a refused batch that is sent again would count as a duplicate. */
 #define STREAM_REQUEST_PREFIX "amq.stream."
 #define STREAM_BATCH STREAM_REQUEST_PREFIX "batch"
 #define STREAM_BATCH_FILTERED STREAM_REQUEST_PREFIX "batch-filtered"

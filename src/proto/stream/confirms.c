@@ -100,7 +100,7 @@ static void tell(struct rsp_conn *conn, struct rsp_publisher *publisher,
         publisher->facts.confirmed += batch->entries;
         conn->publishing.confirmed += batch->records;
         send_ids(conn, batch, RSP_OK);
-    } else if (conn->client.broker->node->agreed) {
+    } else if (conn->client.broker->node->agreed || publisher->facts.reference.len > 0) {
         publisher->is_lost = true;
         rsp_review_later(conn);
     } else {

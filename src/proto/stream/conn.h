@@ -22,7 +22,8 @@ struct rsp_publisher {
     uint64_t first_seq;      /* older confirm numbers belong to an earlier publisher with this id */
     uint64_t view_version;   /* leader and permission were checked with this view ... */
     uint64_t checked_ms;     /* ... at this time */
-    bool is_lost;            /* its stream's leader has failed it */
+    uint8_t last_id[RSP_ID_BYTES]; /* of its last batch, once it has published one */
+    bool is_lost;                  /* its stream's leader has failed it */
 };
 
 struct rsp_publishing {

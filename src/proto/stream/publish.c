@@ -89,7 +89,6 @@ static void send_to(struct rsp_conn *conn, struct queue_ref leader, struct messa
     struct broker_shard *broker = conn->client.broker;
     struct message message;
 
-    draft.properties = STR("\0\0");
     message = image_new(broker->shard, &broker->queues.descriptors, &draft);
     rsp_await_confirm(conn, batch);
     session_publish_to(&conn->session, &leader, 1, &message);
@@ -97,16 +96,31 @@ static void send_to(struct rsp_conn *conn, struct queue_ref leader, struct messa
         0; /* a batch is no message of an exchange, and has no message size */
 }
 
+static struct str name_predecessor(const struct rsp_publisher *publisher, struct writer *w)
+{
+    if (publisher->facts.reference.len == 0 || publisher->facts.published == 0)
+        return NO_PROPERTIES;
+    content_props_write(
+        w, &(struct content_props){.flags = CONTENT_HAS_CORRELATION_ID,
+                                   .correlation_id = str_of(publisher->last_id, RSP_ID_BYTES)});
+    return writer_text(w);
+}
+
 static void publish_batch(struct rsp_conn *conn, const struct rsp_request *request,
                           const struct rsp_batch *batch)
 {
     struct rsp_publisher *publisher = conn->publishing.publishers[request->id];
+    uint8_t properties[16];
+    struct writer w = writer_of(properties, sizeof properties);
     const struct message_draft draft = {
+        .properties = name_predecessor(publisher, &w),
         .exchange = request->version == 1 ? STR(STREAM_BATCH) : STR(STREAM_BATCH_FILTERED),
         .routing_key = publisher->facts.reference,
         .body = request->batch.bytes,
     };
 
+    memcpy(publisher->last_id, batch->ids + (size_t)(batch->entries - 1) * RSP_ID_BYTES,
+           RSP_ID_BYTES);
     publisher->facts.published += batch->entries;
     conn->publishing.published += batch->records;
     conn->client.flow.has_published = true;
@@ -142,6 +156,7 @@ void rsp_on_store_offset(struct rsp_conn *conn, const struct rsp_request *reques
     uint8_t offset[8] = {0};
     const struct message_draft draft = {.exchange = STR(STREAM_OFFSET),
                                         .routing_key = request->name,
+                                        .properties = NO_PROPERTIES,
                                         .body = str_of(offset, sizeof offset)};
     struct queue_ref leader;
 
