@@ -193,6 +193,8 @@ static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uin
         .skips_damage = stream->queue.settings.effective.stream.skips_damage,
         .buffer = read->read.buffer,
         .capacity = read->read.capacity};
+    read->read.is_shared =
+        stream->queue.consumer_count > 1 && read->read.file.end < tape->stored.position;
     submit_read(stream_host_of(stream), read);
 }
 

@@ -77,7 +77,8 @@ struct archive_read {
     uint64_t target;
     uint64_t position;
     uint32_t wanted_bytes; /* it reads more only for a larger chunk */
-    bool skips_damage;     /* a CHUNK_LOST takes the place of what is damaged */
+    bool is_shared;    /* others may read it soon, and nobody writes the file: use the page cache */
+    bool skips_damage; /* a CHUNK_LOST takes the place of what is damaged */
 
     uint8_t *buffer; /* heap, or NULL; kept for the next read. Freed by: the job's owner */
     size_t capacity;

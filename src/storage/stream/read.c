@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The reader: whole, checked chunks from a stream's file, past the page cache. */
+/* The reader: whole, checked chunks from a stream's file. */
 #include "base/err.h"
 #include "base/mem.h"
 #include "storage/stream/archive_internal.h"
@@ -110,7 +110,7 @@ int archive_do_read(struct archive *archive, struct archive_job *job)
     int rc;
 
     archive_file_name(&read->file, name);
-    rc = disk_open(archive->settings.disk, name, DISK_DIRECT, &file);
+    rc = disk_open(archive->settings.disk, name, read->is_shared ? 0 : DISK_DIRECT, &file);
     if (rc == -ENOENT && read->skips_damage)
         rc = 0;
     if (rc == 0 && read->seek != SEEK_POSITION)
