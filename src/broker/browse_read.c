@@ -43,7 +43,7 @@ static void add_entries(struct browsing *browsing, const struct browsed_page *pa
             .body_bytes = entries[i].body_bytes,
             .logged = browsing->skips_logged && !(entries[i].body & SPILLED)
                           ? (struct logged_message){entries[i], page->id}
-                          : (struct logged_message){0}};
+                          : (struct logged_message){{0}, 0}};
 }
 
 /* What cannot be read stays in the batch, without a body. */

@@ -62,6 +62,19 @@ static struct writer begin_record(struct log_gather *gather, enum record_kind ki
     return writer_of(log_gather_record(gather, (uint8_t)kind, record_versions[kind], bytes), bytes);
 }
 
+static void write_stamp(struct log_gather *gather, const struct lane *lane, uint32_t reason,
+                        const struct stamp *stamp)
+{
+    uint8_t *at = begin_record(gather, RECORD_PAST_STATE, RECORD_PAST_STATE_BYTES).start;
+
+    store_u64(at, lane->incarnation);
+    store_u64(at + 8, stamp->number);
+    store_u64(at + 16, stamp->bits.word[0]);
+    store_u64(at + 24, stamp->bits.word[1]);
+    store_u32(at + 32, reason);
+    store_u32(at + 36, stamp->second);
+}
+
 void past_write_states(struct log_gather *gather, const struct lane *lane, uint64_t from,
                        uint64_t next)
 {
@@ -71,14 +84,7 @@ void past_write_states(struct log_gather *gather, const struct lane *lane, uint6
         const struct ring *stamps = &lane->past->of[reason].stamps;
         for (uint32_t i = stamps_find(stamps, from / ENTRIES_PER_CHUNK);
              i < stamps->count && stamp_at(stamps, i)->number < end; i++) {
-            const struct stamp *stamp = stamp_at(stamps, i);
-            struct writer w = begin_record(gather, RECORD_PAST_STATE, RECORD_PAST_STATE_BYTES);
-            writer_u64(&w, lane->incarnation);
-            writer_u64(&w, stamp->number);
-            writer_u64(&w, stamp->bits.word[0]);
-            writer_u64(&w, stamp->bits.word[1]);
-            writer_u32(&w, reason);
-            writer_u32(&w, stamp->second);
+            write_stamp(gather, lane, reason, stamp_at(stamps, i));
         }
     }
 }
