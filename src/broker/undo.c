@@ -17,6 +17,10 @@
 #define LISTING_MS 30000U
 /* With so many kept queues, further ones are kept only if they have messages. */
 #define EMPTY_QUEUES_MAX 1000U
+/* A kept queue with messages takes 5 KiB of the queue memory that paging cannot free. So beyond this number only long ones are
+ * kept: else clients that declare and delete queues all the time would push the messages of all others to the disk. */
+#define SHORT_QUEUES_MAX 2000U
+#define LONG_QUEUE_MESSAGES 1000U
 /* Of a queue or a binding in a description, without its arguments. */
 #define ITEM_BYTES_MAX 600U
 
@@ -150,19 +154,32 @@ static void on_look(struct timer *timer)
 
 /* ---- keeping ---- */
 
+static bool has_room_for(const struct queue *queue)
+{
+    uint32_t kept = atomic_load(&node_of(queue)->kept_queues);
+    struct queue_counts counts = queue_count(queue);
+    uint64_t messages = counts.ready + counts.unacked + counts.delayed + counts.dead +
+                        queue_past_totals(queue, PAST_PURGED).count;
+
+    if (messages == 0)
+        return kept < EMPTY_QUEUES_MAX;
+    if (kept < SHORT_QUEUES_MAX || messages >= LONG_QUEUE_MESSAGES)
+        return true;
+    log_warn_rarely("too many deleted queues are kept: the deletion of a short queue is final",
+                    "queue='%.*s' vhost='%.*s' kept=%u", STR_ARG(queue->name),
+                    STR_ARG(queue->vhost), kept);
+    return false;
+}
+
 static bool is_worth_keeping(const struct queue *queue)
 {
     const struct replica *replica = replica_of(queue);
-    struct queue_counts counts = queue_count(queue);
 
     if (replica && group_copy_of(&replica->group, node_of(queue)->home) == 0)
         return false; /* this copy is not in sync */
     if (atomic_load(&node_of(queue)->slots[queue->ref.shard].used) > slot_limit(node_of(queue)) / 2)
         return false; /* its slot may be needed for a new queue */
-    return counts.ready + counts.unacked + counts.delayed + counts.dead +
-                   queue_past_totals(queue, PAST_PURGED).count >
-               0 ||
-           atomic_load(&node_of(queue)->kept_queues) < EMPTY_QUEUES_MAX;
+    return has_room_for(queue);
 }
 
 void undo_prepare(struct queue *queue, struct str description)

@@ -50,4 +50,27 @@ def permissions_hold_and_the_disk_comes_first():
         until(lambda: api.get("/deleted-queues") == [])
 
 
+@check
+def churn_has_a_bound_and_leaves_room_for_a_long_queue():
+    with Node("a", options=["--management-port=0"]) as node:
+        site = Site("q", node, node)
+        channels = [site.channel() for _ in range(50)]
+        for _ in range(44):
+            for ch in channels:
+                queue = unique()
+                ch.send("queue.declare", queue=queue, durable=True)
+                ch.publish("", queue, b"x")
+                ch.send("queue.delete", queue=queue)
+            for ch in channels:
+                ch.wait("queue.declare-ok")
+                ch.wait("queue.delete-ok")
+        queue = site.declare()
+        site.fill(queue, numbers(0, 1000))
+        site.api.delete(f"/queues/%2F/{queue}")
+        kept = [row["name"] for row in site.api.get("/deleted-queues")]
+        assert len(kept) == 2001 and queue in kept, len(kept)
+        for connection in site.connections:
+            connection.close()
+
+
 main()
