@@ -7,15 +7,30 @@
 /* The window shrinks when the disk is this close to its alarm: the log needs a checkpoint before it gives files back. */
 #define DISK_MARGIN_BYTES (768ULL << 20)
 #define HALVINGS_MAX 63U
+#define SHRINKS "the undo window shrinks: older purged messages and deleted queues are given up"
 
 static uint64_t window_of(const struct node *node)
 {
     return node_limits(node)->undo_window_ms >> atomic_load(&node->undo_halvings);
 }
 
+/* Pages, deduplication keys and expiry times stay in memory, also those of purged messages. Only their shard knows their size. */
+static bool do_pages_fill_memory(const struct node *node, const struct queue_host *host)
+{
+    uint64_t share = node_limits(node)->memory_bytes / node->settings.shards;
+    return (node_alarms(node) & ALARM_MEMORY) && share > 0 &&
+           queue_host_page_bytes(host) > share / 4;
+}
+
 uint64_t undo_window_ms(const struct queue_host *host)
 {
-    return window_of(broker_of(host->shard)->node);
+    const struct node *node = broker_of(host->shard)->node;
+    uint64_t window_ms = window_of(node);
+
+    if (window_ms == 0 || !do_pages_fill_memory(node, host))
+        return window_ms;
+    log_warn_rarely(SHRINKS, "seconds=0 short_of=memory shard=%u", (unsigned)host->shard->id);
+    return 0;
 }
 
 /* Kept messages leave memory like others. They cause an alarm only where the watermark is near the queue memory. */
@@ -46,8 +61,7 @@ void undo_adapt_window(struct node *node)
     atomic_store(&node->undo_halvings, halvings);
     after_s = window_of(node) / 1000;
     if (after_s < before_s)
-        log_warn("the undo window shrinks: older purged messages and deleted queues are given up",
-                 "seconds=%llu short_of=%s", (unsigned long long)after_s,
+        log_warn(SHRINKS, "seconds=%llu short_of=%s", (unsigned long long)after_s,
                  is_memory ? "memory" : "disk");
     else if (after_s > before_s)
         log_info("the undo window has its full length again", "seconds=%llu",

@@ -73,4 +73,18 @@ def churn_has_a_bound_and_leaves_room_for_a_long_queue():
             connection.close()
 
 
+@check
+def a_purge_ends_an_alarm_that_paged_messages_cause():
+    with Node("a", options=["--shards=1", *OPTIONS]) as node, node.visit() as ch:
+        site = Site("q", node, node)
+        queue = site.declare({"x-message-deduplication": True})
+        for key in range(100_000):
+            ch.publish("", queue, b"", {"headers": {"x-deduplication-header": key}})
+        eq(ch.count(queue), 100_000)
+        site.api.delete(f"/queues/%2F/{queue}/contents")
+        node.ctl("set_vm_memory_high_watermark", "absolute", "6MB")
+        node.await_log("memory resource limit alarm set")
+        until(lambda: b"alarm cleared" in node.log())
+
+
 main()
