@@ -13,8 +13,7 @@
 
 struct quotas {
     pthread_mutex_t mutex;
-    struct id_map
-        buckets; /* of uint64_t, by the incarnation of a vhost or queue, or the hash of a user's name */
+    struct id_map buckets; /* of uint64_t, by a hash of the rate and of the vhost, queue or user */
     uint64_t tidy_at_ms;
 };
 
@@ -46,6 +45,8 @@ void throttle_follow(struct session *session)
     session->is_throttled = view->settings->kinds[SETTING_QUEUE].entries.count > 0 ||
                             rate_in(view->settings, SETTING_VHOST_LIMITS, STR("")) > 0 ||
                             rate_of_user(session) > 0;
+    session->over_quota_until_ms =
+        0; /* if its quota is still used up, the next publish stops it again */
     if (session->route)
         session->route->is_valid =
             false; /* a repeated publish skips all checks while it is valid */
@@ -116,6 +117,8 @@ static uint64_t use_quota(struct session *session, uint64_t id, uint64_t per_sec
         return 0;
     session->route->is_valid = false; /* the next publish must count, too */
     rate = bucket_rate_of(per_second, 1000, per_second);
+    /* a new rate gets a new bucket, without the old debt */
+    id = str_hash(str_of(&per_second, sizeof per_second), id);
     pthread_mutex_lock(&quotas->mutex);
     bucket = find_bucket(quotas, id, now_ms);
     if (takes)

@@ -40,6 +40,20 @@ def quota_of_a_vhost():
 
 
 @check
+def a_higher_quota_holds_at_once():
+    queue, channels = site.declare(), [site.channel() for _ in range(100)]
+    site.api.put(f"/queues/%2F/{queue}/limits", {"max-publish-rate": 1})
+    for ch in channels:
+        ch.publish("", queue, b"a second of debt")
+    watcher = site.channel()
+    until(lambda: watcher.count(queue) == 100)
+    site.api.put(f"/queues/%2F/{queue}/limits", {"max-publish-rate": 1000})
+    for ch in reversed(channels):
+        ch.publish("", queue, b"more")
+        ch.close()
+
+
+@check
 def an_alarm_blocks_who_fills_the_memory():
     queue, heavy = site.declare(), site.channel()
 
