@@ -65,6 +65,7 @@ unit_tests += {
   'core-queue-pick': files('pick_test.c'),
   'core-queue-set_aside': files('set_aside_test.c'),
   'core-queue-spans': files('spans_test.c'),
+  'core-queue-stamps': files('stamps_test.c'),
   'core-queue-relocate': files('relocate_test.c'),
   'core-queue-returns': files('returns_test.c'),
 }

@@ -2,6 +2,10 @@
 /* A sorted ring of stamps. */
 #include "core/queue/stamps.h"
 
+/* A new stamp moves at most so many later ones. Groups and rates settle messages all over a long queue. */
+#define SHIFT_MAX 1024U
+#define STAMPS_PER_GAP 8U
+
 uint32_t stamps_find(const struct ring *stamps, uint64_t number)
 {
     uint32_t low = 0;
@@ -19,6 +23,40 @@ uint32_t stamps_find(const struct ring *stamps, uint64_t number)
     return low;
 }
 
+/* Spread the stamps from `at` on, with empty ones between them. The first empty one is at `at`. */
+static void spread(struct ring *stamps, uint32_t at)
+{
+    uint32_t used = 0;
+
+    for (uint32_t i = at; i < stamps->count; i++)
+        if (bits_count(&stamp_at(stamps, i)->bits) > 0)
+            *stamp_at(stamps, at + used++) = *stamp_at(stamps, i);
+    stamps->count = at + used;
+    for (uint32_t i = 0; i < used; i += STAMPS_PER_GAP)
+        (void)RING_PUSH(stamps, struct stamp);
+    for (uint32_t i = used; i-- > 0;) {
+        uint32_t to = at + i + i / STAMPS_PER_GAP + 1;
+        *stamp_at(stamps, to) = *stamp_at(stamps, at + i);
+        if (i % STAMPS_PER_GAP == 0)
+            *stamp_at(stamps, to - 1) = (struct stamp){.number = stamp_at(stamps, to)->number};
+    }
+}
+
+/* Returns a free place at `at`, or not far behind it. */
+static uint32_t make_gap(struct ring *stamps, uint32_t at)
+{
+    for (uint32_t i = at; i < stamps->count; i++) {
+        if (bits_count(&stamp_at(stamps, i)->bits) == 0)
+            return i;
+        if (i - at == SHIFT_MAX) {
+            spread(stamps, at);
+            return at;
+        }
+    }
+    (void)RING_PUSH(stamps, struct stamp);
+    return stamps->count - 1;
+}
+
 void stamps_add(struct ring *stamps, const struct stamp *stamp)
 {
     uint32_t at = stamps_find(stamps, stamp->number + 1);
@@ -30,8 +68,7 @@ void stamps_add(struct ring *stamps, const struct stamp *stamp)
         before->is_of_transaction |= stamp->is_of_transaction;
         return;
     }
-    (void)RING_PUSH(stamps, struct stamp);
-    for (uint32_t i = stamps->count - 1; i > at; i--)
+    for (uint32_t i = make_gap(stamps, at); i > at; i--)
         *stamp_at(stamps, i) = *stamp_at(stamps, i - 1);
     *stamp_at(stamps, at) = *stamp;
 }
