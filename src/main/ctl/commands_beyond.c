@@ -80,8 +80,9 @@ static const struct command commands[] = {
      .more_columns = "name state messages seconds_left id at node",
      .help = "what undelete_queue can bring back"},
     {.name = "undelete_queue",
-     .usage = "[-p <vhost>] <queue> [--id <id>] [--from <time>] [--filter <text>] [--rate <n>]",
-     .options = "id= from= filter= rate=",
+     .usage = "[-p <vhost>] <queue> [--id <id>] [--from <time>] [--filter <text>] [--destination "
+              "<queue>] [--rate <n>]",
+     .options = "id= from= filter= destination= rate=",
      .least = 1,
      .most = 1,
      .banner = "Bringing back queue '$1' in vhost '$p' ...",

@@ -56,3 +56,14 @@ def undo_into_a_queue_that_was_declared_again(site):
     site.api.delete(f"/queues/%2F/{queue}/contents")
     site.ctl("forget_deleted_queue", queue)
     eq(kept(site, queue), [])
+
+
+@scenario
+def undo_into_another_queue(site):
+    queue, other = site.declare({"x-max-length": 1}), site.declare()
+    site.fill(queue, [b"purged"])
+    site.api.delete(f"/queues/%2F/{queue}/contents")
+    site.fill(queue, [b"newer"])
+    site.ctl("undelete_queue", queue, "--destination", other)
+    site.expect(queue, [b"newer"])
+    site.expect(other, [b"purged"])
