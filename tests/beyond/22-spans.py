@@ -53,4 +53,16 @@ def old_events_go():
         eq([len(site.api.get(f"/biography/%2F/age={age}")) for age in ("old", "new")], [0, 1000])
 
 
+@check
+def queues_share_one_bound():
+    with Node("a", options=["--shards=1", "--management-port=0"]) as node:
+        site = Site("classic", node, node)
+        site.ctl("trace_messages", "vhost", "/")
+        for queue in (site.declare(), site.declare()):
+            site.fill(queue, numbers(0, 2500), ballast="x" * 1000)
+        site.fill(queue, [b"last"], age="last", ballast="x" * 1000)
+        site.ctl("purge_queue", queue)
+        eq([row["event"] for row in site.api.get("/biography/%2F/age=last")], ["published", "enqueued"])
+
+
 main()

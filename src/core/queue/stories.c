@@ -8,19 +8,30 @@
 #include "core/queue/steering.h"
 
 #define SWEEP_LEAST 16U
+/* Stories count as index bytes of their shard. Above this no queue remembers more, however many queues there are. */
+#define INDEX_BYTES_MAX (4U << 20)
 
 /* Owner: the queue's steering. Freed by: stories_free. */
 struct stories {
+    struct queue *queue;
     struct id_map by_position;
     uint32_t until_sweep; /* marked messages */
 };
+
+/* NULL is fine. */
+static void forget(const struct queue *queue, struct story *story)
+{
+    if (story)
+        queue->host->store.index_bytes -= story->len;
+    mem_free(story);
+}
 
 void stories_free(struct stories *stories)
 {
     if (!stories)
         return;
     for (uint32_t i = 0; i < stories->by_position.capacity; i++)
-        mem_free(stories->by_position.slots[i].value);
+        forget(stories->queue, stories->by_position.slots[i].value);
     mem_free(stories->by_position.slots);
     mem_free(stories);
 }
@@ -31,6 +42,7 @@ static struct stories *stories_of(struct queue *queue)
 
     if (!steering->stories)
         steering->stories = mem_alloc_zero(sizeof *steering->stories);
+    steering->stories->queue = queue;
     return steering->stories;
 }
 
@@ -54,7 +66,7 @@ static bool is_there(void *queue, struct id_slot slot)
 {
     if (state_of(queue, slot.id) != MESSAGE_GONE)
         return true;
-    mem_free(slot.value);
+    forget(queue, slot.value);
     return false;
 }
 
@@ -84,10 +96,11 @@ static void remember(struct lane *lane, uint64_t id, struct story *story)
         id_map_filter(&stories->by_position, is_there, lane->queue);
         stories->until_sweep = stories->by_position.count / 2 + SWEEP_LEAST;
     }
-    if (stories->by_position.count < STORIES_MAX)
+    lane->host->store.index_bytes += story->len;
+    if (stories->by_position.count < STORIES_MAX && lane->host->store.index_bytes < INDEX_BYTES_MAX)
         id_map_add(&stories->by_position, id, story);
     else
-        mem_free(story);
+        forget(lane->queue, story);
 }
 
 void stories_arrive(struct lane *lane, const struct message *message)
@@ -118,8 +131,8 @@ void stories_turn_away(struct lane *lane, const struct message *message, const c
     if (!story)
         return;
     /* With a TTL of 0 it has arrived, but the next message gets its position. */
-    mem_free(id_map_remove(&stories_of(lane->queue)->by_position,
-                           position_with_lane(lane, lane->entries.tail)));
+    forget(lane->queue, id_map_remove(&stories_of(lane->queue)->by_position,
+                                      position_with_lane(lane, lane->entries.tail)));
     tell(lane->queue, (struct story_event){story, what, STORY_NO_POSITION, false});
     mem_free(story);
 }
