@@ -69,6 +69,29 @@ def the_session_window_counts_frames():
         narrow.flow()
 
 
+@only("tokkimq")
+def credit_is_taken_back_in_the_middle_of_a_message():
+    s, body = Session(), os.urandom(1200)
+    s.sender(address := s.queue()).put(body)
+    narrow = Session(Peer().sasl().open(max_frame_size=512), window=1)
+    link = narrow.receiver(address, 1)
+    first = link.wait("transfer")
+    narrow.next_in, narrow.window = narrow.next_in + 1, 100
+    link.flow(0)
+    narrow.sender(None)  # a round trip
+    narrow.peer.frames.insert(0, first)
+    eq(link.flow(1).get().data, body)
+
+
+@check
+def small_and_large_messages_keep_their_order():
+    s, sent = Session(), [os.urandom(size) for size in [1] * 20 + [900, 2, 900, 900, 3]]
+    for mode in SETTLED, UNSETTLED:
+        s.sender(address := s.queue()).put(*sent)
+        link = s.receiver(address, snd_mode=mode)
+        eq([link.get().data for _ in sent], sent)
+
+
 @check
 def large_messages_go_in_parts():
     s = Session(Peer().sasl().open(max_frame_size=20000))

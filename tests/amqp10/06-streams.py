@@ -74,4 +74,14 @@ def messages_that_are_filtered_out_take_no_credit(ch):
         eq([link.get().data, bodies(link.drain(1)), bodies(link.drain())], [b"1500", [b"1501"], [b"1502", b"2999"]])
 
 
+@only("tokkimq")
+def costly_filters_pause_and_go_on():
+    costly = " OR ".join(["text LIKE '%" + "a" * 200 + "b'", *(f"f{i}" for i in range(80)), "n = 9", "n = 39"])
+    others = {f"g{i}": None for i in range(500)} | {"text": "a" * 600}
+    for address in s.queue("stream"), s.queue("stream"):
+        s.sender(address).put(*(message(b"%d" % i, application=others | {"n": i}) for i in range(40)))
+        link = s.receiver(None, 0, source=source({"amqp:sql-filter": costly}, address))
+        eq(bodies(link.drain()), [b"9", b"39"])
+
+
 main()

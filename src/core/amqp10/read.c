@@ -6,6 +6,8 @@
 #include "core/table.h"
 
 #define DESCRIPTORS_MAX 4U
+/* For the two functions that read every field of every frame. */
+#define INLINE_CALLS __attribute__((flatten))
 
 static const uint8_t type_of_code[256] = {
     [CODE_TRUE] = AMQP10_BOOLEAN,        [CODE_FALSE] = AMQP10_BOOLEAN,
@@ -110,7 +112,7 @@ static bool read_value(struct cursor *in, uint8_t code, struct str descriptor,
     return !in->failed;
 }
 
-bool amqp10_read(struct cursor *in, struct amqp10_value *out)
+INLINE_CALLS bool amqp10_read(struct cursor *in, struct amqp10_value *out)
 {
     return read_value(in, 0, (struct str){0}, out);
 }
@@ -120,6 +122,8 @@ struct amqp10_value amqp10_decode(struct str encoded)
     struct cursor in = cursor_of_str(encoded);
     struct amqp10_value value = {0};
 
+    if (encoded.len == 2 && *in.pos == CODE_ULONG8) /* nearly every descriptor */
+        return (struct amqp10_value){.type = AMQP10_ULONG, .number = in.pos[1], .encoded = encoded};
     if (encoded.len > 0)
         amqp10_read(&in, &value);
     return value;
@@ -144,7 +148,7 @@ struct amqp10_items amqp10_items_of(const struct amqp10_value *value)
     return items;
 }
 
-bool amqp10_next(struct amqp10_items *items, struct amqp10_value *out)
+INLINE_CALLS bool amqp10_next(struct amqp10_items *items, struct amqp10_value *out)
 {
     if (items->left == 0) {
         *out = (struct amqp10_value){0};

@@ -16,6 +16,19 @@ void amqp10_write(void *conn, struct str bytes)
         stream_write(stream, bytes.data, bytes.len);
 }
 
+static void count_deliveries(struct amqp10_conn *conn, size_t count)
+{
+    conn->client.broker->other_bytes -= conn->engine_bytes;
+    conn->engine_bytes = count * ENGINE_DELIVERY_BYTES;
+    conn->client.broker->other_bytes += conn->engine_bytes;
+}
+
+void amqp10_flush(struct amqp10_conn *conn)
+{
+    engine_flush(conn->engine);
+    count_deliveries(conn, (size_t)engine_unsettled(conn->engine) + conn->unconfirmed);
+}
+
 /* ---- errors ---- */
 
 enum handled amqp10_fail(struct amqp10_conn *conn, const char *condition, const char *text)
@@ -130,6 +143,8 @@ static void on_tidy(struct deferred *work, struct shard *shard)
 
     conn->is_tidy_due = false;
     tidy(conn);
+    if (conn->engine)
+        amqp10_flush(conn);
     shard_poke(shard); /* new credit is passed on by the next turn */
 }
 
@@ -149,7 +164,7 @@ static void on_parsed(struct client *client)
         return;
     tidy(conn);
     incoming_mind_alarms(conn);
-    engine_flush(conn->engine);
+    amqp10_flush(conn);
 }
 
 /* ---- begin and end ---- */
@@ -177,12 +192,14 @@ static void on_ended(struct client *client)
     struct amqp10_conn *conn = CONN_OF(client, client);
 
     timer_stop(&client->broker->shard->timers, &conn->blockade.timer);
+    timer_stop(&client->broker->shard->timers, &conn->filter_budget.pause);
     LIST_FOR_EACH_SAFE (at, &conn->sessions)
         amqp10_session_free(SESSION_OF(at, in_conn));
     if (conn->engine)
         engine_close(conn->engine, NULL);
     engine_free(conn->engine);
     conn->engine = NULL;
+    count_deliveries(conn, 0);
 }
 
 static void on_free(struct client *client)
@@ -220,6 +237,7 @@ static struct client *new_client(const struct port *port, const struct limits *l
     list_init(&conn->sessions);
     list_init(&conn->chores);
     timer_init(&conn->blockade.timer, incoming_on_blockade_timer);
+    timer_init(&conn->filter_budget.pause, outgoing_on_filter_pause_end);
     return &conn->client;
 }
 

@@ -25,6 +25,14 @@ struct blockade {
     uint64_t read_bytes; /* of messages since then */
 };
 
+/* Consumers pause when their filters have taken too much of a turn (outgoing.c). */
+struct filter_budget {
+    struct timer pause;
+    uint64_t turn_ms;
+    uint64_t used_ns; /* in the turn that began then */
+    bool is_spent;
+};
+
 /* Owner: itself. Thread: its shard's. Freed by: client_ops.free. */
 struct amqp10_conn {
     struct client client;
@@ -49,6 +57,8 @@ struct amqp10_conn {
     bool has_ending_session;
 
     struct blockade blockade;
+    struct filter_budget filter_budget;
+    size_t engine_bytes;  /* what the memory alarm counts for unsettled deliveries */
     size_t partial_bytes; /* of messages that have not arrived completely */
     uint32_t unconfirmed; /* messages of the client that wait for their outcome */
 };
@@ -88,10 +98,12 @@ enum handled { DONE, AGAIN };
 /* ---- conn.c ---- */
 
 void amqp10_write(void *conn, struct str bytes);
+/* Flush the engine, and tell the memory alarm what it holds. */
+void amqp10_flush(struct amqp10_conn *conn);
 /* Close the connection with an error. Like all that fail something it returns DONE, and is safe in any callback. */
 enum handled amqp10_fail(struct amqp10_conn *conn, const char *condition, const char *text);
 const char *amqp10_condition_of(const struct refusal *refusal);
-/* Have the chores done and ending sessions released, soon. */
+/* Have the chores done, ending sessions released and the engine flushed, soon. */
 void amqp10_tidy_later(struct amqp10_conn *conn);
 
 /* ---- handshake.c ---- */

@@ -9,15 +9,6 @@
 
 /* ---- bytes ---- */
 
-pn_event_t *engine_next(struct engine *engine, pn_event_type_t type)
-{
-    pn_event_t *event;
-
-    while ((event = pn_collector_next(engine->driver.collector)) && pn_event_type(event) != type)
-        continue;
-    return event;
-}
-
 struct cursor engine_peek(struct engine *engine)
 {
     pn_bytes_t bytes = pn_connection_driver_write_buffer(&engine->driver);
@@ -41,7 +32,7 @@ void engine_flush(struct engine *engine)
         engine->output(engine->context, str_of(bytes.start, bytes.size));
         bytes = pn_connection_driver_write_done(&engine->driver, bytes.size);
     }
-    engine_next(engine, PN_EVENT_NONE);
+    engine->batch_count = 0;
 }
 
 bool engine_feed(struct engine *engine, const struct frame *frame)
@@ -53,6 +44,8 @@ bool engine_feed(struct engine *engine, const struct frame *frame)
 
     if (engine->failure)
         return false;
+    if (engine->batch_count > 0) /* the frame may take back their credit */
+        engine_flush(engine);
     pn_transport_push(transport, stripped.data, stripped.len);
     if (LIKELY(!pn_connection_driver_read_closed(&engine->driver)))
         return true;
@@ -97,6 +90,7 @@ struct engine *engine_new(const struct frame *open, const struct engine_offer *o
 
     *engine = (struct engine){.output = output, .context = context};
     BUG_ON(pn_connection_driver_init(driver, NULL, NULL) != 0, "no memory for a connection");
+    pn_collector_release(driver->collector); /* no events: they are costly, and we need none */
     set_offer(driver, offer);
     pn_connection_driver_bind(driver);
     engine_drop_output(engine); /* its header */
@@ -155,7 +149,7 @@ pn_session_t *engine_begin(struct engine *engine, const struct frame *begin, uin
     engine_flush(engine);
     if (!engine_feed(engine, begin))
         return NULL;
-    session = pn_event_session(engine_next(engine, PN_SESSION_REMOTE_OPEN));
+    session = pn_session_head(engine->driver.connection, PN_LOCAL_UNINIT);
     pn_session_open(session);
     output = engine_peek(engine);
     cursor_bytes(&output, AMQP10_FRAME_HEADER - sizeof *channel);

@@ -14,7 +14,9 @@ struct pn_session_t;
 struct pn_link_t;
 struct pn_delivery_t;
 
-/* A delivery keeps the buffer of its largest piece until the connection ends. */
+/* About what Proton allocates for an unsettled delivery. */
+#define ENGINE_DELIVERY_BYTES 2048U
+/* The payload of one of our frames. */
 #define ENGINE_PIECE_MAX 16384U
 /* What Proton offers as its incoming and outgoing window. */
 #define ENGINE_WINDOW 2147483647U
@@ -40,7 +42,7 @@ typedef void engine_output_fn(void *context, struct str bytes);
 MUST_CHECK struct engine *engine_new(const struct frame *open, const struct engine_offer *offer,
                                      engine_output_fn *output, void *context);
 void engine_free(struct engine *engine);
-/* Write what is pending. Only engine_settle and engine_grant leave that to the caller. */
+/* Write what is pending. Only engine_settle, engine_grant and engine_send leave that to the caller. */
 void engine_flush(struct engine *engine);
 /* Not NULL: it has sent a close for this reason, and takes no more frames. */
 const char *engine_failure(const struct engine *engine);
@@ -105,7 +107,7 @@ struct engine_piece {
     bool is_settled;
 };
 void engine_send(struct engine *engine, struct pn_link_t *link, const struct engine_piece *piece);
-/* Is the last piece still here? That happens when credit is taken back in the middle of a message. */
+/* Would Proton hold the next piece back? It does when credit is taken back in the middle of a message. */
 bool engine_is_stuck(struct pn_link_t *link);
 /* Give the rest of the credit back. False: there was none, so the client was not told. */
 bool engine_drained(struct engine *engine, struct pn_link_t *link);

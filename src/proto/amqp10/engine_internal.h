@@ -5,6 +5,7 @@
 
 #include "proto/amqp10/engine.h"
 
+#define PN_USE_DEPRECATED_API 1 /* pn_work_head */
 #include <proton/connection_driver.h>
 #include <proton/engine.h>
 
@@ -13,14 +14,13 @@ struct engine {
     engine_output_fn *output;
     void *context;
     const char *failure;
-    uint32_t unsettled; /* of those that we have sent */
-    uint32_t abandoned; /* unfinished deliveries, which Proton keeps until the connection ends */
+    uint32_t unsettled;   /* of those that we have sent */
+    uint32_t abandoned;   /* unfinished deliveries, which Proton keeps until the connection ends */
+    uint32_t batch_count; /* small messages that wait for the next flush */
 };
 
-/* Give Proton a frame; its events stay. False: the engine has failed. */
+/* Give Proton a frame. False: the engine has failed. */
 bool engine_feed(struct engine *engine, const struct frame *frame);
-/* The next event of this type; those before it are dropped. */
-pn_event_t *engine_next(struct engine *engine, pn_event_type_t type);
 /* `text` is static. */
 void engine_fail(struct engine *engine, const char *condition, const char *text);
 /* The link is about to be freed. */

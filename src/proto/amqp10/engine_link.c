@@ -4,13 +4,22 @@
 
 #define ABANDONED_MAX 256U
 
+static pn_link_t *newest_link(struct engine *engine)
+{
+    pn_link_t *newest = NULL;
+
+    for (pn_link_t *link = pn_link_head(engine->driver.connection, PN_LOCAL_UNINIT); link;
+         link = pn_link_next(link, PN_LOCAL_UNINIT))
+        newest = link;
+    return newest;
+}
+
 pn_link_t *engine_attach(struct engine *engine, const struct frame *attach)
 {
     /* Proton takes a link with such a handle for detached, and would give it to the next attach of its name. */
     if (frame_number(attach, ATTACH_HANDLE) > INT32_MAX)
         engine_fail(engine, "amqp:connection:framing-error", "a handle must be below 2147483648");
-    return engine_feed(engine, attach) ? pn_event_link(engine_next(engine, PN_LINK_REMOTE_OPEN))
-                                       : NULL;
+    return engine_feed(engine, attach) ? newest_link(engine) : NULL;
 }
 
 static void set_terminus(pn_terminus_t *terminus, const struct engine_terminus *to)

@@ -2,6 +2,10 @@
 /* Transfers and dispositions: all that Proton does for each message. */
 #include "proto/amqp10/engine_internal.h"
 
+/* A delivery keeps its buffer until the connection ends, so Proton gets no larger payload. */
+#define COPIED_MAX 256U
+#define BATCH_MAX 16U
+
 /* ---- from the client ---- */
 
 void engine_grant(pn_link_t *link, uint32_t credit)
@@ -38,7 +42,9 @@ void engine_settle(pn_delivery_t *delivery, enum composite outcome,
 
 /* ---- to the client ---- */
 
-void engine_send(struct engine *engine, pn_link_t *link, const struct engine_piece *piece)
+/* Proton gets the first `len` bytes. */
+static void put_piece(struct engine *engine, pn_link_t *link, const struct engine_piece *piece,
+                      size_t len)
 {
     pn_delivery_t *delivery = pn_link_current(link);
     char tag[sizeof piece->tag];
@@ -46,21 +52,54 @@ void engine_send(struct engine *engine, pn_link_t *link, const struct engine_pie
     store_u64(tag, piece->tag);
     if (!delivery)
         delivery = pn_delivery(link, pn_dtag(tag, sizeof tag));
-    pn_link_send(link, piece->bytes.data, piece->bytes.len);
+    pn_link_send(link, piece->bytes.data, len);
     if (piece->is_last && piece->is_settled) {
         pn_delivery_settle(delivery);
     } else if (piece->is_last) {
         pn_link_advance(link);
         engine->unsettled++;
     }
+}
+
+/* Proton writes a frame with one byte of payload. We append the others, and correct its size. */
+static void send_spliced(struct engine *engine, pn_link_t *link, const struct engine_piece *piece)
+{
+    struct str rest = str_of(piece->bytes.data + 1, piece->bytes.len - 1);
+    char new_size[sizeof(uint32_t)];
+    struct cursor output;
+    struct str frame;
+    uint32_t size;
+
     engine_flush(engine);
+    put_piece(engine, link, piece, 1);
+    output = engine_peek(engine);
+    size = cursor_u32(&output);
+    frame = cursor_str(&output, size - (uint32_t)sizeof size);
+    if (output.failed || pn_link_queued(link) > 0) {
+        engine_fail(engine, "amqp:internal-error", "a transfer was held back in spite of credit");
+        return;
+    }
+    store_u32(new_size, size + (uint32_t)rest.len);
+    engine->output(engine->context, str_of(new_size, sizeof new_size));
+    engine->output(engine->context, frame);
+    engine->output(engine->context, rest);
+    pn_transport_pop(engine->driver.transport, size);
+}
+
+void engine_send(struct engine *engine, pn_link_t *link, const struct engine_piece *piece)
+{
+    if (piece->bytes.len > COPIED_MAX) {
+        send_spliced(engine, link, piece);
+        return;
+    }
+    put_piece(engine, link, piece, piece->bytes.len);
+    if (++engine->batch_count == BATCH_MAX || !piece->is_last)
+        engine_flush(engine);
 }
 
 bool engine_is_stuck(pn_link_t *link)
 {
-    pn_delivery_t *delivery = pn_link_current(link);
-
-    return pn_link_queued(link) > 0 || (delivery && pn_delivery_pending(delivery) > 0);
+    return pn_link_credit(link) == 0 || pn_link_queued(link) >= (int)BATCH_MAX;
 }
 
 bool engine_drained(struct engine *engine, pn_link_t *link)
@@ -79,13 +118,16 @@ static uint64_t tag_of(pn_delivery_t *delivery)
 void engine_dispose(struct engine *engine, const struct frame *disposition, enum composite outcome,
                     engine_tag_fn *settled, void *context)
 {
-    pn_event_t *event;
+    pn_delivery_t *next;
 
-    engine_next(engine, PN_EVENT_NONE);
     if (!engine_feed(engine, disposition))
         return;
-    while ((event = engine_next(engine, PN_DELIVERY))) {
-        pn_delivery_t *delivery = pn_event_delivery(event);
+    for (pn_delivery_t *delivery = pn_work_head(engine->driver.connection); delivery;
+         delivery = next) {
+        next = pn_work_next(delivery);
+        if (!pn_delivery_updated(delivery) || pn_link_is_receiver(pn_delivery_link(delivery)))
+            continue;
+        pn_delivery_clear(delivery);
         if (pn_delivery_partial(delivery) || pn_delivery_buffered(delivery))
             continue;
         settled(context, tag_of(delivery));

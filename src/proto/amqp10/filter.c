@@ -8,6 +8,7 @@
 #include "core/amqp10/fields.h"
 #include "core/stream/reader.h"
 #include "core/stream/requests.h"
+#include "proto/amqp10/key_set.h"
 
 #define ENTRIES_MAX 16U
 #define NO_CODE UINT64_MAX
@@ -170,15 +171,22 @@ static bool value_matches(const struct amqp10_value *wanted, const struct amqp10
 
 static bool map_matches(enum kind kind, struct str map, const struct amqp10_sections *message)
 {
-    struct amqp10_value application = amqp10_decode(message->application_properties);
+    struct amqp10_value found[ENTRIES_MAX];
+    struct str keys[ENTRIES_MAX];
+    struct key_set set = {.keys = keys};
     struct amqp10_value wanted = amqp10_decode(map);
     struct amqp10_items items = amqp10_items_of(&wanted);
     struct amqp10_value key;
 
+    if (kind == APPLICATION_PROPERTIES) {
+        for (struct amqp10_items all = items; amqp10_next_pair(&all, &key, &wanted);)
+            key_set_add(&set, key.bytes);
+        key_set_find(&set, message->application_properties, found);
+    }
     while (amqp10_next_pair(&items, &key, &wanted)) {
         struct amqp10_value value = kind == PROPERTIES
                                         ? amqp10_property(message, amqp10_property_named(key.bytes))
-                                        : amqp10_find(&application, key.bytes);
+                                        : found[key_set_index(&set, key.bytes)];
         if (!value_matches(&wanted, &value))
             return false;
     }

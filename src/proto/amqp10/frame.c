@@ -4,8 +4,7 @@
 
 #include "base/bug.h"
 
-#include <ctype.h>
-
+#define LOWER_CASE_BIT 0x20
 #define DATA_OFFSET 2 /* in words of 4 bytes */
 #define LIST_MARK (AMQP10_FRAME_HEADER + 4U)
 
@@ -59,10 +58,10 @@ static bool has_type(const struct amqp10_value *field, char letter)
     enum amqp10_type type = field->type == AMQP10_SYMBOL ? AMQP10_STRING : field->type;
 
     if (type == AMQP10_NULL)
-        return !isupper(letter);
+        return letter < 'A' || letter > 'Z';
     return (letter == '.' ||
-            (type == type_of_letter[tolower(letter)] && field->descriptor.len == 0)) &&
-           amqp10_is_valid(field);
+            (type == type_of_letter[letter | LOWER_CASE_BIT] && field->descriptor.len == 0)) &&
+           (type < AMQP10_LIST || amqp10_is_valid(field));
 }
 
 /* Fields beyond the layout are neither read nor filled. */

@@ -5,7 +5,7 @@
 /* RabbitMQ gives 170, with which a sender of durable messages waits for the disk most of the time. */
 #define CREDIT 1024U
 #define MANAGEMENT_CREDIT 8U
-/* Of a connection: the engine needs about 1.5 KiB for each. */
+/* Of a connection: the engine needs ENGINE_DELIVERY_BYTES for each. */
 #define UNCONFIRMED_MAX 262144U
 /* What may still arrive after the credit was taken back. Then the connection is not read. */
 #define BLOCKADE_GRACE_BYTES (1U << 20)
@@ -101,7 +101,7 @@ void incoming_on_blockade_timer(struct timer *timer)
     }
     conn->blockade.since_ms = 0;
     for_each_publisher(conn, incoming_top_up);
-    engine_flush(conn->engine);
+    amqp10_flush(conn);
 }
 
 /* ---- confirms ---- */
@@ -164,5 +164,5 @@ void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_ans
         ring_pop(&session->unconfirmed);
         session->first_unconfirmed++;
     }
-    engine_flush(session->conn->engine);
+    amqp10_flush(session->conn);
 }

@@ -129,6 +129,7 @@ void incoming_on_blockade_timer(struct timer *timer);
 
 void outgoing_subscribe(struct amqp10_link *link, struct subscription *subscription);
 void outgoing_deliver(struct subscription *subscription, struct message *message, uint64_t tag);
+void outgoing_on_filter_pause_end(struct timer *timer);
 void outgoing_on_cancelled(struct subscription *subscription);
 /* Send these sections (borrowed), now or later. */
 void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag);

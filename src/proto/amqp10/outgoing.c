@@ -6,9 +6,10 @@
 #include "broker/places.h"
 #include "core/amqp10/convert.h"
 
-/* Of a connection. The engine needs 1.5 KiB and a buffer for each; beyond, consumers wait. */
+/* Of a connection. The engine needs ENGINE_DELIVERY_BYTES for each; beyond, consumers wait. */
 #define UNSETTLED_MAX 32768U
 #define REPLIES_HELD_MAX 256U
+#define FILTER_NS_PER_TURN 4000000U
 
 /* The broker frees a subscription's context, so that cannot be the link itself. */
 static struct amqp10_link *link_of(const struct subscription *subscription)
@@ -101,13 +102,17 @@ static bool send_frames(struct amqp10_link *link, struct str sections, uint64_t 
     }
     if (piece.is_last && piece.is_settled && link->out.is_stream)
         ack_later(link, tag);
+    if (UNLIKELY(engine_failure(conn->engine) != NULL))
+        client_close_for(&conn->client, LOG_ERROR, "%s", engine_failure(conn->engine));
+    amqp10_tidy_later(conn);
     flow_note_output(&conn->client.flow, &conn->client.stream);
     return piece.is_last;
 }
 
 static void update_gate(struct amqp10_session *session)
 {
-    bool is_closed = session->window == 0 || is_engine_full(session->conn);
+    bool is_closed = session->window == 0 || is_engine_full(session->conn) ||
+                     session->conn->filter_budget.is_spent;
 
     if (is_closed != ((session->core.gate & GATE_FLOW_STOPPED) != 0))
         session_set_gate(&session->core, GATE_FLOW_STOPPED, is_closed);
@@ -157,13 +162,38 @@ void outgoing_resume_all(struct amqp10_conn *conn)
 
 /* ---- from the queue ---- */
 
-static bool is_wanted(const struct amqp10_link *link, struct str encoded)
+void outgoing_on_filter_pause_end(struct timer *timer)
 {
-    struct amqp10_sections sections;
+    struct amqp10_conn *conn = CONN_OF(timer, filter_budget.pause);
 
-    return !filter_is_set(&link->out.filter) ||
-           (amqp10_sections_parse(encoded, &sections) == 0 &&
-            filter_matches(&link->out.filter, &sections, clock_wall_ms()));
+    conn->filter_budget.is_spent = false;
+    outgoing_resume_all(conn);
+    amqp10_tidy_later(conn);
+}
+
+static void charge_filter(struct amqp10_session *session, uint64_t ns)
+{
+    struct filter_budget *budget = &session->conn->filter_budget;
+    struct shard *shard = session->core.broker->shard;
+
+    budget->used_ns = ns + (budget->turn_ms == shard->now_ms ? budget->used_ns : 0);
+    budget->turn_ms = shard->now_ms;
+    if (budget->used_ns < FILTER_NS_PER_TURN)
+        return;
+    budget->is_spent = true;
+    timer_start(&shard->timers, &budget->pause, shard->now_ms + 1);
+    update_gate(session);
+}
+
+static bool passes_filter(const struct amqp10_link *link, struct str encoded)
+{
+    uint64_t start_ns = clock_mono_ns();
+    struct amqp10_sections sections;
+    bool passes = amqp10_sections_parse(encoded, &sections) == 0 &&
+                  filter_matches(&link->out.filter, &sections, clock_wall_ms());
+
+    charge_filter(link->session, clock_mono_ns() - start_ns);
+    return passes;
 }
 
 /* A direct reply has no queue to wait in. */
@@ -186,7 +216,7 @@ void outgoing_deliver(struct subscription *subscription, struct message *message
     w = writer_of(room > sizeof on_stack ? mem_alloc(room) : on_stack, room);
     amqp10_write_sections(&w, message, AMQP10_TO_DELIVER);
     BUG_ON(w.failed, "the sections of a message outgrew %zu bytes", room);
-    if (is_wanted(link, writer_text(&w)))
+    if (!filter_is_set(&link->out.filter) || passes_filter(link, writer_text(&w)))
         outgoing_send(link, writer_text(&w), tag);
     else
         ack_later(link, tag);

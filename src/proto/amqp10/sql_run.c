@@ -2,10 +2,14 @@
 /* Running the program of an SQL expression on one message. Null stands for unknown. */
 #include "proto/amqp10/sql_internal.h"
 
+#include "proto/amqp10/key_set.h"
+
 #include <math.h>
 
 /* LIKE may take as long as text times pattern. After so many steps for one message it is unknown. */
 #define LIKE_STEPS_MAX 65536U
+/* Checking that the text is UTF-8 counts, too. */
+#define UTF8_BYTES_PER_STEP 8U
 #define DEFAULT_PRIORITY 4
 
 static const struct amqp10_value unknown;
@@ -196,9 +200,6 @@ static struct amqp10_value load(const struct sql_token *step, const struct amqp1
                                                            : fields[AMQP10_PRIORITY];
     case SQL_PROPERTY:
         return amqp10_property(message, (enum amqp10_property)step->value.number);
-    case SQL_APPLICATION_PROPERTY:
-        section = amqp10_decode(message->application_properties);
-        return amqp10_find(&section, step->value.bytes);
     case SQL_UTC:
         return integer((int64_t)now_ms);
     default:
@@ -219,7 +220,8 @@ static struct amqp10_value apply(const struct sql_token *step, const struct amqp
     case SQL_IS:
         return truth(value->type == AMQP10_NULL);
     default:
-        return value->type == AMQP10_STRING && str_is_utf8(value->bytes)
+        *like_steps -= (uint32_t)MIN((size_t)*like_steps, value->bytes.len / UTF8_BYTES_PER_STEP);
+        return value->type == AMQP10_STRING && *like_steps > 0 && str_is_utf8(value->bytes)
                    ? like(value->bytes, &step->value, like_steps)
                    : unknown;
     }
@@ -230,12 +232,21 @@ bool sql_matches(const struct sql_program *program, const struct amqp10_sections
 {
     struct amqp10_value stack[SQL_TOKENS_MAX];
     struct amqp10_value *top = stack;
+    struct amqp10_value found[SQL_TOKENS_MAX];
+    struct str keys[SQL_TOKENS_MAX];
+    struct key_set set = {.keys = keys};
     uint32_t like_steps = LIKE_STEPS_MAX;
 
+    for (uint32_t i = 0; i < program->count; i++)
+        if (program->steps[i].kind == SQL_APPLICATION_PROPERTY)
+            key_set_add(&set, program->steps[i].value.bytes);
+    key_set_find(&set, message->application_properties, found);
     *top = unknown;
     for (const struct sql_token *step = program->steps; step < program->steps + program->count;
          step++) {
-        if (step->kind <= SQL_UTC) {
+        if (step->kind == SQL_APPLICATION_PROPERTY) {
+            *++top = simplify(found[key_set_index(&set, step->value.bytes)]);
+        } else if (step->kind <= SQL_UTC) {
             *++top = simplify(load(step, message, now_ms));
         } else if (step->kind <= SQL_LIKE) {
             *top = apply(step, top, &like_steps);
