@@ -207,6 +207,16 @@ static bool is_synced_here(struct leader *leader, lsn_t lsn)
     return false;
 }
 
+/* No member has more than this restarted leader. The next seal tells them that they are whole, and nothing commits before
+ * they know it: else, after another restart, none of them would take over and save the transient messages. */
+static void declare_whole(struct leader *leader)
+{
+    leader->replica->is_newcomer = false;
+    leader->whole_round = leader->replica->round + 1;
+    leader->is_changed = true;
+    replica_mark_dirty(leader->replica);
+}
+
 /* Rule 10. Returns the last round that is committed now; 0: no further one. */
 static uint64_t take_committed(struct leader *leader)
 {
@@ -214,7 +224,9 @@ static uint64_t take_committed(struct leader *leader)
     uint64_t acked = acked_by_all(leader);
     uint64_t last = 0;
 
-    while (leader->rounds.count > 0) {
+    if (UNLIKELY(leader->replica->is_newcomer) && acked >= leader->first_round)
+        declare_whole(leader);
+    while (leader->rounds.count > 0 && acked >= leader->whole_round) {
         const struct open_round *round = round_at(leader, 0);
         if (round->round > acked || !is_synced_here(leader, round->lsn))
             break;
@@ -273,11 +285,6 @@ static void commit(struct leader *leader)
     leader->committed_ms = host_now(replica->host);
     leader->is_stuck = false;
     replica->election.tries = 0;
-    if (UNLIKELY(replica->is_newcomer)) {
-        replica->is_newcomer = false;
-        leader->is_changed = true; /* the next seal tells the members that they are whole */
-        replica_mark_dirty(replica);
-    }
     tell_clients(replica->queue, round, false);
 }
 
@@ -377,7 +384,7 @@ void leader_begin(struct replica *replica)
     list_init(&leader->syncing);
     list_init(&leader->stale);
     replica->leader = leader;
-    replica->is_newcomer &= !replica_is_quorum(replica); /* else until its first commit: match.c */
+    replica->is_newcomer &= !replica_is_quorum(replica); /* else until declare_whole */
     members_follow_group(leader);
     replica_mark_dirty(replica);
 }

@@ -90,6 +90,7 @@ struct leader {
     uint64_t began_ms;
     uint64_t first_round; /* stands for all that it has inherited */
     lsn_t first_lsn;
+    uint64_t whole_round; /* after a restart: nothing commits before the members have this one */
     uint64_t committed;
     uint64_t committed_ms;
     struct ring rounds; /* of struct open_round */
