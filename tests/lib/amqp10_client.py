@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A client of AMQP 1.0 that sends anything. Frames wait until a check asks for their kind."""
 import contextlib
+import functools
 import io
 import itertools
 
 from amqp10_codec import *
-from harness import PORT, eq, unique
+from harness import PORT, TOKKI, check, eq, unique
 from stomp_client import dial
 
 SASL_HEADER, HEADER = b"AMQP\3\1\0\0", b"AMQP\0\1\0\0"
@@ -211,6 +212,20 @@ class Receiver(Link):
         self.flow(credit, drain=True).wait("flow", count=end, credit=0)
         messages, self.count = self.arrived(), end
         return messages
+
+
+@functools.cache
+def is_at_least(*version):
+    """Does the target claim this version of RabbitMQ, or a later one?"""
+    if TOKKI:
+        return True
+    (peer := Peer().sasl().open()).close()
+    return tuple(map(int, peer.opened.properties["version"].split(".")[:2])) >= version
+
+
+def since(*version):
+    """A check for TokkiMQ, and for RabbitMQ from this version on."""
+    return check if is_at_least(*version) else lambda function: function
 
 
 def session_at(broker, user="guest", password="guest", **fields):
