@@ -80,7 +80,29 @@ def credit_is_taken_back_in_the_middle_of_a_message():
     link.flow(0)
     narrow.sender(None)  # a round trip
     narrow.peer.frames.insert(0, first)
-    eq(link.flow(1).get().data, body)
+    eq(link.get().data, body)
+
+
+@check
+def a_message_is_finished_before_that_of_another_link_begins():
+    s, narrow = Session(), Session(Peer().sasl().open(max_frame_size=512), window=0)
+    for _ in range(3):
+        s.sender(address := s.queue()).put(*[bytes(700)] * 3)
+        narrow.receiver(address)
+    narrow.window, handles = 1, []
+    for _ in range(18):
+        narrow.flow()
+        handles.append(narrow.wait("transfer").handle)
+        narrow.next_in += 1
+    eq(handles[0::2], handles[1::2])
+
+
+@only("tokkimq")
+def a_flow_without_credit_only_asks():
+    s = Session()
+    link = s.receiver(s.queue(), 7)
+    s.flow(handle=link.handle, echo=True)
+    eq(link.wait("flow").credit, 7)
 
 
 @check

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Outcomes and settle modes, both ways.
+import random
+
 from amqp10_client import *
 from harness import *
 
@@ -40,6 +42,34 @@ def a_range_may_span_links_and_holes():
     s.peer.close()
     eq([Session().receiver(address).get().data for address in addresses], [b"0", b"5"])
     until(lambda: all(Session().count(address) <= 1 for address in addresses))
+
+
+@check
+def a_detach_returns_only_the_messages_of_its_link():
+    s = Session()
+    s.sender(address := s.queue()).put(*(b"%d" % i for i in range(200)))
+    leaves, stays = s.receiver(address, 0), s.receiver(address, 0)
+    first = leaves.drain(70)
+    s.count(address)  # its response takes a delivery-id
+    kept, last = stays.drain(60), leaves.drain(70)
+    s.settle(first[1], last=first[-1])
+    leaves.detach()
+    s.settle(first[0], last=last[-1])
+    eq((len(kept), bodies(stays.drain())), (60, bodies(first[:1] + last)))
+
+
+@only("tokkimq")
+def each_message_of_a_pipeline_gets_its_own_outcome_once():
+    s, wanted = Session(), {}
+    full = s.queue(max_length=Typed("long", 0), overflow="reject-publish")
+    targets = {s.queue(): "accepted", s.queue("quorum"): "accepted", full: "rejected", "/exchanges/amq.direct/no": "released"}
+    links, chance = [(s.sender(address), outcome) for address, outcome in targets.items()], random.Random(1)
+    for link, outcome in chance.choices(links, k=600):
+        number = link.transfer(b"1", settled=(settled := chance.random() < 0.2))
+        wanted |= {} if settled else {number: outcome}
+    while wanted:
+        got = s.wait("disposition")
+        eq({wanted.pop(number) for number in range(got.first, got.last + 1)}, {got.state.kind})
 
 
 @check

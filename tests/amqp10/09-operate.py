@@ -59,23 +59,6 @@ def an_alarm_takes_credit_back_and_consumers_go_on():
 
 
 @check
-def unsettled_deliveries_count_for_the_memory_alarm():
-    with Server() as server:
-        s = session_at(server.broker)
-        link = s.sender(address := s.queue())
-        for _ in range(1000):
-            link.transfer(b"1", settled=True)
-        link.put(b"1")
-        before = server.broker.status()["memory_bytes"]
-        got = s.receiver(address, 0).drain()
-        until(lambda: server.broker.status()["memory_bytes"] > before + 1_500_000)
-        before = server.broker.status()["memory_bytes"]
-        s.send("disposition", role=True, first=got[0].id, last=got[-1].id, settled=True, state=Fields("accepted"))
-        until(lambda: server.broker.status()["memory_bytes"] < before - 1_500_000)
-        s.peer.close()
-
-
-@check
 def limits_and_timeouts():
     own = "session_max_per_connection = 1", "link_max_per_session = 2", "max_message_size = 1000"
     with Server(*own, "amqp1_0.default_user = none", "consumer_timeout = 300") as server:
@@ -84,11 +67,14 @@ def limits_and_timeouts():
         eq(Peer(server.broker.port).sasl("ANONYMOUS", b"").wait("outcome").code, 1)
         s.sender("q").put(bytes(900)).transfer(bytes(1001), part=100)
         s.fails("detach", "link:message-size-exceeded")
-        link, _ = s.receiver("q", 0), Sender(s, "q")
-        s.fails("detach", "resource-limit-exceeded", "link_max_per_session")
-        link.flow(1).get()
+        s.receiver("q", 1).get()
         s.fails("end", "precondition-failed", "consumer_timeout")
         s.peer.close()
+        s = session_at(server.broker)
+        eq(s.begun.handle_max, 1)
+        s.sender("q"), s.sender("q"), Sender(s, "q")
+        s.fails("close", "connection:framing-error", "link_max_per_session")
+        s.peer.ends()
     with Server("heartbeat = 1") as server:
         Peer(server.broker.port).sasl().open().fails("close", "resource-limit-exceeded")
 

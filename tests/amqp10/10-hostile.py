@@ -40,7 +40,9 @@ def frames_that_break_the_rules():
         (frame("attach", name="n", handle=2**31, role=True), "close", "connection:framing-error"),
         (frame("flow", **FLOW, handle=9), "end", "session:unattached-handle"),
         (frame("transfer", handle=9), "end", "session:unattached-handle"),
-        (frame("transfer", handle=0, more=True), "close", "invalid-field"),  # Proton would abort
+        (frame("transfer", handle=0, more=True), "close", "invalid-field"),
+        (frame("transfer", handle=0, id=0, more=True) + frame("transfer", handle=0, id=1), "close", "invalid-field"),
+        (frame("disposition", role=True, first=5, last=4, settled=True), "end", "invalid-field"),
         (frame("transfer", handle=0, id=0, tag=b"", settled=True, payload=b"text"), "detach", "decode-error"),
         (frame("transfer", handle=0, id=0, tag=b"", format=1), "detach", "not-implemented"),
     ):

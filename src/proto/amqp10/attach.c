@@ -10,12 +10,7 @@
 static void check(const struct amqp10_link *link, const struct frame *attach,
                   const struct fields *ours, struct refusal *refusal)
 {
-    uint32_t links_max = link->conn->settings->links_max;
-
-    if (link->session->link_count > links_max)
-        refuse(refusal, REFUSAL_RESOURCE_ERROR,
-               "a session may have %u links (link_max_per_session)", links_max);
-    else if (ours->kind == TERMINUS_COORDINATOR)
+    if (ours->kind == TERMINUS_COORDINATOR)
         refuse(refusal, REFUSAL_NOT_IMPLEMENTED, "transactions are not supported");
     else if (attach->fields.at[ATTACH_UNSETTLED].count > 0)
         refuse(refusal, REFUSAL_NOT_IMPLEMENTED, "link recovery is not supported");
@@ -30,8 +25,7 @@ static void read_terms(struct amqp10_link *link, const struct frame *attach)
 {
     uint64_t client_max = attach->fields.at[ATTACH_MESSAGE_MAX].number;
 
-    link->mode =
-        frame_has(attach, ATTACH_SEND_MODE) ? frame_number(attach, ATTACH_SEND_MODE) : SEND_MIXED;
+    link->mode = frame_number_or(attach, ATTACH_SEND_MODE, SEND_MIXED);
     if (link->is_outgoing) {
         link->mode = link->mode == SEND_SETTLED ? SEND_SETTLED : SEND_UNSETTLED;
         link->message_max = client_max > 0 ? client_max : UINT64_MAX;

@@ -16,25 +16,12 @@ void amqp10_write(void *conn, struct str bytes)
         stream_write(stream, bytes.data, bytes.len);
 }
 
-static void count_deliveries(struct amqp10_conn *conn, size_t count)
-{
-    conn->client.broker->other_bytes -= conn->engine_bytes;
-    conn->engine_bytes = count * ENGINE_DELIVERY_BYTES;
-    conn->client.broker->other_bytes += conn->engine_bytes;
-}
-
-void amqp10_flush(struct amqp10_conn *conn)
-{
-    engine_flush(conn->engine);
-    count_deliveries(conn, (size_t)engine_unsettled(conn->engine) + conn->unconfirmed);
-}
-
 /* ---- errors ---- */
 
 enum handled amqp10_fail(struct amqp10_conn *conn, const char *condition, const char *text)
 {
     if (conn->engine && conn->client.state <= CLIENT_OPEN)
-        engine_close(conn->engine, &(struct engine_error){condition, text});
+        engine_close(conn->engine, &(struct amqp10_error){condition, text});
     client_close_for(&conn->client, LOG_ERROR, "%s: %s", condition, text);
     return DONE;
 }
@@ -90,11 +77,13 @@ static enum handled dispatch(struct amqp10_conn *conn, const struct frame *frame
 
 static size_t handle_frame(struct amqp10_conn *conn, const struct frame *frame)
 {
-    while (dispatch(conn, frame) == AGAIN)
+    while (dispatch(conn, frame) == AGAIN) {
+        conn->is_repeated = true;
         if (!may_work(conn) || conn->client.awaits_resume)
             return 0;
+    }
     progress_clear(&conn->progress);
-    conn->is_fed = false;
+    conn->is_repeated = false;
     if (conn->engine && engine_failure(conn->engine))
         client_close_for(&conn->client, LOG_ERROR, "%s", engine_failure(conn->engine));
     return frame->size;
@@ -143,8 +132,6 @@ static void on_tidy(struct deferred *work, struct shard *shard)
 
     conn->is_tidy_due = false;
     tidy(conn);
-    if (conn->engine)
-        amqp10_flush(conn);
     shard_poke(shard); /* new credit is passed on by the next turn */
 }
 
@@ -164,7 +151,6 @@ static void on_parsed(struct client *client)
         return;
     tidy(conn);
     incoming_mind_alarms(conn);
-    amqp10_flush(conn);
 }
 
 /* ---- begin and end ---- */
@@ -199,7 +185,6 @@ static void on_ended(struct client *client)
         engine_close(conn->engine, NULL);
     engine_free(conn->engine);
     conn->engine = NULL;
-    count_deliveries(conn, 0);
 }
 
 static void on_free(struct client *client)

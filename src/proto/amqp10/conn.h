@@ -7,6 +7,12 @@
 #include "proto/amqp10/amqp10.h"
 #include "proto/amqp10/engine.h"
 #include "proto/amqp10/progress.h"
+#include "proto/amqp10/unsettled.h"
+
+/* The payload of one of our frames. */
+#define PIECE_MAX 16384U
+/* Our incoming and outgoing window, renewed by every flow. Credit is what limits a sender. */
+#define SESSION_WINDOW 2147483647U
 
 /* What is expected next. Each phase leads to the one below it; a SASL response is rarely needed. */
 enum phase {
@@ -49,7 +55,7 @@ struct amqp10_conn {
     struct list sessions;
 
     struct progress progress;
-    bool is_fed; /* the engine has the frame at hand, which is handled once more */
+    bool is_repeated; /* the handler of the frame at hand has run before, and said AGAIN */
 
     struct list chores; /* links with work that no callback of the broker may do */
     struct deferred tidy;
@@ -58,7 +64,6 @@ struct amqp10_conn {
 
     struct blockade blockade;
     struct filter_budget filter_budget;
-    size_t engine_bytes;  /* what the memory alarm counts for unsettled deliveries */
     size_t partial_bytes; /* of messages that have not arrived completely */
     uint32_t unconfirmed; /* messages of the client that wait for their outcome */
 };
@@ -77,15 +82,18 @@ struct amqp10_session {
     uint16_t channel; /* the client's */
     uint16_t own_channel;
     struct list links;
-    uint32_t link_count;
+    struct amqp10_link **by_handle; /* heap: by the client's handle; NULL where it is free */
+    uint32_t handle_room;
+    struct list holders; /* links that hold messages; first the one whose message is half sent */
 
-    /* Counts of transfer frames. The engine has them, too, but does not show them. */
+    /* Counts of transfer frames. */
     uint32_t next_incoming;
     uint32_t next_outgoing;
     uint32_t window; /* the client takes so many more */
     uint32_t remote_outgoing_window;
 
-    struct ring unconfirmed; /* incoming.c: by confirm number, from ... */
+    struct unsettled unsettled;
+    struct ring unconfirmed; /* incoming_credit.c: by confirm number, from ... */
     uint64_t first_unconfirmed;
 };
 
@@ -98,12 +106,10 @@ enum handled { DONE, AGAIN };
 /* ---- conn.c ---- */
 
 void amqp10_write(void *conn, struct str bytes);
-/* Flush the engine, and tell the memory alarm what it holds. */
-void amqp10_flush(struct amqp10_conn *conn);
 /* Close the connection with an error. Like all that fail something it returns DONE, and is safe in any callback. */
 enum handled amqp10_fail(struct amqp10_conn *conn, const char *condition, const char *text);
 const char *amqp10_condition_of(const struct refusal *refusal);
-/* Have the chores done, ending sessions released and the engine flushed, soon. */
+/* Have the chores done and ending sessions released, soon. */
 void amqp10_tidy_later(struct amqp10_conn *conn);
 
 /* ---- handshake.c ---- */

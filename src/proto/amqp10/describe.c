@@ -87,7 +87,7 @@ struct str amqp10_describe_links(const struct session *core)
     table_put_i64(&w, STR("channel_number"), session->channel);
     table_put_i64(&w, STR("handle_max"), session->conn->settings->links_max - 1);
     table_put_i64(&w, STR("next_incoming_id"), session->next_incoming);
-    table_put_i64(&w, STR("incoming_window"), ENGINE_WINDOW);
+    table_put_i64(&w, STR("incoming_window"), SESSION_WINDOW);
     table_put_i64(&w, STR("next_outgoing_id"), session->next_outgoing);
     table_put_i64(&w, STR("remote_incoming_window"), session->window);
     table_put_i64(&w, STR("remote_outgoing_window"), session->remote_outgoing_window);

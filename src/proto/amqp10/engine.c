@@ -16,7 +16,7 @@ struct cursor engine_peek(struct engine *engine)
     return cursor_of(bytes.start, bytes.size);
 }
 
-void engine_drop_output(struct engine *engine)
+static void drop_output(struct engine *engine)
 {
     pn_bytes_t bytes = pn_connection_driver_write_buffer(&engine->driver);
 
@@ -32,7 +32,6 @@ void engine_flush(struct engine *engine)
         engine->output(engine->context, str_of(bytes.start, bytes.size));
         bytes = pn_connection_driver_write_done(&engine->driver, bytes.size);
     }
-    engine->batch_count = 0;
 }
 
 bool engine_feed(struct engine *engine, const struct frame *frame)
@@ -44,8 +43,6 @@ bool engine_feed(struct engine *engine, const struct frame *frame)
 
     if (engine->failure)
         return false;
-    if (engine->batch_count > 0) /* the frame may take back their credit */
-        engine_flush(engine);
     pn_transport_push(transport, stripped.data, stripped.len);
     if (LIKELY(!pn_connection_driver_read_closed(&engine->driver)))
         return true;
@@ -93,7 +90,7 @@ struct engine *engine_new(const struct frame *open, const struct engine_offer *o
     pn_collector_release(driver->collector); /* no events: they are costly, and we need none */
     set_offer(driver, offer);
     pn_connection_driver_bind(driver);
-    engine_drop_output(engine); /* its header */
+    drop_output(engine); /* its header */
     pn_transport_push(driver->transport, PROTOCOL_HEADER.data, PROTOCOL_HEADER.len);
     engine_feed(engine, open);
     pn_connection_open(driver->connection);
@@ -113,30 +110,17 @@ const char *engine_failure(const struct engine *engine)
     return engine->failure;
 }
 
-/* The text is cut so that the frame fits FRAME_SIZE_MIN. */
-void engine_set_error(pn_condition_t *condition, const struct engine_error *error)
+void engine_set_error(pn_condition_t *condition, const struct amqp10_error *error)
 {
-    struct str text;
-
-    if (!error)
-        return;
-    text = str_valid_utf8(str_of(error->text, strnlen(error->text, FRAME_SIZE_MIN - 112)));
-    pn_condition_format(condition, error->condition, "%.*s", STR_ARG(text));
+    if (error)
+        pn_condition_format(condition, error->condition, "%.*s", STR_ARG(frame_error_text(error)));
 }
 
-void engine_close(struct engine *engine, const struct engine_error *error)
+void engine_close(struct engine *engine, const struct amqp10_error *error)
 {
     engine_set_error(pn_connection_condition(engine->driver.connection), error);
     pn_connection_close(engine->driver.connection);
     engine_flush(engine);
-}
-
-void engine_fail(struct engine *engine, const char *condition, const char *text)
-{
-    if (engine->failure)
-        return;
-    engine->failure = text;
-    engine_close(engine, &(struct engine_error){condition, text});
 }
 
 /* ---- sessions ---- */
@@ -146,7 +130,6 @@ pn_session_t *engine_begin(struct engine *engine, const struct frame *begin, uin
     pn_session_t *session;
     struct cursor output;
 
-    engine_flush(engine);
     if (!engine_feed(engine, begin))
         return NULL;
     session = pn_session_head(engine->driver.connection, PN_LOCAL_UNINIT);
@@ -154,11 +137,11 @@ pn_session_t *engine_begin(struct engine *engine, const struct frame *begin, uin
     output = engine_peek(engine);
     cursor_bytes(&output, AMQP10_FRAME_HEADER - sizeof *channel);
     *channel = cursor_u16(&output);
-    engine_flush(engine);
+    drop_output(engine);
     return session;
 }
 
-void engine_end(struct engine *engine, pn_session_t *session, const struct engine_error *error)
+void engine_end(struct engine *engine, pn_session_t *session, const struct amqp10_error *error)
 {
     engine_set_error(pn_session_condition(session), error);
     pn_session_close(session);
@@ -169,16 +152,6 @@ void engine_ended(struct engine *engine, pn_session_t *session, const struct fra
 {
     engine_feed(engine, end);
     engine_end(engine, session, NULL);
-    for (pn_link_t *link = pn_link_head(engine->driver.connection, 0); link;
-         link = pn_link_next(link, 0))
-        if (pn_link_session(link) == session)
-            engine_forget_link(engine, link);
     pn_session_free(session);
-    engine_flush(engine);
-}
-
-void engine_flow(struct engine *engine, const struct frame *flow)
-{
-    engine_feed(engine, flow);
     engine_flush(engine);
 }

@@ -2,8 +2,6 @@
 /* Attaching and detaching links. */
 #include "proto/amqp10/engine_internal.h"
 
-#define ABANDONED_MAX 256U
-
 static pn_link_t *newest_link(struct engine *engine)
 {
     pn_link_t *newest = NULL;
@@ -16,9 +14,6 @@ static pn_link_t *newest_link(struct engine *engine)
 
 pn_link_t *engine_attach(struct engine *engine, const struct frame *attach)
 {
-    /* Proton takes a link with such a handle for detached, and would give it to the next attach of its name. */
-    if (frame_number(attach, ATTACH_HANDLE) > INT32_MAX)
-        engine_fail(engine, "amqp:connection:framing-error", "a handle must be below 2147483648");
     return engine_feed(engine, attach) ? newest_link(engine) : NULL;
 }
 
@@ -55,7 +50,6 @@ uint32_t engine_answer(struct engine *engine, pn_link_t *link, const struct engi
     pn_terminus_t *source = pn_link_source(link);
     uint32_t handle;
 
-    engine_flush(engine);
     set_terminus(source, &answer->source);
     set_terminus(pn_link_target(link), &answer->target);
     if (pn_link_is_sender(link))
@@ -74,32 +68,13 @@ uint32_t engine_answer(struct engine *engine, pn_link_t *link, const struct engi
     return handle;
 }
 
-void engine_detach(struct engine *engine, pn_link_t *link, const struct engine_error *error)
+void engine_detach(struct engine *engine, pn_link_t *link, const struct amqp10_error *error)
 {
     engine_set_error(pn_link_condition(link), error);
     pn_link_close(link);
     engine_flush(engine);
 }
 
-static void forget_delivery(void *context, uint64_t tag)
-{
-    struct engine *engine = context;
-
-    (void)tag;
-    engine->unsettled--;
-}
-
-void engine_forget_link(struct engine *engine, pn_link_t *link)
-{
-    if (!pn_link_is_sender(link))
-        return;
-    engine_each_unsettled(link, forget_delivery, engine);
-    if ((pn_link_current(link) || pn_link_queued(link) > 0) && ++engine->abandoned > ABANDONED_MAX)
-        engine_fail(engine, "amqp:resource-limit-exceeded",
-                    "too many links ended in the middle of a message");
-}
-
-/* Freeing the link settles its deliveries without an outcome. The client must not hear that: it could take it for success. */
 void engine_detached(struct engine *engine, pn_link_t *link, const struct frame *detach)
 {
     engine_feed(engine, detach);
@@ -108,7 +83,6 @@ void engine_detached(struct engine *engine, pn_link_t *link, const struct frame 
     else
         pn_link_detach(link);
     engine_flush(engine);
-    engine_forget_link(engine, link);
     pn_link_free(link);
-    engine_drop_output(engine);
+    engine_flush(engine);
 }

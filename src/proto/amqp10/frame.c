@@ -3,10 +3,12 @@
 #include "proto/amqp10/frame.h"
 
 #include "base/bug.h"
+#include "core/amqp10/codes.h"
 
 #define LOWER_CASE_BIT 0x20
 #define DATA_OFFSET 2 /* in words of 4 bytes */
 #define LIST_MARK (AMQP10_FRAME_HEADER + 4U)
+#define ERROR_TEXT_MAX (FRAME_SIZE_MIN - 112U)
 
 static const uint8_t type_of_letter[] = {
     ['o'] = AMQP10_BOOLEAN, ['b'] = AMQP10_UBYTE,  ['h'] = AMQP10_USHORT, ['i'] = AMQP10_UINT,
@@ -21,9 +23,9 @@ static const struct layout {
     [AMQP10_OPEN] = {STR("amqp:open:list"), "ssihi....m", "--++"},
     [AMQP10_BEGIN] = {STR("amqp:begin:list"), "hIII", "-+++"},
     [AMQP10_ATTACH] = {STR("amqp:attach:list"), "SIobb..moil..m", "+++------+"},
-    [AMQP10_FLOW] = {STR("amqp:flow:list"), "iIiiiiiioo", "+++++++-+"},
-    [AMQP10_TRANSFER] = {STR("amqp:transfer:list"), "Iizioob.oo", "++--++---+"},
-    [AMQP10_DISPOSITION] = {STR("amqp:disposition:list"), "oIio.", "++++"},
+    [AMQP10_FLOW] = {STR("amqp:flow:list"), "iIiiiiiioo", NULL},
+    [AMQP10_TRANSFER] = {STR("amqp:transfer:list"), "Iizioob.oo", NULL},
+    [AMQP10_DISPOSITION] = {STR("amqp:disposition:list"), "oIio.", NULL},
     [AMQP10_DETACH] = {STR("amqp:detach:list"), "Io", "++"},
     [AMQP10_END] = {STR("amqp:end:list"), "", ""},
     [AMQP10_CLOSE] = {STR("amqp:close:list"), "", ""},
@@ -126,14 +128,19 @@ enum frame_status frame_read(struct str input, uint32_t size_max, struct frame *
 
 /* ---- writing ---- */
 
+static size_t begin_composite(struct writer *w, enum composite kind)
+{
+    amqp10_put_descriptor(w, (uint8_t)kind);
+    return amqp10_begin(w, AMQP10_LIST);
+}
+
 void frame_begin(struct writer *w, enum composite kind, uint16_t channel)
 {
     writer_u32(w, 0);
     writer_u8(w, DATA_OFFSET);
     writer_u8(w, kind >= AMQP10_SASL_MECHANISMS);
     writer_u16(w, channel);
-    amqp10_put_descriptor(w, (uint8_t)kind);
-    amqp10_begin(w, AMQP10_LIST);
+    begin_composite(w, kind);
 }
 
 struct str frame_end(struct writer *w, uint32_t count)
@@ -142,6 +149,69 @@ struct str frame_end(struct writer *w, uint32_t count)
     BUG_ON(w->failed, "a frame of %u fields has no room", count);
     store_u32(w->start, (uint32_t)writer_len(w));
     return writer_text(w);
+}
+
+/* Every message needs one, so all fields have fixed places. */
+void frame_put_transfer(uint8_t head[TRANSFER_HEAD_BYTES], const struct transfer *transfer)
+{
+    struct writer w = writer_of(head, TRANSFER_HEAD_BYTES);
+
+    writer_u32(&w, TRANSFER_HEAD_BYTES + transfer->payload_bytes);
+    writer_u16(&w, DATA_OFFSET << 8);
+    writer_u16(&w, transfer->channel);
+    writer_bytes(&w, (uint8_t[]){CODE_DESCRIBED, CODE_ULONG8, AMQP10_TRANSFER, CODE_LIST8}, 4);
+    writer_u8(&w, TRANSFER_HEAD_BYTES - LIST_MARK - 1);
+    writer_u8(&w, TRANSFER_MORE + 1);
+    writer_u8(&w, CODE_UINT);
+    writer_u32(&w, transfer->handle);
+    writer_u8(&w, CODE_UINT);
+    writer_u32(&w, transfer->id);
+    writer_u8(&w, CODE_BINARY8);
+    writer_u8(&w, sizeof transfer->id);
+    writer_u32(&w, transfer->id);
+    writer_u8(&w, CODE_UINT0); /* message-format */
+    writer_u8(&w, transfer->is_settled ? CODE_TRUE : CODE_FALSE);
+    writer_u8(&w, transfer->has_more ? CODE_TRUE : CODE_FALSE);
+}
+
+struct str frame_error_text(const struct amqp10_error *error)
+{
+    return str_valid_utf8(str_of(error->text, strnlen(error->text, ERROR_TEXT_MAX)));
+}
+
+static void put_error(struct writer *w, const struct amqp10_error *error)
+{
+    size_t mark = begin_composite(w, AMQP10_ERROR);
+
+    amqp10_put_symbol(w, str_from_c(error->condition));
+    amqp10_put_string(w, frame_error_text(error));
+    amqp10_end(w, mark, 2);
+}
+
+static void put_outcome(struct writer *w, enum composite outcome, const struct amqp10_error *error)
+{
+    if (error) {
+        size_t mark = begin_composite(w, outcome);
+        put_error(w, error);
+        amqp10_end(w, mark, 1);
+    } else {
+        amqp10_put_descriptor(w, (uint8_t)outcome);
+        writer_u8(w, CODE_LIST0);
+    }
+}
+
+struct str frame_of_disposition(uint8_t bytes[FRAME_SIZE_MIN], uint16_t channel,
+                                const struct disposition *disposition)
+{
+    struct writer w = writer_of(bytes, FRAME_SIZE_MIN);
+
+    frame_begin(&w, AMQP10_DISPOSITION, channel);
+    amqp10_put_boolean(&w, disposition->is_receiver);
+    amqp10_put_number(&w, AMQP10_UINT, disposition->first);
+    amqp10_put_number(&w, AMQP10_UINT, disposition->first + disposition->count - 1);
+    amqp10_put_boolean(&w, true);
+    put_outcome(&w, disposition->outcome, disposition->error);
+    return frame_end(&w, DISPOSITION_STATE + 1);
 }
 
 struct str frame_strip(const struct frame *frame, uint8_t bytes[FRAME_STRIPPED_MAX])

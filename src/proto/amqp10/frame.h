@@ -22,6 +22,7 @@ enum composite {
     AMQP10_DETACH,
     AMQP10_END,
     AMQP10_CLOSE,
+    AMQP10_ERROR = 0x1D,
     OUTCOME_ACCEPTED = 0x24,
     OUTCOME_REJECTED,
     OUTCOME_RELEASED,
@@ -45,7 +46,7 @@ enum {
     OPEN_IDLE_MS,
     OPEN_PROPERTIES = 9
 };
-enum { BEGIN_NEXT_OUTGOING = 1, BEGIN_INCOMING_WINDOW, BEGIN_OUTGOING_WINDOW };
+enum { BEGIN_NEXT_OUTGOING = 1, BEGIN_INCOMING_WINDOW, BEGIN_OUTGOING_WINDOW, BEGIN_HANDLE_MAX };
 enum {
     ATTACH_NAME,
     ATTACH_HANDLE,
@@ -79,7 +80,13 @@ enum {
     TRANSFER_RESUME = 8,
     TRANSFER_ABORTED
 };
-enum { DISPOSITION_IS_RECEIVER, DISPOSITION_SETTLED = 3, DISPOSITION_STATE };
+enum {
+    DISPOSITION_IS_RECEIVER,
+    DISPOSITION_FIRST,
+    DISPOSITION_LAST,
+    DISPOSITION_SETTLED,
+    DISPOSITION_STATE
+};
 enum { DETACH_HANDLE, DETACH_CLOSED };
 enum { MODIFIED_FAILED, MODIFIED_UNDELIVERABLE, MODIFIED_ANNOTATIONS };
 enum {
@@ -107,6 +114,11 @@ struct frame {
     struct fields fields;
 };
 
+struct amqp10_error {
+    const char *condition;
+    const char *text;
+};
+
 enum frame_status { FRAME_COMPLETE, FRAME_INCOMPLETE, FRAME_BAD_HEADER, FRAME_BAD_BODY };
 
 enum frame_status frame_read(struct str input, uint32_t size_max, struct frame *out);
@@ -120,6 +132,34 @@ struct str frame_strip(const struct frame *frame, uint8_t bytes[FRAME_STRIPPED_M
 /* Write a frame at the start of `w`: its `count` fields stand between these two. */
 void frame_begin(struct writer *w, enum composite kind, uint16_t channel);
 struct str frame_end(struct writer *w, uint32_t count);
+/* The text, cut so that its frame fits FRAME_SIZE_MIN. */
+struct str frame_error_text(const struct amqp10_error *error);
+
+/* One frame of a message. Its delivery-id is also its delivery-tag. */
+struct transfer {
+    uint16_t channel;
+    uint32_t handle;
+    uint32_t id;
+    uint32_t payload_bytes;
+    bool is_settled;
+    bool has_more;
+};
+
+/* Write all that stands before the payload. */
+#define TRANSFER_HEAD_BYTES 33U
+void frame_put_transfer(uint8_t head[TRANSFER_HEAD_BYTES], const struct transfer *transfer);
+
+/* Settles the deliveries from `first` on. */
+struct disposition {
+    bool is_receiver; /* who writes it */
+    uint32_t first;
+    uint32_t count;
+    enum composite outcome;
+    const struct amqp10_error *error; /* of OUTCOME_REJECTED; or NULL */
+};
+
+struct str frame_of_disposition(uint8_t bytes[FRAME_SIZE_MIN], uint16_t channel,
+                                const struct disposition *disposition);
 
 static inline bool frame_has(const struct frame *frame, unsigned field)
 {
@@ -130,6 +170,11 @@ static inline bool frame_has(const struct frame *frame, unsigned field)
 static inline uint32_t frame_number(const struct frame *frame, unsigned field)
 {
     return (uint32_t)frame->fields.at[field].number;
+}
+
+static inline uint32_t frame_number_or(const struct frame *frame, unsigned field, uint32_t fallback)
+{
+    return frame_has(frame, field) ? frame_number(frame, field) : fallback;
 }
 
 #endif

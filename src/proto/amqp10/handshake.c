@@ -13,8 +13,6 @@
 #define SASL_FRAME_MAX 128U
 #define PROPERTIES_MAX (2048U + SERVER_PROPERTIES_MAX)
 #define IDLE_MS_MIN 100U
-/* Header and fields of our transfer frames. */
-#define TRANSFER_OVERHEAD 64U
 
 /* ---- SASL ---- */
 
@@ -166,8 +164,7 @@ static struct str vhost_of(const struct amqp10_conn *conn, struct str hostname)
 
 static enum handled on_open(struct amqp10_conn *conn, const struct frame *open)
 {
-    uint32_t frame_max =
-        frame_has(open, OPEN_FRAME_MAX) ? frame_number(open, OPEN_FRAME_MAX) : UINT32_MAX;
+    uint32_t frame_max = frame_number_or(open, OPEN_FRAME_MAX, UINT32_MAX);
     uint32_t idle_ms = frame_number(open, OPEN_IDLE_MS);
     uint32_t lowest_version = atomic_load(&conn->client.broker->node->peers.lowest_version);
 
@@ -179,7 +176,7 @@ static enum handled on_open(struct amqp10_conn *conn, const struct frame *open)
                            "max-frame-size must be at least 512");
     if (idle_ms > 0 && idle_ms < IDLE_MS_MIN)
         return amqp10_fail(conn, "amqp:not-allowed", "idle-time-out must be at least 100 ms");
-    conn->piece_max = MIN(frame_max - TRANSFER_OVERHEAD, ENGINE_PIECE_MAX);
+    conn->piece_max = MIN(frame_max - TRANSFER_HEAD_BYTES, PIECE_MAX);
     keep_for_listings(conn, open);
     client_set_heartbeat(&conn->client, conn->heartbeat_s * 1000, idle_ms / 2);
     client_enter(&conn->client, vhost_of(conn, open->fields.at[OPEN_HOSTNAME].bytes));

@@ -10,8 +10,6 @@
 /* Unfinished messages of a connection may take twice max_message_size, and this. */
 #define PARTIAL_MORE_BYTES (16U << 20)
 #define RESPONSES_HELD_MAX 64U
-/* The engine frees settled deliveries when it is flushed. After so many they are still in the CPU's cache. */
-#define FLUSH_EVERY 16U
 
 /* ---- messages of several frames ---- */
 
@@ -51,16 +49,21 @@ static void gather(struct amqp10_link *link, struct str payload)
 /* ---- outcomes that are known at once ---- */
 
 static enum handled settle(struct amqp10_link *link, enum composite outcome,
-                           const struct engine_error *error)
+                           const struct amqp10_error *error)
 {
-    engine_settle(link->in.delivery, outcome, error);
+    if (!link->in.is_settled)
+        amqp10_send_disposition(link->session, &(struct disposition){.is_receiver = true,
+                                                                     .first = link->in.id,
+                                                                     .count = 1,
+                                                                     .outcome = outcome,
+                                                                     .error = error});
     return DONE;
 }
 
 /* A client that has settled would not hear of a rejection, so its link ends. */
 static enum handled reject(struct amqp10_link *link, const struct refusal *refusal)
 {
-    struct engine_error error = {amqp10_condition_of(refusal), refusal->text};
+    struct amqp10_error error = {amqp10_condition_of(refusal), refusal->text};
 
     settle(link, OUTCOME_REJECTED, &error);
     if (link->in.is_settled || refusal->code == REFUSAL_ACCESS_REFUSED)
@@ -138,10 +141,10 @@ static enum handled publish(struct amqp10_link *link, const struct amqp10_sectio
     if (queues < 0)
         return queues == ERR_AGAIN ? AGAIN : refuse_publish(link, &refusal);
     if (!link->in.is_settled)
-        incoming_await_confirm(link, queues > 0 ? link->in.delivery : NULL);
+        incoming_await_confirm(link, queues > 0);
     if (queues == 0)
         return link->address.is_queue ? lose_target(link) : settle(link, OUTCOME_RELEASED, NULL);
-    return link->in.is_settled ? settle(link, OUTCOME_ACCEPTED, NULL) : DONE;
+    return DONE;
 }
 
 /* ---- management ---- */
@@ -180,7 +183,9 @@ static enum handled serve(struct amqp10_link *link, const struct amqp10_sections
 
 static void count_frame(struct amqp10_link *link, const struct frame *transfer)
 {
-    if (!link->in.delivery) {
+    if (!link->in.is_arriving) {
+        link->in.is_arriving = true;
+        link->in.id = frame_number(transfer, TRANSFER_ID);
         link->delivery_count++;
         link->credit -= link->credit > 0;
         link->in.is_settled = false;
@@ -193,12 +198,18 @@ static void count_frame(struct amqp10_link *link, const struct frame *transfer)
     }
 }
 
-/* Once for each frame. The engine must count those of a link that we have detached, too. */
+/* Only the first frame of a message must have it. */
+static bool has_right_id(const struct amqp10_link *link, const struct frame *transfer)
+{
+    if (!frame_has(transfer, TRANSFER_ID))
+        return link->in.is_arriving;
+    return !link->in.is_arriving || frame_number(transfer, TRANSFER_ID) == link->in.id;
+}
+
+/* Once for each frame. Those of a link that we have detached count, too. */
 static void take_frame(struct amqp10_link *link, const struct frame *transfer)
 {
     count_frame(link, transfer);
-    link->in.delivery = engine_receive(link->conn->engine, link->in_engine, transfer);
-    link->conn->is_fed = true;
     if (frame_number(transfer, TRANSFER_RESUME))
         amqp10_link_fail(link, "amqp:not-implemented", "link recovery is not supported");
     else if (frame_number(transfer, TRANSFER_FORMAT) != 0)
@@ -217,7 +228,9 @@ static enum handled take_message(struct amqp10_link *link, const struct frame *l
     struct amqp10_sections sections;
     struct refusal refusal;
 
-    if (!amqp10_link_is_up(link) || frame_number(last, TRANSFER_ABORTED))
+    if (frame_number(last, TRANSFER_ABORTED)) /* which settles it */
+        return DONE;
+    if (!amqp10_link_is_up(link))
         return settle(link, OUTCOME_RELEASED, NULL);
     if (amqp10_sections_parse(link->in.partial.start ? writer_text(&link->in.partial)
                                                      : last->payload,
@@ -229,17 +242,17 @@ static enum handled take_message(struct amqp10_link *link, const struct frame *l
 
 enum handled incoming_on_transfer(struct amqp10_link *link, const struct frame *transfer)
 {
-    if (!link->conn->is_fed)
+    if (!has_right_id(link, transfer))
+        return amqp10_fail(link->conn, "amqp:invalid-field",
+                           "a message has no delivery-id, or its transfers have different ones");
+    if (!link->conn->is_repeated)
         take_frame(link, transfer);
-    if (!link->in.delivery ||
-        (frame_number(transfer, TRANSFER_MORE) && !frame_number(transfer, TRANSFER_ABORTED)))
+    if (frame_number(transfer, TRANSFER_MORE) && !frame_number(transfer, TRANSFER_ABORTED))
         return DONE;
     if (take_message(link, transfer) == AGAIN)
         return AGAIN;
-    link->in.delivery = NULL;
+    link->in.is_arriving = false;
     incoming_drop_partial(link);
     incoming_top_up(link);
-    if (link->delivery_count % FLUSH_EVERY == 0)
-        engine_flush(link->conn->engine);
     return DONE;
 }

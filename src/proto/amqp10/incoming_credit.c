@@ -5,7 +5,7 @@
 /* RabbitMQ gives 170, with which a sender of durable messages waits for the disk most of the time. */
 #define CREDIT 1024U
 #define MANAGEMENT_CREDIT 8U
-/* Of a connection: the engine needs ENGINE_DELIVERY_BYTES for each. */
+/* Of a connection. */
 #define UNCONFIRMED_MAX 262144U
 /* What may still arrive after the credit was taken back. Then the connection is not read. */
 #define BLOCKADE_GRACE_BYTES (1U << 20)
@@ -13,15 +13,17 @@
 
 struct unconfirmed {
     struct amqp10_link *link; /* NULL: nobody waits any more */
-    struct pn_delivery_t *delivery;
+    uint32_t id;
 };
 
 /* ---- credit ---- */
 
 static void grant(struct amqp10_link *link, uint32_t credit)
 {
+    if (credit == link->credit)
+        return;
     link->credit = credit;
-    engine_grant(link->in_engine, credit);
+    amqp10_send_state(link->session, link, NULL);
 }
 
 static void for_each_publisher(struct amqp10_conn *conn, void (*visit)(struct amqp10_link *))
@@ -70,7 +72,7 @@ void incoming_top_up(struct amqp10_link *link)
 
 void incoming_on_flow(struct amqp10_link *link, const struct frame *flow)
 {
-    uint32_t count = frame_number(flow, FLOW_DELIVERY_COUNT);
+    uint32_t count = frame_number_or(flow, FLOW_DELIVERY_COUNT, link->delivery_count);
 
     link->credit = allowance_left(link->credit, link->delivery_count, count);
     link->delivery_count = count;
@@ -101,7 +103,6 @@ void incoming_on_blockade_timer(struct timer *timer)
     }
     conn->blockade.since_ms = 0;
     for_each_publisher(conn, incoming_top_up);
-    amqp10_flush(conn);
 }
 
 /* ---- confirms ---- */
@@ -118,11 +119,11 @@ static void forget(struct unconfirmed *entry)
     entry->link = NULL;
 }
 
-void incoming_await_confirm(struct amqp10_link *link, struct pn_delivery_t *delivery)
+void incoming_await_confirm(struct amqp10_link *link, bool is_routed)
 {
     *RING_PUSH(&link->session->unconfirmed, struct unconfirmed) =
-        (struct unconfirmed){delivery ? link : NULL, delivery};
-    if (!delivery)
+        (struct unconfirmed){is_routed ? link : NULL, link->in.id};
+    if (!is_routed)
         return;
     if (++link->in.unconfirmed > 3 * CREDIT)
         amqp10_link_fail(link, "amqp:link:transfer-limit-exceeded",
@@ -139,30 +140,40 @@ void incoming_forget_confirms(struct amqp10_link *link)
             forget(entry_at(link->session, i));
 }
 
-static void tell(struct unconfirmed *entry, bool is_refused)
+/* Neighbouring delivery-ids share a disposition. */
+static void tell(struct unconfirmed *entry, struct disposition *run)
 {
-    static const struct engine_error refused = {"amqp:resource-limit-exceeded",
-                                                "a queue is full or unavailable"};
     struct amqp10_link *link = entry->link;
 
     if (!link)
         return;
-    engine_settle(entry->delivery, is_refused ? OUTCOME_REJECTED : OUTCOME_ACCEPTED,
-                  is_refused ? &refused : NULL);
+    if (entry->id != run->first + run->count) {
+        amqp10_send_disposition(link->session, run);
+        run->first = entry->id;
+        run->count = 0;
+    }
+    run->count++;
     forget(entry);
     incoming_top_up(link);
 }
 
 void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer)
 {
+    static const struct amqp10_error refused = {"amqp:resource-limit-exceeded",
+                                                "a queue is full or unavailable"};
     struct amqp10_session *session = SESSION_OF(core, core);
+    struct disposition run = {.is_receiver = true, .outcome = OUTCOME_ACCEPTED};
     uint64_t first = session->first_unconfirmed;
 
+    if (answer == CONFIRM_REFUSED) {
+        run.outcome = OUTCOME_REJECTED;
+        run.error = &refused;
+    }
     for (uint64_t at = answer == CONFIRM_ALL_UP_TO ? first : MAX(first, number); at <= number; at++)
-        tell(entry_at(session, at - first), answer == CONFIRM_REFUSED);
+        tell(entry_at(session, at - first), &run);
+    amqp10_send_disposition(session, &run);
     while (session->unconfirmed.count > 0 && !entry_at(session, 0)->link) {
         ring_pop(&session->unconfirmed);
         session->first_unconfirmed++;
     }
-    amqp10_flush(session->conn);
 }

@@ -6,6 +6,20 @@
 #include "broker/operation_consume.h"
 #include "broker/operation_queue.h"
 
+static void add_to_session(struct amqp10_link *link)
+{
+    struct amqp10_session *session = link->session;
+
+    if (link->handle >= session->handle_room) {
+        session->by_handle =
+            mem_resize(session->by_handle, (link->handle + 1) * sizeof(struct amqp10_link *));
+        while (session->handle_room <= link->handle)
+            session->by_handle[session->handle_room++] = NULL;
+    }
+    session->by_handle[link->handle] = link;
+    list_push_back(&session->links, &link->in_session);
+}
+
 struct amqp10_link *amqp10_link_new(struct amqp10_session *session, const struct frame *attach)
 {
     struct pn_link_t *in_engine = engine_attach(session->conn->engine, attach);
@@ -20,50 +34,13 @@ struct amqp10_link *amqp10_link_new(struct amqp10_session *session, const struct
     link->handle = frame_number(attach, ATTACH_HANDLE);
     link->is_outgoing = frame_number(attach, ATTACH_IS_RECEIVER);
     link->name = str_dup(str_valid_utf8(attach->fields.at[ATTACH_NAME].bytes));
-    if (link->is_outgoing)
+    if (link->is_outgoing) {
         timer_init(&link->out.review.timer, outgoing_on_review_timer);
+        list_init(&link->out.holder);
+    }
     list_init(&link->chore);
-    list_push_back(&session->links, &link->in_session);
-    session->link_count++;
+    add_to_session(link);
     return link;
-}
-
-/* ---- its state ---- */
-
-static uint32_t put_link_state(struct writer *w, const struct amqp10_link *link,
-                               const struct probe *probe)
-{
-    size_t mark;
-
-    amqp10_put_number(w, AMQP10_UINT, link->own_handle);
-    amqp10_put_number(w, AMQP10_UINT, link->delivery_count);
-    amqp10_put_number(w, AMQP10_UINT, link->credit);
-    if (!probe)
-        return FLOW_CREDIT + 1;
-    amqp10_put_number(w, AMQP10_UINT, probe->available);
-    amqp10_put_boolean(w, link->out.review.drains);
-    amqp10_put_boolean(w, false);
-    mark = amqp10_begin(w, AMQP10_MAP);
-    amqp10_put_symbol(w, STR("rabbitmq:active"));
-    amqp10_put_boolean(w, probe->is_active);
-    amqp10_end(w, mark, 2);
-    return FLOW_PROPERTIES + 1;
-}
-
-void amqp10_send_state(struct amqp10_session *session, const struct amqp10_link *link,
-                       const struct probe *probe)
-{
-    uint8_t bytes[FRAME_SIZE_MIN];
-    struct writer w = writer_of(bytes, sizeof bytes);
-
-    engine_flush(session->conn->engine);
-    frame_begin(&w, AMQP10_FLOW, session->own_channel);
-    amqp10_put_number(&w, AMQP10_UINT, session->next_incoming);
-    amqp10_put_number(&w, AMQP10_UINT, ENGINE_WINDOW);
-    amqp10_put_number(&w, AMQP10_UINT, session->next_outgoing);
-    amqp10_put_number(&w, AMQP10_UINT, ENGINE_WINDOW);
-    amqp10_write(session->conn,
-                 frame_end(&w, link ? put_link_state(&w, link, probe) : FLOW_HANDLE));
 }
 
 /* ---- its end ---- */
@@ -72,15 +49,14 @@ enum handled amqp10_link_fail(struct amqp10_link *link, const char *condition, c
 {
     struct amqp10_conn *conn = link->conn;
 
-    if (link->state == LINK_DETACHED || link->session->state != SESSION_BEGUN ||
-        conn->client.state != CLIENT_OPEN)
+    if (link->state == LINK_DETACHED || !amqp10_session_is_up(link->session))
         return DONE;
     client_log(&conn->client, LOG_WARN, "link '%.100s' is detached with %s: %s", link->name.data,
                condition, text);
     if (link->state == LINK_ATTACHING)
         engine_answer(conn->engine, link->in_engine, &(struct engine_answer){0});
     link->state = LINK_DETACHED;
-    engine_detach(conn->engine, link->in_engine, &(struct engine_error){condition, text});
+    engine_detach(conn->engine, link->in_engine, &(struct amqp10_error){condition, text});
     amqp10_link_add_chore(link);
     return DONE;
 }
@@ -132,7 +108,6 @@ enum handled amqp10_on_detach(struct amqp10_link *link, const struct frame *deta
         return AGAIN;
     engine_detached(conn->engine, link->in_engine, detach);
     amqp10_link_free(link);
-    outgoing_resume_all(conn);
     return DONE;
 }
 
@@ -148,7 +123,7 @@ void amqp10_link_free(struct amqp10_link *link)
         incoming_drop_partial(link);
         incoming_forget_confirms(link);
     }
-    link->session->link_count--;
+    link->session->by_handle[link->handle] = NULL;
     list_remove(&link->in_session);
     list_remove(&link->chore);
     str_free(link->name);

@@ -16,7 +16,8 @@ enum link_state { LINK_ATTACHING, LINK_ATTACHED, LINK_DETACHED };
 enum link_node { NODE_FIXED, NODE_RELAY, NODE_MANAGEMENT, NODE_REPLIES };
 
 struct incoming {
-    struct pn_delivery_t *delivery; /* that is arriving; or NULL */
+    bool is_arriving; /* a message has begun, with ... */
+    uint32_t id;      /* ... this delivery-id */
     bool is_settled;
     struct writer partial; /* heap: its frames so far, if it has several */
     uint32_t unconfirmed;
@@ -44,9 +45,11 @@ struct outgoing {
     struct subscription *subscription; /* NULL: none, or not any more */
     bool is_stream;
     struct filter filter;
-    struct ring held;  /* of struct held */
-    size_t sent_bytes; /* of the first of them, which has taken its credit then */
-    struct ring acks;  /* of tags: what a stream has delivered and no client will settle */
+    struct ring held;   /* of struct held */
+    size_t sent_bytes;  /* of the first of them, which has taken its credit then */
+    uint32_t id;        /* the delivery-id of the last message that has begun */
+    struct list holder; /* on session->holders */
+    struct ring acks;   /* of tags: what a stream has delivered and no client will settle */
     struct review review;
 };
 
@@ -78,10 +81,14 @@ struct amqp10_link {
 
 #define LINK_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_link, member)
 
+static inline bool amqp10_session_is_up(const struct amqp10_session *session)
+{
+    return session->state == SESSION_BEGUN && session->conn->client.state == CLIENT_OPEN;
+}
+
 static inline bool amqp10_link_is_up(const struct amqp10_link *link)
 {
-    return link->state == LINK_ATTACHED && link->session->state == SESSION_BEGUN &&
-           link->conn->client.state == CLIENT_OPEN;
+    return link->state == LINK_ATTACHED && amqp10_session_is_up(link->session);
 }
 
 /* Of a window or a credit that was `granted` when the counter, now at `count`, was at `seen`. Counters wrap. */
@@ -100,9 +107,16 @@ void amqp10_link_add_chore(struct amqp10_link *link);
 void amqp10_link_do_chore(struct amqp10_link *link);
 void amqp10_link_delete_queue(struct amqp10_link *link);
 void amqp10_link_free(struct amqp10_link *link);
-/* Tell our flow state, which the engine cannot do on request. `link` and `probe` may be NULL. */
+
+/* ---- send.c ---- */
+
+void amqp10_send_begin(struct amqp10_session *session);
+/* A flow. `link` and `probe` may be NULL. */
 void amqp10_send_state(struct amqp10_session *session, const struct amqp10_link *link,
                        const struct probe *probe);
+void amqp10_send_disposition(struct amqp10_session *session, const struct disposition *disposition);
+/* One frame of the delivery `link->out.id`. The caller minds credit, window and frame size. */
+void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has_more);
 
 /* ---- attach.c, attach_node.c ---- */
 
@@ -115,8 +129,8 @@ enum handled amqp10_prepare_node(struct amqp10_link *link, const struct frame *a
 
 enum handled incoming_on_transfer(struct amqp10_link *link, const struct frame *transfer);
 void incoming_drop_partial(struct amqp10_link *link);
-/* The message was published with the session's last confirm number. `delivery` NULL: it has its outcome already. */
-void incoming_await_confirm(struct amqp10_link *link, struct pn_delivery_t *delivery);
+/* The message was published with the session's last confirm number. One that no queue got has its outcome already. */
+void incoming_await_confirm(struct amqp10_link *link, bool is_routed);
 void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer);
 void incoming_forget_confirms(struct amqp10_link *link);
 void incoming_top_up(struct amqp10_link *link);
@@ -135,8 +149,6 @@ void outgoing_on_cancelled(struct subscription *subscription);
 void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag);
 /* The window or the credit may have grown. */
 void outgoing_resume(struct amqp10_session *session);
-/* The engine may have fewer unsettled deliveries. */
-void outgoing_resume_all(struct amqp10_conn *conn);
 /* Held messages but for the first `kept` return to their queue. */
 void outgoing_give_back(struct amqp10_link *link, uint32_t kept);
 

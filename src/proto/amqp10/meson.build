@@ -9,7 +9,6 @@ sources += files(
   'describe.c',
   'engine.c',
   'engine_link.c',
-  'engine_transfer.c',
   'filter.c',
   'frame.c',
   'handshake.c',
@@ -23,12 +22,15 @@ sources += files(
   'outgoing_flow.c',
   'outgoing_settle.c',
   'progress.c',
+  'send.c',
   'session.c',
   'sql_lex.c',
   'sql_parse.c',
   'sql_run.c',
+  'unsettled.c',
 )
 
 unit_tests += {
   'proto-amqp10-sql': files('sql_test.c'),
+  'proto-amqp10-unsettled': files('unsettled_test.c'),
 }

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Deliveries become transfers. The engine gets a frame only when it can send it, so it buffers nothing. */
+/* Deliveries become transfers. A link holds those for which it has no credit or window. */
 #include "proto/amqp10/link.h"
 
 #include "base/mem.h"
 #include "broker/places.h"
 #include "core/amqp10/convert.h"
 
-/* Of a connection. The engine needs ENGINE_DELIVERY_BYTES for each; beyond, consumers wait. */
-#define UNSETTLED_MAX 32768U
 #define REPLIES_HELD_MAX 256U
 #define FILTER_NS_PER_TURN 4000000U
 
@@ -39,8 +37,19 @@ static struct held *held_at(const struct amqp10_link *link, uint32_t i)
     return RING_AT(&link->out.held, struct held, i);
 }
 
+/* A message that is half sent goes on first: few clients expect the frames of two links mixed. */
+static void join_holders(struct amqp10_link *link)
+{
+    if (link->out.sent_bytes > 0)
+        list_push_front(&link->session->holders, &link->out.holder);
+    else
+        list_push_back(&link->session->holders, &link->out.holder);
+}
+
 static void hold(struct amqp10_link *link, struct str sections, uint64_t tag)
 {
+    if (link->out.held.count == 0)
+        join_holders(link);
     *RING_PUSH(&link->out.held, struct held) = (struct held){str_dup(sections), tag};
     link->conn->client.broker->other_bytes += sections.len;
 }
@@ -59,6 +68,8 @@ void outgoing_give_back(struct amqp10_link *link, uint32_t kept)
             session_settle_range(&link->session->core, held->tag, 1, QUEUE_SETTLE_RETURN);
         free_held(link, held);
     }
+    if (link->out.held.count == 0)
+        list_remove(&link->out.holder);
 }
 
 /* ---- sending ---- */
@@ -69,50 +80,44 @@ static void ack_later(struct amqp10_link *link, uint64_t tag)
     amqp10_link_add_chore(link);
 }
 
-static bool is_engine_full(const struct amqp10_conn *conn)
+static bool may_send(const struct amqp10_link *link)
 {
-    return engine_unsettled(conn->engine) >= UNSETTLED_MAX;
+    return link->session->window > 0 && (link->credit > 0 || link->out.sent_bytes > 0) &&
+           amqp10_link_is_up(link);
 }
 
-static bool may_send(struct amqp10_link *link)
+static void begin_delivery(struct amqp10_link *link, uint64_t tag)
 {
-    if (link->session->window == 0 || !amqp10_link_is_up(link) || engine_is_stuck(link->in_engine))
-        return false;
-    return link->out.sent_bytes > 0 ||
-           (link->credit > 0 && (link->mode == SEND_SETTLED || !is_engine_full(link->conn)));
+    struct unsettled *unsettled = &link->session->unsettled;
+
+    link->credit--;
+    link->delivery_count++;
+    link->out.id = link->mode == SEND_SETTLED ? unsettled_skip(unsettled)
+                                              : unsettled_add(unsettled, link->handle, tag);
 }
 
 /* From `sent_bytes` on. True: all is sent. */
 static bool send_frames(struct amqp10_link *link, struct str sections, uint64_t tag)
 {
-    struct engine_piece piece = {.tag = tag, .is_settled = link->mode == SEND_SETTLED};
-    struct amqp10_conn *conn = link->conn;
+    bool has_more = true;
 
-    while (!piece.is_last && may_send(link)) {
+    while (has_more && may_send(link)) {
         size_t sent = link->out.sent_bytes;
-        piece.bytes =
-            str_of(sections.data + sent, MIN(sections.len - sent, (size_t)conn->piece_max));
-        piece.is_last = sent + piece.bytes.len == sections.len;
-        engine_send(conn->engine, link->in_engine, &piece);
-        link->credit -= sent == 0;
-        link->delivery_count += sent == 0;
-        link->session->window--;
-        link->session->next_outgoing++;
-        link->out.sent_bytes = piece.is_last ? 0 : sent + piece.bytes.len;
+        size_t len = MIN(sections.len - sent, (size_t)link->conn->piece_max);
+        if (sent == 0)
+            begin_delivery(link, tag);
+        has_more = sent + len < sections.len;
+        amqp10_send_transfer(link, str_of(sections.data + sent, len), has_more);
+        link->out.sent_bytes = has_more ? sent + len : 0;
     }
-    if (piece.is_last && piece.is_settled && link->out.is_stream)
+    if (!has_more && link->mode == SEND_SETTLED && link->out.is_stream)
         ack_later(link, tag);
-    if (UNLIKELY(engine_failure(conn->engine) != NULL))
-        client_close_for(&conn->client, LOG_ERROR, "%s", engine_failure(conn->engine));
-    amqp10_tidy_later(conn);
-    flow_note_output(&conn->client.flow, &conn->client.stream);
-    return piece.is_last;
+    return !has_more;
 }
 
 static void update_gate(struct amqp10_session *session)
 {
-    bool is_closed = session->window == 0 || is_engine_full(session->conn) ||
-                     session->conn->filter_budget.is_spent;
+    bool is_closed = session->window == 0 || session->conn->filter_budget.is_spent;
 
     if (is_closed != ((session->core.gate & GATE_FLOW_STOPPED) != 0))
         session_set_gate(&session->core, GATE_FLOW_STOPPED, is_closed);
@@ -126,6 +131,7 @@ void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag)
     if (link->out.held.count > 0 || !send_frames(link, sections, tag)) {
         hold(link, sections, tag);
         outgoing_pass_credit(link);
+        amqp10_tidy_later(link->conn);
     }
     update_gate(link->session);
 }
@@ -137,27 +143,20 @@ static void send_held(struct amqp10_link *link)
         free_held(link, held_at(link, 0));
         ring_pop(&link->out.held);
     }
+    if (link->out.held.count > 0)
+        join_holders(link);
     outgoing_pass_credit(link);
 }
 
 void outgoing_resume(struct amqp10_session *session)
 {
-    LIST_FOR_EACH (at, &session->links) {
-        struct amqp10_link *link = LINK_OF(at, in_session);
-        if (link->is_outgoing && link->out.held.count > 0)
-            send_held(link);
-    }
-    update_gate(session);
-}
+    struct list holders;
+    struct list *at;
 
-void outgoing_resume_all(struct amqp10_conn *conn)
-{
-    LIST_FOR_EACH (at, &conn->sessions) {
-        struct amqp10_session *session = SESSION_OF(at, in_conn);
-        if (session->state == SESSION_BEGUN && session->window > 0 &&
-            (session->core.gate & GATE_FLOW_STOPPED))
-            outgoing_resume(session);
-    }
+    list_take_all(&holders, &session->holders);
+    while ((at = list_pop_front(&holders)))
+        send_held(LINK_OF(at, out.holder));
+    update_gate(session);
 }
 
 /* ---- from the queue ---- */
@@ -167,7 +166,9 @@ void outgoing_on_filter_pause_end(struct timer *timer)
     struct amqp10_conn *conn = CONN_OF(timer, filter_budget.pause);
 
     conn->filter_budget.is_spent = false;
-    outgoing_resume_all(conn);
+    LIST_FOR_EACH (at, &conn->sessions)
+        if (SESSION_OF(at, in_conn)->state == SESSION_BEGUN)
+            update_gate(SESSION_OF(at, in_conn));
     amqp10_tidy_later(conn);
 }
 
@@ -207,7 +208,7 @@ void outgoing_deliver(struct subscription *subscription, struct message *message
 {
     struct amqp10_link *link = link_of(subscription);
     size_t room = amqp10_sections_max(message);
-    uint8_t on_stack[ENGINE_PIECE_MAX];
+    uint8_t on_stack[PIECE_MAX];
     struct writer w;
 
     if (link->node == NODE_REPLIES && drops_reply(link))

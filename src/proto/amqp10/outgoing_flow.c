@@ -57,7 +57,6 @@ static bool end_drain(struct amqp10_link *link, const struct probe *probe)
         return false;
     link->delivery_count += link->credit;
     link->credit = 0;
-    out->review.echoes |= !engine_drained(link->conn->engine, link->in_engine);
     return true;
 }
 
@@ -81,7 +80,7 @@ static void conclude(struct amqp10_link *link, const struct probe *probe)
         return;
     }
     return_surplus(link);
-    if (review->echoes)
+    if (review->drains || review->echoes)
         amqp10_send_state(link->session, link, probe);
     review->drains = review->is_stopping = review->echoes = false;
 }
@@ -136,8 +135,10 @@ void outgoing_on_flow(struct amqp10_link *link, const struct frame *flow)
 {
     struct review *review = &link->out.review;
 
-    link->credit = allowance_left(frame_number(flow, FLOW_CREDIT),
-                                  frame_number(flow, FLOW_DELIVERY_COUNT), link->delivery_count);
+    if (frame_has(flow, FLOW_CREDIT))
+        link->credit =
+            allowance_left(frame_number(flow, FLOW_CREDIT), frame_number(flow, FLOW_DELIVERY_COUNT),
+                           link->delivery_count);
     review->drains = frame_number(flow, FLOW_DRAIN);
     review->echoes |= frame_number(flow, FLOW_ECHO) != 0;
     review->is_stopping = false;

@@ -4,9 +4,6 @@
 
 #include "core/amqp10/annotate.h"
 
-/* What a disposition counts towards CONN_WORK_MAX: the engine may look at all unsettled deliveries for it. */
-#define DISPOSITION_WORK 64U
-
 /* Neighbouring tags are settled together. */
 struct settlement {
     struct session *core;
@@ -57,6 +54,8 @@ enum handled outgoing_on_disposition(struct amqp10_session *session,
                                      const struct frame *disposition)
 {
     struct settlement run = {.core = &session->core};
+    uint32_t first = frame_number(disposition, DISPOSITION_FIRST);
+    uint32_t span = frame_number_or(disposition, DISPOSITION_LAST, first) - first;
     struct fields outcome;
     bool has_outcome = fields_read(&disposition->fields.at[DISPOSITION_STATE], &outcome) &&
                        outcome.kind >= OUTCOME_ACCEPTED && outcome.kind <= OUTCOME_MODIFIED;
@@ -64,6 +63,9 @@ enum handled outgoing_on_disposition(struct amqp10_session *session,
     if (!frame_number(disposition, DISPOSITION_IS_RECEIVER) ||
         (!has_outcome && !frame_number(disposition, DISPOSITION_SETTLED)))
         return DONE;
+    if (span > INT32_MAX)
+        return amqp10_session_fail(session, "amqp:invalid-field",
+                                   "a disposition has 'last' before 'first'");
     if (outcome.kind == OUTCOME_MODIFIED && outcome.at[MODIFIED_ANNOTATIONS].count > 0) {
         run.annotations = outcome.at[MODIFIED_ANNOTATIONS].encoded;
         if (!amqp10_annotations_are_valid(run.annotations))
@@ -72,10 +74,12 @@ enum handled outgoing_on_disposition(struct amqp10_session *session,
                 "annotations must begin with 'x-', and be at most 32 in 4096 bytes");
     }
     run.how = how_of(&outcome);
-    engine_dispose(session->conn->engine, disposition, outcome.kind, add, &run);
+    session->core.broker->work += unsettled_take(&session->unsettled, first, span + 1, add, &run);
     finish(&run);
-    session->core.broker->work += DISPOSITION_WORK;
-    outgoing_resume_all(session->conn);
+    if (!frame_number(disposition, DISPOSITION_SETTLED))
+        amqp10_send_disposition(
+            session,
+            &(struct disposition){.first = first, .count = span + 1, .outcome = outcome.kind});
     return DONE;
 }
 
@@ -94,6 +98,7 @@ void outgoing_release(struct amqp10_link *link)
 
     outgoing_flush_acks(link);
     outgoing_give_back(link, 0);
-    engine_each_unsettled(link->in_engine, add, &run);
+    run.core->broker->work +=
+        unsettled_take_link(&link->session->unsettled, link->handle, add, &run);
     finish(&run);
 }

@@ -8,8 +8,6 @@
 
 #include <stdio.h>
 
-/* Links beyond link_max_per_session are refused, and stay until the client detaches them. */
-#define REFUSED_LINKS_MAX 256U
 /* What a new session or link counts towards CONN_WORK_MAX. */
 #define ENDPOINT_WORK 256U
 
@@ -26,7 +24,7 @@ enum handled amqp10_session_fail(struct amqp10_session *session, const char *con
                text);
     session->state = SESSION_ENDING;
     session_set_gate(&session->core, GATE_CLOSING, true);
-    engine_end(conn->engine, session->in_engine, &(struct engine_error){condition, text});
+    engine_end(conn->engine, session->in_engine, &(struct amqp10_error){condition, text});
     conn->has_ending_session = true;
     amqp10_tidy_later(conn);
     return DONE;
@@ -60,6 +58,8 @@ void amqp10_session_free(struct amqp10_session *session)
     LIST_FOR_EACH_SAFE (at, &session->links)
         amqp10_link_free(LINK_OF(at, in_session));
     list_remove(&session->in_conn);
+    unsettled_fini(&session->unsettled);
+    mem_free(session->by_handle);
     mem_free(session->unconfirmed.items);
     mem_free(session);
 }
@@ -74,7 +74,6 @@ static enum handled on_end(struct amqp10_session *session, const struct frame *e
     }
     engine_ended(conn->engine, session->in_engine, end);
     amqp10_session_free(session);
-    outgoing_resume_all(conn);
     return DONE;
 }
 
@@ -104,6 +103,7 @@ static enum handled on_begin(struct amqp10_conn *conn, const struct frame *begin
         .next_incoming = frame_number(begin, BEGIN_NEXT_OUTGOING),
         .window = frame_number(begin, BEGIN_INCOMING_WINDOW),
         .remote_outgoing_window = frame_number(begin, BEGIN_OUTGOING_WINDOW),
+        .unsettled.counted_bytes = &conn->client.broker->other_bytes,
         .first_unconfirmed = 1,
     };
     session->in_engine = engine_begin(conn->engine, begin, &session->own_channel);
@@ -112,9 +112,11 @@ static enum handled on_begin(struct amqp10_conn *conn, const struct frame *begin
         return DONE;
     }
     list_init(&session->links);
+    list_init(&session->holders);
     list_push_back(&conn->sessions, &session->in_conn);
     client_open_session(&conn->client, &session->core, &events);
     places_set_limit(&session->core, 0);
+    amqp10_send_begin(session);
     return DONE;
 }
 
@@ -130,10 +132,7 @@ static struct amqp10_session *find_session(const struct amqp10_conn *conn, uint1
 
 static struct amqp10_link *find_link(const struct amqp10_session *session, uint32_t handle)
 {
-    LIST_FOR_EACH (at, &session->links)
-        if (LINK_OF(at, in_session)->handle == handle)
-            return LINK_OF(at, in_session);
-    return NULL;
+    return handle < session->handle_room ? session->by_handle[handle] : NULL;
 }
 
 static enum handled fail_handle(struct amqp10_session *session)
@@ -147,15 +146,14 @@ static enum handled on_attach(struct amqp10_session *session, const struct frame
     struct amqp10_link *link = find_link(session, frame_number(attach, ATTACH_HANDLE));
     struct amqp10_conn *conn = session->conn;
 
-    if (!conn->is_fed) {
+    if (!conn->is_repeated) {
         if (link)
             return amqp10_session_fail(session, "amqp:session:handle-in-use",
                                        "another link has this handle");
-        if (session->link_count >= conn->settings->links_max + REFUSED_LINKS_MAX)
-            return amqp10_session_fail(session, "amqp:resource-limit-exceeded",
-                                       "refused links were not detached");
+        if (frame_number(attach, ATTACH_HANDLE) >= conn->settings->links_max)
+            return amqp10_fail(conn, "amqp:connection:framing-error",
+                               "a link's handle exceeds handle-max (link_max_per_session)");
         link = amqp10_link_new(session, attach);
-        conn->is_fed = true;
         conn->client.broker->work += ENDPOINT_WORK;
     }
     return link && link->state == LINK_ATTACHING ? amqp10_on_attach(link, attach) : DONE;
@@ -168,7 +166,6 @@ static enum handled on_flow(struct amqp10_session *session, const struct frame *
     if (frame_has(flow, FLOW_HANDLE) &&
         !(link = find_link(session, frame_number(flow, FLOW_HANDLE))))
         return fail_handle(session);
-    engine_flow(session->conn->engine, flow);
     session->window =
         allowance_left(frame_number(flow, FLOW_INCOMING_WINDOW),
                        frame_number(flow, FLOW_NEXT_INCOMING), session->next_outgoing);

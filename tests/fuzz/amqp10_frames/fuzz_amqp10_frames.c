@@ -9,19 +9,12 @@ struct peer {
     struct engine *engine;
     struct pn_session_t *session;
     struct pn_link_t *links[HANDLES];
-    bool is_outgoing[HANDLES];
 };
 
 static void drop_output(void *context, struct str bytes)
 {
     (void)context;
     (void)bytes;
-}
-
-static void drop_tag(void *context, uint64_t tag)
-{
-    (void)context;
-    (void)tag;
 }
 
 static void on_attach(struct peer *peer, const struct frame *frame)
@@ -33,46 +26,24 @@ static void on_attach(struct peer *peer, const struct frame *frame)
     if (handle >= HANDLES || peer->links[handle] ||
         !(peer->links[handle] = engine_attach(peer->engine, frame)))
         return;
-    peer->is_outgoing[handle] = frame_number(frame, ATTACH_IS_RECEIVER);
     fields_read(&frame->fields.at[ATTACH_SOURCE], &source);
     answer.source.address = source.at[TERMINUS_ADDRESS].bytes;
     answer.filter = source.at[SOURCE_FILTER].encoded;
     engine_answer(peer->engine, peer->links[handle], &answer);
 }
 
-/* The bits of a field that the engine ignores say what the broker does next. */
-static void on_flow(struct peer *peer, const struct frame *frame, uint32_t handle)
-{
-    uint32_t bits = frame_number(frame, FLOW_OUTGOING_WINDOW);
-    struct pn_link_t *link = peer->links[handle];
-
-    engine_flow(peer->engine, frame);
-    if (!peer->is_outgoing[handle])
-        engine_grant(link, bits);
-    else if (bits & 4)
-        engine_drained(peer->engine, link);
-    else if (!engine_is_stuck(link))
-        engine_send(peer->engine, link,
-                    &(struct engine_piece){1, STR("piece"), bits & 1, bits & 2});
-    if (bits & 8)
-        engine_detach(peer->engine, link, NULL);
-}
-
+/* The engine gets no transfers. Here one makes the broker detach first. */
 static void on_link_frame(struct peer *peer, const struct frame *frame)
 {
-    uint32_t handle = frame_number(frame, frame->fields.kind == AMQP10_FLOW ? FLOW_HANDLE : 0);
-    struct pn_delivery_t *delivery;
+    uint32_t handle = frame_number(frame, DETACH_HANDLE);
 
     if (handle >= HANDLES || !peer->links[handle])
         return;
-    if (frame->fields.kind == AMQP10_FLOW) {
-        on_flow(peer, frame, handle);
-    } else if (frame->fields.kind == AMQP10_DETACH) {
+    if (frame->fields.kind == AMQP10_TRANSFER) {
+        engine_detach(peer->engine, peer->links[handle], &(struct amqp10_error){"a", "b"});
+    } else {
         engine_detached(peer->engine, peer->links[handle], frame);
         peer->links[handle] = NULL;
-    } else if ((delivery = engine_receive(peer->engine, peer->links[handle], frame)) &&
-               !frame_number(frame, TRANSFER_MORE) && frame->payload.len % 2 == 0) {
-        engine_settle(delivery, OUTCOME_REJECTED, &(struct engine_error){"a", "b"});
     }
 }
 
@@ -92,9 +63,7 @@ static void on_frame(struct peer *peer, const struct frame *frame)
         *peer = (struct peer){.engine = peer->engine};
     } else if (kind == AMQP10_ATTACH) {
         on_attach(peer, frame);
-    } else if (kind == AMQP10_DISPOSITION && frame_number(frame, DISPOSITION_IS_RECEIVER)) {
-        engine_dispose(peer->engine, frame, OUTCOME_MODIFIED, drop_tag, NULL);
-    } else if (kind == AMQP10_FLOW || kind == AMQP10_TRANSFER || kind == AMQP10_DETACH) {
+    } else if (kind == AMQP10_TRANSFER || kind == AMQP10_DETACH) {
         on_link_frame(peer, frame);
     }
 }

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The frames that carry windows, credit, messages and outcomes. The engine writes the others. */
+#include "proto/amqp10/link.h"
+
+/* Nothing may follow our end or close. */
+static void send_frame(struct amqp10_session *session, struct str frame)
+{
+    if (amqp10_session_is_up(session))
+        amqp10_write(session->conn, frame);
+}
+
+void amqp10_send_begin(struct amqp10_session *session)
+{
+    uint8_t bytes[FRAME_SIZE_MIN];
+    struct writer w = writer_of(bytes, sizeof bytes);
+
+    frame_begin(&w, AMQP10_BEGIN, session->own_channel);
+    amqp10_put_number(&w, AMQP10_USHORT, session->channel);
+    amqp10_put_number(&w, AMQP10_UINT, session->next_outgoing);
+    amqp10_put_number(&w, AMQP10_UINT, SESSION_WINDOW);
+    amqp10_put_number(&w, AMQP10_UINT, SESSION_WINDOW);
+    amqp10_put_number(&w, AMQP10_UINT, session->conn->settings->links_max - 1);
+    send_frame(session, frame_end(&w, BEGIN_HANDLE_MAX + 1));
+}
+
+static uint32_t put_link_state(struct writer *w, const struct amqp10_link *link,
+                               const struct probe *probe)
+{
+    size_t mark;
+
+    amqp10_put_number(w, AMQP10_UINT, link->own_handle);
+    amqp10_put_number(w, AMQP10_UINT, link->delivery_count);
+    amqp10_put_number(w, AMQP10_UINT, link->credit);
+    if (!probe)
+        return FLOW_CREDIT + 1;
+    amqp10_put_number(w, AMQP10_UINT, probe->available);
+    amqp10_put_boolean(w, link->out.review.drains);
+    amqp10_put_boolean(w, false);
+    mark = amqp10_begin(w, AMQP10_MAP);
+    amqp10_put_symbol(w, STR("rabbitmq:active"));
+    amqp10_put_boolean(w, probe->is_active);
+    amqp10_end(w, mark, 2);
+    return FLOW_PROPERTIES + 1;
+}
+
+void amqp10_send_state(struct amqp10_session *session, const struct amqp10_link *link,
+                       const struct probe *probe)
+{
+    uint8_t bytes[FRAME_SIZE_MIN];
+    struct writer w = writer_of(bytes, sizeof bytes);
+
+    frame_begin(&w, AMQP10_FLOW, session->own_channel);
+    amqp10_put_number(&w, AMQP10_UINT, session->next_incoming);
+    amqp10_put_number(&w, AMQP10_UINT, SESSION_WINDOW);
+    amqp10_put_number(&w, AMQP10_UINT, session->next_outgoing);
+    amqp10_put_number(&w, AMQP10_UINT, SESSION_WINDOW);
+    send_frame(session, frame_end(&w, link ? put_link_state(&w, link, probe) : FLOW_HANDLE));
+}
+
+void amqp10_send_disposition(struct amqp10_session *session, const struct disposition *disposition)
+{
+    uint8_t bytes[FRAME_SIZE_MIN];
+
+    if (disposition->count > 0)
+        send_frame(session, frame_of_disposition(bytes, session->own_channel, disposition));
+}
+
+void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has_more)
+{
+    struct client *client = &link->conn->client;
+    const struct transfer transfer = {
+        .channel = link->session->own_channel,
+        .handle = link->own_handle,
+        .id = link->out.id,
+        .payload_bytes = (uint32_t)payload.len,
+        .is_settled = link->mode == SEND_SETTLED,
+        .has_more = has_more,
+    };
+
+    link->session->window--;
+    link->session->next_outgoing++;
+    if (client->stream.fd == -1) /* the client has gone, and its last input is being parsed */
+        return;
+    frame_put_transfer(stream_reserve(&client->stream, TRANSFER_HEAD_BYTES), &transfer);
+    stream_commit(&client->stream, TRANSFER_HEAD_BYTES);
+    stream_write(&client->stream, payload.data, payload.len);
+    flow_note_output(&client->flow, &client->stream);
+}

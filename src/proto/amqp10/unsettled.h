@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The deliveries of a session that the client has not settled: from their delivery-ids to the broker's tags. */
+#ifndef TOKKI_SRC_PROTO_AMQP10_UNSETTLED_H
+#define TOKKI_SRC_PROTO_AMQP10_UNSETTLED_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* Ids and tags drift apart: a filter uses up tags, a response of the management node an id, and a held
+ * message gets its id late. So up to 64 deliveries of one link whose ids and tags both follow each
+ * other share a run of 32 bytes. Runs are sorted by id.
+ *
+ * Owner: the session. Thread: its shard's. Freed by: unsettled_fini. Zeroed but for `counted_bytes` at first. */
+struct unsettled {
+    struct unsettled_run *runs;
+    uint32_t count;
+    uint32_t capacity;
+    uint32_t empty;          /* runs that are all settled: at most half */
+    int64_t next_id;         /* its low 32 bits are the next delivery-id */
+    uint64_t *counted_bytes; /* the memory of the runs is added here */
+};
+
+void unsettled_fini(struct unsettled *unsettled);
+
+/* Returns the next delivery-id, for a delivery on the link `handle` ... */
+uint32_t unsettled_add(struct unsettled *unsettled, uint32_t handle, uint64_t tag);
+
+/* ... or for one that is sent settled. */
+static inline uint32_t unsettled_skip(struct unsettled *unsettled)
+{
+    return (uint32_t)unsettled->next_id++;
+}
+
+/* Gets each delivery that is taken out, the oldest first. It must not add any. */
+typedef void unsettled_fn(void *context, uint64_t tag);
+
+/* Take out those of the `count` ids from `first` on that are there / all deliveries of a link.
+ * Both return how many runs they have looked at. */
+uint32_t unsettled_take(struct unsettled *unsettled, uint32_t first, uint32_t count,
+                        unsettled_fn *taken, void *context);
+uint32_t unsettled_take_link(struct unsettled *unsettled, uint32_t handle, unsettled_fn *taken,
+                             void *context);
+
+#endif
