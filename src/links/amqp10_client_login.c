@@ -2,19 +2,15 @@
 /* SASL (AMQP 1.0, 5.3). Proton's own would load the plugins of Cyrus SASL on a shard. */
 #include "links/amqp10_client.h"
 
-#include "core/amqp10/types.h"
+#include "proto/amqp10/frame.h"
 
-#define SASL_HEADER STR("AMQP\3\1\0\0")
-#define SASL_INIT 0x41
-#define SASL_OUTCOME 0x44
-#define FRAME_HEAD_BYTES 8U
 #define FRAME_MAX_BYTES 8192U
 
 void amqp10_client_begin_login(struct amqp10_client *client)
 {
     client->state = client->address.skips_sasl ? CLIENT10_OPEN : CLIENT10_AWAITS_HEADER;
     if (!client->address.skips_sasl)
-        stream_write(&client->socket.stream, SASL_HEADER.data, SASL_HEADER.len);
+        stream_write(&client->socket.stream, AMQP10_SASL_HEADER.data, AMQP10_SASL_HEADER.len);
 }
 
 static enum address_mechanism mechanism_of(const struct address *address)
@@ -30,56 +26,37 @@ static void send_init(struct amqp10_client *client)
     enum address_mechanism mechanism = mechanism_of(&client->address);
     struct writer w =
         writer_of(stream_reserve(&client->socket.stream, FRAME_MAX_BYTES), FRAME_MAX_BYTES);
-    struct writer size = w;
     char response[ADDRESS_RESPONSE_MAX];
-    size_t list;
 
-    writer_str(&w, STR("\0\0\0\0\2\1\0\0")); /* size, data offset, type, channel */
-    amqp10_put_descriptor(&w, SASL_INIT);
-    list = amqp10_begin(&w, AMQP10_LIST);
+    frame_begin(&w, AMQP10_SASL_INIT, 0);
     amqp10_put_symbol(&w, str_from_c(address_mechanism_name(mechanism)));
     amqp10_put_binary(&w, address_response(&client->address, mechanism, response));
-    amqp10_end(&w, list, 2);
-    writer_u32(&size, (uint32_t)writer_len(&w));
-    stream_commit(&client->socket.stream, writer_len(&w));
-}
-
-static bool is_success(struct str body)
-{
-    struct amqp10_value outcome = amqp10_decode(body);
-    struct amqp10_value code;
-
-    amqp10_fields(&outcome, &code, 1);
-    return amqp10_is_described_as(&outcome, SASL_OUTCOME, STR("amqp:sasl-outcome:list")) &&
-           code.type == AMQP10_UBYTE && code.number == 0;
+    stream_commit(&client->socket.stream, frame_end(&w, 2).len);
 }
 
 size_t amqp10_client_log_in(struct amqp10_client *client, struct str input)
 {
-    struct cursor in = cursor_of_str(input);
-    size_t size = cursor_u32(&in);
-    size_t offset = (size_t)cursor_u8(&in) * 4;
+    struct frame frame;
+    enum frame_status status = frame_read(input, FRAME_MAX_BYTES, &frame);
 
-    if (input.len < FRAME_HEAD_BYTES)
+    if (status == FRAME_INCOMPLETE)
         return 0;
-    if (client->state == CLIENT10_AWAITS_HEADER && str_starts_with(input, SASL_HEADER)) {
+    if (client->state == CLIENT10_AWAITS_HEADER && str_starts_with(input, AMQP10_SASL_HEADER)) {
         client->state = CLIENT10_AWAITS_MECHANISMS;
-        return SASL_HEADER.len;
+        return AMQP10_SASL_HEADER.len;
     }
-    if (client->state == CLIENT10_AWAITS_HEADER || size > FRAME_MAX_BYTES ||
-        offset < FRAME_HEAD_BYTES || offset > size) {
+    if (client->state == CLIENT10_AWAITS_HEADER || status == FRAME_BAD_HEADER) {
         amqp10_client_fail(client, "the server does not speak AMQP 1.0 with SASL");
         return 0;
     }
-    if (input.len < size)
-        return 0;
     if (client->state == CLIENT10_AWAITS_MECHANISMS) {
         client->state = CLIENT10_AWAITS_OUTCOME;
         send_init(client);
-    } else if (is_success(str_of(input.data + offset, size - offset))) {
+    } else if (status == FRAME_COMPLETE && frame.fields.kind == AMQP10_SASL_OUTCOME &&
+               frame_number(&frame, 0) == 0) {
         client->state = CLIENT10_OPEN;
     } else {
         amqp10_client_fail(client, "the login was refused");
     }
-    return size;
+    return frame.size;
 }

@@ -9,9 +9,12 @@
 #define SCREEN_HEAD_MAX 1200U
 #define SCREEN_REASON_MAX 400U
 
+/* What comes next: each once, in this order. */
+enum screen_step { SCREEN_HEADER, SCREEN_OPEN, SCREEN_BEGIN, SCREEN_ATTACH, SCREEN_MESSAGES };
+
 /* For a connection with one session and one link. All 0: before the protocol header. Owner: the client. */
 struct amqp10_screen {
-    uint8_t step; /* header, open, begin and attach come once each, in this order */
+    enum screen_step step;
     bool server_sends;
     bool is_in_message;
 };

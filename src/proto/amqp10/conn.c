@@ -157,7 +157,7 @@ static void on_parsed(struct client *client)
 
 static void send_heartbeat(struct client *client)
 {
-    amqp10_write(CONN_OF(client, client), STR("\0\0\0\x08\2\0\0\0"));
+    amqp10_write(CONN_OF(client, client), AMQP10_EMPTY_FRAME);
 }
 
 static void on_dismissed(struct client *client, enum client_dismissal why, const char *reason)

@@ -5,8 +5,6 @@
 #include "base/bug.h"
 #include "base/mem.h"
 
-#define PROTOCOL_HEADER STR("AMQP\0\1\0\0")
-
 /* ---- bytes ---- */
 
 struct cursor engine_peek(struct engine *engine)
@@ -91,7 +89,7 @@ struct engine *engine_new(const struct frame *open, const struct engine_offer *o
     set_offer(driver, offer);
     pn_connection_driver_bind(driver);
     drop_output(engine); /* its header */
-    pn_transport_push(driver->transport, PROTOCOL_HEADER.data, PROTOCOL_HEADER.len);
+    pn_transport_push(driver->transport, AMQP10_PROTOCOL_HEADER.data, AMQP10_PROTOCOL_HEADER.len);
     engine_feed(engine, open);
     pn_connection_open(driver->connection);
     engine_flush(engine);

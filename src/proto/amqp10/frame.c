@@ -26,9 +26,10 @@ static const struct layout {
     [AMQP10_FLOW] = {STR("amqp:flow:list"), "iIiiiiiioo", NULL},
     [AMQP10_TRANSFER] = {STR("amqp:transfer:list"), "Iizioob.oo", NULL},
     [AMQP10_DISPOSITION] = {STR("amqp:disposition:list"), "oIio.", NULL},
-    [AMQP10_DETACH] = {STR("amqp:detach:list"), "Io", "++"},
-    [AMQP10_END] = {STR("amqp:end:list"), "", ""},
-    [AMQP10_CLOSE] = {STR("amqp:close:list"), "", ""},
+    [AMQP10_DETACH] = {STR("amqp:detach:list"), "Io.", "++"},
+    [AMQP10_END] = {STR("amqp:end:list"), ".", ""},
+    [AMQP10_CLOSE] = {STR("amqp:close:list"), ".", ""},
+    [STATE_RECEIVED] = {STR("amqp:received:list"), "", NULL},
     [OUTCOME_ACCEPTED] = {STR("amqp:accepted:list"), "", NULL},
     [OUTCOME_REJECTED] = {STR("amqp:rejected:list"), "", NULL},
     [OUTCOME_RELEASED] = {STR("amqp:released:list"), "", NULL},
@@ -36,8 +37,10 @@ static const struct layout {
     [TERMINUS_SOURCE] = {STR("amqp:source:list"), "si..o.sm...", NULL},
     [TERMINUS_TARGET] = {STR("amqp:target:list"), "si..o", NULL},
     [TERMINUS_COORDINATOR] = {STR("amqp:coordinator:list"), "", NULL},
+    [AMQP10_SASL_MECHANISMS] = {STR("amqp:sasl-mechanisms:list"), "", NULL},
     [AMQP10_SASL_INIT] = {STR("amqp:sasl-init:list"), "Sz", NULL},
     [AMQP10_SASL_RESPONSE] = {STR("amqp:sasl-response:list"), "z", NULL},
+    [AMQP10_SASL_OUTCOME] = {STR("amqp:sasl-outcome:list"), "B", NULL},
 };
 
 /* ---- reading ---- */
@@ -102,7 +105,7 @@ static bool read_body(struct cursor *in, bool is_sasl, struct frame *out)
     if (fields->kind == AMQP10_ATTACH && (fields->at[ATTACH_NAME].bytes.len > FRAME_NAME_MAX ||
                                           fields->at[ATTACH_NAME].type != AMQP10_STRING))
         return false;
-    return is_sasl ? fields->kind >= AMQP10_SASL_INIT : fields->kind <= AMQP10_CLOSE;
+    return is_sasl ? fields->kind >= AMQP10_SASL_MECHANISMS : fields->kind <= AMQP10_CLOSE;
 }
 
 enum frame_status frame_read(struct str input, uint32_t size_max, struct frame *out)
@@ -128,7 +131,7 @@ enum frame_status frame_read(struct str input, uint32_t size_max, struct frame *
 
 /* ---- writing ---- */
 
-static size_t begin_composite(struct writer *w, enum composite kind)
+size_t fields_begin(struct writer *w, enum composite kind)
 {
     amqp10_put_descriptor(w, (uint8_t)kind);
     return amqp10_begin(w, AMQP10_LIST);
@@ -140,7 +143,7 @@ void frame_begin(struct writer *w, enum composite kind, uint16_t channel)
     writer_u8(w, DATA_OFFSET);
     writer_u8(w, kind >= AMQP10_SASL_MECHANISMS);
     writer_u16(w, channel);
-    begin_composite(w, kind);
+    fields_begin(w, kind);
 }
 
 struct str frame_end(struct writer *w, uint32_t count)
@@ -154,24 +157,27 @@ struct str frame_end(struct writer *w, uint32_t count)
 /* Every message needs one, so all fields have fixed places. */
 void frame_put_transfer(uint8_t head[TRANSFER_HEAD_BYTES], const struct transfer *transfer)
 {
-    struct writer w = writer_of(head, TRANSFER_HEAD_BYTES);
+    const uint8_t list[] = {CODE_DESCRIBED,
+                            CODE_ULONG8,
+                            AMQP10_TRANSFER,
+                            CODE_LIST8,
+                            TRANSFER_HEAD_BYTES - LIST_MARK - 1,
+                            TRANSFER_MORE + 1};
 
-    writer_u32(&w, TRANSFER_HEAD_BYTES + transfer->payload_bytes);
-    writer_u16(&w, DATA_OFFSET << 8);
-    writer_u16(&w, transfer->channel);
-    writer_bytes(&w, (uint8_t[]){CODE_DESCRIBED, CODE_ULONG8, AMQP10_TRANSFER, CODE_LIST8}, 4);
-    writer_u8(&w, TRANSFER_HEAD_BYTES - LIST_MARK - 1);
-    writer_u8(&w, TRANSFER_MORE + 1);
-    writer_u8(&w, CODE_UINT);
-    writer_u32(&w, transfer->handle);
-    writer_u8(&w, CODE_UINT);
-    writer_u32(&w, transfer->id);
-    writer_u8(&w, CODE_BINARY8);
-    writer_u8(&w, sizeof transfer->id);
-    writer_u32(&w, transfer->id);
-    writer_u8(&w, CODE_UINT0); /* message-format */
-    writer_u8(&w, transfer->is_settled ? CODE_TRUE : CODE_FALSE);
-    writer_u8(&w, transfer->has_more ? CODE_TRUE : CODE_FALSE);
+    store_u32(head, TRANSFER_HEAD_BYTES + transfer->payload_bytes);
+    store_u16(head + 4, DATA_OFFSET << 8);
+    store_u16(head + 6, transfer->channel);
+    memcpy(head + 8, list, sizeof list);
+    head[14] = CODE_UINT;
+    store_u32(head + 15, transfer->handle);
+    head[19] = CODE_UINT;
+    store_u32(head + 20, transfer->id);
+    head[24] = CODE_BINARY8; /* delivery-tag */
+    head[25] = sizeof transfer->id;
+    store_u32(head + 26, transfer->id);
+    head[30] = CODE_UINT0; /* message-format */
+    head[31] = transfer->is_settled ? CODE_TRUE : CODE_FALSE;
+    head[32] = transfer->has_more ? CODE_TRUE : CODE_FALSE;
 }
 
 struct str frame_error_text(const struct amqp10_error *error)
@@ -181,7 +187,7 @@ struct str frame_error_text(const struct amqp10_error *error)
 
 static void put_error(struct writer *w, const struct amqp10_error *error)
 {
-    size_t mark = begin_composite(w, AMQP10_ERROR);
+    size_t mark = fields_begin(w, AMQP10_ERROR);
 
     amqp10_put_symbol(w, str_from_c(error->condition));
     amqp10_put_string(w, frame_error_text(error));
@@ -191,7 +197,7 @@ static void put_error(struct writer *w, const struct amqp10_error *error)
 static void put_outcome(struct writer *w, enum composite outcome, const struct amqp10_error *error)
 {
     if (error) {
-        size_t mark = begin_composite(w, outcome);
+        size_t mark = fields_begin(w, outcome);
         put_error(w, error);
         amqp10_end(w, mark, 1);
     } else {

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Frames of a client, read and checked before the engine sees them (AMQP 1.0, 2.3 and 2.7). */
+/* Frames, read and checked before Proton sees them, and written (AMQP 1.0, 2.3 and 2.7). */
 #ifndef TOKKI_SRC_PROTO_AMQP10_FRAME_H
 #define TOKKI_SRC_PROTO_AMQP10_FRAME_H
 
 #include "core/amqp10/types.h"
 
+#define AMQP10_PROTOCOL_HEADER STR("AMQP\0\1\0\0")
+#define AMQP10_SASL_HEADER STR("AMQP\3\1\0\0")
+#define AMQP10_EMPTY_FRAME STR("\0\0\0\x08\2\0\0\0") /* a heartbeat */
 #define AMQP10_FRAME_HEADER 8U
 #define FRAME_SIZE_MIN 512U
 #define FRAME_FIELDS_MAX 14U
@@ -23,7 +26,8 @@ enum composite {
     AMQP10_END,
     AMQP10_CLOSE,
     AMQP10_ERROR = 0x1D,
-    OUTCOME_ACCEPTED = 0x24,
+    STATE_RECEIVED = 0x23,
+    OUTCOME_ACCEPTED,
     OUTCOME_REJECTED,
     OUTCOME_RELEASED,
     OUTCOME_MODIFIED,
@@ -87,7 +91,7 @@ enum {
     DISPOSITION_SETTLED,
     DISPOSITION_STATE
 };
-enum { DETACH_HANDLE, DETACH_CLOSED };
+enum { DETACH_HANDLE, DETACH_CLOSED, DETACH_ERROR };
 enum { MODIFIED_FAILED, MODIFIED_UNDELIVERABLE, MODIFIED_ANNOTATIONS };
 enum {
     TERMINUS_ADDRESS,
@@ -129,6 +133,8 @@ bool fields_read(const struct amqp10_value *value, struct fields *out);
 #define FRAME_STRIPPED_MAX (FRAME_NAME_MAX + 128U)
 struct str frame_strip(const struct frame *frame, uint8_t bytes[FRAME_STRIPPED_MAX]);
 
+/* Begin a terminus, an outcome or an error; amqp10_end ends it. */
+size_t fields_begin(struct writer *w, enum composite kind);
 /* Write a frame at the start of `w`: its `count` fields stand between these two. */
 void frame_begin(struct writer *w, enum composite kind, uint16_t channel);
 struct str frame_end(struct writer *w, uint32_t count);

@@ -8,8 +8,6 @@
 #include "broker/product.h"
 #include "core/amqp10/fields.h"
 
-#define SASL_HEADER STR("AMQP\3\1\0\0")
-#define AMQP_HEADER STR("AMQP\0\1\0\0")
 #define SASL_FRAME_MAX 128U
 #define PROPERTIES_MAX (2048U + SERVER_PROPERTIES_MAX)
 #define IDLE_MS_MIN 100U
@@ -46,7 +44,8 @@ static void send_mechanisms(struct amqp10_conn *conn)
 
 size_t amqp10_on_header(struct amqp10_conn *conn, struct str input)
 {
-    struct str header = conn->phase == PHASE_SASL_HEADER ? SASL_HEADER : AMQP_HEADER;
+    struct str header =
+        conn->phase == PHASE_SASL_HEADER ? AMQP10_SASL_HEADER : AMQP10_PROTOCOL_HEADER;
 
     if (input.len < header.len)
         return 0;
