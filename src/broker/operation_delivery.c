@@ -3,6 +3,7 @@
 #include "broker/operation_delivery.h"
 
 #include "broker/far.h"
+#include "core/queue/annotations.h"
 
 static void probed_far(struct operation *operation, struct broker_shard *here,
                        const struct far_answer *answer)

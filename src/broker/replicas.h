@@ -26,7 +26,7 @@ struct note_batch {
     struct batched_note {
         struct replica_note note;
         uint32_t slot;          /* of the receiver's queue */
-        struct message message; /* of a NOTE_ADD: exported */
+        struct message message; /* if note_has_message: exported */
     } notes[];
 };
 

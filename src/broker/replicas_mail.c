@@ -88,7 +88,7 @@ static HOT void receive_notes(struct broker_shard *here, void *moving)
 
     for (uint32_t i = 0; i < batch->count; i++) {
         struct batched_note *item = &batch->notes[i];
-        struct message *message = item->note.kind == NOTE_ADD ? &item->message : NULL;
+        struct message *message = note_has_message(&item->note) ? &item->message : NULL;
         if (message)
             message_import(&here->queues.descriptors, message);
         replica_host_receive(replicas_host(here), batch->node, find_replica(here, item),

@@ -25,6 +25,8 @@
  *     EXPIRE      command first:64 count:64 time:64
  *     RETURN      command first:64 count:32 returns:32
  *                 Messages of a quorum queue came back, each for the `returns`th time
+ *     ANNOTATIONS incarnation:64 position:64 map
+ *                 All that consumers have added to the message (core/queue/annotations.h). In checkpoints, too
  *     KEY         incarnation:64 position:64 key:128 expires:64
  *                 The message has this key (core/queue/message_keys.h). Only queues that take no
  *                 duplicates write it, behind the message; and exchanges, with a number of their own
@@ -117,6 +119,7 @@ enum record_kind {
     RECORD_RETIRE = 23,
     RECORD_PAST_STATE = 24,
     RECORD_REMAINS = 25,
+    RECORD_ANNOTATIONS = 26,
     RECORD_STREAM = 32, /* core/stream/change.h draws these two */
     RECORD_STREAM_STATE = 33,
 };
@@ -138,6 +141,7 @@ static const uint8_t record_versions[] = {
     [RECORD_SPAN_STATE] = 5,   [RECORD_STREAM] = 6,
     [RECORD_RETIRE] = 6,       [RECORD_PAST_STATE] = 6,
     [RECORD_REMAINS] = 6,      [RECORD_STREAM_STATE] = 6,
+    [RECORD_ANNOTATIONS] = 7,
 };
 
 #define RECORD_COMMAND_BYTES 32U
@@ -157,6 +161,7 @@ static const uint8_t record_versions[] = {
 #define RECORD_SPAN_STATE_BYTES 48U
 #define RECORD_PAST_STATE_BYTES 40U
 #define RECORD_REMAINS_FIXED 12U
+#define RECORD_ANNOTATIONS_FIXED 16U
 #define RECORD_RETURN_MAX 65536U /* messages in one record */
 #define RECORD_REDELIVERED (1ULL << 63)
 

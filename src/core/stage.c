@@ -195,6 +195,19 @@ void stage_return(struct stage *stage, const struct queue_identity *queue, uint6
     (void)end_record(stage, &w);
 }
 
+void stage_annotations(struct stage *stage, uint64_t incarnation, uint64_t position,
+                       struct str annotations)
+{
+    uint64_t id;
+    struct writer w = begin_record(stage, RECORD_ANNOTATIONS,
+                                   RECORD_ANNOTATIONS_FIXED + (uint32_t)annotations.len, &id);
+
+    writer_u64(&w, incarnation);
+    writer_u64(&w, position);
+    writer_str(&w, annotations);
+    (void)end_record(stage, &w);
+}
+
 lsn_t stage_key(struct stage *stage, uint64_t incarnation, uint64_t position,
                 const struct message_key *key)
 {

@@ -59,6 +59,9 @@ lsn_t stage_settle(struct stage *stage, const struct queue_identity *queue, enum
  * RECORD_RETURN_MAX. Nobody waits for it: one that is lost is a return that does not count. */
 void stage_return(struct stage *stage, const struct queue_identity *queue, uint64_t first,
                   uint32_t count, uint32_t returns);
+/* The message has these annotations now, and no others (queue/annotations.h). Nobody waits for it. */
+void stage_annotations(struct stage *stage, uint64_t incarnation, uint64_t position,
+                       struct str annotations);
 /* The message at `position` of a lane has this key. */
 lsn_t stage_key(struct stage *stage, uint64_t incarnation, uint64_t position,
                 const struct message_key *key);

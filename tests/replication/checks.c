@@ -64,6 +64,18 @@ void check_name(const struct sim_copy *copy, const struct lane *lane, uint64_t p
 
 /* ---- copies ---- */
 
+/* clients.c has written them. */
+static uint8_t read_annotations(const struct sim_copy *copy, const struct fate *fate,
+                                struct str annotations)
+{
+    uint64_t value =
+        annotations.len ? load_u64((const uint8_t *)annotations.data + annotations.len - 8) : 0;
+
+    CHECK_FATE(copy, fate, value == 0 || value >> 32 == fate->number,
+               "(c) it has the annotations of another message");
+    return (uint8_t)value;
+}
+
 static void read_lane(const struct sim_copy *copy, const struct lane *lane, struct content *out)
 {
     const struct entries *entries = &lane->entries;
@@ -85,6 +97,8 @@ static void read_lane(const struct sim_copy *copy, const struct lane *lane, stru
                        "(c) another message has its name");
         out->has[index_of(fate)] = true;
         out->returns[index_of(fate)] = (uint8_t)return_counts_get(entries->returns, p);
+        out->annotated[index_of(fate)] =
+            read_annotations(copy, fate, return_counts_annotations(entries->returns, p));
         last = fate;
     }
 }

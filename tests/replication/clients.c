@@ -3,6 +3,7 @@
 #include "sim.h"
 
 #include "base/mem.h"
+#include "core/queue/annotations.h"
 
 struct delivery {
     struct fate *fate;
@@ -205,6 +206,18 @@ static bool ends_message(const struct queue_effective *rules, const struct fate 
            (how == QUEUE_SETTLE_REJECT || fate->deliveries > rules->delivery_limit);
 }
 
+/* The map {x-n: ulong}. The last 8 bytes are the message's number and how often it was delivered. */
+static void annotate(struct sim_copy *copy, const struct delivery *delivery)
+{
+    uint8_t bytes[32];
+    struct writer w = writer_of(bytes, sizeof bytes);
+
+    writer_str(&w, STR("\xC1\x0F\x02\xA3\x03x-n\x80"));
+    writer_u32(&w, delivery->fate->number);
+    writer_u32(&w, delivery->fate->deliveries);
+    queue_annotate(copy->queue, delivery->position, writer_text(&w));
+}
+
 static void settle(struct sim_copy *copy, struct delivery delivery, enum queue_settle_how how)
 {
     bool ends = !copy->of->is_stream && copy_leads(copy) &&
@@ -220,8 +233,12 @@ static void settle(struct sim_copy *copy, struct delivery delivery, enum queue_s
 
 void client_settle(struct sim_copy *copy, uint64_t count, enum queue_settle_how how)
 {
-    while (count-- > 0 && copy->deliveries.count > 0)
-        settle(copy, take_oldest(&copy->deliveries), how);
+    while (count-- > 0 && copy->deliveries.count > 0) {
+        struct delivery delivery = take_oldest(&copy->deliveries);
+        if (how != QUEUE_SETTLE_ACK && !copy->node->sim->is_calm && delivery.fate->number % 2)
+            annotate(copy, &delivery);
+        settle(copy, delivery, how);
+    }
 }
 
 void client_commit(struct sim_copy *copy, uint64_t count)

@@ -83,7 +83,7 @@ static bool is_empty(const struct queue *queue)
     return queue_count(queue).ready == 0;
 }
 
-/* An earlier leader may have counted returns that nobody else has heard of. */
+/* An earlier leader may have counted returns, or taken annotations, that nobody else has heard of. */
 static bool equals_leader(const struct sim_copy *copy, const struct sim_copy *leader)
 {
     struct content ours;
@@ -96,7 +96,8 @@ static bool equals_leader(const struct sim_copy *copy, const struct sim_copy *le
     copy_read(copy, &ours);
     copy_read(leader, &theirs);
     for (uint32_t i = 1; i <= copy->of->count; i++)
-        if (ours.has[i] != theirs.has[i] || ours.returns[i] < theirs.returns[i])
+        if (ours.has[i] != theirs.has[i] || ours.returns[i] < theirs.returns[i] ||
+            (theirs.annotated[i] != 0 && ours.annotated[i] != theirs.annotated[i]))
             return false;
     return true;
 }

@@ -15,7 +15,7 @@ struct packet {
     uint32_t number; /* of its message; 0: none */
     bool is_persistent;
     uint64_t ttl_ms;
-    struct str body; /* of a note of a stream */
+    struct str body; /* of a note of a stream, or annotations */
 };
 
 static bool is_held(const struct sim *sim, const struct wire *wire)
@@ -33,7 +33,7 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
     struct sim_link *link = is_forth ? &sim->links[host->node][to] : &sim->links[to][host->node];
     struct packet packet = {.due_ms = sim_soon(sim), .note = *note, .ttl_ms = QUEUE_NO_TTL};
 
-    if (message && sim->queues[note->queue - 1].is_stream) {
+    if (message && (sim->queues[note->queue - 1].is_stream || note->kind == NOTE_ANNOTATE)) {
         packet.body =
             body_copy(message, *RING_PUSH(&sim->bodies, void *) = mem_alloc(message->body_bytes));
     } else if (message) {
@@ -50,11 +50,11 @@ void network_send(struct replica_host *host, uint32_t to, const struct replica_n
 static void say_packet(const struct sim_node *node, uint32_t from, const struct packet *packet)
 {
     static const char *const kinds[NOTE_KINDS] = {
-        [NOTE_HELLO] = "HELLO",    [NOTE_CUT] = "CUT",       [NOTE_ADD] = "ADD",
-        [NOTE_DROP] = "DROP",      [NOTE_RETURN] = "RETURN", [NOTE_HOLD] = "HOLD",
-        [NOTE_MARK] = "MARK",      [NOTE_SEAL] = "SEAL",     [NOTE_SPAN] = "SPAN",
-        [NOTE_HAS] = "HAS",        [NOTE_STATE] = "STATE",   [NOTE_ACK] = "ACK",
-        [NOTE_REFUSED] = "REFUSED"};
+        [NOTE_HELLO] = "HELLO",     [NOTE_CUT] = "CUT",          [NOTE_ADD] = "ADD",
+        [NOTE_DROP] = "DROP",       [NOTE_RETURN] = "RETURN",    [NOTE_HOLD] = "HOLD",
+        [NOTE_MARK] = "MARK",       [NOTE_SEAL] = "SEAL",        [NOTE_SPAN] = "SPAN",
+        [NOTE_HAS] = "HAS",         [NOTE_STATE] = "STATE",      [NOTE_ACK] = "ACK",
+        [NOTE_REFUSED] = "REFUSED", [NOTE_ANNOTATE] = "ANNOTATE"};
     const struct replica_note *note = &packet->note;
 
     if (kinds[note->kind])
@@ -80,7 +80,7 @@ static void receive(struct sim_node *node, uint32_t from, const struct packet *p
     if (packet->ttl_ms != QUEUE_NO_TTL)
         message.expires_ms = shard_current->now_ms + packet->ttl_ms;
     replica_host_receive(&node->replicas, from, queue ? replica_of(queue) : NULL, &packet->note,
-                         packet->note.kind == NOTE_ADD ? &message : NULL);
+                         note_has_message(&packet->note) ? &message : NULL);
 }
 
 static void read_wire(struct sim_node *node, uint32_t from, struct wire *wire)

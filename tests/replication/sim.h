@@ -70,6 +70,7 @@ struct sim_queue {
 struct content {
     bool has[MESSAGES_MAX];
     uint8_t returns[MESSAGES_MAX];
+    uint8_t annotated[MESSAGES_MAX]; /* after which delivery; 0: never */
 };
 
 /* ---- nodes ---- */

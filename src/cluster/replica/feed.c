@@ -2,6 +2,7 @@
 /* A feed sends one member the leader's messages, in their order and as fast as the member's disk takes them. */
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
+#include "core/image.h"
 #include "core/queue/load.h"
 #include "core/queue/past.h"
 
@@ -21,6 +22,33 @@ void feed_send(struct feed *feed, struct replica_note note)
     replica_send(feed->replica, feed->peer->node, note);
 }
 
+static void send_with_message(struct feed *feed, struct replica_note note, struct message *message)
+{
+    struct replica *replica = feed->replica;
+
+    note.epoch = replica->epoch;
+    note.feed = feed->id;
+    note.queue = replica->queue->ref.incarnation;
+    replica->host->events->send(replica->host, feed->peer->node, &note, message);
+}
+
+/* Like other edits they take no room in the window, since no SEAL need follow. */
+static void send_annotations(struct feed *feed, const struct lane *lane, uint64_t position)
+{
+    const struct message_draft draft = {
+        .properties = NO_PROPERTIES,
+        .body = return_counts_annotations(lane->entries.returns, position)};
+    struct replica_note note = {.kind = NOTE_ANNOTATE, .lane = (uint16_t)lane->number};
+    struct message message;
+
+    if (draft.body.len == 0 || position >= feed->lanes[lane->number].next)
+        return;
+    note.first = spans_sequence_of(&lane->spans, position);
+    message = image_new(lane->host->shard, &lane->host->descriptors, &draft);
+    send_with_message(feed, note, &message);
+    message_unref(lane->host->shard, &lane->host->descriptors, &message);
+}
+
 /* Messages that it was not sent yet come as they are then, or not at all. */
 void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lane_edit *edit)
 {
@@ -29,7 +57,9 @@ void feed_send_edit(struct feed *feed, const struct lane *lane, const struct lan
     uint64_t end = MIN(edit->end, feed->lanes[lane->number].next);
     uint64_t past_ms = edit->kind == LANE_HELD ? MIN(edit->value, lane->host->shard->now_ms) : 0;
 
-    if (edit->first < end)
+    if (edit->kind == LANE_ANNOTATED)
+        send_annotations(feed, lane, edit->first);
+    else if (edit->first < end)
         feed_send(feed, (struct replica_note){.kind = kinds[edit->kind],
                                               .lane = (uint16_t)lane->number,
                                               .first = spans_sequence_of(&lane->spans, edit->first),
@@ -51,6 +81,7 @@ void feed_send_returns(struct feed *feed, const struct lane *lane, uint64_t posi
     uint32_t returns = return_counts_get(lane->entries.returns, position);
     uint64_t until_ms = held_until(lane, position);
 
+    send_annotations(feed, lane, position);
     if (returns == 0)
         return;
     feed_send_edit(feed, lane, &(struct lane_edit){LANE_RETURNED, position, position + 1, returns});
@@ -71,14 +102,10 @@ static void send_delay(struct feed *feed, const struct lane *lane, uint64_t posi
 
 void feed_send_message(struct feed *feed, struct replica_note note, struct message *message)
 {
-    struct replica *replica = feed->replica;
     uint64_t bytes = queue_out_bytes(message) + MESSAGE_OVERHEAD;
 
     note.kind = NOTE_ADD;
-    note.epoch = replica->epoch;
-    note.feed = feed->id;
-    note.queue = replica->queue->ref.incarnation;
-    replica->host->events->send(replica->host, feed->peer->node, &note, message);
+    send_with_message(feed, note, message);
     feed->sent_bytes += bytes;
     feed->peer->in_flight += bytes;
 }

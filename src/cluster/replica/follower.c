@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A follower tells its leader what it has, does what the leader says, and answers when that is on the disk. */
 #include "cluster/replica/replica_internal.h"
+#include "core/amqp10/annotate.h"
+#include "core/image.h"
+#include "core/queue/annotations.h"
 
 /* No leader counts that far. */
 #define SEQUENCE_MAX LANE_REST
@@ -147,6 +150,20 @@ static bool on_add(struct replica *replica, struct lane *lane, const struct repl
     return true;
 }
 
+static COLD void on_annotate(struct replica *replica, struct lane *lane,
+                             const struct replica_note *note, const struct message *message)
+{
+    uint64_t position = lane_copy_position(lane, note->first);
+    uint8_t bytes[AMQP10_ANNOTATIONS_MAX];
+    struct str annotations =
+        message->body_bytes <= sizeof bytes ? body_copy(message, bytes) : STR("");
+
+    if (!amqp10_annotations_are_valid(annotations))
+        give_up_feed(replica);
+    else if (position < lane_copy_position(lane, note->first + 1))
+        lane_set_annotations(lane, position, annotations);
+}
+
 static void obey(struct replica *replica, struct lane *lane, const struct replica_note *note)
 {
     switch (note->kind) {
@@ -179,6 +196,8 @@ static bool follow(struct replica *replica, const struct replica_note *note,
         on_seal(replica, note);
     else if (lane && note->kind == NOTE_ADD)
         return on_add(replica, lane, note, message);
+    else if (lane && note->kind == NOTE_ANNOTATE)
+        on_annotate(replica, lane, note, message);
     else if (lane)
         obey(replica, lane, note);
     else if (stream && !stream_copy_obey(stream, note, message))

@@ -34,7 +34,7 @@ struct replica_peer {
 
 /* All set; called on the host's shard. None of them may call back into a replica, but `plan`. */
 struct replica_events {
-    /* `message` is borrowed; NULL unless the note is a NOTE_ADD. */
+    /* `message` is borrowed; NULL unless note_has_message. */
     void (*send)(struct replica_host *host, uint32_t node, const struct replica_note *note,
                  struct message *message);
     /* Ask the cluster for this group. There is no answer: replica_set_group shows which proposal has won. */
@@ -96,7 +96,7 @@ static inline bool replica_host_has_work(const struct replica_host *host)
 }
 
 /* A note from `node`. `replica`: that of note->queue; NULL when there is none. Takes the reference of `message`, which only a
- * NOTE_ADD has. */
+ * NOTE_ADD or NOTE_ANNOTATE has. */
 void replica_host_receive(struct replica_host *host, uint32_t node, struct replica *replica,
                           const struct replica_note *note, struct message *message);
 /* In order with that node's notes. What leaders here have sent before must not reach it over a later link. */

@@ -124,7 +124,7 @@ static void send_returns(struct feed *feed, const struct lane *lane)
          chunk = return_counts_next(entries->returns, chunk->number + 1))
         for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++) {
             uint64_t position = chunk->number * ENTRIES_PER_CHUNK + i;
-            if (chunk->returns[i] > 0 && entries_next_live(entries, position) == position)
+            if (returned_chunk_has(chunk, i) && entries_next_live(entries, position) == position)
                 feed_send_returns(feed, lane, position);
         }
 }

@@ -26,6 +26,8 @@ enum note_kind {
     NOTE_STATE,   /* ... that was all. first: my copy's id, value: my run, flags */
     NOTE_ACK,     /* the answer to SEAL, with its numbers */
     NOTE_REFUSED, /* I follow `epoch`, which is newer than yours */
+    /* From the leader, since version 5 of the protocol. */
+    NOTE_ANNOTATE, /* all annotations of the message `first`, as the body of a message */
     NOTE_KINDS,
 };
 
@@ -53,7 +55,12 @@ struct replica_note {
 
 static inline bool note_is_from_leader(const struct replica_note *note)
 {
-    return note->kind < NOTE_ECHO;
+    return note->kind < NOTE_ECHO || note->kind == NOTE_ANNOTATE;
+}
+
+static inline bool note_has_message(const struct replica_note *note)
+{
+    return note->kind == NOTE_ADD || note->kind == NOTE_ANNOTATE;
 }
 
 #endif

@@ -82,8 +82,6 @@ void flush_returned(struct lane *lane, struct returned_run *run);
 
 /* Give `message`, a reference to the one at `position`, a header that says how often it came back. */
 void tell_returns(struct lane *lane, uint64_t position, struct message *message);
-/* Only its annotations, which tell_returns includes. */
-void tell_annotations(struct lane *lane, uint64_t position, struct message *message);
 /* Deliver a message with this header. */
 void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,
                       struct message *message);

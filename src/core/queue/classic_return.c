@@ -2,9 +2,9 @@
 /* Quorum queues, and classic ones with a limit, count how often a message came back. Consumers get the number in a
  * header. */
 #include "base/mem.h"
-#include "core/amqp10/annotate.h"
 #include "core/content.h"
 #include "core/image.h"
+#include "core/queue/annotations.h"
 #include "core/queue/classic_internal.h"
 #include "core/queue/consumer.h"
 #include "core/table.h"
@@ -74,38 +74,6 @@ COLD struct entry_bits count_page_returns(struct lane *lane, struct returned_run
     return too_often;
 }
 
-/* ---- annotations ---- */
-
-void queue_annotate(struct queue *queue, uint64_t position, struct str annotations)
-{
-    struct entry_store *store = &queue->host->store;
-    uint8_t merged[AMQP10_ANNOTATIONS_MAX];
-    struct writer w = writer_of(merged, sizeof merged);
-    struct entries *entries;
-
-    if (!tells_returns(queue) || queue->lane_count == 0 || queue->state != QUEUE_LIVE)
-        return;
-    entries = &queue_lane(queue, (uint32_t)(position >> LANE_SHIFT))->entries;
-    position &= LANE_REST;
-    if (!entries_at(entries, position) && !entries_page(entries, position))
-        return;
-    amqp10_merge_annotations(&w, annotations,
-                             return_counts_annotations(entries->returns, position));
-    if (w.failed)
-        return;
-    store->returns_bytes -= return_counts_bytes(entries->returns);
-    entries->returns = return_counts_annotate(entries->returns, position, writer_text(&w));
-    store->returns_bytes += return_counts_bytes(entries->returns);
-}
-
-COLD void tell_annotations(struct lane *lane, uint64_t position, struct message *message)
-{
-    struct str annotations = return_counts_annotations(lane->entries.returns, position);
-
-    if (annotations.len > 0)
-        amqp10_annotate(lane->host->shard, &lane->host->descriptors, message, annotations);
-}
-
 /* ---- telling ---- */
 
 /* The table with the header, which takes the place of one that the publisher sent. */
@@ -131,7 +99,7 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     struct writer w;
     uint8_t *table;
 
-    tell_annotations(lane, position, message);
+    lane_apply_annotations(lane, position, message);
     if (returns == 0 || returns > RETURNS_MAX)
         return;
     message_separate(host->shard, &host->descriptors, message);
@@ -166,12 +134,13 @@ void lane_restore_returns(struct lane *lane, const struct return_counts *counts)
             uint64_t position = chunk->number * ENTRIES_PER_CHUNK + i;
             struct entry_page *page = entries_page(&lane->entries, position);
             struct message *message = entries_at(&lane->entries, position);
-            if (chunk->returns[i] == 0 || !(message || (page && bits_has(&page->live, i))))
+            if (!returned_chunk_has(chunk, i) || !(message || (page && bits_has(&page->live, i))))
                 continue;
             if (message)
                 message->flags |= MESSAGE_REDELIVERED;
             else
                 bits_set(&page->redelivered, i);
             entries_set_returns(&lane->entries, &lane->host->store, position, chunk->returns[i]);
+            lane_keep_annotations(lane, position, return_counts_annotations(counts, position));
         }
 }

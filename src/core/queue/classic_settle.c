@@ -3,6 +3,7 @@
  * at a time. */
 #include "base/bug.h"
 #include "base/mem.h"
+#include "core/queue/annotations.h"
 #include "core/queue/classic_internal.h"
 #include "core/queue/dead.h"
 #include "core/queue/load.h"
@@ -21,6 +22,8 @@ void flush_gone(struct lane *lane, struct gone_run *run)
     if (lane_has_log(lane))
         run->lsn = stage_settle(lane->host->stage, &identity, run->kind, run->first, run->count);
     lane_tell_edit(lane, LANE_DROPPED, run->first, run->count, 0);
+    if (UNLIKELY(lane->entries.returns != NULL))
+        lane_forget_annotations(lane, run->first, run->first + run->count);
     run->count = 0;
 }
 

@@ -11,8 +11,9 @@
 
 enum lane_edit_kind {
     LANE_DROPPED, /* they are gone, for whatever reason; `value` not 0: they are retired (past.h) */
-    LANE_RETURNED, /* they came back, each for the `value`th time */
-    LANE_HELD,     /* they may not be delivered before `value` (shard clock) */
+    LANE_RETURNED,  /* they came back, each for the `value`th time */
+    LANE_HELD,      /* they may not be delivered before `value` (shard clock) */
+    LANE_ANNOTATED, /* one message has new annotations; a follower calls lane_set_annotations */
 };
 
 /* What happened to the messages at the positions [first, end). */

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/queue/annotations.h"
 #include "core/queue/load.h"
 #include "core/queue/load_internal.h"
 #include "core/queue/pick.h"
@@ -253,7 +254,7 @@ static COLD void hand_over_annotated(struct lane *lane, struct message *message,
     struct queue_host *host = lane->host;
     struct message copy = message_reference(host->shard, message);
 
-    tell_annotations(lane, run->first & LANE_REST, &copy);
+    lane_apply_annotations(lane, run->first & LANE_REST, &copy);
     host->events->dead_letter(lane->queue, &copy, run->first, run->reason);
     message_unref(host->shard, &host->descriptors, &copy);
 }

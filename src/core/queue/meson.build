@@ -2,6 +2,7 @@
 # Files of core/queue/: queue types and their parts; the lists are explained in the root meson.build.
 
 sources += files(
+  'annotations.c',
   'arrivals.c',
   'browse.c',
   'capacity.c',

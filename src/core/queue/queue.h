@@ -296,10 +296,6 @@ static inline void queue_note_change(struct queue *queue)
 lsn_t queue_settle(struct queue *queue, uint64_t first, uint64_t count, enum queue_settle_how how,
                    struct consumer *consumer);
 
-/* The unacknowledged message at `position` gets these annotations (core/amqp10/annotate.h) when it is delivered again or
- * becomes a dead letter. Only queues that count returns keep them, and only in memory. */
-void queue_annotate(struct queue *queue, uint64_t position, struct str annotations);
-
 static inline enum queue_got queue_get(struct queue *queue, bool no_ack, struct message *message,
                                        uint64_t *position)
 {

@@ -50,7 +50,7 @@ static struct return_counts *grow(struct return_counts *counts)
     counts->count = count;
     counts->capacity = capacity;
     if (count == 0)
-        counts->annotation_bytes = 0;
+        counts->annotated_chunks = counts->annotation_bytes = 0;
     return counts;
 }
 
@@ -91,7 +91,7 @@ struct return_counts *return_counts_annotate(struct return_counts *counts, uint6
     chunk = &counts->chunks[find(counts, position / ENTRIES_PER_CHUNK)];
     if (!chunk->annotations) {
         chunk->annotations = mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *kept);
-        counts->annotation_bytes += ENTRIES_PER_CHUNK * sizeof *kept;
+        counts->annotated_chunks++;
     }
     kept = &chunk->annotations[position % ENTRIES_PER_CHUNK];
     counts->annotation_bytes += annotations.len - kept->len;
@@ -100,12 +100,31 @@ struct return_counts *return_counts_annotate(struct return_counts *counts, uint6
     return counts;
 }
 
+static void forget_in_chunk(struct return_counts *counts, struct returned_chunk *chunk,
+                            uint64_t first, uint64_t end)
+{
+    uint64_t base = chunk->number * ENTRIES_PER_CHUNK;
+
+    end = MIN(end, base + ENTRIES_PER_CHUNK);
+    for (uint64_t p = MAX(first, base); chunk->annotations && p < end; p++) {
+        struct str *kept = &chunk->annotations[p - base];
+        counts->annotation_bytes -= kept->len;
+        str_free(*kept);
+        *kept = (struct str){0};
+    }
+}
+
+void return_counts_forget_annotations(struct return_counts *counts, uint64_t first, uint64_t end)
+{
+    for (uint32_t at = find(counts, first / ENTRIES_PER_CHUNK);
+         at < counts->count && counts->chunks[at].number * ENTRIES_PER_CHUNK < end; at++)
+        forget_in_chunk(counts, &counts->chunks[at], first, end);
+}
+
 static void free_chunk(struct return_counts *counts, struct returned_chunk *chunk)
 {
-    for (uint32_t i = 0; chunk->annotations && i < ENTRIES_PER_CHUNK; i++) {
-        counts->annotation_bytes -= sizeof *chunk->annotations + chunk->annotations[i].len;
-        str_free(chunk->annotations[i]);
-    }
+    forget_in_chunk(counts, chunk, 0, UINT64_MAX);
+    counts->annotated_chunks -= chunk->annotations != NULL;
     mem_free(chunk->annotations);
     mem_free(chunk->returns);
 }
@@ -131,6 +150,7 @@ size_t return_counts_bytes(const struct return_counts *counts)
     if (!counts)
         return 0;
     return counts->count * (sizeof counts->chunks[0] + ENTRIES_PER_CHUNK * sizeof(uint32_t)) +
+           counts->annotated_chunks * ENTRIES_PER_CHUNK * sizeof(struct str) +
            counts->annotation_bytes;
 }
 

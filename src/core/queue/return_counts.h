@@ -10,7 +10,7 @@
 struct returned_chunk {
     uint64_t number;         /* position / ENTRIES_PER_CHUNK */
     uint32_t *returns;       /* heap: one for each position of the chunk */
-    struct str *annotations; /* likewise, or NULL (queue_annotate) */
+    struct str *annotations; /* likewise, or NULL (annotations.h) */
 };
 
 /* Sorted by number. NULL is an empty table. Owner: the entries, or the model of a queue that is recovered. Freed by:
@@ -18,7 +18,8 @@ struct returned_chunk {
 struct return_counts {
     uint32_t count;
     uint32_t capacity;
-    size_t annotation_bytes;
+    size_t annotated_chunks; /* those with `annotations` */
+    size_t annotation_bytes; /* the sum of their lengths */
     struct returned_chunk chunks[];
 };
 
@@ -26,6 +27,12 @@ struct return_counts {
 #define RETURNS_REJECTED (UINT32_MAX - 1)
 #define RETURNS_TOO_MANY UINT32_MAX
 #define RETURNS_MAX (UINT32_MAX - 2)
+
+/* Has message `i` of the chunk a count or annotations? */
+static inline bool returned_chunk_has(const struct returned_chunk *chunk, uint32_t i)
+{
+    return chunk->returns[i] > 0 || (chunk->annotations && chunk->annotations[i].len > 0);
+}
 
 /* 0: the message never came back. */
 uint32_t return_counts_get(const struct return_counts *counts, uint64_t position);
@@ -36,6 +43,8 @@ struct str return_counts_annotations(const struct return_counts *counts, uint64_
 /* Keeps a copy. Returns the table, which may have moved. */
 struct return_counts *return_counts_annotate(struct return_counts *counts, uint64_t position,
                                              struct str annotations);
+/* Free the annotations of [first, end). The table does not move. */
+void return_counts_forget_annotations(struct return_counts *counts, uint64_t first, uint64_t end);
 /* Chunk `number` is gone. Returns the table, NULL when it is empty now. */
 struct return_counts *return_counts_drop(struct return_counts *counts, uint64_t number);
 /* The first chunk with this number or a higher one; NULL: there is none. */

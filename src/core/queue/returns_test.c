@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests of classic_return.c and return_counts.c: quorum queues count returns, in memory and in pages. */
+/* Tests of classic_return.c, annotations.c and return_counts.c: quorum queues count returns, in memory and in pages. */
 #include "core/content.h"
+#include "core/queue/annotations.h"
+#include "core/queue/copy.h"
 #include "core/queue/paging_fixture.h"
 #include "core/recovery/restore.h"
 #include "core/table.h"
@@ -228,6 +230,51 @@ static void a_new_message_never_came_back(void **state)
     end(&p);
 }
 
+/* The map {x-n: binary} has `size` bytes in all. */
+static void annotate(struct paging *p, uint64_t position, uint32_t size)
+{
+    uint8_t bytes[4096] = {0};
+    struct writer w = writer_of(bytes, size);
+
+    writer_u8(&w, 0xD1);
+    writer_u32(&w, size - 5);
+    writer_u32(&w, 2);
+    writer_str(&w, STR("\xA3\x03x-n\xB0"));
+    writer_u32(&w, size - (uint32_t)writer_len(&w) - 4);
+    queue_annotate(p->f.queue, position, str_of(bytes, size));
+}
+
+static size_t annotated(const struct paging *p, uint64_t position)
+{
+    return return_counts_annotations(queue_lane(p->f.queue, 0)->entries.returns, position).len;
+}
+
+static void annotations_are_limited_and_counted(void **state)
+{
+    const uint32_t fit = QUEUE_ANNOTATIONS_MAX_BYTES / 4096;
+    struct paging p;
+
+    begin_quorum(&p, QUEUE_NO_LIMIT);
+    put(&p, fit + 1, 50, 0);
+    for (uint32_t i = 0; i <= fit; i++) {
+        annotate(&p, i, 4096);
+        if (i % ENTRIES_PER_CHUNK == 0)
+            turn(&p);
+    }
+    assert_int_equal(annotated(&p, fit - 1), 4096);
+    assert_int_equal(annotated(&p, fit), 0);
+    assert_true(queue_host_page_bytes(&p.f.host) > QUEUE_ANNOTATIONS_MAX_BYTES);
+    annotate(&p, 0, 4000); /* those that do not grow still change */
+    assert_int_equal(annotated(&p, 0), 4000);
+    lane_drop(queue_lane(p.f.queue, 0), 1, 2); /* its chunk stays */
+    annotate(&p, 1, 4096);
+    annotate(&p, fit, 4096);
+    assert_int_equal(annotated(&p, fit), 4096);
+    lane_drop(queue_lane(p.f.queue, 0), 0, fit + 1);
+    assert_int_equal(p.f.host.store.returns_bytes, 0);
+    end(&p);
+}
+
 /* The table alone: chunks come in any order, and go. */
 static void counts_by_position(void **state)
 {
@@ -265,6 +312,7 @@ int main(void)
         cmocka_unit_test(who_comes_back_too_often_is_given_up),
         cmocka_unit_test(pages_count_too),
         cmocka_unit_test(a_new_message_never_came_back),
+        cmocka_unit_test(annotations_are_limited_and_counted),
         cmocka_unit_test(counts_by_position),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/reclaim.h"
+#include "core/amqp10/annotate.h"
 #include "core/catalog/command_codec.h"
 #include "core/stream/state.h"
 #include "storage/format.h"
@@ -395,6 +396,22 @@ static int come_back(struct recovery *recovery, struct cursor *in, uint64_t id)
     return rc;
 }
 
+/* It needs no sequence number: if a checkpoint has newer annotations, their record follows in the log. */
+static int annotated(struct recovery *recovery, struct cursor *in)
+{
+    uint64_t incarnation = cursor_u64(in);
+    uint64_t position = cursor_u64(in);
+    struct str annotations = str_of(in->pos, cursor_left(in));
+    struct recovered_queue *queue = NULL;
+
+    if (!in->failed && is_incarnation(incarnation) && amqp10_annotations_are_valid(annotations))
+        queue = recovery_queue(recovery, incarnation);
+    if (!queue || !name_positions(queue, position, 1))
+        return recovery_bad(recovery, "malformed annotations record");
+    queue->returns = return_counts_annotate(queue->returns, position, annotations);
+    return 0;
+}
+
 static void read_key(struct recovered_queue *queue, uint64_t position, struct cursor *in)
 {
     struct message_key key;
@@ -721,6 +738,8 @@ static int apply(struct recovery *recovery, uint64_t id, const struct record_hea
         return settle(recovery, &in, id, true);
     case RECORD_RETURN:
         return come_back(recovery, &in, id);
+    case RECORD_ANNOTATIONS:
+        return annotated(recovery, &in);
     case RECORD_KEY:
         return keyed(recovery, &in);
     case RECORD_HOLD:

@@ -45,7 +45,7 @@ struct recovered_queue {
     uint64_t epoch;
     uint64_t sequence; /* of its last command */
     uint64_t tail;     /* the next position */
-    uint64_t named;    /* positions below are in RETURN and HOLD records, known or not */
+    uint64_t named;    /* positions below are named by other records, known or not */
     uint64_t covered; /* the state has what was below, and what has become of it since `sequence` */
     uint64_t delivered; /* positions below may have been delivered */
     uint32_t last_lane; /* in lane 0: the highest lane of the queue */

@@ -361,8 +361,9 @@ static void test_cut_records_are_refused(void **state)
                                     RECORD_DELIVERED,   RECORD_COMMIT,        RECORD_UNDO,
                                     RECORD_QUEUE_STATE, RECORD_CATALOG_STATE, RECORD_CATALOG,
                                     RECORD_RETURN,      RECORD_RETURN_STATE,  RECORD_HOLD,
-                                    RECORD_HOLD_STATE};
-    static const size_t whole[] = {56, 48, 56, 16, 8, 8, 48, 24, SIZE_MAX, 48, SIZE_MAX, 56, 64};
+                                    RECORD_HOLD_STATE,  RECORD_ANNOTATIONS};
+    static const size_t whole[] = {56, 48,       56, 16,       8,  8,  48,
+                                   24, SIZE_MAX, 48, SIZE_MAX, 56, 64, SIZE_MAX};
     uint8_t payload[64];
     (void)state;
 

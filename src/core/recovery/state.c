@@ -158,6 +158,28 @@ static void write_page(struct log_gather *gather, const struct stage *stage,
                           (uint64_t)bits_count(&kept) * BODY_OVERHEAD);
 }
 
+/* Returns the number of records. */
+static uint64_t write_annotations(struct log_gather *gather, const struct lane *lane,
+                                  const struct returned_chunk *chunk)
+{
+    uint64_t written = 0;
+
+    for (uint32_t i = 0; chunk->annotations && i < ENTRIES_PER_CHUNK; i++) {
+        uint32_t bytes = RECORD_ANNOTATIONS_FIXED + (uint32_t)chunk->annotations[i].len;
+        struct writer w;
+        if (chunk->annotations[i].len == 0)
+            continue;
+        w = writer_of(log_gather_record(gather, RECORD_ANNOTATIONS,
+                                        record_versions[RECORD_ANNOTATIONS], bytes),
+                      bytes);
+        writer_u64(&w, lane->incarnation);
+        writer_u64(&w, chunk->number * ENTRIES_PER_CHUNK + i);
+        writer_str(&w, chunk->annotations[i]);
+        written++;
+    }
+    return written;
+}
+
 /* How often the messages came back that are in chunks of [from, part->next). Returns the number of records. */
 static uint64_t write_returns(struct log_gather *gather, const struct lane *lane, uint64_t from,
                               const struct state_part *part)
@@ -176,7 +198,7 @@ static uint64_t write_returns(struct log_gather *gather, const struct lane *lane
         writer_u64(&w, chunk->number * ENTRIES_PER_CHUNK);
         for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
             writer_u32(&w, chunk->returns[i]);
-        written++;
+        written += 1 + write_annotations(gather, lane, chunk);
     }
     return written;
 }

@@ -38,7 +38,7 @@
  *     ANSWER    <-  struct peer_answer
  *     USAGE     ->  kind:8 connections:32 channels:32 name      struct usage_report; since version 2
  *     REPLICA   <-> kind:8 flags:8 lane:16 epoch:32 feed:32 queue:64 first:64 end:64 value:64 shelving:8 place:16 [message]
- *                   struct replica_note; since version 3. Of a NOTE_ADD, `flags` and `end` are the message's flags and time left
+ *                   struct replica_note; since version 3. With a message, `flags` and `end` are its flags and time left
  *
  *     message   flags:8 names-length:16 body-size:32 [time left:64, ms] image    (core/message.h)
  *
@@ -69,7 +69,7 @@ enum peer_frame {
 };
 
 #define PEER_VERSION_LOWEST 1U
-#define PEER_VERSION_HIGHEST 4U
+#define PEER_VERSION_HIGHEST 5U
 
 #define PEER_FRAME_HEADER 5U
 /* Of a frame, without its length. The receiver must have room for it (io/input.h). */

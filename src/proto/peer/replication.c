@@ -13,6 +13,8 @@
 /* Each shard sends beats. One in so much time is enough. */
 #define BEAT_GAP_MS 100U
 #define SHELF_PLACES 4096U
+/* The first version of the protocol with NOTE_ANNOTATE. */
+#define ANNOTATE_VERSION 5U
 
 /* ---- to followers ---- */
 
@@ -65,7 +67,9 @@ static void send_message(struct peer_client *client, struct batched_note *item)
 
 static void send_order(struct peer_client *client, struct batched_note *item)
 {
-    if (item->note.kind == NOTE_ADD) {
+    if (item->note.kind == NOTE_ANNOTATE && client->wire.version < ANNOTATE_VERSION)
+        return; /* it gets them when it comes back from its upgrade */
+    if (note_has_message(&item->note)) {
         send_message(client, item);
         return;
     }
@@ -123,13 +127,13 @@ HOT void replication_send(struct broker_shard *here, struct note_batch *batch)
 
     for (uint32_t i = 0; i < batch->count; i++) {
         struct batched_note *item = &batch->notes[i];
-        if (item->note.kind == NOTE_ADD)
+        if (note_has_message(&item->note))
             message_import(&here->queues.descriptors, &item->message);
         if (note_is_from_leader(&item->note) && is_same_link)
             send_order(client, item);
         else if (!note_is_from_leader(&item->note) && server)
             send_answer(server, batch->shard, &item->note);
-        if (item->note.kind == NOTE_ADD)
+        if (note_has_message(&item->note))
             message_unref(here->shard, &here->queues.descriptors, &item->message);
     }
     mem_free(batch);
@@ -237,7 +241,7 @@ HOT enum link_progress replication_on_order(struct peer_server *server, struct c
     if (peer_replica_read(in, &note, &shelving) != 0 || !note_is_from_leader(&note))
         return LINK_BROKEN;
     queue = homes_find(&server->links->homes, note.queue);
-    if (note.kind == NOTE_ADD) {
+    if (note_has_message(&note)) {
         if (read_message(server, in, &shelving, &message) != 0)
             return LINK_BROKEN;
         pass_message(server, queue, &note, &message);
