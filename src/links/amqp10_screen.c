@@ -73,15 +73,12 @@ static int reject(struct screened_frame *out, const char *reason)
     return ERR_REFUSED;
 }
 
-static int explain_end(const struct amqp10_value *error, struct screened_frame *out)
+static int explain_end(const struct frame_error *error, struct screened_frame *out)
 {
-    struct amqp10_value fields[2]; /* condition, description */
-
-    amqp10_fields(error, fields, ARRAY_LEN(fields));
-    if (!amqp10_is_text(&fields[0]))
+    if (error->condition.len == 0)
         return reject(out, "the server has closed the link");
-    snprintf(out->reason, sizeof out->reason, "%.*s - %.*s", STR_ARG(fields[0].bytes),
-             STR_ARG(amqp10_text(&fields[1])));
+    snprintf(out->reason, sizeof out->reason, "%.*s - %.*s", STR_ARG(error->condition),
+             STR_ARG(error->text));
     return ERR_REFUSED;
 }
 
@@ -117,13 +114,14 @@ static int screen_body(struct amqp10_screen *screen, const struct frame *frame,
                        struct screened_frame *out)
 {
     enum composite kind = frame->fields.kind;
+    struct frame_error error;
 
     if (kind == UNKNOWN_COMPOSITE) {
         out->payload = AMQP10_EMPTY_FRAME;
         return 0;
     }
-    if (kind == AMQP10_DETACH || kind == AMQP10_END || kind == AMQP10_CLOSE)
-        return explain_end(&frame->fields.at[kind == AMQP10_DETACH ? DETACH_ERROR : 0], out);
+    if (frame_is_end(frame, &error))
+        return explain_end(&error, out);
     if (!is_expected(screen, frame))
         return reject(out, "the server sent an unexpected frame");
     out->is_transfer = kind == AMQP10_TRANSFER;

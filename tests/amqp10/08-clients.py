@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 120
-# Real clients: Qpid Proton for Python, and rhea for Node.
+# Real clients: Qpid Proton for Python, rhea for Node, and tokki-perf.
+import json
 import subprocess
 
 from harness import *
@@ -39,6 +40,20 @@ def proton_calls_a_server_of_091(ch):
 def rhea():
     subprocess.run(["../clients/node/install"], check=True)
     subprocess.run(["node", "../clients/node/amqp10.js", HOST, str(PORT), unique()], check=True, timeout=4 * PATIENCE)
+
+
+@only("tokkimq")
+def tokki_perf(ch):
+    def run(address, words):
+        perf = os.path.join(os.path.dirname(os.environ["TOKKI_BIN"]), "tokki-perf")
+        command = [perf, "--json", "-h", f"amqp://{HOST}:{PORT}", "--amqp10", address, *words.split()]
+        return subprocess.run(command, capture_output=True, text=True, timeout=4 * PATIENCE)
+
+    for words, total in ("-a -x 2 -y 2 -C 3000", 6000), ("-c 50 -A 7 -C 900 --properties", 900), ("-s 300000 -C 5 -D 3", 3):
+        eq(json.loads(run(name := unique(), words).stdout)["consumed_total"], total)
+    eq(ch.count(name), 2)
+    assert "amqp:not-found" in run("/queues/missing", "-C 1").stderr
+    eq(run(name, "--rate 5").returncode, 2)
 
 
 main()

@@ -139,13 +139,20 @@ bool amqp10_is_described_as(const struct amqp10_value *value, uint64_t code, str
 
 /* ---- items ---- */
 
+static COLD struct amqp10_items items_of_array(const struct amqp10_value *array)
+{
+    struct amqp10_items items = {.in = cursor_of_str(array->bytes), .left = array->count};
+
+    items.array_code = read_constructor(&items.in, &items.array_descriptor);
+    return items;
+}
+
+/* The result is built in place: copying it from a variable took 5 % of a small message's time. */
 struct amqp10_items amqp10_items_of(const struct amqp10_value *value)
 {
-    struct amqp10_items items = {.in = cursor_of_str(value->bytes), .left = value->count};
-
-    if (value->type == AMQP10_ARRAY && value->bytes.len > 0)
-        items.array_code = read_constructor(&items.in, &items.array_descriptor);
-    return items;
+    if (UNLIKELY(value->type == AMQP10_ARRAY && value->bytes.len > 0))
+        return items_of_array(value);
+    return (struct amqp10_items){.in = cursor_of_str(value->bytes), .left = value->count};
 }
 
 INLINE_CALLS bool amqp10_next(struct amqp10_items *items, struct amqp10_value *out)

@@ -20,6 +20,8 @@ static int run(const struct options *o, struct failure *why)
         return scenario_declare(o, why);
     case PERF_MODE_STREAMS:
         return scenario_streams(o, why);
+    case PERF_MODE_AMQP10:
+        return scenario_amqp10(o, why);
     case PERF_MODE_LOAD:
         return scenario_load(o, why);
     }

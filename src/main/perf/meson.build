@@ -2,6 +2,9 @@
 # Files of main/perf/: the load tool tokki-perf; the lists are explained in the root meson.build.
 
 perf_sources += files(
+  'actors.c',
+  'amqp10.c',
+  'amqp10_client.c',
   'batch.c',
   'client.c',
   'confirms.c',
@@ -9,6 +12,7 @@ perf_sources += files(
   'connections.c',
   'consumer.c',
   'declare.c',
+  'framed.c',
   'histogram.c',
   'keys.c',
   'load.c',

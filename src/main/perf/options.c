@@ -278,6 +278,11 @@ static const struct option_spec specs[] = {
           "in place of the port of --uri (default 5552)"),
     COUNT("bs", "batch-size", batch_size, 1, 100000, "entries in a frame (default 100)"),
 
+    SECTION("AMQP 1.0 (with -h -d -x -y -s -f -c -q -a -A -z -C -D)"),
+    TEXT(NULL, "amqp10", amqp10_address, "ADDRESS",
+         "send to this address and receive from it; a plain name declares that queue"),
+    FLAG(NULL, "properties", has_properties, "messages have an id and two application properties"),
+
     SECTION("Output"),
     SECONDS("i", "interval", interval_ns, "progress line on stderr so often (default 1)"),
     FLAG(NULL, "quiet", is_quiet, "no progress lines"),
@@ -407,7 +412,8 @@ static int check_queues(const struct options *o, struct failure *why)
 
 static int check_names(const struct options *o, struct failure *why)
 {
-    const char *names[] = {o->exchange, o->exchange_type, o->routing_key, o->id, o->stream};
+    const char *names[] = {o->exchange, o->exchange_type, o->routing_key,
+                           o->id,       o->stream,        o->amqp10_address};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (names[i] && strlen(names[i]) > 200)
             return failure_set(why, ERR_USAGE, "'%.20s...' is above 200 bytes", names[i]);
@@ -438,8 +444,26 @@ static int check_load(const struct options *o, struct failure *why)
             "--stream takes one size, and no --rate, --warmup, --queue-args or --consumer-uri");
     if (o->stream && o->batch_size * o->sizes[0] > OPTIONS_BODY_MAX)
         return failure_set(why, ERR_USAGE, "--batch-size times --size is above 128 MiB");
+    if (o->amqp10_address ? o->is_mandatory : o->has_properties)
+        return failure_set(why, ERR_USAGE,
+                           "--properties is only for --amqp10, and --flag mandatory is not");
+    if (o->amqp10_address && o->size_count > 1)
+        return failure_set(why, ERR_USAGE, "--amqp10 takes one size");
     if (o->frame_max && o->frame_max < 4096)
         return failure_set(why, ERR_USAGE, "--framemax wants at least 4096");
+    return 0;
+}
+
+/* No option is taken and then ignored. */
+static int check_amqp10(const bool is_given[ARRAY_LEN(specs)], struct failure *why)
+{
+    const struct str known =
+        STR("amqp10 properties uri id server-pid producers consumers size flag confirm qos "
+            "autoack multi-ack-every time pmessages cmessages quiet json csv");
+
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++)
+        if (is_given[i] && !str_has_word(known, str_from_c(specs[i].long_name)))
+            return failure_set(why, ERR_USAGE, "--amqp10 does not take --%s", specs[i].long_name);
     return 0;
 }
 
@@ -450,6 +474,7 @@ static int options_check(struct options *o, struct failure *why)
     o->mode = o->connections      ? PERF_MODE_CONNECTIONS
               : o->declare_queues ? PERF_MODE_DECLARE
               : o->stream         ? PERF_MODE_STREAMS
+              : o->amqp10_address ? PERF_MODE_AMQP10
                                   : PERF_MODE_LOAD;
     if (o->has_topic_bindings) {
         o->exchange_type = "topic";
@@ -482,6 +507,7 @@ int options_parse(int argc, char **argv, struct options *out, struct failure *wh
                             .stream_port = 5552,
                             .batch_size = 100,
                             .interval_ns = 1000000000};
+    bool is_given[ARRAY_LEN(specs)] = {false};
     int rc = uri_parse(STR("amqp://"), &out->uri, (char[URI_ERROR_MAX]){0});
     for (int i = 1; i < argc && rc == 0; i++) {
         const char *arg = argv[i], *value = NULL;
@@ -497,10 +523,13 @@ int options_parse(int argc, char **argv, struct options *out, struct failure *wh
                 return failure_set(why, ERR_USAGE, "--%s wants a value", spec->long_name);
             value = argv[++i];
         }
+        is_given[spec - specs] = true;
         rc = option_apply(spec, value, out, why);
     }
     if (rc != 0 || out->wants_help || out->wants_version)
         return rc;
+    if (out->amqp10_address && check_amqp10(is_given, why) != 0)
+        return ERR_USAGE;
     return options_check(out, why);
 }
 

@@ -4,7 +4,6 @@
 #define TOKKI_PERF_OPTIONS_H
 
 #include "main/perf/failure.h"
-#include "main/perf/failure.h"
 #include "proto/amqp091/uri.h"
 
 #include "base/str.h"
@@ -21,6 +20,7 @@ enum perf_mode {
     PERF_MODE_CONNECTIONS, /* --connections: open idle ones and hold them */
     PERF_MODE_DECLARE,     /* --declare-queues: declare and delete in one pipeline */
     PERF_MODE_STREAMS,     /* --stream: publish and consume by the stream protocol */
+    PERF_MODE_AMQP10,      /* --amqp10: the same by AMQP 1.0 */
 };
 
 enum perf_output { PERF_OUTPUT_TEXT, PERF_OUTPUT_JSON, PERF_OUTPUT_CSV };
@@ -60,6 +60,8 @@ struct options {
     uint64_t connections, declare_queues;
     const char *stream;
     uint64_t stream_port, batch_size;
+    const char *amqp10_address;
+    bool has_properties;
     uint64_t server_pid;
 };
 

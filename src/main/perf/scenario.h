@@ -15,5 +15,6 @@ MUST_CHECK int scenario_load(const struct options *o, struct failure *why);
 MUST_CHECK int scenario_connections(const struct options *o, struct failure *why);
 MUST_CHECK int scenario_declare(const struct options *o, struct failure *why);
 MUST_CHECK int scenario_streams(const struct options *o, struct failure *why);
+MUST_CHECK int scenario_amqp10(const struct options *o, struct failure *why);
 
 #endif

@@ -2,56 +2,16 @@
 /* Handshake, requests and frames of the stream protocol, without heartbeats. */
 #include "main/perf/stream_client.h"
 
-#include "base/mem.h"
-#include "main/perf/client.h"
-
-#include <errno.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#define RECEIVE_BYTES (512U * 1024U)
-#define FRAME_BYTES_MAX (1U << 30)
-
-bool stream_client_has_frame(const struct stream_client *c)
+int stream_client_read(struct framed *c, unsigned key, struct cursor *fields)
 {
-    size_t unread = c->in_end - c->in_start;
-
-    return unread >= RSP_SIZE_BYTES && unread - RSP_SIZE_BYTES >= load_u32(c->in + c->in_start);
-}
-
-static int receive(struct stream_client *c)
-{
-    ssize_t n;
-
-    c->in_end -= c->in_start;
-    if (c->in_start > 0)
-        memmove(c->in, c->in + c->in_start, c->in_end);
-    c->in_start = 0;
-    if (c->in_end >= RSP_SIZE_BYTES && load_u32(c->in) > FRAME_BYTES_MAX)
-        return failure_set(&c->why, ERR_CORRUPT, "the port does not speak the stream protocol");
-    if (c->in_end == c->capacity)
-        c->in = mem_resize(c->in, c->capacity *= 2);
-    n = recv(c->fd, c->in + c->in_end, c->capacity - c->in_end, 0);
-    if (n > 0)
-        c->in_end += (size_t)n;
-    else if (n == 0 || errno != EINTR)
-        return failure_set(&c->why, ERR_EOF, "receive: %s",
-                           n == 0 ? "the broker has closed the connection" : strerror(errno));
-    return 0;
-}
-
-int stream_client_read(struct stream_client *c, unsigned key, struct cursor *fields)
-{
+    struct str frame;
+    int rc = framed_read(c, &frame);
     uint16_t got;
 
-    *fields = cursor_of(c->in, 0);
-    while (!stream_client_has_frame(c)) {
-        int rc = receive(c);
-        if (rc != 0)
-            return rc;
-    }
-    *fields = cursor_of(c->in + c->in_start + RSP_SIZE_BYTES, load_u32(c->in + c->in_start));
-    c->in_start += RSP_SIZE_BYTES + cursor_left(fields);
+    *fields = cursor_of_str(frame);
+    if (rc != 0)
+        return rc;
+    (void)cursor_u32(fields);
     got = cursor_u16(fields);
     (void)cursor_u16(fields);
     if (got == RSP_METADATA_UPDATE)
@@ -61,7 +21,7 @@ int stream_client_read(struct stream_client *c, unsigned key, struct cursor *fie
                                     "the broker sent command %u in place of %u", got, key);
 }
 
-struct writer stream_client_begin(struct stream_client *c, enum rsp_key key)
+struct writer stream_client_begin(struct framed *c, enum rsp_key key)
 {
     struct writer w = writer_of(c->request, sizeof c->request);
 
@@ -70,7 +30,7 @@ struct writer stream_client_begin(struct stream_client *c, enum rsp_key key)
     return w;
 }
 
-int stream_client_call(struct stream_client *c, const struct writer *request)
+int stream_client_call(struct framed *c, const struct writer *request)
 {
     uint16_t key = load_u16(request->start + RSP_SIZE_BYTES);
     struct cursor answer;
@@ -78,7 +38,7 @@ int stream_client_call(struct stream_client *c, const struct writer *request)
     int rc;
 
     store_u32(request->start, (uint32_t)(writer_len(request) - RSP_SIZE_BYTES));
-    if ((rc = socket_send_all(c->fd, request->start, writer_len(request), &c->why)) != 0 ||
+    if ((rc = framed_send(c, writer_text(request))) != 0 ||
         (rc = stream_client_read(c, key | RSP_RESPONSE, &answer)) != 0)
         return rc;
     (void)cursor_u32(&answer);
@@ -91,7 +51,7 @@ int stream_client_call(struct stream_client *c, const struct writer *request)
 
 /* ---- the handshake ---- */
 
-static int greet(struct stream_client *c, const struct options *o)
+static int greet(struct framed *c, const struct options *o)
 {
     struct writer w = stream_client_begin(c, RSP_PEER_PROPERTIES);
     int rc;
@@ -104,7 +64,7 @@ static int greet(struct stream_client *c, const struct options *o)
     return rc != 0 ? rc : stream_client_call(c, &w);
 }
 
-static int log_in(struct stream_client *c, const struct options *o)
+static int log_in(struct framed *c, const struct options *o)
 {
     struct writer w = stream_client_begin(c, RSP_SASL_AUTHENTICATE);
 
@@ -117,7 +77,7 @@ static int log_in(struct stream_client *c, const struct options *o)
     return stream_client_call(c, &w);
 }
 
-static int tune_and_open(struct stream_client *c, const struct options *o)
+static int tune_and_open(struct framed *c, const struct options *o)
 {
     struct writer w = writer_of(c->request, sizeof c->request);
     struct cursor tune;
@@ -127,13 +87,13 @@ static int tune_and_open(struct stream_client *c, const struct options *o)
     writer_u32(&w, cursor_u32(&tune));
     writer_u32(&w, 0);
     if (rc == 0)
-        rc = socket_send_all(c->fd, w.start, writer_len(&w), &c->why);
+        rc = framed_send(c, writer_text(&w));
     w = stream_client_begin(c, RSP_OPEN);
     rsp_put_string(&w, str_from_c(o->uri.vhost));
     return rc != 0 ? rc : stream_client_call(c, &w);
 }
 
-static int create(struct stream_client *c, const struct options *o)
+static int create(struct framed *c, const struct options *o)
 {
     struct writer w = stream_client_begin(c, RSP_CREATE);
 
@@ -142,23 +102,14 @@ static int create(struct stream_client *c, const struct options *o)
     return o->is_predeclared ? 0 : stream_client_call(c, &w);
 }
 
-int stream_client_open(struct stream_client *c, const struct options *o)
+int stream_client_open(struct framed *c, const struct options *o)
 {
     struct uri uri = o->uri;
     int rc;
 
-    *c =
-        (struct stream_client){.fd = -1, .in = mem_alloc(RECEIVE_BYTES), .capacity = RECEIVE_BYTES};
     uri.port = (uint16_t)o->stream_port;
-    if ((rc = host_connect(&uri, 0, &c->fd, &c->why)) != 0 || (rc = greet(c, o)) != 0 ||
+    if ((rc = framed_connect(c, &uri, RSP_SIZE_BYTES)) != 0 || (rc = greet(c, o)) != 0 ||
         (rc = log_in(c, o)) != 0 || (rc = tune_and_open(c, o)) != 0)
         return rc;
     return create(c, o);
-}
-
-void stream_client_close(struct stream_client *c)
-{
-    if (c->fd != -1)
-        close(c->fd);
-    mem_free(c->in);
 }

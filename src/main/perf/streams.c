@@ -1,38 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The scenario --stream: publishers and readers on the stream protocol, each a thread with a connection. */
-#include "base/clock.h"
 #include "base/mem.h"
-#include "main/perf/client.h"
-#include "main/perf/report.h"
+#include "main/perf/actors.h"
 #include "main/perf/scenario.h"
-#include "main/perf/server.h"
 #include "main/perf/stream_client.h"
 #include "storage/stream/chunk.h"
-
-#include <pthread.h>
-#include <stdatomic.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 /* The defaults of RabbitMQ's Java client. */
 #define WINDOW 10000U
 #define CREDIT 10U
-#define LOOK_US 2000U
 /* An AMQP 1.0 data section, up to its length. */
 #define DATA_SECTION STR("\0\x53\x75\xb0")
 #define PUBLISH_HEAD_BYTES (RSP_HEADER_BYTES + 5U)
-
-/* Thread: its own, until `is_done`; the main thread reads the atomics. */
-struct actor {
-    const struct options *options;
-    struct stream_client client;
-    pthread_t thread;
-    bool is_publisher;
-    int rc;
-    _Atomic bool is_done;
-    _Atomic uint64_t messages; /* confirmed, or received */
-    _Atomic uint64_t bytes;    /* of the entries received */
-};
 
 /* ---- publishers ---- */
 
@@ -58,7 +37,7 @@ static int send_batch(struct actor *self, uint8_t *frame, uint64_t first_id, uin
         writer_u32(&w, body);
         (void)writer_reserve(&w, body);
     }
-    return socket_send_all(self->client.fd, frame, size, &self->client.why);
+    return framed_send(&self->client, str_of(frame, size));
 }
 
 static int read_confirm(struct actor *self)
@@ -134,14 +113,14 @@ static int read_chunk(struct actor *self, uint64_t *next_offset)
     return 0;
 }
 
-static int give_credit(struct stream_client *c, uint16_t chunks)
+static int give_credit(struct framed *c, uint16_t chunks)
 {
     struct writer w = writer_of(c->request, sizeof c->request);
 
     rsp_put_header(&w, RSP_CREDIT, 1, 3);
     writer_u8(&w, 0);
     writer_u16(&w, chunks);
-    return socket_send_all(c->fd, w.start, writer_len(&w), &c->why);
+    return framed_send(c, writer_text(&w));
 }
 
 static int consume(struct actor *self)
@@ -156,7 +135,7 @@ static int consume(struct actor *self)
     while (rc == 0 && (total == 0 || self->messages < total)) {
         rc = read_chunk(self, &next_offset);
         chunks++;
-        if (rc == 0 && !stream_client_has_frame(&self->client)) {
+        if (rc == 0 && !framed_has_frame(&self->client)) {
             rc = give_credit(&self->client, chunks);
             chunks = 0;
         }
@@ -164,96 +143,12 @@ static int consume(struct actor *self)
     return rc;
 }
 
-/* ---- the run ---- */
-
-static void *act(void *context)
-{
-    struct actor *self = context;
-
-    self->rc = self->is_publisher ? publish(self) : consume(self);
-    self->is_done = true;
-    return NULL;
-}
-
-static int await_end(const struct actor *all, size_t count, uint64_t end_ns, struct failure *why)
-{
-    for (size_t done = 0; done < count && !scenario_is_interrupted && clock_mono_ns() < end_ns;) {
-        usleep(LOOK_US);
-        done = 0;
-        for (const struct actor *actor = all; actor < all + count; actor++) {
-            if (!actor->is_done)
-                continue;
-            if (actor->rc != 0)
-                return failure_set(why, actor->rc, "%s", actor->client.why.text);
-            done++;
-        }
-    }
-    return 0;
-}
-
-static void report(const struct options *o, const struct actor *all, double seconds,
-                   uint64_t cpu_ns)
-{
-    double confirmed = 0, consumed = 0, bytes = 0;
-
-    for (const struct actor *actor = all; actor < all + o->producers + o->consumers; actor++) {
-        *(actor->is_publisher ? &confirmed : &consumed) += (double)actor->messages;
-        bytes += (double)actor->bytes;
-    }
-    const double counted = o->consumers > 0 ? consumed : confirmed;
-    const struct report_field fields[] = {
-        {"seconds", seconds, true},
-        {"confirmed", confirmed, o->producers > 0},
-        {"confirmed_per_s", confirmed / seconds, o->producers > 0},
-        {"consumed_total", consumed, o->consumers > 0},
-        {"consumed_per_s", consumed / seconds, o->consumers > 0},
-        {"consumed_mb_per_s", bytes / 1e6 / seconds, o->consumers > 0},
-        {"server_cpu_ns_per_msg", (double)cpu_ns / MAX(counted, 1.0), o->server_pid && counted > 0},
-        {"server_rss_kib", (double)server_rss_kib(o->server_pid), o->server_pid != 0},
-    };
-    report_fields(o, fields, ARRAY_LEN(fields));
-}
-
-static int measure(const struct options *o, struct actor *all, size_t count, struct failure *why)
-{
-    uint64_t begin_ns = clock_mono_ns(), cpu_before = 0, cpu_after = 0;
-    int rc = o->server_pid ? server_cpu_ns(o->server_pid, &cpu_before, why) : 0;
-    size_t started = 0;
-
-    while (rc == 0 && started < count &&
-           pthread_create(&all[started].thread, NULL, act, &all[started]) == 0)
-        started++;
-    if (rc == 0 && started < count)
-        rc = failure_set(why, ERR_TOO_BIG, "cannot start %zu threads", count);
-    if (rc == 0)
-        rc = await_end(all, count, o->duration_ns ? begin_ns + o->duration_ns : UINT64_MAX, why);
-    if (rc == 0 && o->server_pid)
-        rc = server_cpu_ns(o->server_pid, &cpu_after, why);
-    if (rc == 0)
-        report(o, all, (double)(clock_mono_ns() - begin_ns) / 1e9, cpu_after - cpu_before);
-    for (size_t i = 0; i < started; i++) {
-        shutdown(all[i].client.fd, SHUT_RDWR); /* its next call fails, and it ends */
-        pthread_join(all[i].thread, NULL);
-    }
-    return rc;
-}
-
 int scenario_streams(const struct options *o, struct failure *why)
 {
-    size_t count = o->producers + o->consumers, opened = 0;
-    struct actor *all = mem_alloc_zero(count * sizeof *all);
-    int rc = 0;
+    const struct actor_protocol protocol = {.open = stream_client_open,
+                                            .publish = publish,
+                                            .consume = consume,
+                                            .counts_confirms = true};
 
-    for (; opened < count && rc == 0; opened++) {
-        all[opened].options = o;
-        all[opened].is_publisher = opened < o->producers;
-        rc = stream_client_open(&all[opened].client, o);
-        *why = all[opened].client.why;
-    }
-    if (rc == 0)
-        rc = measure(o, all, count, why);
-    while (opened > 0)
-        stream_client_close(&all[--opened].client);
-    mem_free(all);
-    return rc;
+    return actors_run(&protocol, o, why);
 }

@@ -129,6 +129,19 @@ enum frame_status frame_read(struct str input, uint32_t size_max, struct frame *
     return offset == out->size || read_body(&in, type == 1, out) ? FRAME_COMPLETE : FRAME_BAD_BODY;
 }
 
+bool frame_is_end(const struct frame *frame, struct frame_error *error)
+{
+    enum composite kind = frame->fields.kind;
+    struct amqp10_value fields[2];
+
+    if (kind != AMQP10_DETACH && kind != AMQP10_END && kind != AMQP10_CLOSE)
+        return false;
+    amqp10_fields(&frame->fields.at[kind == AMQP10_DETACH ? DETACH_ERROR : 0], fields,
+                  ARRAY_LEN(fields));
+    *error = (struct frame_error){amqp10_text(&fields[0]), amqp10_text(&fields[1])};
+    return true;
+}
+
 /* ---- writing ---- */
 
 size_t fields_begin(struct writer *w, enum composite kind)

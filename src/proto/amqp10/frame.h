@@ -129,6 +129,15 @@ enum frame_status frame_read(struct str input, uint32_t size_max, struct frame *
 /* A terminus or an outcome. False: it is unknown or malformed, and all its fields are null. */
 bool fields_read(const struct amqp10_value *value, struct fields *out);
 
+/* Why the peer ends something. Both are empty when it gives no reason. */
+struct frame_error {
+    struct str condition;
+    struct str text;
+};
+
+/* Is it a detach, an end or a close? Only then `error` is filled. */
+bool frame_is_end(const struct frame *frame, struct frame_error *error);
+
 /* The frame as the engine gets it: no payload, and only the numbers and names that it needs. */
 #define FRAME_STRIPPED_MAX (FRAME_NAME_MAX + 128U)
 struct str frame_strip(const struct frame *frame, uint8_t bytes[FRAME_STRIPPED_MAX]);
@@ -181,6 +190,12 @@ static inline uint32_t frame_number(const struct frame *frame, unsigned field)
 static inline uint32_t frame_number_or(const struct frame *frame, unsigned field, uint32_t fallback)
 {
     return frame_has(frame, field) ? frame_number(frame, field) : fallback;
+}
+
+/* Of a window or a credit that was `granted` when the counter, now at `count`, was at `seen`. Counters wrap. */
+static inline uint32_t allowance_left(uint32_t granted, uint32_t seen, uint32_t count)
+{
+    return granted - MIN(granted, count - seen);
 }
 
 #endif

@@ -91,12 +91,6 @@ static inline bool amqp10_link_is_up(const struct amqp10_link *link)
     return link->state == LINK_ATTACHED && amqp10_session_is_up(link->session);
 }
 
-/* Of a window or a credit that was `granted` when the counter, now at `count`, was at `seen`. Counters wrap. */
-static inline uint32_t allowance_left(uint32_t granted, uint32_t seen, uint32_t count)
-{
-    return granted - MIN(granted, count - seen);
-}
-
 /* ---- link.c ---- */
 
 /* NULL: the engine has failed. */
