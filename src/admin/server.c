@@ -26,6 +26,8 @@ struct admin_server {
     struct jobs jobs;
     struct traces traces;
     struct http_events events;
+    /* Guards `ports`. It is not held while a port closes: that waits for requests, and each request takes it. */
+    pthread_mutex_t ports_mutex;
     struct http_port *ports[HTTP_ROLES]; /* by role; NULL: closed */
     struct shared_answers *answers;
     char *metrics_path;      /* heap, or NULL */
@@ -109,12 +111,6 @@ static void run_change(struct admin_server *server, const struct operation *oper
 
 /* ---- from http.c ---- */
 
-static struct http_numbers numbers_of(const struct admin_server *server, enum http_role role)
-{
-    return (struct http_numbers){admin_server_port(server, role),
-                                 admin_server_tls_port(server, role)};
-}
-
 /* False: the request is refused, or another node has answered. */
 static bool is_for_this_node(const struct operation *operation, struct request *request)
 {
@@ -136,9 +132,9 @@ static void serve(void *context, const struct operation *operation, struct reque
     struct admin_server *server = context;
 
     request->program = &server->program;
-    request->management = numbers_of(server, HTTP_MANAGEMENT);
-    request->metrics = numbers_of(server, HTTP_METRICS);
-    request->far_tools = numbers_of(server, HTTP_TOOLS);
+    request->management = admin_server_numbers(server, HTTP_MANAGEMENT);
+    request->metrics = admin_server_numbers(server, HTTP_METRICS);
+    request->far_tools = admin_server_numbers(server, HTTP_TOOLS);
     request->jobs = &server->jobs;
     request->traces = &server->traces;
     if (operation->is_of_node && !is_for_this_node(operation, request))
@@ -188,7 +184,10 @@ int admin_server_start(const struct program_access *program, const char *data_di
     jobs_init(&server->jobs);
     traces_init(&server->traces, program->traces_dir, data_dir);
     pthread_mutex_init(&server->changes, NULL);
+    pthread_mutex_init(&server->ports_mutex, NULL);
+    pthread_mutex_lock(&server->ports_mutex);
     rc = http_port_open_tools(&server->events, data_dir, ADMIN_SOCKET, &server->ports[HTTP_TOOLS]);
+    pthread_mutex_unlock(&server->ports_mutex);
     if (rc == 0)
         *out = server;
     else
@@ -198,7 +197,9 @@ int admin_server_start(const struct program_access *program, const char *data_di
 
 void admin_server_open_far(struct admin_server *server, uint16_t port, struct tls_context *tls)
 {
+    pthread_mutex_lock(&server->ports_mutex);
     http_port_open_far_tools(server->ports[HTTP_TOOLS], port, tls);
+    pthread_mutex_unlock(&server->ports_mutex);
 }
 
 void admin_server_admit(void *server, int fd, const struct sockaddr_storage *peer)
@@ -209,7 +210,13 @@ void admin_server_admit(void *server, int fd, const struct sockaddr_storage *pee
 int admin_server_listen(struct admin_server *server, enum http_role role,
                         const struct http_place *place, const struct http_policy *policy)
 {
-    return http_port_open(&server->events, role, place, policy, &server->ports[role]);
+    struct http_port *port = NULL;
+    int rc = http_port_open(&server->events, role, place, policy, &port);
+
+    pthread_mutex_lock(&server->ports_mutex);
+    server->ports[role] = port;
+    pthread_mutex_unlock(&server->ports_mutex);
+    return rc;
 }
 
 void admin_server_set_metrics_rules(struct admin_server *server, const struct metrics_rules *rules)
@@ -226,27 +233,36 @@ bool admin_server_is_open(const struct admin_server *server, enum http_role role
     return server->ports[role] != NULL;
 }
 
-uint16_t admin_server_tls_port(const struct admin_server *server, enum http_role role)
+struct http_numbers admin_server_numbers(struct admin_server *server, enum http_role role)
 {
-    return server->ports[role] ? http_port_tls_number(server->ports[role]) : 0;
+    struct http_numbers numbers = {0};
+
+    pthread_mutex_lock(&server->ports_mutex);
+    if (server->ports[role])
+        numbers = (struct http_numbers){http_port_number(server->ports[role]),
+                                        http_port_tls_number(server->ports[role])};
+    pthread_mutex_unlock(&server->ports_mutex);
+    return numbers;
 }
 
-void admin_server_refresh(const struct admin_server *server)
+void admin_server_refresh(struct admin_server *server)
 {
+    pthread_mutex_lock(&server->ports_mutex);
     for (uint32_t i = 0; i < HTTP_ROLES; i++)
         if (server->ports[i])
             http_port_refresh(server->ports[i]);
-}
-
-uint16_t admin_server_port(const struct admin_server *server, enum http_role role)
-{
-    return server->ports[role] ? http_port_number(server->ports[role]) : 0;
+    pthread_mutex_unlock(&server->ports_mutex);
 }
 
 void admin_server_close_port(struct admin_server *server, enum http_role role)
 {
-    http_port_close(server->ports[role]);
+    struct http_port *port;
+
+    pthread_mutex_lock(&server->ports_mutex);
+    port = server->ports[role];
     server->ports[role] = NULL;
+    pthread_mutex_unlock(&server->ports_mutex);
+    http_port_close(port);
 }
 
 void admin_server_set_node(struct admin_server *server, struct node *node, enum node_state state)
@@ -272,7 +288,8 @@ void admin_server_stop(struct admin_server *server)
     traces_close(&server->traces);
     node_gate_set(&server->gate, NULL, NODE_IS_STOPPED); /* nobody waits for a start any more */
     for (uint32_t i = 0; i < HTTP_ROLES; i++)
-        http_port_close(server->ports[i]);
+        admin_server_close_port(server, i);
+    pthread_mutex_destroy(&server->ports_mutex);
     pthread_mutex_destroy(&server->changes);
     mem_free(server->metrics_path);
     node_gate_fini(&server->gate);

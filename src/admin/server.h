@@ -22,7 +22,7 @@ MUST_CHECK int admin_server_start(const struct program_access *program, const ch
 void admin_server_open_far(struct admin_server *server, uint16_t port, struct tls_context *tls);
 /* Takes `fd`. `server` is a struct admin_server. */
 void admin_server_admit(void *server, int fd, const struct sockaddr_storage *peer);
-/* Serve a port, too, one for each role. Errors: -errno (-EADDRINUSE: another program has it). These and the two below: one
+/* Serve a port, too, one for each role. Errors: -errno (-EADDRINUSE: another program has it). This and the next three: one
  * thread at a time. */
 MUST_CHECK int admin_server_listen(struct admin_server *server, enum http_role role,
                                    const struct http_place *place,
@@ -30,13 +30,12 @@ MUST_CHECK int admin_server_listen(struct admin_server *server, enum http_role r
 /* How the port for metrics is served. While it is closed. */
 void admin_server_set_metrics_rules(struct admin_server *server, const struct metrics_rules *rules);
 bool admin_server_is_open(const struct admin_server *server, enum http_role role);
-/* 0: it is closed. */
-uint16_t admin_server_port(const struct admin_server *server, enum http_role role);
-uint16_t admin_server_tls_port(const struct admin_server *server, enum http_role role);
-/* Read certificates again whose files have changed. */
-void admin_server_refresh(const struct admin_server *server);
 /* Waits for requests that are being served there. */
 void admin_server_close_port(struct admin_server *server, enum http_role role);
+/* 0: it is closed. Any thread. */
+struct http_numbers admin_server_numbers(struct admin_server *server, enum http_role role);
+/* Read certificates again whose files have changed. Any thread. */
+void admin_server_refresh(struct admin_server *server);
 /* The node has started, or is to stop (NULL): waits for requests that use it. A server NULL is fine. */
 void admin_server_set_node(struct admin_server *server, struct node *node, enum node_state state);
 /* Waits for requests that are being served; before the node stops. NULL is fine. */

@@ -26,11 +26,11 @@ static void print_http_port(const struct settings *settings, struct admin_server
     const struct http_setting *setting = http_setting_of(settings, role);
     const char *address = setting->address ? setting->address : settings->address;
     const char *tls_address = setting->tls_address ? setting->tls_address : settings->address;
+    struct http_numbers numbers =
+        admin ? admin_server_numbers(admin, role) : (struct http_numbers){0};
 
-    if (!admin)
-        return;
-    print_address(what, "http", address, admin_server_port(admin, role));
-    print_address(what, "https", tls_address, admin_server_tls_port(admin, role));
+    print_address(what, "http", address, numbers.plain);
+    print_address(what, "https", tls_address, numbers.tls);
 }
 
 static void print_port(const struct port *port, const char *what)

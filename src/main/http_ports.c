@@ -44,18 +44,16 @@ static int find_place(const struct settings *settings, const struct http_setting
     return setting->has_tls ? tls_context_new(&setting->tls, &out->tls, error) : 0;
 }
 
-static void tell_started(const struct admin_server *server, size_t i,
-                         const struct http_place *place)
+static void tell_started(struct admin_server *server, size_t i, const struct http_place *place)
 {
-    uint16_t plain = admin_server_port(server, ports[i].role);
-    uint16_t tls = admin_server_tls_port(server, ports[i].role);
+    struct http_numbers numbers = admin_server_numbers(server, ports[i].role);
 
-    if (plain != 0)
+    if (numbers.plain != 0)
         log_info("HTTP listener started", "for=%s address=%s port=%u", ports[i].what,
-                 place->address ? place->address : "*", plain);
-    if (tls != 0)
+                 place->address ? place->address : "*", numbers.plain);
+    if (numbers.tls != 0)
         log_info("HTTPS listener started", "for=%s address=%s port=%u", ports[i].what,
-                 place->tls_address ? place->tls_address : "*", tls);
+                 place->tls_address ? place->tls_address : "*", numbers.tls);
 }
 
 static int open_port(struct admin_server *server, const struct settings *settings, size_t i,

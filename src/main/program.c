@@ -48,6 +48,8 @@ struct program {
     struct cookie cookie;
     struct cluster_life cluster;
     _Atomic bool must_restart; /* the node cannot follow its cluster as it is */
+    /* Held while ports for HTTP open or close: the main thread does that at a start, a tool's request at any time. */
+    pthread_mutex_t http_mutex;
 
     pthread_mutex_t mutex;
     pthread_cond_t fulfilled;
@@ -165,8 +167,10 @@ static int renew_configuration(struct program *program, struct lines *reasons)
     int opened;
     int rc;
 
+    pthread_mutex_lock(&program->http_mutex);
     http_ports_close(program->admin);
     rc = configuration_renew(program->configuration, reasons);
+    pthread_mutex_unlock(&program->http_mutex);
     opened = follow_plugins(program, NULL, reasons);
     return rc != 0 ? rc : opened;
 }
@@ -386,10 +390,13 @@ static void end_program(void *context)
 
 static int follow_plugins(void *context, struct node *node, struct lines *reasons)
 {
-    const struct program *program = context;
-    int rc = http_ports_follow(program->admin, &program->configuration->settings,
-                               program->plugins_file.data, reasons);
+    struct program *program = context;
+    int rc;
 
+    pthread_mutex_lock(&program->http_mutex);
+    rc = http_ports_follow(program->admin, &program->configuration->settings,
+                           program->plugins_file.data, reasons);
+    pthread_mutex_unlock(&program->http_mutex);
     if (rc == 0 && node)
         rc = client_ports_follow(node, &program->configuration->settings,
                                  program->plugins_file.data, reasons);
@@ -459,6 +466,7 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     if (rc != 0)
         return rc;
     pthread_mutex_init(&program.mutex, NULL);
+    pthread_mutex_init(&program.http_mutex, NULL);
     pthread_cond_init(&program.fulfilled, NULL);
     pid_file_write(settings->pid_file);
     program.plugins_file = enabled_plugins_find(&program.arena, settings->data_dir);
@@ -469,8 +477,10 @@ int program_run(struct configuration *configuration, int detached, struct lines 
                                             .lost = lose,
                                             .context = &program};
     rc = cluster_life_init(&program.cluster, complaints);
+    pthread_mutex_lock(&program.http_mutex);
     if (rc == 0)
         rc = open_admin(&program, complaints);
+    pthread_mutex_unlock(&program.http_mutex);
     node_note_write(program.name, settings->data_dir);
     if (rc == 0) {
         rc = start_node(&program, log, spill, complaints);
@@ -494,6 +504,7 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     arena_fini(&program.arena);
     lines_fini(&program.reasons);
     pthread_cond_destroy(&program.fulfilled);
+    pthread_mutex_destroy(&program.http_mutex);
     pthread_mutex_destroy(&program.mutex);
     return rc;
 }

@@ -8,7 +8,9 @@ import shutil
 import socket
 import ssl
 import subprocess
+import threading
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 from broker import TokkiMQ, free_port
 from certificates import Authority
@@ -44,8 +46,8 @@ management.ssl.keyfile = {server[1]}
 broker = TokkiMQ(options=["--config", path, "--shards", "2"])
 
 
-def run(*arguments):
-    tool = os.path.join(os.path.dirname(broker.binary), "rabbitmqctl")
+def run(*arguments, tool="rabbitmqctl"):
+    tool = os.path.join(os.path.dirname(broker.binary), tool)
     done = subprocess.run([tool, "--data-dir", broker.data, *arguments], capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stderr
     return done.stdout
@@ -212,6 +214,25 @@ def a_balancer_says_who_comes():
         assert False, "a stranger said who he is"
     except Exception:
         logged("bad_header")
+
+
+@check
+def a_port_closes_while_another_one_serves():
+    """Every request read the numbers of all ports, also of one that was being freed."""
+    url, is_over = f"http://127.0.0.1:{broker.http_port('metrics')}/metrics", threading.Event()
+
+    def scrape():
+        while not is_over.is_set():
+            urllib.request.urlopen(url, timeout=PATIENCE).read()
+
+    with ThreadPoolExecutor() as pool:
+        scrapers = [pool.submit(scrape) for _ in range(3)]
+        try:
+            for verb in ("disable", "enable") * 5:
+                run(verb, "rabbitmq_management", tool="rabbitmq-plugins")
+        finally:
+            is_over.set()
+    eq([scraper.exception() for scraper in scrapers], [None] * 3)
 
 
 @check
