@@ -4,7 +4,6 @@ import glob
 import re
 
 import kept
-from broker import TokkiMQ
 from durable import *
 from harness import *
 
@@ -19,10 +18,10 @@ def directories_of_earlier_programs():
     archives = sorted(glob.glob(os.path.join(FORMATS, "*.tar.xz")))
     assert archives
     for archive in archives:
-        with TokkiMQ(options=kept.OPTIONS, starts=False) as broker:
+        with kept.new_broker() as broker:
             kept.unpack(archive, broker.data)
             broker.start()
-            kept.is_there(connect(port=broker.port).channel())
+            kept.is_there(broker, int(re.search(r"(\d+)\.tar", os.path.basename(archive))[1]))
 
 
 @check

@@ -21,8 +21,8 @@ class Node:
     """The broker of one check. TokkiMQ: a private one. RabbitMQ: the run's, hence unique names everywhere; it must have
     been started by the runner or run under the ORACLE_* settings."""
 
-    def __init__(self, options=(), way="restart"):
-        self.broker = broker.TokkiMQ(options=options) if TOKKI else broker.Oracle(TARGET)
+    def __init__(self, options=(), way="restart", own=None):
+        self.broker = own or (broker.TokkiMQ(options=options) if TOKKI else broker.Oracle(TARGET))
         self.way, self.connections = way, []
 
     def connect(self, **handshake):

@@ -3,26 +3,42 @@
 import os
 import tarfile
 
+import streams
+from amqp10_client import message, session_at
 from durable import Node, Publisher, bodies, take
-from harness import eq, until
+from harness import connect, eq, until
+from management import Api
+from mqtt_brokers import MqttNode
 
 OPTIONS = ["--shards", "2", "--queue-memory", "1MiB", "--log-segment-size", "1MiB"]
 PAGED = 4000  # more than the memory for queues holds
 LARGE = 1_500_000
+ENTRIES = [b"%04d" % i + b"x" * 1000 for i in range(50)]
+SECTIONS = {"properties": {"subject": "kept"}, "value": {"a map": [1, "two"]}}  # AMQP 0-9-1 cannot say this
 
 
-def make(path):
-    """Fills a node in two lives, the second ended by kill -9, and packs its directory."""
-    with Node(OPTIONS) as node:
+def new_broker():
+    """It does not run yet."""
+    return MqttNode("mqtt.max_session_expiry_interval_seconds = infinity", options=OPTIONS, starts=False)
+
+
+def make(path, number):
+    """Fills a node with what format `number` has, and packs its directory. The node's first life ends with a checkpoint,
+    the second by kill -9."""
+    with Node(own=new_broker()) as node:
+        node.broker.start()
         _declare(node.channel())
         _publish(node, Publisher(node))
+        _fill_later(node, number, "checkpoint")
         _transactions(node, node.again())
+        _fill_later(node, number, "log")
         node.kill()
         with tarfile.open(path, "w:xz") as archive:
             for name in sorted(os.listdir(node.broker.data)):
                 if name not in ("tokkimq.lock", "transient"):
                     archive.add(os.path.join(node.broker.data, name), name, filter=_anonymous)
-        is_there(node.up())
+        node.broker.start()
+        is_there(node.broker, number)
 
 
 def _anonymous(info):
@@ -72,8 +88,17 @@ def unpack(path, directory):
         archive.extractall(directory)
 
 
-def is_there(ch):
+def is_there(broker, number):
     """All of it, and what went is gone. Takes the messages."""
+    ch = connect(port=broker.port).channel()
+    _check_plain(ch)
+    for since, _, check in LATER:
+        for life in ("checkpoint", "log") if since <= number else ():
+            check(broker, ch, life)
+    ch.c.end()
+
+
+def _check_plain(ch):
     messages = take(ch, "plain")
     eq([m.body for m in messages], [b"2", b"3", b"4", b"5", b"6"])
     assert messages[0].redelivered
@@ -88,3 +113,107 @@ def is_there(ch):
     ch.publish("logs", "elsewhere", "by the alternate exchange")
     eq(bodies(ch, "plain"), ["by the binding"])
     eq(bodies(ch, "second"), ["by the alternate exchange"])
+
+
+# -- what later formats brought; each is made in both lives
+
+
+def _fill_settings(node, life):
+    api = Api(node.broker.http_port())
+    api.put(f"/users/{life}", {"password": "kept", "tags": "monitoring"})
+    api.put(f"/policies/%2F/{life}", {"pattern": "^nothing", "definition": {"max-length": 7}})
+
+
+def _check_settings(broker, ch, life):
+    api = Api(broker.http_port())
+    eq(api.as_user(life, "kept").get("/whoami")["tags"], ["monitoring"])
+    eq(api.get(f"/policies/%2F/{life}")["definition"], {"max-length": 7})
+
+
+def _fill_queue_types(node, life):
+    p = Publisher(node)
+    quorum = p.ch.queue(f"quorum-{life}", exclusive=False, durable=True, arguments={"x-queue-type": "quorum"})
+    p.put(quorum, "came back", "waits")
+    p.ch.send("basic.reject", delivery_tag=p.ch.get(quorum, no_ack=False).delivery_tag, requeue=True)
+    lanes = p.ch.queue(f"lanes-{life}", exclusive=False, durable=True, arguments={"x-max-priority": 3})
+    p.put(lanes, "low", priority=1)
+    p.put(lanes, "high", priority=3)
+
+
+def _check_queue_types(broker, ch, life):
+    messages = take(ch, f"quorum-{life}")
+    eq([m.body for m in messages], [b"came back", b"waits"])
+    assert messages[0].props["headers"]["x-delivery-count"] >= 1
+    eq(bodies(ch, f"lanes-{life}"), ["high", "low"])
+
+
+def _fill_keys(node, life):
+    p = Publisher(node)
+    queue = p.ch.queue(f"keys-{life}", exclusive=False, durable=True, arguments={"x-message-deduplication": True})
+    p.put(queue, "first", headers={"x-deduplication-header": "key"})
+
+
+def _check_keys(broker, ch, life):
+    ch.publish("", f"keys-{life}", "duplicate", {"headers": {"x-deduplication-header": "key"}})
+    eq(bodies(ch, f"keys-{life}"), ["first"])
+
+
+def _mqtt_client(broker, life):
+    return broker.lasting(life, session_expiry=2**32 - 1)
+
+
+def _fill_mqtt(node, life):
+    client = _mqtt_client(node.broker, life)
+    client.publish(f"retained/{life}", "retained", 2, retain=True)
+    client.subscribe(f"news/{life}").disconnect()
+    Publisher(node).put(f"news.{life}", "waits", exchange="amq.topic")
+
+
+def _check_mqtt(broker, ch, life):
+    client = _mqtt_client(broker, life)
+    client.gets("waits")
+    client.subscribe(f"retained/{life}").gets("retained")
+    client.disconnect()
+
+
+def _fill_stream(node, life):
+    """Most entries are in files, the last ones only in the log."""
+    ch, before = node.channel(), streams.files(node.broker)
+    stream = streams.declare(ch, f"stream-{life}", segment=20_000)
+    streams.append(ch, stream, ENTRIES[:45])
+    until(lambda: streams.files(node.broker) != before, "the stream has a file")
+    streams.append(ch, stream, ENTRIES[45:])
+
+
+def _check_stream(broker, ch, life):
+    streams.append(ch, f"stream-{life}", [b"new"])
+    assert streams.read(ch, f"stream-{life}", "first", len(ENTRIES) + 1) == list(enumerate([*ENTRIES, b"new"]))
+
+
+def _fill_amqp10(node, life):
+    queue, session = node.channel().queue(f"amqp10-{life}", exclusive=False, durable=True), session_at(node.broker)
+    session.sender(f"/queues/{queue}").put(message(header={"durable": True}, **SECTIONS))
+    session.peer.close()
+
+
+def _check_amqp10(broker, ch, life):
+    session = session_at(broker)
+    assert session.receiver(f"/queues/amqp10-{life}").get().payload.endswith(message(**SECTIONS))
+    session.peer.close()
+
+
+# The first format that has it. A new row needs a new format: the archives never change.
+LATER = [
+    (2, _fill_settings, _check_settings),
+    (3, _fill_queue_types, _check_queue_types),
+    (4, _fill_keys, _check_keys),
+    (5, _fill_mqtt, _check_mqtt),
+    (6, _fill_stream, _check_stream),
+    (6, _fill_amqp10, _check_amqp10),
+]
+
+
+def _fill_later(node, number, life):
+    for since, fill, _ in LATER:
+        if since <= number:
+            fill(node, life)

@@ -27,7 +27,7 @@ class Listener:
 
 
 class MqttNode(Node, Listener):
-    def __init__(self, settings="", name="m", options=("--shards=3",), **more):
+    def __init__(self, settings="", name="m", options=("--shards=3",), starts=True, **more):
         super().__init__(name, options=options, starts=False, **more)
         self.mqtt_port, self.web_port, self.plugins = free_port(), free_port(), f"{self.directory}/enabled_plugins"
         self.wrapper += [f"RABBITMQ_ENABLED_PLUGINS_FILE={self.plugins}"]
@@ -36,7 +36,8 @@ class MqttNode(Node, Listener):
         self.configure(
             f"mqtt.listeners.tcp.default = {self.mqtt_port}\nweb_mqtt.tcp.port = {self.web_port}\n{settings}"
         )
-        self.start()
+        if starts:
+            self.start()
 
     @property
     def api(self):
