@@ -115,6 +115,11 @@ void confirms_answer(struct confirms *confirms, uint64_t first, uint64_t count, 
     }
 }
 
+bool confirms_is_refused(struct confirms *confirms, uint64_t seq)
+{
+    return seq >= confirms->low && *slot(confirms, seq) != TOLD && (*slot(confirms, seq) & REFUSED);
+}
+
 uint64_t confirms_count(const struct confirms *confirms)
 {
     uint64_t count = confirms->next - confirms->low;

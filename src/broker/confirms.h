@@ -43,6 +43,9 @@ void confirms_add_queue(struct confirms *confirms, uint64_t seq);
  * refusal refuses the publish; the client is told when all its queues have answered. */
 void confirms_answer(struct confirms *confirms, uint64_t first, uint64_t count, bool is_refused);
 
+/* Has a queue refused publish `seq`, and the client does not know yet? Other queues may still have to answer. */
+bool confirms_is_refused(struct confirms *confirms, uint64_t seq);
+
 /* Is there something to tell the client? */
 static inline bool confirms_pending(const struct confirms *confirms)
 {

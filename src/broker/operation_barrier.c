@@ -4,6 +4,7 @@
 #include "broker/operation_barrier.h"
 
 #include "broker/far.h"
+#include "broker/mail.h"
 #include "broker/replicas.h"
 #include "broker/transaction.h"
 
@@ -49,7 +50,13 @@ static void barrier_step(struct operation *operation, struct broker_shard *here)
         return;
     }
     if (here->shard->id != operation->origin) {
+        mail_flush_confirms(here); /* refusals are at home before the barrier */
         operation_send(operation, here, operation->origin, barrier_step);
+        return;
+    }
+    if (barrier->shards_left == 0 && barrier->last_step) {
+        transaction_run_last_step(barrier, here);
+        barrier_step(operation, here);
         return;
     }
     if (barrier->shards_left == 0) {

@@ -9,6 +9,9 @@ struct barrier {
     struct operation operation;
     struct session *session;
     bool is_ordered; /* its transaction commits behind all of this node that began earlier */
+    /* Or NULL. It runs at home before the commit, when the session knows which publishes queues of this node have refused
+     * (confirms_is_refused). What it publishes is part of the transaction. */
+    void (*last_step)(struct barrier *barrier);
 
     /* transaction.c's: a barrier may end a transaction. */
     uint64_t transaction; /* 0: none */

@@ -56,6 +56,18 @@ void transaction_end(struct session *session, struct barrier *barrier)
     here->touching = 0;
 }
 
+void transaction_run_last_step(struct barrier *barrier, struct broker_shard *here)
+{
+    BUG_ON(here->stage.transaction != 0, "a transaction within another");
+    here->stage.transaction = barrier->transaction;
+    here->stage.in_transaction = barrier->has_records;
+    here->touching = 0;
+    barrier->last_step(barrier);
+    barrier->last_step = NULL;
+    barrier->shards_left = here->touching;
+    transaction_end(barrier->session, barrier);
+}
+
 void transaction_commit(struct barrier *barrier, struct broker_shard *here)
 {
     if (barrier->has_records)

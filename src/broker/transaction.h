@@ -12,6 +12,8 @@ void transaction_begin(struct session *session);
  * the commit record, and that is durable. */
 void transaction_end(struct session *session, struct barrier *barrier);
 
+/* Run barrier->last_step within its transaction. The barrier must then visit the shards that the step has reached. */
+void transaction_run_last_step(struct barrier *barrier, struct broker_shard *here);
 /* The commit record, when there is anything to commit. The barrier's, at its end. */
 void transaction_commit(struct barrier *barrier, struct broker_shard *here);
 

@@ -32,6 +32,34 @@ def sessions_retained_messages_and_wills():
 
 
 @check
+def the_retry_of_a_refused_message_is_no_duplicate():
+    """The first commit had the packet id, and a second one took it back. This leaves only the first stored state, as a
+    crash between the two would. Clients and queues are on all shards."""
+    ch, names = b.connect().channel(), [unique() for _ in range(6)]
+    for name in names:
+        b.declare(name, {"x-max-length": 1, "x-overflow": "reject-publish"})
+        ch.bind(name, "amq.topic", name)
+    for name in names:
+        b.declare(states := f"mqtt-subscription-{name}qos2")
+        tag, c = ch.consume(states, no_ack=True), b.lasting(name)
+        c.write(c.publish_packet(name, "taken", 2, 1) + c.publish_packet(name, "refused", 2, 2))
+        eq([c.wait(PUBREC).reason for _ in range(2)], [0, 0x97])
+        while (first := ch.deliveries(1)[0]).consumer_tag != tag:
+            pass
+        ch.rpc("basic.cancel", consumer_tag=tag)
+        b.publish(states, first.body)
+    b.crash()
+    for name in names:
+        eq(b.take(name), b"taken")
+        c = b.lasting(name)
+        c.write(c.publish_packet(name, "taken", 2, 1, dup=True) + c.publish_packet(name, "refused", 2, 2, dup=True))
+        eq([c.wait(PUBREC).reason for _ in range(2)], [0, 0])
+        with b.visit() as ch:
+            eq(ch.drain(name), ["refused"])
+        c.disconnect()
+
+
+@check
 def at_least_once():
     account([b] * 3, 1, KILLS)
 

@@ -105,6 +105,8 @@ static struct waiting_ack *find_ack(struct mqtt_conn *conn, uint64_t confirm)
 
 static void mark_refused(struct mqtt_conn *conn, struct waiting_ack *ack)
 {
+    if (ack->is_refused)
+        return;
     ack->is_refused = true;
     ack->reason = MQTT_QUOTA_EXCEEDED;
     if (ack->type != MQTT_PUBREC)
@@ -112,6 +114,15 @@ static void mark_refused(struct mqtt_conn *conn, struct waiting_ack *ack)
     id_set_remove(&conn->qos2.received, ack->id); /* the next use of this id is no duplicate */
     mqtt_qos2_note_change(conn);
     ack->commit = mqtt_qos2_needed(&conn->qos2);
+}
+
+void mqtt_acks_find_refused(struct mqtt_conn *conn)
+{
+    struct confirms *confirms = &conn->channel.confirms;
+
+    for (uint64_t seq = confirms->low; seq < confirms->next; seq++)
+        if (confirms_is_refused(confirms, seq))
+            mark_refused(conn, find_ack(conn, seq));
 }
 
 void mqtt_acks_on_confirm(struct session *channel, uint64_t tag, enum confirm_answer answer)

@@ -16,5 +16,7 @@ void mqtt_acks_add_duplicate(struct mqtt_conn *conn, uint16_t id);
 void mqtt_acks_flush(struct mqtt_conn *conn);
 /* session_events.confirm */
 void mqtt_acks_on_confirm(struct session *channel, uint64_t tag, enum confirm_answer answer);
+/* Take back the packet ids of publishes that one queue has refused, without waiting for the answers of the others. */
+void mqtt_acks_find_refused(struct mqtt_conn *conn);
 
 #endif

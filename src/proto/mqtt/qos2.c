@@ -186,10 +186,21 @@ void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id)
     struct mqtt_qos2 *qos2 = &conn->qos2;
 
     id_set_add(&qos2->received, id);
+    qos2->has_messages = qos2->has_transaction;
     if (qos2->last_token == 0 || !qos2->has_transaction)
         return;
     qos2->last_token = token_after(qos2->last_token, id);
     qos2->batch++;
+}
+
+/* Deliveries that come later may be of transactions that this one is not ordered behind (end_transaction). */
+static void capture_flights(struct mqtt_conn *conn)
+{
+    size_t room = FLIGHT_BYTES * conn->outbox.flights.ring.count;
+    struct writer w = writer_of(mem_alloc(room + 1), room);
+
+    flights_write(&conn->outbox.flights, &w);
+    conn->qos2.flights = writer_text(&w);
 }
 
 static void publish_state(struct mqtt_conn *conn, const struct queue_record *queue)
@@ -199,7 +210,7 @@ static void publish_state(struct mqtt_conn *conn, const struct queue_record *que
                                   .properties = str_of(persistent, sizeof persistent)};
     struct broker_shard *here = conn->client.broker;
     size_t room = 9 + repeats_size(&conn->qos2.repeats) + id_set_size(&conn->qos2.received) +
-                  FLIGHT_BYTES * conn->outbox.flights.ring.count;
+                  conn->qos2.flights.len;
     struct writer w = writer_of(mem_alloc(room), room);
     struct message image;
 
@@ -207,13 +218,29 @@ static void publish_state(struct mqtt_conn *conn, const struct queue_record *que
     writer_u64(&w, conn->qos2.last_token);
     repeats_write(&conn->qos2.repeats, &w);
     id_set_write(&conn->qos2.received, &w);
-    flights_write(&conn->outbox.flights, &w);
+    writer_str(&w, conn->qos2.flights);
     draft.body = str_of(w.start, writer_len(&w));
     image = image_new(here->shard, &here->queues.descriptors, &draft);
     image.flags |= MESSAGE_PERSISTENT;
     conn->channel.is_confirming = false;
     session_publish_to(&conn->channel, &queue->ref, 1, &image);
     mem_free(w.start);
+}
+
+static void store_state(struct mqtt_conn *conn)
+{
+    const struct queue_record *queue = mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2);
+
+    if (queue) /* else it was just deleted, and trimming closes the connection */
+        publish_state(conn, queue);
+    str_free(conn->qos2.flights);
+    conn->qos2.flights = (struct str){0};
+}
+
+static void store_state_last(struct barrier *barrier)
+{
+    mqtt_acks_find_refused(barrier->operation.context);
+    store_state(barrier->operation.context);
 }
 
 static void on_committed(struct operation *operation, struct broker_shard *here)
@@ -262,13 +289,15 @@ void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool is_refused)
 
 /* Queues deliver a message before its publisher's transaction is committed. If a crash undid that transaction after we
  * sent the message, the publisher would repeat it. So our commit is ordered behind all that began earlier. */
-static void end_transaction(struct mqtt_conn *conn, operation_step done)
+static void end_transaction(struct mqtt_conn *conn, void (*last_step)(struct barrier *),
+                            operation_step done)
 {
     struct barrier barrier = {.operation = begin_request(conn, done),
                               .session = &conn->channel,
-                              .is_ordered = conn->outbox.admitted > 0};
+                              .is_ordered = conn->outbox.admitted > 0,
+                              .last_step = last_step};
 
-    conn->qos2.has_transaction = false;
+    conn->qos2.has_transaction = conn->qos2.has_messages = false;
     transaction_end(&conn->channel, &barrier);
     barrier_start(conn->client.broker, &barrier);
 }
@@ -276,25 +305,24 @@ static void end_transaction(struct mqtt_conn *conn, operation_step done)
 void mqtt_qos2_commit(struct mqtt_conn *conn)
 {
     struct mqtt_qos2 *qos2 = &conn->qos2;
-    const struct queue_record *queue;
 
     if (LIKELY(!qos2->is_changed) || qos2->is_busy || declare_queue(conn) != 0)
         return;
     if (qos2->batch > 0 && !qos2->is_batch_closed) {
         qos2->is_batch_closed = true;
-        end_transaction(conn, on_batch_passed);
+        end_transaction(conn, NULL, on_batch_passed);
         return;
     }
     if (qos2->awaits_confirms || qos2->has_failed)
         return;
     mqtt_qos2_begin(conn);
-    queue = mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2);
-    if (queue) /* else it was just deleted, and trimming closes the connection */
-        publish_state(conn, queue);
+    capture_flights(conn);
+    if (!qos2->has_messages)
+        store_state(conn);
     qos2->written++;
     qos2->is_changed = qos2->is_batch_closed = false;
     qos2->batch = 0;
-    end_transaction(conn, on_committed);
+    end_transaction(conn, qos2->has_messages ? store_state_last : NULL, on_committed);
 }
 
 void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id)

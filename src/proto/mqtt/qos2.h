@@ -17,6 +17,9 @@
  * All packets of one read share a transaction, and the connection waits for its commit. Older states are removed after
  * it; the newest in the queue counts. Other sessions keep the ids in memory and wait for nothing.
  *
+ * No state may have the id of a message that a full queue has refused: after a crash its retry would count as a duplicate.
+ * So a transaction with messages publishes its state last, when all their queues have seen them.
+ *
  * Transactions are not atomic between nodes. So in a cluster the two halves follow each other, in the order that loses
  * nothing: the messages, then the state, then the acknowledgements. What a crash in between repeats, the subscriber's
  * session drops (repeats.h). */
@@ -30,6 +33,8 @@ struct mqtt_qos2 {
     struct id_set refused; /* their last PUBREC said no (acks.c) */
     uint64_t written;      /* states so far */
     uint64_t committed;
+    struct str
+        flights; /* heap: as they were when the transaction ended, until its state is published */
     struct repeats repeats; /* in a cluster, like the next two */
     uint64_t last_token;    /* that the client's messages got; 0: none */
     uint32_t batch;         /* its messages since the last state */
@@ -40,6 +45,7 @@ struct mqtt_qos2 {
     bool is_changed;      /* since the last state */
     bool is_busy;         /* a request is under way */
     bool has_transaction; /* only during a parse */
+    bool has_messages;    /* of QoS 2, in that transaction */
 };
 
 /* The value of `committed` from which on all changes so far are safe. */
