@@ -49,6 +49,21 @@ void peer_set_up(struct node *node, uint32_t home, bool is_up)
         node_tell_watcher(node);
 }
 
+void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on)
+{
+    uint32_t number;
+
+    if (find_number(node, home, &number))
+        atomic_store(&node->peers.has_disk_alarm[number], is_on);
+}
+
+bool peer_has_disk_alarm(const struct node *node, uint32_t home)
+{
+    uint32_t number;
+
+    return find_number(node, home, &number) && atomic_load(&node->peers.has_disk_alarm[number]);
+}
+
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place)
 {
     uint32_t number;

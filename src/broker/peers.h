@@ -33,6 +33,7 @@ uint32_t peer_of(struct node *node, uint32_t home);
 
 /* What the link shard has heard from it (struct peers). */
 void peer_set_up(struct node *node, uint32_t home, bool is_up);
+void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on);
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place);
 /* Give a number to each node that the settings name. Thread: the catalog's writer. */
 void peers_number(struct node *node);
@@ -44,6 +45,8 @@ static inline bool peer_is_up(const struct node *node, uint32_t peer)
 
 /* Is there a link to or from the node with this home? Thread: any. */
 bool peer_is_heard(const struct node *node, uint32_t home);
+/* Thread: any. */
+bool peer_has_disk_alarm(const struct node *node, uint32_t home);
 
 /* And back. Thread: any shard. */
 uint32_t peer_home(const struct node *node, uint32_t peer);

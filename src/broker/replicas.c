@@ -125,6 +125,11 @@ static bool is_drained(struct replica_host *host, uint32_t node)
     return peer_find(replicas_of(host)->here->node, node, &facts) && facts.is_drained;
 }
 
+static bool has_disk_alarm(struct replica_host *host, uint32_t node)
+{
+    return peer_has_disk_alarm(replicas_of(host)->here->node, node);
+}
+
 static bool is_known_everywhere(struct replica *replica)
 {
     const struct peers *peers = &replicas_of(replica->host)->here->node->peers;
@@ -159,6 +164,7 @@ static const struct replica_events events = {
     .ask_proof = replicas_ask_proof,
     .has_node = has_node,
     .is_drained = is_drained,
+    .has_disk_alarm = has_disk_alarm,
     .is_known_everywhere = is_known_everywhere,
     .joined_transaction = on_joined_transaction,
     .resumed = on_resumed,

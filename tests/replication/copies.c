@@ -31,6 +31,13 @@ static bool is_drained(struct replica_host *host, uint32_t node)
     return node_of(host)->sim->nodes[node].replicas.is_leaving;
 }
 
+static bool has_disk_alarm(struct replica_host *host, uint32_t node)
+{
+    (void)host;
+    (void)node;
+    return false;
+}
+
 static bool is_known_everywhere(struct replica *replica)
 {
     const struct sim *sim = node_of(replica->host)->sim;
@@ -73,6 +80,7 @@ static const struct replica_events events = {
     .ask_proof = agreement_ask_proof,
     .has_node = has_node,
     .is_drained = is_drained,
+    .has_disk_alarm = has_disk_alarm,
     .is_known_everywhere = is_known_everywhere,
     .joined_transaction = on_joined_transaction,
     .resumed = on_resumed,

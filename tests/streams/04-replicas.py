@@ -50,6 +50,26 @@ def a_copy_that_retention_has_left_behind_begins_afresh():
 
 
 @check
+def a_node_that_is_low_on_disk_is_not_filled():
+    def in_sync():
+        rows = Api(a.http_port()).get("/queues/%2F/large/replicas")
+        return letters(row["node"] for row in rows if row["synchronised"])
+
+    a.declare("large", arguments_of(initial_cluster_size=1))
+    fill(a, "large", entries(0, 50))
+    c.ctl("set_disk_free_limit", "1000000GB")
+    a.await_log("disk resource limit alarm set on node")
+    for node in c, b:
+        tool(a, "streams", "add_replica", "large", node.name)
+    a.await_log("a copy of a stream waits")
+    until(lambda: in_sync() == "ab")
+    c.ctl("set_disk_free_limit", "1MB")
+    until(lambda: in_sync() == "abc")
+    eq(all_of(c, "large", 50), list(enumerate(entries(0, 50))))
+    a.ctl("delete_queue", "large")
+
+
+@check
 def what_only_the_old_leader_had_is_cut_off():
     a.declare("cut", STREAM)
     a.declare("witness")

@@ -47,6 +47,8 @@ struct replica_events {
     bool (*has_node)(struct replica_host *host, uint32_t node);
     /* Is it under maintenance? Then others should lead. */
     bool (*is_drained)(struct replica_host *host, uint32_t node);
+    /* Has that other node less free disk space than its limit? */
+    bool (*has_disk_alarm)(struct replica_host *host, uint32_t node);
     /* Do all nodes that run know the replica's present group? */
     bool (*is_known_everywhere)(struct replica *replica);
     /* The transaction that works on this shard has changed the queue, in this round. 0: it could not. */

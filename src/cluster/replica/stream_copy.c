@@ -111,9 +111,22 @@ static bool send_chunk(struct feed *feed)
     return true;
 }
 
+/* An alarm stops publishers, so a member that keeps up gets little more. One that catches up could get the whole stream. */
+static bool waits_for_disk_space(const struct feed *feed)
+{
+    struct replica_host *host = feed->replica->host;
+
+    if (feed->is_needed || feed->has_caught_up || feed->cursor.position >= feed->lanes[0].goal ||
+        !host->events->has_disk_alarm(host, feed->peer->node))
+        return false;
+    log_warn_rarely("a copy of a stream waits: it catches up when its node's disk alarm ends",
+                    QUEUE_FORMAT, QUEUE_ARG(feed->replica));
+    return true;
+}
+
 bool stream_copy_send(struct feed *feed, uint64_t *budget)
 {
-    if (host_now(feed->replica->host) < feed->resting_until_ms) {
+    if (host_now(feed->replica->host) < feed->resting_until_ms || waits_for_disk_space(feed)) {
         replica_look_in(feed->replica, LOOK_MS);
         return false;
     }

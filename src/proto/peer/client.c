@@ -100,6 +100,7 @@ static void on_state(struct peer_client *client, uint32_t state)
     uint32_t changed = client->state ^ state;
 
     client->state = state;
+    peer_set_disk_alarm(client->links->node, client->home, state & PEER_LOW_DISK);
     if (changed & PEER_LOW_MEMORY)
         alarm_log(client->name, ALARM_FAR_MEMORY, state & PEER_LOW_MEMORY);
     if (changed & PEER_LOW_DISK)
@@ -332,6 +333,7 @@ void clients_look(struct peer_links *links)
         struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
         peer_set_up(links->node, client->home,
                     client->is_up); /* it may have had no number before */
+        peer_set_disk_alarm(links->node, client->home, client->state & PEER_LOW_DISK);
         link_look(&client->wire);
         if (link_is_open(&client->wire) && !peer_find(links->node, client->home, &facts))
             link_close(&client->wire, "it has left the cluster");
