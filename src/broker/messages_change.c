@@ -13,6 +13,8 @@
 
 /* When the log has failed no confirm comes: look for that. */
 #define WATCH_MS 200U
+/* A fork looks this often whether a checkpoint is over. That takes long when it waits for a transaction. */
+#define CHECKPOINT_POLL_MS 5U
 
 /* Owner: messages_change, on its stack. */
 struct change_call {
@@ -41,6 +43,8 @@ static void on_told(struct call *call, struct shard *shard)
     end(CONTAINER_OF(call, struct change_call, call), 0);
 }
 
+static void go_on(struct call *call, struct shard *shard);
+
 static void on_watch(struct timer *timer)
 {
     struct change_call *ask = CONTAINER_OF(timer, struct change_call, watch);
@@ -48,6 +52,8 @@ static void on_watch(struct timer *timer)
 
     if (shard->stopping || node_has_failed(ask->session.broker->node))
         end(ask, ERR_STOPPED);
+    else if (ask->next < ask->change->count)
+        call_go_on(&ask->call, shard, go_on);
     else
         timer_start(&shard->timers, timer, shard->now_ms + WATCH_MS);
 }
@@ -159,8 +165,14 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
     return true;
 }
 
-/* False: try again in the next turn. */
-static bool share_next(struct change_call *ask, const struct queue *source, struct vhost *vhost)
+/* core/queue/fork.h says why. */
+static bool waits_for_checkpoint(const struct change_call *ask)
+{
+    return ask->change->list[ask->next].logged.entry.body != 0 &&
+           atomic_load(&ask->session.broker->node->checkpoint);
+}
+
+static void share_next(struct change_call *ask, const struct queue *source, struct vhost *vhost)
 {
     struct chosen_message *chosen = &ask->change->list[ask->next];
     struct broker_shard *here = ask->session.broker;
@@ -168,21 +180,18 @@ static bool share_next(struct change_call *ask, const struct queue *source, stru
     struct queue_ref target;
     lsn_t lsn;
 
-    if (atomic_load(&here->node->checkpoint) && !node_has_failed(here->node))
-        return false;
     if (find_target(ask, chosen, vhost, &target) && target.shard == here->shard->id)
         fork = queue_find(&here->queues, target);
     lsn = fork ? queue_share(fork, source, chosen->place, &chosen->logged) : 0;
     if (lsn == 0) {
         chosen->result = CHOSEN_MUST_BE_READ;
         ask->next = ask->change->count;
-        return true;
+        return;
     }
     ask->next++;
     ask->waiting++;
     chosen->publish = confirms_add(&ask->session.confirms, 1);
     confirm_when_safe(here, fork, lsn, ask->session.ref, chosen->publish);
-    return true;
 }
 
 /* ---- one after the other ---- */
@@ -193,8 +202,10 @@ static bool change_next(struct change_call *ask, struct queue *queue, struct vho
     struct message_change *change = ask->change;
     struct chosen_message *chosen = &change->list[ask->next];
 
-    if (chosen->logged.entry.body != 0)
-        return share_next(ask, queue, vhost);
+    if (chosen->logged.entry.body != 0) {
+        share_next(ask, queue, vhost);
+        return true;
+    }
     if (picks(change) && !ask->is_picked && !queue_pick(queue, chosen->place)) {
         chosen->result = CHOSEN_IS_GONE;
         ask->next++;
@@ -225,11 +236,16 @@ static void go_on(struct call *call, struct shard *shard)
     }
     if (ask->change->is_of_past)
         queue_pin_past(queue);
-    while (ask->next < ask->change->count)
+    while (ask->next < ask->change->count) {
+        if (waits_for_checkpoint(ask)) {
+            timer_start(&shard->timers, &ask->watch, shard->now_ms + CHECKPOINT_POLL_MS);
+            return;
+        }
         if (!call_has_time(shard) || !change_next(ask, queue, vhost)) {
             call_go_on(call, shard, go_on);
             return;
         }
+    }
     if (ask->waiting == 0)
         end(ask, 0);
     else
