@@ -7,8 +7,11 @@
 #include "links/component.h"
 #include "links/host.h"
 
+#include <stdio.h>
+
 #define OFFSET STR("x-stream-offset")
 #define OFFSET_ENTRY_BYTES 32U
+#define NAME_ROOM 256
 /* What was moved in this time comes again after a crash. Each store is a change of the catalog. */
 #define STORE_MS 2000U
 
@@ -28,19 +31,40 @@ static int64_t source_hash(struct str definition)
                      11);
 }
 
-static const struct setting *find_stored(const struct bridge_plan *plan)
+/* A static shovel has no vhost, and runs on each node that has it in its configuration. */
+static struct catalog_setting parameter_of(const struct bridge *bridge, char text[NAME_ROOM])
 {
-    return plan->vhost ? settings_find(catalog_view(plan->vhost)->settings, SETTING_PARAMETER,
-                                       STR(COMPONENT_SHOVEL_OFFSET), plan->name)
-                       : NULL;
+    struct str node = bridge_broker(bridge)->node->settings.name;
+    struct str name = bridge->plan.name;
+
+    if (bridge->plan.vhost)
+        return (struct catalog_setting){
+            .kind = SETTING_PARAMETER, .name = STR(COMPONENT_SHOVEL_OFFSET), .second = name};
+    if (snprintf(text, NAME_ROOM, COMPONENT_SHOVEL_OFFSET ":%.*s:%.*s", STR_ARG(node),
+                 STR_ARG(name)) >= NAME_ROOM)
+        snprintf(text, NAME_ROOM, COMPONENT_SHOVEL_OFFSET ":%016llx",
+                 (unsigned long long)str_hash(node, bridge->id));
+    return (struct catalog_setting){
+        .kind = SETTING_GLOBAL_PARAMETER, .name = str_from_c(text), .second = STR("")};
 }
 
-static int64_t load(const struct bridge_plan *plan)
+static const struct setting *find_stored(const struct bridge *bridge)
 {
-    const struct setting *setting = find_stored(plan);
+    char text[NAME_ROOM];
+    struct catalog_setting key = parameter_of(bridge, text);
+    const struct setting_set *settings =
+        bridge->plan.vhost ? catalog_view(bridge->plan.vhost)->settings
+                           : catalog_settings(bridge_broker(bridge)->node->catalog);
+
+    return settings_find(settings, key.kind, key.name, key.second);
+}
+
+static int64_t load(const struct bridge *bridge)
+{
+    const struct setting *setting = find_stored(bridge);
     struct str value = setting ? definition_bytes(setting->value, "value") : STR("");
 
-    return definition_number(value, "source", -1) == source_hash(plan->definition)
+    return definition_number(value, "source", -1) == source_hash(bridge->plan.definition)
                ? definition_number(value, "offset", -1)
                : -1;
 }
@@ -66,15 +90,14 @@ static void on_stored_last(struct operation *operation, struct broker_shard *her
 /* A negative offset deletes the parameter. */
 static void store(struct bridge *bridge, int64_t offset, operation_step done)
 {
+    char name[NAME_ROOM];
     uint8_t value[3 * OFFSET_ENTRY_BYTES];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
         .operation = {.done = done, .context = bridge->host},
-        .vhost = bridge->plan.vhost->name,
-        .setting = {.kind = SETTING_PARAMETER,
-                    .name = STR(COMPONENT_SHOVEL_OFFSET),
-                    .second = bridge->plan.name},
+        .vhost = bridge->plan.vhost ? bridge->plan.vhost->name : STR(""),
+        .setting = parameter_of(bridge, name),
         .is_deletion = offset < 0,
     };
 
@@ -98,7 +121,7 @@ struct str stream_offset_begin(struct stream_offset *offset, const struct bridge
     if (!table_find(given, OFFSET, &(struct table_value){0}))
         return given;
     if (!offset->arguments.data)
-        offset->next = offset->stored = load(&bridge->plan);
+        offset->next = offset->stored = load(bridge);
     offset->delivered = -1;
     w = writer_of(mem_alloc(room), room);
     if (offset->next >= 0)
@@ -133,7 +156,7 @@ void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)
     uint64_t now_ms = bridge_broker(bridge)->shard->now_ms;
 
     advance(offset, bridge);
-    if (offset->next == offset->stored || !bridge->plan.vhost)
+    if (offset->next == offset->stored)
         return;
     if (now_ms >= offset->next_store_ms) {
         offset->next_store_ms = now_ms + STORE_MS;
@@ -149,8 +172,8 @@ void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
     bool is_over = bridge->stop == BRIDGE_IS_DELETED || bridge->stop == BRIDGE_FINISHES;
 
     advance(offset, bridge);
-    if (!bridge->plan.vhost || catalog_view(bridge->plan.vhost)->deleted ||
-        !(offset->arguments.data || (is_over && find_stored(&bridge->plan))))
+    if ((bridge->plan.vhost && catalog_view(bridge->plan.vhost)->deleted) ||
+        !(offset->arguments.data || (is_over && find_stored(bridge))))
         return;
     offset->stored = offset->next = is_over ? -1 : offset->next;
     bridge->host->storing_last++;

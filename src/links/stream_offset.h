@@ -5,7 +5,7 @@
 
 #include "links/bridge.h"
 
-/* A dynamic shovel also stores it, as the parameter COMPONENT_SHOVEL_OFFSET with its own name.
+/* It is also stored: as the parameter COMPONENT_SHOVEL_OFFSET with the shovel's name, or for a static one as a global parameter.
  * All 0: the source is no stream. Owner: a shovel. Freed by: stream_offset_fini. */
 struct stream_offset {
     struct str arguments; /* heap: those of the consumer */

@@ -20,6 +20,15 @@ def start_ours(**options):
     return broker
 
 
+def start_static(advanced_config):
+    broker = start_ours(starts=False)
+    with open(os.path.join(broker.directory, "advanced.config"), "w") as file:
+        file.write(advanced_config)
+    broker.wrapper = ["env", f"RABBITMQ_ADVANCED_CONFIG_FILE={file.name}"]
+    broker.start()
+    return broker
+
+
 def start_other(*plugins):
     if TOKKI:
         return start_ours()

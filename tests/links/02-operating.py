@@ -164,6 +164,30 @@ def static_shovels():
         channel.c.end()
 
 
+STATIC_STREAM = """[{rabbitmq_shovel, [{shovels, [
+  {%s, [{source, [{uris, ["%s"]}, {queue, <<"in">>}, {consumer_args, [{<<"x-stream-offset">>, long, 2}]}]},
+        {destination, [{uris, ["%s"]}, {publish_fields, [{exchange, <<>>}, {routing_key, <<"out">>}]}]}]}]}]}]."""
+
+
+@check
+def a_static_shovel_goes_on_in_its_stream():
+    site = Site(ours)
+    site.queue("out")
+    site.fill(site.queue("in", x_queue_type="stream"), numbers(5))
+    with start_static(STATIC_STREAM % ("s" * 250, site.uri, site.uri)) as broker:
+        eq(site.bodies("out", 3), numbers(3, 2))
+        eq(broker.halt(), [])
+        broker.start()
+        site.fill("in", ["5"])
+        eq(site.bodies("out", 1), ["5"])
+        until(lambda: '"offset":6' in ctl(broker, "list_global_parameters"))
+        Site(broker).ch.c.end()  # a later change of the catalog is on the disk
+        broker.kill()
+        broker.start()
+        site.fill("in", ["6"])
+        eq(site.bodies("out", 1), ["6"])
+
+
 @check
 def all_stop_cleanly():
     eq(ours.stop(), [])
