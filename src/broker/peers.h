@@ -43,6 +43,14 @@ static inline bool peer_is_up(const struct node *node, uint32_t peer)
     return atomic_load_explicit(&node->peers.is_up[peer], memory_order_relaxed);
 }
 
+/* Is a node known to speak an older protocol between nodes than `version`? Thread: any. */
+static inline bool peers_have_older(const struct node *node, uint32_t version)
+{
+    uint32_t lowest = atomic_load(&node->peers.lowest_version);
+
+    return lowest != 0 && lowest < version;
+}
+
 /* Is there a link to or from the node with this home? Thread: any. */
 bool peer_is_heard(const struct node *node, uint32_t home);
 /* Thread: any. */

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/durable.h"
+#include "broker/peers.h"
 #include "broker/replicas.h"
 #include "core/catalog/replicated.h"
 #include "core/stream/reader.h"
@@ -91,9 +92,7 @@ void streams_free(struct node *node)
 
 int streams_check_declare(const struct node *node, struct str name, struct refusal *refusal)
 {
-    uint32_t version = atomic_load(&node->peers.lowest_version);
-
-    if (node->archive && (version == 0 || version >= STREAMS_PEER_VERSION))
+    if (node->archive && !peers_have_older(node, STREAMS_PEER_VERSION))
         return 0;
     return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "cannot declare stream '%.*s': %s",
                   STR_ARG(name),

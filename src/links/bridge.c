@@ -3,7 +3,9 @@
 #include "links/bridge.h"
 
 #include "base/mem.h"
+#include "broker/far.h"
 #include "broker/names.h"
+#include "broker/peers.h"
 #include "links/host.h"
 
 #include <stdio.h>
@@ -266,6 +268,10 @@ static struct end *open_address(const struct bridge *bridge, const struct end_ow
     struct str title = title_of(bridge, text);
 
     if (definition_says(plan->definition, is_source ? "src-protocol" : "dest-protocol", "amqp10")) {
+        if (peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_AMQP10)) {
+            snprintf(why, END_ERROR_MAX, "upgrade all nodes of the cluster first");
+            return NULL;
+        }
         address_add_defaults(address, &owner->site->settings->amqp10_tls);
         return end_open_amqp10(owner, address, title, plan->definition, why);
     }
