@@ -65,6 +65,30 @@ def tls_checks_the_server():
 
 
 @check
+def amqp10_with_tls_and_external():
+    def move(uri, state):
+        ends = {"src_uri": uri, "src_address": "/queues/in", "dest_uri": uri, "dest_address": "/queues/out"}
+        return here.shovel(state=state, src_protocol="amqp10", dest_protocol="amqp10", **ends)
+
+    uri = f"amqps://guest:guest@localhost:{tls_port}/{here.vhost}"
+    trusting = f"{uri}?cacertfile={authority.file}"
+    external = trusting.replace("guest:guest", "no:body") + "&sasl=external"
+    for good in trusting, uri + "?verify=verify_none", f"{external}&certfile={client[0]}&keyfile={client[1]}":
+        move(good, "running")
+        here.fill("in", ["x" * 300000])
+        eq(here.bodies("out", 1), ["x" * 300000])
+        here.delete_shovel()
+    for bad, text in (
+        (uri, "the server's certificate"),
+        (trusting + "&server_name_indication=another", "hostname mismatch"),
+        (external, "the login was refused"),
+    ):
+        reason = move(bad, "terminated")["reason"]
+        here.delete_shovel()
+        assert text in reason, reason
+
+
+@check
 def settings_for_all_links():
     with open(authority.path("links.conf"), "w") as file:
         file.write(

@@ -96,6 +96,26 @@ def the_status_says_what_is_wrong():
     cable.cut()
 
 
+STATIC = """[{rabbitmq_shovel, [{shovels, [
+  {s, [{source, [{protocol, amqp10}, {uris, ["%s"]}, {source_address, <<"/queues/in">>}, {prefetch_count, 10}]},
+       {destination, [{protocol, amqp10}, {uris, ["%s"]}, {target_address, <<"/queues/out">>},
+                      {properties, [{content_type, <<"a/b">>}]}, {application_properties, [{<<"a">>, <<"new">>}]},
+                      {message_annotations, [{<<"x-opt-b">>, 2}]}, {add_forward_headers, true}]},
+       {ack_mode, on_confirm}, {reconnect_delay, 5}]}]}]}]."""
+
+
+@check
+def a_static_shovel():
+    there = Site(other)
+    there.queue("out")
+    there.fill(there.queue("in"), numbers(30))
+    with start_static(STATIC % (there.uri, there.uri)):
+        messages = there.take("out", 30)
+    eq([m.body.decode() for m in messages], numbers(30))
+    eq(messages[0].props["content_type"], "a/b")
+    eq([messages[0].props["headers"][name] for name in ("a", "x-opt-b", "shovel-type")], ["new", 2, "static"])
+
+
 @check
 def all_stop_cleanly():
     eq(ours.stop() + other.stop(), [])
