@@ -28,10 +28,16 @@ static inline uint64_t bucket_due_ms(uint64_t full_ns, struct bucket_rate rate)
     return (full_ns - MIN(full_ns, rate.reserve_ns) + BUCKET_NS_PER_MS - 1) / BUCKET_NS_PER_MS;
 }
 
-/* Without a token this makes a debt. */
+/* Without enough tokens this makes a debt. */
+static inline void bucket_take_many(uint64_t *full_ns, struct bucket_rate rate, uint64_t tokens,
+                                    uint64_t now_ms)
+{
+    *full_ns = MAX(*full_ns, now_ms * BUCKET_NS_PER_MS) + tokens * rate.interval_ns;
+}
+
 static inline void bucket_take(uint64_t *full_ns, struct bucket_rate rate, uint64_t now_ms)
 {
-    *full_ns = MAX(*full_ns, now_ms * BUCKET_NS_PER_MS) + rate.interval_ns;
+    bucket_take_many(full_ns, rate, 1, now_ms);
 }
 
 #endif

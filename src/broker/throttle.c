@@ -8,6 +8,8 @@
 #include "core/table.h"
 
 #define RATE_MAX 1000000000U
+/* One batch costs at most so many seconds of a quota. Others share it, and a compressed batch may claim any count. */
+#define BATCH_COST_MAX_S 60U
 /* Full buckets are forgotten this often. */
 #define TIDY_MS 60000U
 
@@ -104,8 +106,9 @@ static uint64_t *find_bucket(struct quotas *quotas, uint64_t id, uint64_t now_ms
     return bucket;
 }
 
-/* Returns when the quota has its next token. A second's worth may come at once. */
-static uint64_t use_quota(struct session *session, uint64_t id, uint64_t per_second, bool takes)
+/* Takes `tokens`, and returns when the quota has its next one. A second's worth may come at once. */
+static uint64_t use_quota(struct session *session, uint64_t id, uint64_t per_second,
+                          uint64_t tokens)
 {
     struct quotas *quotas = session->broker->node->quotas;
     uint64_t now_ms = session->broker->shard->now_ms;
@@ -121,36 +124,36 @@ static uint64_t use_quota(struct session *session, uint64_t id, uint64_t per_sec
     id = str_hash(str_of(&per_second, sizeof per_second), id);
     pthread_mutex_lock(&quotas->mutex);
     bucket = find_bucket(quotas, id, now_ms);
-    if (takes)
-        bucket_take(bucket, rate, now_ms);
+    if (tokens > 0)
+        bucket_take_many(bucket, rate, MIN(tokens, per_second * BATCH_COST_MAX_S), now_ms);
     due_ms = bucket_due_ms(*bucket, rate);
     pthread_mutex_unlock(&quotas->mutex);
     return due_ms;
 }
 
-static uint64_t use_quotas(struct session *session, bool takes)
+static uint64_t use_quotas(struct session *session, uint64_t tokens)
 {
     const struct vhost_view *view = broker_view(session->broker, session->vhost);
     uint64_t due_ms = use_quota(session, session->vhost->incarnation,
-                                rate_in(view->settings, SETTING_VHOST_LIMITS, STR("")), takes);
+                                rate_in(view->settings, SETTING_VHOST_LIMITS, STR("")), tokens);
 
     if (session->identity)
         due_ms = MAX(due_ms, use_quota(session, view_hash(view, identity_name(session->identity)),
-                                       rate_of_user(session), takes));
+                                       rate_of_user(session), tokens));
     for (uint32_t i = 0; i < session->route->count; i++) {
         uint64_t queue = session->route->targets[i].incarnation;
         due_ms = MAX(due_ms, use_quota(session, queue,
-                                       queue_controls_read(view, queue).publish_rate, takes));
+                                       queue_controls_read(view, queue).publish_rate, tokens));
     }
     return due_ms;
 }
 
-bool throttle_take_tokens(struct session *session, bool may_owe)
+bool throttle_take_tokens(struct session *session, uint64_t messages, bool may_owe)
 {
     uint64_t now_ms = session->broker->shard->now_ms;
 
-    if (!may_owe && use_quotas(session, false) > now_ms)
+    if (!may_owe && use_quotas(session, 0) > now_ms)
         return false;
-    session->over_quota_until_ms = MAX(session->over_quota_until_ms, use_quotas(session, true));
+    session->over_quota_until_ms = MAX(session->over_quota_until_ms, use_quotas(session, messages));
     return !may_owe || session->over_quota_until_ms <= now_ms;
 }

@@ -25,19 +25,25 @@ static inline bool throttle_is_paused(const struct session *session)
 struct quotas *quotas_new(void);
 void quotas_free(struct quotas *quotas);
 
-bool throttle_take_tokens(struct session *session, bool may_owe);
+bool throttle_take_tokens(struct session *session, uint64_t messages, bool may_owe);
 
 /* A message goes by the session's last route, and counts. True: a quota is used up, and the session is congested until it has
  * a token again. Parse no more of its input then. */
 static inline bool throttle_count(struct session *session)
 {
-    return UNLIKELY(session->is_throttled) && !throttle_take_tokens(session, true);
+    return UNLIKELY(session->is_throttled) && !throttle_take_tokens(session, 1, true);
+}
+
+/* The same for a batch of the stream protocol. */
+static inline bool throttle_count_batch(struct session *session, uint64_t messages)
+{
+    return UNLIKELY(session->is_throttled) && !throttle_take_tokens(session, messages, true);
 }
 
 /* For a publisher that cannot be slowed. False: a quota is used up, and the message does not count. */
 static inline bool throttle_try_count(struct session *session)
 {
-    return !session->is_throttled || throttle_take_tokens(session, false);
+    return !session->is_throttled || throttle_take_tokens(session, 1, false);
 }
 
 #endif

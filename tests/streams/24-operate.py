@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Streams as operators see them: tools, HTTP API, metrics, TLS, alarms, definitions and import-from.
 import json
+import time
 import urllib.parse
 import urllib.request
 
@@ -169,6 +170,20 @@ def tls_and_a_user_of_another_backend():
     c.publish([body])
     assert c.take(1) == [body]
     c.quiet(stream)
+
+
+@check
+def quotas_count_each_record():
+    user = server.user(".*", ".*", ".*")
+    server.ctl("set_user_limits", user, '{"max-publish-rate": 100}')
+    c = server.client(user)
+    stream, began = c.declare(c.create()), time.monotonic()
+    c.send_entries([entry(b"a")] * 75 + [sub_batch([b"b"] * 75)])
+    c.confirms(76)
+    c.publish([b"waits"])
+    assert time.monotonic() - began > 0.4
+    c.ask("delete", stream)
+    c.drop()
 
 
 @check

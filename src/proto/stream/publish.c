@@ -3,6 +3,7 @@
 #include "proto/stream/conn.h"
 
 #include "base/mem.h"
+#include "broker/throttle.h"
 #include "core/image.h"
 #include "core/stream/requests.h"
 
@@ -125,6 +126,8 @@ static void publish_batch(struct rsp_conn *conn, const struct rsp_request *reque
     conn->publishing.published += batch->records;
     conn->client.flow.has_published = true;
     send_to(conn, publisher->leader, draft, batch);
+    if (throttle_count_batch(&conn->session, batch->records))
+        conn->client.broker->work += CONN_WORK_MAX; /* ends the parse */
 }
 
 HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request)
