@@ -5,9 +5,12 @@
 #include "broker/mail.h"
 #include "core/queue/consumer.h"
 
-/* A stream makes a new copy of each message for each consumer, so its window is limited in bytes, too. */
-#define STREAM_WINDOW_BYTES (4U * 1024U * 1024U)
-#define STREAM_WINDOW_MIN 2U
+/* A stream makes a new copy of each message for each consumer, and so does a protocol with credit. Their windows are
+ * limited in bytes, too. */
+#define SIZED_WINDOW_BYTES (4U * 1024U * 1024U)
+#define SIZED_WINDOW_MIN 2U
+/* A sender with credit adds 1,024 messages in a turn. With REMOTE_WINDOW a receiver on another shard took a quarter of them. */
+#define CREDIT_WINDOW 4096U
 
 static bool is_full(const struct places *places)
 {
@@ -46,11 +49,16 @@ static uint32_t share_of_one(const struct subscription *subscription)
     return MIN(MAX(share, 1U), subscription->window);
 }
 
+static bool has_sized_window(const struct subscription *subscription)
+{
+    return subscription->queue.type == QUEUE_STREAM || subscription->credit != NO_CREDIT;
+}
+
 static void adapt_window(struct subscription *subscription)
 {
     const struct session *session = subscription->session;
 
-    if (!is_on_other_node(subscription) || subscription->queue.type == QUEUE_STREAM)
+    if (!is_on_other_node(subscription) || has_sized_window(subscription))
         return;
     if (subscription->pauses == session->places.pauses)
         subscription->window = MIN(2 * subscription->window, FAR_WINDOW);
@@ -146,19 +154,20 @@ void places_returned(struct subscription *subscription, uint32_t count)
 }
 
 /* The window grows by one with each delivery, and shrinks at once with a large one. */
-static void adapt_stream_window(struct subscription *subscription, const struct message *message)
+static void adapt_sized_window(struct subscription *subscription, const struct message *message)
 {
-    uint32_t most = is_on_other_node(subscription) ? FAR_WINDOW : REMOTE_WINDOW;
-    uint32_t fitting = STREAM_WINDOW_BYTES / MAX(message->body_bytes, STREAM_WINDOW_BYTES / most);
+    uint32_t near = subscription->queue.type == QUEUE_STREAM ? REMOTE_WINDOW : CREDIT_WINDOW;
+    uint32_t most = is_on_other_node(subscription) ? FAR_WINDOW : near;
+    uint32_t fitting = SIZED_WINDOW_BYTES / MAX(message->body_bytes, SIZED_WINDOW_BYTES / most);
 
     if (subscription->window > 0)
-        subscription->window = MIN(subscription->window + 1, MAX(fitting, STREAM_WINDOW_MIN));
+        subscription->window = MIN(subscription->window + 1, MAX(fitting, SIZED_WINDOW_MIN));
 }
 
 void places_arrived(struct subscription *subscription, const struct message *message)
 {
-    if (UNLIKELY(subscription->queue.type == QUEUE_STREAM))
-        adapt_stream_window(subscription, message);
+    if (UNLIKELY(has_sized_window(subscription)))
+        adapt_sized_window(subscription, message);
     subscription->lent--;
     subscription->session->places.lent--;
 }
@@ -292,7 +301,7 @@ void places_join(struct subscription *subscription)
     session->places.count++;
     session->places.remote_count += is_remote(subscription);
     subscription->window =
-        subscription->queue.type == QUEUE_STREAM ? STREAM_WINDOW_MIN : REMOTE_WINDOW;
+        subscription->queue.type == QUEUE_STREAM ? SIZED_WINDOW_MIN : REMOTE_WINDOW;
     if (subscription->credit != NO_CREDIT)
         places_set_credit(subscription, subscription->credit);
     LIST_FOR_EACH (link, &session->subscriptions) {
