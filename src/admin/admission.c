@@ -6,7 +6,7 @@
 
 /* ---- is there such an operation? ---- */
 
-static bool is_served(enum http_role role, const struct operation *operation)
+static bool is_served(enum http_role role, const struct admin_operation *operation)
 {
     switch (role) {
     case HTTP_TOOLS:
@@ -66,7 +66,7 @@ static bool has_tag(struct request *request, enum operation_access access)
 }
 
 /* One that is not there is the handler's matter. */
-static void check_vhost(struct node *node, const struct operation *operation,
+static void check_vhost(struct node *node, const struct admin_operation *operation,
                         struct request *request)
 {
     const struct vhost *vhost;
@@ -84,8 +84,9 @@ static void check_vhost(struct node *node, const struct operation *operation,
                        "User not authorised to access virtual host");
 }
 
-void admission_check(struct node *node, enum http_role role, const struct operation *operation,
-                     const char *methods, struct request *request)
+void admission_check(struct node *node, enum http_role role,
+                     const struct admin_operation *operation, const char *methods,
+                     struct request *request)
 {
     request->caller.is_local = role == HTTP_TOOLS;
     reach_take_caller(request);
@@ -138,7 +139,7 @@ static bool may_enter(const struct request *request, const json_t *name)
     return vhost && caller_may_enter(&request->caller, vhost);
 }
 
-static bool sees(const struct request *request, const struct operation *operation,
+static bool sees(const struct request *request, const struct admin_operation *operation,
                  const json_t *row)
 {
     switch (operation->rows) {
@@ -160,7 +161,7 @@ static bool is_shared(const json_t *object)
     return !json_object_get(object, "vhost") && !json_object_get(object, "user");
 }
 
-void admission_filter(const struct operation *operation, struct request *request)
+void admission_filter(const struct admin_operation *operation, struct request *request)
 {
     json_t *answer = request->answer;
     struct reclaim_pin pin;

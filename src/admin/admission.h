@@ -8,13 +8,14 @@
 
 /* Fill request->caller, or refuse the request. `operation` and `methods` are those of http_events. The node may be
  * NULL. */
-void admission_check(struct node *node, enum http_role role, const struct operation *operation,
-                     const char *methods, struct request *request);
+void admission_check(struct node *node, enum http_role role,
+                     const struct admin_operation *operation, const char *methods,
+                     struct request *request);
 
 /* Refuse it unless a user with the tag monitoring sent it. The node may be NULL. */
 void admission_check_monitor(struct node *node, struct request *request);
 
 /* The same for the answer: leave out what the caller may not see. */
-void admission_filter(const struct operation *operation, struct request *request);
+void admission_filter(const struct admin_operation *operation, struct request *request);
 
 #endif

@@ -43,7 +43,7 @@ struct http_port {
 /* A request on its way. Owner: its connection. Freed by: on_end. */
 struct arrival {
     struct request request;
-    const struct operation *operation;
+    const struct admin_operation *operation;
     bool has_begun;
     size_t received; /* all that came, also what was too much */
     size_t len;      /* of the body */
@@ -304,7 +304,7 @@ static void *on_address(void *context, const char *address, struct MHD_Connectio
     return arrival;
 }
 
-static uint32_t body_max(const struct http_port *port, const struct operation *operation)
+static uint32_t body_max(const struct http_port *port, const struct admin_operation *operation)
 {
     if (port->policy && port->policy->body_max > 0)
         return port->policy->body_max;
@@ -370,7 +370,7 @@ static enum MHD_Result take_body(struct arrival *arrival, const char *data, size
 static void serve(const struct http_port *port, struct arrival *arrival)
 {
     struct request *request = &arrival->request;
-    const struct operation *operation = arrival->operation;
+    const struct admin_operation *operation = arrival->operation;
     json_error_t error = {0};
     json_t *body = NULL;
 

@@ -6,7 +6,7 @@
 #include "admin/http_policy.h"
 #include "admin/metrics_rules.h"
 
-struct operation;
+struct admin_operation;
 struct tls_context;
 
 /* Whom a port serves, and so which operations it has. */
@@ -23,10 +23,10 @@ struct http_events {
     struct metrics_rules metrics;
     /* The head is there: is the caller who he says he is, and may he have `operation` (NULL: no path or method is like that;
      * `methods` as from operation_find)? Else refuse the request: its body is not looked at. */
-    void (*admit)(void *context, enum http_role role, const struct operation *operation,
+    void (*admit)(void *context, enum http_role role, const struct admin_operation *operation,
                   const char *methods, struct request *request);
     /* All is there: answer it. */
-    void (*serve)(void *context, const struct operation *operation, struct request *request);
+    void (*serve)(void *context, const struct admin_operation *operation, struct request *request);
     /* The answer was sent to a request with ends_program. */
     void (*end)(void *context);
 };

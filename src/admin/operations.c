@@ -15,7 +15,7 @@
     ROW("GET", "/api/stream/" where, function, FOR_MANAGEMENT, .help = text, .vhost = which_vhost, \
         .rows = ROWS_OF_USERS, .reach = nodes)
 
-static const struct operation operations[] = {
+static const struct admin_operation operations[] = {
     ROW("GET", "/api/overview", get_overview, FOR_MANAGEMENT,
         .help = "totals, rates and listeners of the node", .need = NEEDS_NOTHING),
 
@@ -587,7 +587,7 @@ static const struct operation operations[] = {
         .reach = REACH_ROWS),
 };
 
-const struct operation *operation_at(size_t i)
+const struct admin_operation *operation_at(size_t i)
 {
     return i < ARRAY_LEN(operations) ? &operations[i] : NULL;
 }
@@ -632,9 +632,9 @@ static bool path_matches(const char *pattern, const char *path, char *text, stru
     return *path == '\0';
 }
 
-const struct operation *operation_find(const char *method, const char *path, char *text,
-                                       struct str names[REQUEST_NAMES_MAX],
-                                       char methods[OPERATION_METHODS_MAX])
+const struct admin_operation *operation_find(const char *method, const char *path, char *text,
+                                             struct str names[REQUEST_NAMES_MAX],
+                                             char methods[OPERATION_METHODS_MAX])
 {
     methods[0] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(operations); i++) {

@@ -46,7 +46,7 @@ enum operation_reach {
 };
 
 /* One row of the table: everything that the server must know about an operation. */
-struct operation {
+struct admin_operation {
     const char *method;
     const char *path; /* a '*' is any one segment */
     operation_handler *handler;
@@ -73,14 +73,14 @@ struct operation {
 #define BODY_MAX_DEFINITIONS (256U << 20)
 
 /* The rows in their order; NULL behind the last. */
-const struct operation *operation_at(size_t i);
+const struct admin_operation *operation_at(size_t i);
 
 /* The operation for `method` and `path`, whose segments are decoded into `text` (at least as long as the path) and
  * those that stand for a '*' named in `names`. NULL: there is none, and `methods`, which has room for them, names those
  * that the path has ("GET, PUT"; "": there is no such path). */
-const struct operation *operation_find(const char *method, const char *path, char *text,
-                                       struct str names[REQUEST_NAMES_MAX],
-                                       char methods[OPERATION_METHODS_MAX]);
+const struct admin_operation *operation_find(const char *method, const char *path, char *text,
+                                             struct str names[REQUEST_NAMES_MAX],
+                                             char methods[OPERATION_METHODS_MAX]);
 
 /* ---- handlers, in api/ ---- */
 

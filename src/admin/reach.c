@@ -75,7 +75,7 @@ static bool write_path(const struct request *request, const char *kind, const ch
     return !w.failed;
 }
 
-static json_t *send_as(const struct operation *operation, const struct request *request,
+static json_t *send_as(const struct admin_operation *operation, const struct request *request,
                        const char *node, const char *kind, const char *who)
 {
     const struct program_access *program = request->program;
@@ -95,7 +95,7 @@ static json_t *find_question(const json_t *answers)
 }
 
 /* Again and again, until the other node has all verdicts that it needs. */
-static json_t *send_relayed(const struct operation *operation, const struct request *request,
+static json_t *send_relayed(const struct admin_operation *operation, const struct request *request,
                             const char *node)
 {
     json_t *user = relayed_user_new(&request->caller);
@@ -119,7 +119,7 @@ static json_t *send_relayed(const struct operation *operation, const struct requ
 
 /* To `node`, or to all others, with the caller's rights. Returns an array of objects with "status" and "body"; NULL: there is
  * nobody. The caller's. */
-static json_t *send_on(const struct operation *operation, const struct request *request,
+static json_t *send_on(const struct admin_operation *operation, const struct request *request,
                        const char *node)
 {
     const struct caller *caller = &request->caller;
@@ -175,12 +175,12 @@ static void find_home(const struct request *request, bool must_run, char name[25
     reclaim_unpin(node->reclaim, &pin);
 }
 
-bool reach_node(const struct operation *operation, struct request *request, const char *node)
+bool reach_node(const struct admin_operation *operation, struct request *request, const char *node)
 {
     return take_answer(request, send_on(operation, request, node));
 }
 
-bool reach_pass_on(const struct operation *operation, struct request *request)
+bool reach_pass_on(const struct admin_operation *operation, struct request *request)
 {
     bool may_stay = operation->reach == REACH_HOME_OR_HERE;
     char home[256];
@@ -199,7 +199,7 @@ bool reach_pass_on(const struct operation *operation, struct request *request)
 
 /* ---- rows of all ---- */
 
-bool reach_gathers(const struct operation *operation, const struct request *request)
+bool reach_gathers(const struct admin_operation *operation, const struct request *request)
 {
     return operation->reach == REACH_ROWS && request->node && request->node->agreed;
 }
@@ -299,10 +299,11 @@ void reach_delete(const struct request *request, const char *address)
     const struct request deletion = {.program = request->program, .address = address};
 
     if (request->node->agreed)
-        json_decref(send_as(&(struct operation){.method = "DELETE"}, &deletion, NULL, "tool", ""));
+        json_decref(
+            send_as(&(struct admin_operation){.method = "DELETE"}, &deletion, NULL, "tool", ""));
 }
 
-static void gather(const struct operation *operation, struct request *request)
+static void gather(const struct admin_operation *operation, struct request *request)
 {
     char path[PATH_MAX_BYTES];
 
@@ -328,7 +329,7 @@ static void check_all(struct request *request, json_t *answers)
     json_decref(answers);
 }
 
-void reach_finish(const struct operation *operation, struct request *request)
+void reach_finish(const struct admin_operation *operation, struct request *request)
 {
     if (!request->node || !request->node->agreed || request->is_part)
         return;

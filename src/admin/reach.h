@@ -5,7 +5,7 @@
 
 #include "admin/request.h"
 
-struct operation;
+struct admin_operation;
 
 /* A node asks another by the way of the tools, and says for whom: "caller=tool", "caller=monitor" (all rows, as over TCP),
  * "caller=user:TAGS:NAME", or "caller=relayed:JSON" (relayed_user.h).
@@ -16,13 +16,13 @@ struct operation;
 void reach_take_caller(struct request *request);
 
 /* Before the handler. True: another node has answered the request. */
-bool reach_pass_on(const struct operation *operation, struct request *request);
+bool reach_pass_on(const struct admin_operation *operation, struct request *request);
 /* The same by this node. False: it does not answer, or is none of the cluster's. */
-bool reach_node(const struct operation *operation, struct request *request, const char *node);
+bool reach_node(const struct admin_operation *operation, struct request *request, const char *node);
 /* The handler is to give all its rows: others have some, too. */
-bool reach_gathers(const struct operation *operation, const struct request *request);
+bool reach_gathers(const struct admin_operation *operation, const struct request *request);
 /* Behind the handler: what other nodes have to say. */
-void reach_finish(const struct operation *operation, struct request *request);
+void reach_finish(const struct admin_operation *operation, struct request *request);
 
 /* GET `path`, an operation for tools, from all other nodes that run. Returns the rows of all answers in one array, the
  * caller's. NULL outside a cluster, and when a tool asks: tools show no figures of the cluster. */

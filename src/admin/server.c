@@ -36,7 +36,7 @@ struct admin_server {
 
 static void make_answer(void *context, struct request *request)
 {
-    const struct operation *operation = context;
+    const struct admin_operation *operation = context;
     bool gathers = !request->is_part && reach_gathers(operation, request);
 
     if (reach_pass_on(operation, request))
@@ -65,7 +65,7 @@ static void make_answer(void *context, struct request *request)
 }
 
 /* While it runs, the node stays. */
-static void run(struct admin_server *server, const struct operation *operation,
+static void run(struct admin_server *server, const struct admin_operation *operation,
                 struct request *request)
 {
     if (operation->need == NEEDS_PROGRAM) {
@@ -91,7 +91,7 @@ static void run(struct admin_server *server, const struct operation *operation,
 }
 
 /* If the client disconnected while waiting for its turn, do not start its change. */
-static void run_change(struct admin_server *server, const struct operation *operation,
+static void run_change(struct admin_server *server, const struct admin_operation *operation,
                        struct request *request)
 {
     struct timespec until;
@@ -112,7 +112,7 @@ static void run_change(struct admin_server *server, const struct operation *oper
 /* ---- from http.c ---- */
 
 /* False: the request is refused, or another node has answered. */
-static bool is_for_this_node(const struct operation *operation, struct request *request)
+static bool is_for_this_node(const struct admin_operation *operation, struct request *request)
 {
     char name[256];
 
@@ -127,7 +127,7 @@ static bool is_for_this_node(const struct operation *operation, struct request *
     return true;
 }
 
-static void serve(void *context, const struct operation *operation, struct request *request)
+static void serve(void *context, const struct admin_operation *operation, struct request *request)
 {
     struct admin_server *server = context;
 
@@ -146,7 +146,7 @@ static void serve(void *context, const struct operation *operation, struct reque
         run_change(server, operation, request);
 }
 
-static void admit(void *context, enum http_role role, const struct operation *operation,
+static void admit(void *context, enum http_role role, const struct admin_operation *operation,
                   const char *methods, struct request *request)
 {
     struct admin_server *server = context;

@@ -40,7 +40,7 @@ static void add_escaped(FILE *page, const char *text)
 }
 
 /* "/api/queues/{vhost}/{name}" */
-static void add_path(FILE *page, const struct operation *operation)
+static void add_path(FILE *page, const struct admin_operation *operation)
 {
     uint8_t star = 0;
 
@@ -54,7 +54,7 @@ static void add_path(FILE *page, const struct operation *operation)
 
 static void write_page(FILE *page)
 {
-    const struct operation *operation;
+    const struct admin_operation *operation;
 
     fputs(begin, page);
     for (size_t i = 0; (operation = operation_at(i)); i++) {

@@ -188,7 +188,8 @@ static void undo_chosen(struct request *request, const struct listing *listing,
     const json_t *node = json_object_get(chosen, "node");
 
     if (!str_equals(json_text(node), request->node->settings.name)) {
-        if (!reach_node(&(struct operation){.method = "POST"}, request, json_string_value(node)))
+        if (!reach_node(&(struct admin_operation){.method = "POST"}, request,
+                        json_string_value(node)))
             request_refuse(request, REQUEST_UNAVAILABLE, "The queue's node does not answer");
         return;
     }
