@@ -35,6 +35,13 @@ static inline struct str json_text(const json_t *value)
     return str_of(json_string_value(value), json_string_length(value));
 }
 
+/* The member `name` of an object; "" when it is no string. Borrowed. */
+static inline const char *json_string_in(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text ? text : "";
+}
+
 /* The member `name` of an object that another node wrote; 0 when it is no integer. */
 static inline uint64_t json_count(const json_t *object, const char *name)
 {

@@ -3,6 +3,7 @@
 #include "admin/operations.h"
 
 #include "admin/queue_views.h"
+#include "base/text.h"
 #include <stdio.h>
 
 #define ROW(verb, where, function, who, ...)                                                       \
@@ -592,14 +593,6 @@ const struct admin_operation *operation_at(size_t i)
     return i < ARRAY_LEN(operations) ? &operations[i] : NULL;
 }
 
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Up to the next '/' or the end; moves `path` there and `text` behind what it wrote. */
 static struct str decode_segment(const char **path, char **text)
 {
@@ -608,10 +601,10 @@ static struct str decode_segment(const char **path, char **text)
     struct str segment;
 
     while (*in != '\0' && *in != '/') {
-        int high = in[0] == '%' ? hex_digit(in[1]) : -1;
-        int low = high >= 0 ? hex_digit(in[2]) : -1;
-        *out++ = low >= 0 ? (char)(high * 16 + low) : *in;
-        in += low >= 0 ? 3 : 1;
+        uint8_t byte;
+        bool is_escape = *in == '%' && text_to_hex_byte(str_of(in + 1, strnlen(in + 1, 2)), &byte);
+        *out++ = is_escape ? (char)byte : *in;
+        in += is_escape ? 3 : 1;
     }
     segment = str_of(*text, (size_t)(out - *text));
     *path = in;

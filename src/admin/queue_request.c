@@ -3,6 +3,7 @@
 #include "admin/queue_request.h"
 #include "admin/object_answer.h"
 #include "base/err.h"
+#include "broker/peers.h"
 
 /* Of the protocol between nodes. */
 #define BEYOND_VERSION 4U
@@ -51,9 +52,7 @@ bool request_may_use_queue(struct request *request, enum permission what)
 
 bool request_finds_no_old_node(struct request *request)
 {
-    uint32_t lowest = atomic_load(&request->node->peers.lowest_version);
-
-    if (lowest == 0 || lowest >= BEYOND_VERSION)
+    if (!peers_have_older(request->node, BEYOND_VERSION))
         return true;
     request_refuse(request, REQUEST_NOT_ALLOWED, "Upgrade all nodes of the cluster first");
     return false;

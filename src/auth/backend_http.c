@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -119,25 +120,14 @@ static const char *url_of(const struct http_backend_settings *settings, enum que
 
 /* ---- the answer ---- */
 
-static char *trim(char *text)
-{
-    size_t len;
-
-    text += strspn(text, " \t\r\n");
-    len = strlen(text);
-    while (len > 0 && strchr(" \t\r\n", text[len - 1]))
-        text[--len] = '\0';
-    return text;
-}
-
 static void read_body(const struct question *question, char *body, struct answer *answer)
 {
-    char *text = trim(body);
+    char *text = text_trim_in_place(body);
     char *more = text + strcspn(text, " ");
     bool has_more = *more != '\0';
 
     *more = '\0';
-    more = trim(more + has_more);
+    more = text_trim_in_place(more + has_more);
     if (strcasecmp(text, "deny") == 0)
         answer_set(answer, VERDICT_NO, "- the HTTP service refuses: %s", has_more ? more : "deny");
     else if (strcasecmp(text, "allow") != 0 || (has_more && question->kind != QUESTION_LOGIN))

@@ -2,26 +2,21 @@
 /* Patterns are matched where they stand: a question allocates nothing. */
 #include "auth/scopes.h"
 
-/* ---- patterns ---- */
+#include "base/text.h"
 
-static int hex_of(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
+/* ---- patterns ---- */
 
 /* The byte that stands at `*at`, which moves behind it. */
 static char next_byte(struct str pattern, size_t *at)
 {
     char c = pattern.data[(*at)++];
+    uint8_t byte;
 
     if (c == '+')
         return ' ';
-    if (c == '%' && *at + 2 <= pattern.len && hex_of(pattern.data[*at]) >= 0 &&
-        hex_of(pattern.data[*at + 1]) >= 0) {
-        c = (char)(hex_of(pattern.data[*at]) * 16 + hex_of(pattern.data[*at + 1]));
+    if (c == '%' && *at + 2 <= pattern.len &&
+        text_to_hex_byte(str_of(pattern.data + *at, 2), &byte)) {
+        c = (char)byte;
         *at += 2;
     }
     return c;

@@ -35,6 +35,18 @@ static inline struct str text_trim(struct str s)
     return s;
 }
 
+/* A C string without blanks and line ends at both ends. */
+static inline char *text_trim_in_place(char *text)
+{
+    size_t len;
+
+    text += strspn(text, " \t\r\n");
+    len = strlen(text);
+    while (len > 0 && strchr(" \t\r\n", text[len - 1]))
+        text[--len] = '\0';
+    return text;
+}
+
 /* Read decimal digits, and nothing else. False also when the number is above `max`. */
 static inline bool text_to_number(struct str text, uint64_t max, uint64_t *out)
 {

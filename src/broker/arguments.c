@@ -120,7 +120,6 @@ int arguments_check_next(struct argument_check *check, struct refusal *refusal)
 
 void arguments_apply(struct str arguments, struct queue_settings *settings)
 {
-    struct table_value value;
     int64_t priority;
 
     settings->effective = queue_effective_of(arguments, STR(""), STR(""));
@@ -129,9 +128,7 @@ void arguments_apply(struct str arguments, struct queue_settings *settings)
         table_find_integer(arguments, STR("x-max-priority"), &priority) && priority > 0 &&
         priority <= UINT8_MAX)
         settings->max_priority = (uint8_t)priority;
-    settings->single_active_consumer =
-        table_find(arguments, STR("x-single-active-consumer"), &value) && value.tag == 't' &&
-        value.boolean;
+    settings->single_active_consumer = table_is_true(arguments, STR("x-single-active-consumer"));
 }
 
 int arguments_queue_settings(struct str name, struct str vhost, struct str arguments,

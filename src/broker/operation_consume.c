@@ -208,13 +208,10 @@ void consume_start(struct broker_shard *here, const struct consume *request)
 
 static bool wants_to_be_told(const struct subscription *subscription)
 {
-    struct table_value value;
-
     if (subscription->queue.type == QUEUE_STREAM)
         return true; /* only its client knows where to go on */
     return subscription->queue.type == QUEUE_CLASSIC &&
-           table_find(subscription->arguments, STR("x-cancel-on-ha-failover"), &value) &&
-           value.tag == 't' && value.boolean;
+           table_is_true(subscription->arguments, STR("x-cancel-on-ha-failover"));
 }
 
 /* False: the queue is not replicated, or gone. Strings are the subscription's, which outlives the operation. */

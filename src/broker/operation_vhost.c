@@ -104,10 +104,8 @@ static bool is_protected(const struct vhost *vhost)
 {
     const struct setting *setting = settings_find(catalog_working_view(vhost)->settings,
                                                   SETTING_VHOST, str_of(NULL, 0), str_of(NULL, 0));
-    struct table_value value;
 
-    return setting && table_find(setting->value, STR("protected_from_deletion"), &value) &&
-           value.tag == 't' && value.boolean;
+    return setting && table_is_true(setting->value, STR("protected_from_deletion"));
 }
 
 static void delete_propose(struct operation *operation, struct broker_shard *here)

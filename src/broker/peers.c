@@ -91,16 +91,9 @@ uint32_t peer_home(const struct node *node, uint32_t peer)
     return node->peers.homes[peer];
 }
 
-static uint32_t read_number(struct str value, struct str name)
-{
-    int64_t number;
-
-    return table_find_integer(value, name, &number) ? (uint32_t)number : 0;
-}
-
 static struct endpoint read_endpoint(struct str value, struct str host, struct str port)
 {
-    struct endpoint endpoint = {.port = (uint16_t)read_number(value, port)};
+    struct endpoint endpoint = {.port = (uint16_t)table_number(value, port)};
 
     return table_find_longstr(value, host, &endpoint.host) ? endpoint : (struct endpoint){0};
 }
@@ -116,22 +109,17 @@ static void put_endpoint(struct writer *w, struct str host, struct str port,
 
 void peer_facts_read(const struct setting *setting, struct peer_facts *out)
 {
-    struct table_value value;
-
     *out = (struct peer_facts){.name = setting->name};
     if (!table_find_longstr(setting->value, STR("host"), &out->host))
         out->host = STR("");
-    out->port = (uint16_t)read_number(setting->value, STR("port"));
-    out->home = read_number(setting->value, STR("home"));
+    out->port = (uint16_t)table_number(setting->value, STR("port"));
+    out->home = (uint32_t)table_number(setting->value, STR("home"));
     out->streams.plain = read_endpoint(setting->value, STR("stream_host"), STR("stream_port"));
     out->streams.tls =
         read_endpoint(setting->value, STR("stream_tls_host"), STR("stream_tls_port"));
-    out->is_drained =
-        table_find(setting->value, STR("drained"), &value) && value.tag == 't' && value.boolean;
-    out->is_ram =
-        table_find(setting->value, STR("ram"), &value) && value.tag == 't' && value.boolean;
-    out->is_witness =
-        table_find(setting->value, STR("witness"), &value) && value.tag == 't' && value.boolean;
+    out->is_drained = table_is_true(setting->value, STR("drained"));
+    out->is_ram = table_is_true(setting->value, STR("ram"));
+    out->is_witness = table_is_true(setting->value, STR("witness"));
 }
 
 bool peer_next(struct hamt_iter *iter, struct peer_facts *out)

@@ -3,12 +3,6 @@
 #include "broker/queue_controls.h"
 #include "core/table.h"
 
-static bool is_on(struct str table, struct str name)
-{
-    struct table_value value;
-    return table_find(table, name, &value) && value.tag == 't' && value.boolean;
-}
-
 struct str queue_controls_table(const struct vhost_view *view, uint64_t incarnation)
 {
     uint8_t name[8];
@@ -23,8 +17,8 @@ struct queue_controls queue_controls_read(const struct vhost_view *view, uint64_
     struct str table = queue_controls_table(view, incarnation);
 
     return (struct queue_controls){
-        .is_delivery_paused = is_on(table, STR(CONTROL_DELIVERY_PAUSED)),
-        .is_publishing_paused = is_on(table, STR(CONTROL_PUBLISHING_PAUSED)),
+        .is_delivery_paused = table_is_true(table, STR(CONTROL_DELIVERY_PAUSED)),
+        .is_publishing_paused = table_is_true(table, STR(CONTROL_PUBLISHING_PAUSED)),
         .publish_rate = table_number(table, STR(LIMIT_PUBLISH_RATE)),
     };
 }

@@ -92,6 +92,11 @@ static inline const uint8_t *message_image(const struct message *message)
     return message->block->data + message->offset;
 }
 
+static inline uint32_t message_image_len(const struct message *message)
+{
+    return message->flags & MESSAGE_SHARED ? message->shared->place.length : message->length;
+}
+
 /* The exchange's and the routing key's name, borrowed. */
 static inline struct str message_exchange(const struct message *message)
 {

@@ -14,11 +14,6 @@ static uint32_t chunk_count(const struct message *message)
     return message->flags & MESSAGE_CHAINED ? message->shared->logged_chunk_count : 0;
 }
 
-static uint32_t image_length(const struct message *message)
-{
-    return message->flags & MESSAGE_SHARED ? message->shared->place.length : message->length;
-}
-
 uint32_t record_span(const struct message *message, uint64_t body)
 {
     if (message->flags & MESSAGE_OUT)
@@ -30,7 +25,7 @@ uint32_t record_span(const struct message *message, uint64_t body)
 
 uint32_t record_body_size(const struct message *message)
 {
-    return RECORD_BODY_FIXED + 8 * chunk_count(message) + image_length(message);
+    return RECORD_BODY_FIXED + 8 * chunk_count(message) + message_image_len(message);
 }
 
 static uint64_t body_bytes(const struct message *message)
@@ -50,7 +45,7 @@ HOT void record_body_write(struct writer *w, const struct message *message)
     uint32_t chunks = chunk_count(message);
     uint8_t *start = w->pos;
 
-    writer_u32(w, image_length(message));
+    writer_u32(w, message_image_len(message));
     writer_u16(w, message->names_len);
     writer_u8(w, message->flags & BODY_FLAGS);
     writer_u8(w, 0);
@@ -59,7 +54,7 @@ HOT void record_body_write(struct writer *w, const struct message *message)
     writer_u32(w, 0);
     for (uint32_t i = 0; i < chunks; i++)
         writer_u64(w, message->shared->logged_chunks[i]);
-    writer_bytes(w, message_image(message), image_length(message));
+    writer_bytes(w, message_image(message), message_image_len(message));
     if (LIKELY(!w->failed))
         store_u32(start + BODY_CRC_AT, checksum(start, (size_t)(w->pos - start), BODY_CRC_AT));
 }

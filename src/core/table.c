@@ -181,6 +181,13 @@ int table_validate(struct str table)
     return is_valid(table, true, TABLE_DEPTH_MAX) ? 0 : ERR_CORRUPT;
 }
 
+bool table_is_true(struct str table, struct str name)
+{
+    struct table_value value;
+
+    return table_find(table, name, &value) && value.tag == 't' && value.boolean;
+}
+
 uint64_t table_number(struct str table, struct str name)
 {
     int64_t number;

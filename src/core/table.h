@@ -56,6 +56,8 @@ bool table_find_integer(struct str table, struct str name, int64_t *value);
 
 /* The same as an unsigned number; 0 when there is no such entry. */
 uint64_t table_number(struct str table, struct str name);
+/* Is the entry there, a boolean, and true? */
+bool table_is_true(struct str table, struct str name);
 
 /* Check every entry, nested ones too. 0 exactly when a walk over all of it would never fail and it
  * nests no deeper than TABLE_DEPTH_MAX, else ERR_CORRUPT. Refused as RabbitMQ does: unknown tags

@@ -132,15 +132,6 @@ static uint64_t build_parts(struct log *log, const struct log_fetch *fetch, stru
     return bytes;
 }
 
-static void free_parts(struct log_part *part)
-{
-    while (part) {
-        struct log_part *next = part->next;
-        mem_free(part);
-        part = next;
-    }
-}
-
 /* Returns 0, or what kept it from being written. */
 static int move_all(struct log *log, const struct log_fetch *fetch, uint64_t *bytes)
 {
@@ -149,7 +140,7 @@ static int move_all(struct log *log, const struct log_fetch *fetch, uint64_t *by
 
     *bytes = build_parts(log, fetch, &parts);
     rc = cold_segment_write(log, parts);
-    free_parts(parts);
+    parts_free(parts);
     return rc;
 }
 

@@ -193,6 +193,8 @@ MUST_CHECK int format_file_read(struct log *log, bool *is_whole, struct log_erro
 
 /* log_stream.c */
 struct log_part *part_new(uint32_t capacity);
+/* Free `part` and all that follow it. NULL is fine. */
+void parts_free(struct log_part *part);
 void stream_init(struct log_stream *stream, struct log *log, uint16_t id);
 void stream_fini(struct log_stream *stream);
 /* The writer is done with it. */

@@ -434,15 +434,6 @@ int log_open(struct disk *disk, const struct log_settings *settings, struct log 
     return rc;
 }
 
-static void free_parts(struct log_part *part)
-{
-    while (part) {
-        struct log_part *next = part->next;
-        mem_free(part);
-        part = next;
-    }
-}
-
 void log_free(struct log *log)
 {
     if (!log)
@@ -451,8 +442,8 @@ void log_free(struct log *log)
     segment_reader_close(&log->reader);
     disk_close(log->file);
     disk_close(log->report);
-    free_parts(log->first);
-    free_parts(atomic_exchange(&log->submitted, NULL));
+    parts_free(log->first);
+    parts_free(atomic_exchange(&log->submitted, NULL));
     for (uint16_t i = 0; i < log->settings.streams; i++)
         stream_fini(&log->streams[i]);
     if (log->pending)

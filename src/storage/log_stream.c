@@ -34,7 +34,7 @@ void stream_init(struct log_stream *stream, struct log *log, uint16_t id)
     stream->id = id;
 }
 
-static void free_list(struct log_part *part)
+void parts_free(struct log_part *part)
 {
     while (part) {
         struct log_part *next = part->next;
@@ -45,8 +45,8 @@ static void free_list(struct log_part *part)
 
 void stream_fini(struct log_stream *stream)
 {
-    free_list(stream->spare);
-    free_list(atomic_exchange(&stream->returned, NULL));
+    parts_free(stream->spare);
+    parts_free(atomic_exchange(&stream->returned, NULL));
     mem_free(stream->open);
     stream->spare = NULL;
     stream->open = NULL;

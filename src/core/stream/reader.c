@@ -98,12 +98,6 @@ bool stream_filter_is_valid(const struct table_value *value)
     return hash_values(value, hashes) > 0;
 }
 
-static bool says_yes(struct str arguments, struct str name)
-{
-    struct table_value value;
-    return table_find(arguments, name, &value) && value.tag == 't' && value.boolean;
-}
-
 static struct stream_reader *reader_new(struct str arguments)
 {
     uint64_t hashes[STREAM_FILTER_VALUES_MAX + 1];
@@ -112,12 +106,12 @@ static struct stream_reader *reader_new(struct str arguments)
         table_find(arguments, STR("x-stream-filter"), &filter) ? hash_values(&filter, hashes) : 0;
     struct stream_reader *reader;
 
-    if (count > 0 && says_yes(arguments, STR("x-stream-match-unfiltered")))
+    if (count > 0 && table_is_true(arguments, STR("x-stream-match-unfiltered")))
         hashes[count++] = CHUNK_UNFILTERED;
     reader = mem_alloc_zero(sizeof *reader + count * sizeof *hashes);
     memcpy(reader->filters, hashes, count * sizeof *hashes);
     reader->filter_count = count;
-    reader->wants_chunks = says_yes(arguments, STR(STREAM_AS_CHUNKS));
+    reader->wants_chunks = table_is_true(arguments, STR(STREAM_AS_CHUNKS));
     reader->within.position = STREAM_NONE;
     return reader;
 }

@@ -2,6 +2,7 @@
 /* Sections, lines and members are those of RabbitMQ's tools. */
 #include "main/ctl/cluster.h"
 
+#include "admin/json.h"
 #include "base/clock.h"
 #include "main/ctl/ask.h"
 #include "main/ctl/help.h"
@@ -80,12 +81,6 @@ static json_t *gather_nodes(const struct invocation *invocation, json_t *own_sta
     return got.body;
 }
 
-static const char *text_in(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
 static json_t *status_of(const json_t *node)
 {
     return json_object_get(node, "status");
@@ -107,7 +102,7 @@ static json_t *names_of(const json_t *nodes, const char *type)
 
     json_array_foreach(nodes, i, node)
     {
-        if (type ? strcmp(text_in(node, "type"), type) == 0 : status_of(node) != NULL)
+        if (type ? strcmp(json_string_in(node, "type"), type) == 0 : status_of(node) != NULL)
             json_array_append(names, json_object_get(node, "name"));
     }
     return names;
@@ -158,7 +153,7 @@ static json_t *partitions_of(const json_t *nodes)
     {
         json_t *names = json_object_get(status_of(node), "partitions");
         if (json_array_size(names) > 0)
-            json_object_set(partitions, text_in(node, "name"), names);
+            json_object_set(partitions, json_string_in(node, "name"), names);
     }
     return partitions;
 }
@@ -173,7 +168,7 @@ static json_t *describe_cluster(const json_t *nodes, const char *cluster_name)
 
     json_array_foreach(nodes, i, node)
     {
-        const char *name = text_in(node, "name");
+        const char *name = json_string_in(node, "name");
         json_t *status = status_of(node);
         if (!status)
             continue;
@@ -181,7 +176,7 @@ static json_t *describe_cluster(const json_t *nodes, const char *cluster_name)
         json_object_set(listeners, name, json_object_get(status, "listeners"));
         json_object_set_new(versions, name,
                             json_pack("{s:s, s:s}", "rabbitmq_name", "RabbitMQ", "rabbitmq_version",
-                                      text_in(status, "rabbitmq_version")));
+                                      json_string_in(status, "rabbitmq_version")));
     }
     return json_pack("{s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "alarms", alarms_of(nodes),
                      "cluster_name", cluster_name, "disk_nodes", names_of(nodes, "disc"),
@@ -222,20 +217,20 @@ static void print_tags(json_t *tags)
         print_heading("Cluster Tags");
     json_object_foreach(tags, name, value)
     {
-        printf("%s: %s\n", name, text_in(tags, name));
+        printf("%s: %s\n", name, json_string_in(tags, name));
     }
 }
 
 static void print_version(const json_t *node)
 {
-    printf("%s: RabbitMQ %s, as TokkiMQ %s\n", text_in(node, "name"),
-           text_in(status_of(node), "rabbitmq_version"),
-           text_in(status_of(node), "product_version"));
+    printf("%s: RabbitMQ %s, as TokkiMQ %s\n", json_string_in(node, "name"),
+           json_string_in(status_of(node), "rabbitmq_version"),
+           json_string_in(status_of(node), "product_version"));
 }
 
 static void print_maintenance(const json_t *node)
 {
-    printf("Node: %s, status: %s\n", text_in(node, "name"), maintenance_of(node));
+    printf("Node: %s, status: %s\n", json_string_in(node, "name"), maintenance_of(node));
 }
 
 static void print_listeners(const json_t *node)
@@ -243,10 +238,11 @@ static void print_listeners(const json_t *node)
     const json_t *listener;
     size_t i;
 
-    json_array_foreach(json_object_get(status_of(node), "listeners"), i, listener) printf(
-        "Node: %s, interface: %s, port: %d, protocol: %s, purpose: %s\n", text_in(node, "name"),
-        text_in(listener, "interface"), (int)json_integer_value(json_object_get(listener, "port")),
-        text_in(listener, "protocol"), text_in(listener, "purpose"));
+    json_array_foreach(json_object_get(status_of(node), "listeners"), i, listener)
+        printf("Node: %s, interface: %s, port: %d, protocol: %s, purpose: %s\n",
+               json_string_in(node, "name"), json_string_in(listener, "interface"),
+               (int)json_integer_value(json_object_get(listener, "port")),
+               json_string_in(listener, "protocol"), json_string_in(listener, "purpose"));
 }
 
 static void print_running(const char *heading, const json_t *nodes,
@@ -314,7 +310,7 @@ int show_cluster_status(struct invocation *invocation, const struct command *com
 
     if (code != EXIT_SUCCESS)
         return code;
-    snprintf(name, sizeof name, "%s", text_in(status, "cluster_name"));
+    snprintf(name, sizeof name, "%s", json_string_in(status, "cluster_name"));
     tags = json_incref(json_object_get(status, "cluster_tags"));
     nodes = gather_nodes(invocation, status);
     cluster = describe_cluster(nodes, name);

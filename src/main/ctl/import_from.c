@@ -50,13 +50,6 @@ struct import {
     int code; /* of the first error; nothing is asked after it */
 };
 
-static const char *text_in(const json_t *row, const char *key)
-{
-    const char *text = json_string_value(json_object_get(row, key));
-
-    return text ? text : "";
-}
-
 static long long number_in(const json_t *row, const char *key)
 {
     return json_integer_value(json_object_get(row, key));
@@ -109,8 +102,8 @@ static void take_definitions(struct import *import)
         import->code = EXIT_UNAVAILABLE;
     answer =
         ask(import, "POST", path_with(import, "/api/definitions", import->vhost), json_incref(all));
-    if (text_in(answer, "notes")[0])
-        fprintf(stderr, "Left out, or without effect:\n%s\n", text_in(answer, "notes"));
+    if (json_string_in(answer, "notes")[0])
+        fprintf(stderr, "Left out, or without effect:\n%s\n", json_string_in(answer, "notes"));
     for (size_t i = 0; i < ARRAY_LEN(parts) && import->code == EXIT_SUCCESS; i++)
         printf("%s%zu %s%s", i == 0 ? "Definitions: " : "",
                json_array_size(json_object_get(all, parts[i])), parts[i],
@@ -161,9 +154,9 @@ static bool would_repeat(struct import *import, const struct move *move)
 /* Empty queues, too: the counts of the management API are seconds old. */
 static void plan_move(struct import *import, const json_t *queue)
 {
-    struct move move = {.vhost = text_in(queue, "vhost"),
-                        .queue = text_in(queue, "name"),
-                        .is_stream = strcmp(text_in(queue, "type"), "stream") == 0,
+    struct move move = {.vhost = json_string_in(queue, "vhost"),
+                        .queue = json_string_in(queue, "name"),
+                        .is_stream = strcmp(json_string_in(queue, "type"), "stream") == 0,
                         .left = number_in(queue, "messages")};
     struct arena *arena = &import->source.arena;
     const char *why = why_it_stays(queue);
@@ -226,8 +219,8 @@ static const json_t *status_of(const struct move *move, const json_t *shovels)
 {
     for (size_t i = 0; i < json_array_size(shovels); i++) {
         const json_t *row = json_array_get(shovels, i);
-        if (strcmp(text_in(row, "name"), move->shovel) == 0 &&
-            strcmp(text_in(row, "vhost"), move->vhost) == 0)
+        if (strcmp(json_string_in(row, "name"), move->shovel) == 0 &&
+            strcmp(json_string_in(row, "vhost"), move->vhost) == 0)
             return row;
     }
     return NULL;
@@ -238,7 +231,7 @@ static const char *trouble_of(const json_t *status)
 {
     if (!status)
         return "its shovel is gone";
-    if (strcmp(text_in(status, "blocked_status"), "flow") == 0)
+    if (strcmp(json_string_in(status, "blocked_status"), "flow") == 0)
         return "the queue here takes no more messages";
     return json_string_value(json_object_get(status, "reason"));
 }
@@ -246,9 +239,9 @@ static const char *trouble_of(const json_t *status)
 static void check_copy(struct import *import, struct move *move, const json_t *status)
 {
     long long more = MAX(number_in(status, "forwarded") - move->moved, 0LL);
-    bool runs = strcmp(text_in(status, "state"), "running") == 0;
+    bool runs = strcmp(json_string_in(status, "state"), "running") == 0;
     bool is_idle = number_in(status, "pending") == 0 &&
-                   strcmp(text_in(status, "blocked_status"), "running") == 0;
+                   strcmp(json_string_in(status, "blocked_status"), "running") == 0;
 
     if (more > 0)
         move->moved_ms = clock_mono_ms();
@@ -267,7 +260,7 @@ static void check_move(struct import *import, struct move *move, const json_t *s
     const json_t *length = json_object_get(status, "src_messages");
     bool is_empty = length && json_integer_value(length) == 0 &&
                     number_in(status, "pending") == 0 &&
-                    strcmp(text_in(status, "blocked_status"), "running") == 0;
+                    strcmp(json_string_in(status, "blocked_status"), "running") == 0;
     bool is_done = is_empty && move->was_empty && move->moved == number_in(status, "forwarded");
 
     if (move->moved != number_in(status, "forwarded"))
@@ -276,7 +269,7 @@ static void check_move(struct import *import, struct move *move, const json_t *s
     move->moved = number_in(status, "forwarded");
     if (length)
         move->left = json_integer_value(length) + number_in(status, "pending");
-    if (is_done || (import->follows && strcmp(text_in(status, "state"), "running") == 0))
+    if (is_done || (import->follows && strcmp(json_string_in(status, "state"), "running") == 0))
         end_move(import, move, NULL);
     else if (trouble_of(status) && clock_mono_ms() > move->moved_ms + PATIENCE_MS)
         end_move(import, move, trouble_of(status));
@@ -348,8 +341,8 @@ static void stop_shovels(struct import *import)
 
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *row = json_array_get(all, i);
-        if (str_starts_with(str_from_c(text_in(row, "name")), STR(SHOVEL_PREFIX))) {
-            set_shovel(import, text_in(row, "vhost"), text_in(row, "name"), NULL);
+        if (str_starts_with(str_from_c(json_string_in(row, "name")), STR(SHOVEL_PREFIX))) {
+            set_shovel(import, json_string_in(row, "vhost"), json_string_in(row, "name"), NULL);
             count++;
         }
     }

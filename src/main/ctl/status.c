@@ -2,6 +2,7 @@
 /* Sections and lines are those of RabbitMQ's tools. */
 #include "main/ctl/status.h"
 
+#include "admin/json.h"
 #include "main/ctl/ask.h"
 #include "main/ctl/help.h"
 #include "main/ctl/terms.h"
@@ -13,12 +14,6 @@
 #include <unistd.h>
 
 /* ---- parts of answers ---- */
-
-static const char *text_in(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
 
 static json_int_t number_in(const json_t *object, const char *name)
 {
@@ -77,18 +72,18 @@ static void print_size(const char *title, json_int_t bytes, const struct unit *u
 void print_listener(const json_t *listener, FILE *to)
 {
     fprintf(to, "Interface: %s, port: %d, protocol: %s, purpose: %s\n",
-            text_in(listener, "interface"), (int)number_in(listener, "port"),
-            text_in(listener, "protocol"), text_in(listener, "purpose"));
+            json_string_in(listener, "interface"), (int)number_in(listener, "port"),
+            json_string_in(listener, "protocol"), json_string_in(listener, "purpose"));
 }
 
 void alarm_text(const json_t *alarm, char *text, size_t cap)
 {
-    const char *resource = text_in(alarm, "resource");
+    const char *resource = json_string_in(alarm, "resource");
     const char *title = strcmp(resource, "memory") == 0 ? "Memory"
                         : strcmp(resource, "disk") == 0 ? "Free disk space"
                                                         : "File descriptor";
 
-    snprintf(text, cap, "%s alarm on node %s", title, text_in(alarm, "node"));
+    snprintf(text, cap, "%s alarm on node %s", title, json_string_in(alarm, "node"));
 }
 
 void print_alarm(const json_t *alarm, FILE *to)
@@ -157,23 +152,24 @@ static void print_runtime(const json_t *status)
 {
     printf("OS PID: %d\nOS: %s\nUptime (seconds): %lld\nIs under maintenance?: %s\n"
            "RabbitMQ version: %s\nTokkiMQ version: %s\nNode name: %s\nCrypto library: %s\n",
-           (int)number_in(status, "pid"), text_in(status, "os"), number_in(status, "uptime"),
-           is_drained(status) ? "true" : "false", text_in(status, "rabbitmq_version"),
-           text_in(status, "product_version"), text_in(status, "node"),
-           text_in(status, "crypto_lib_version"));
+           (int)number_in(status, "pid"), json_string_in(status, "os"), number_in(status, "uptime"),
+           is_drained(status) ? "true" : "false", json_string_in(status, "rabbitmq_version"),
+           json_string_in(status, "product_version"), json_string_in(status, "node"),
+           json_string_in(status, "crypto_lib_version"));
 }
 
 static void print_plugins(const json_t *status)
 {
     print_heading("Plugins");
-    printf("Enabled plugin file: %s\nEnabled plugins:\n\n", text_in(status, "enabled_plugin_file"));
+    printf("Enabled plugin file: %s\nEnabled plugins:\n\n",
+           json_string_in(status, "enabled_plugin_file"));
     print_each(json_object_get(status, "active_plugins"), print_item);
 }
 
 static void print_files(const json_t *status)
 {
     print_heading("Data directory");
-    printf("Node data directory: %s\n", text_in(status, "data_directory"));
+    printf("Node data directory: %s\n", json_string_in(status, "data_directory"));
     print_heading("Config files");
     print_each(json_object_get(status, "config_files"), print_item);
     print_heading("Log file(s)");
@@ -196,7 +192,7 @@ static void print_resources(const json_t *status, const struct unit *unit)
 
     print_heading("Memory");
     print_size("Total memory used", number_in(json_object_get(memory, "total"), "rss"), unit);
-    printf("Calculation strategy: %s\n", text_in(status, "vm_memory_calculation_strategy"));
+    printf("Calculation strategy: %s\n", json_string_in(status, "vm_memory_calculation_strategy"));
     print_size("Memory high watermark", number_in(status, "vm_memory_high_watermark_limit"), unit);
     print_alarm_time(status, "seconds_to_memory_alarm");
     putchar('\n');
@@ -288,8 +284,8 @@ int show_settings(struct invocation *invocation, const struct command *command)
     if (!print_as_data(invocation, settings))
         json_array_foreach(settings, i, row)
         {
-            const char *source = text_in(row, "source");
-            printf("%s = %s    # %s\n", text_in(row, "name"), text_in(row, "value"),
+            const char *source = json_string_in(row, "source");
+            printf("%s = %s    # %s\n", json_string_in(row, "name"), json_string_in(row, "value"),
                    source[0] ? source : "default");
         }
     json_decref(settings);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* getopt_long knows options as Python's optparse does: in any place, and shortened. */
+#include "base/text.h"
 #include "main/rabbitmqadmin/options.h"
 
 #include <curl/curl.h>
@@ -137,17 +138,6 @@ static bool read_command_line(int argc, char **argv, struct admin_options *out)
 
 /* ---- the file ---- */
 
-static char *trim(char *text)
-{
-    size_t len;
-
-    text += strspn(text, " \t\r\n");
-    len = strlen(text);
-    while (len > 0 && strchr(" \t\r\n", text[len - 1]))
-        text[--len] = '\0';
-    return text;
-}
-
 /* What stands on the command line wins. */
 static void take_line(char *line, struct admin_options *out)
 {
@@ -156,10 +146,10 @@ static void take_line(char *line, struct admin_options *out)
     if (!*value)
         return;
     *value++ = '\0';
-    line = trim(line);
+    line = text_trim_in_place(line);
     for (int i = 0; i < OPTION_COUNT; i++)
         if (option_rows[i].key && strcasecmp(option_rows[i].key, line) == 0 && !out->value[i])
-            own_value(out, (enum admin_option)i, trim(value));
+            own_value(out, (enum admin_option)i, text_trim_in_place(value));
 }
 
 /* False: there is no such section. */
@@ -172,7 +162,7 @@ static bool read_section(FILE *file, const char *name, struct admin_options *out
 
     rewind(file);
     while (getline(&line, &cap, file) > 0) {
-        char *text = trim(line);
+        char *text = text_trim_in_place(line);
         if (*text == '[') {
             text[strcspn(text, "]")] = '\0';
             is_inside = strcmp(text + 1, name) == 0;

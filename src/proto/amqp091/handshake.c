@@ -92,12 +92,6 @@ void conn_on_header(struct amqp_conn *conn, const uint8_t *header)
 
 /* ---- login ---- */
 
-static bool has_capability(struct str capabilities, struct str name)
-{
-    struct table_value value;
-    return table_find(capabilities, name, &value) && value.tag == 't' && value.boolean;
-}
-
 static void keep_client_properties(struct amqp_conn *conn, struct str properties)
 {
     struct table_value capabilities;
@@ -105,10 +99,9 @@ static void keep_client_properties(struct amqp_conn *conn, struct str properties
     conn->client_properties = str_dup(properties);
     if (!table_find(properties, STR("capabilities"), &capabilities) || capabilities.tag != 'F')
         return;
-    conn->wants_cancel_notify = has_capability(capabilities.bytes, STR("consumer_cancel_notify"));
-    conn->wants_blocked = has_capability(capabilities.bytes, STR("connection.blocked"));
-    conn->wants_auth_close =
-        has_capability(capabilities.bytes, STR("authentication_failure_close"));
+    conn->wants_cancel_notify = table_is_true(capabilities.bytes, STR("consumer_cancel_notify"));
+    conn->wants_blocked = table_is_true(capabilities.bytes, STR("connection.blocked"));
+    conn->wants_auth_close = table_is_true(capabilities.bytes, STR("authentication_failure_close"));
 }
 
 /* `user` "": nobody knows who it is. */

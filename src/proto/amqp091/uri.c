@@ -3,6 +3,7 @@
 #include "proto/amqp091/uri.h"
 
 #include "base/err.h"
+#include "base/text.h"
 
 #include <stdio.h>
 
@@ -15,28 +16,18 @@ static int complain(char *why, const char *mistake, const char *part)
     return ERR_USAGE;
 }
 
-static int hex_value(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
-}
-
 /* The byte at part[*i], percent-decoded; advances *i. -1 for a bad escape, and for NUL. */
 static int byte_decode(struct str part, size_t *i)
 {
     const char c = part.data[(*i)++];
+    uint8_t byte;
+
     if (c != '%')
         return (unsigned char)c;
-    if (*i + 2 > part.len)
+    if (*i + 2 > part.len || !text_to_hex_byte(str_of(part.data + *i, 2), &byte) || byte == 0)
         return -1;
-    const int high = hex_value(part.data[*i]), low = hex_value(part.data[*i + 1]);
     *i += 2;
-    return high < 0 || low < 0 || high + low == 0 ? -1 : high * 16 + low;
+    return byte;
 }
 
 /* Decode `part` into `out` (URI_PART_MAX + 1 bytes). */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/far.h"
+#include "broker/peers.h"
 #include "broker/product.h"
 #include "core/amqp10/fields.h"
 
@@ -165,10 +166,9 @@ static enum handled on_open(struct amqp10_conn *conn, const struct frame *open)
 {
     uint32_t frame_max = frame_number_or(open, OPEN_FRAME_MAX, UINT32_MAX);
     uint32_t idle_ms = frame_number(open, OPEN_IDLE_MS);
-    uint32_t lowest_version = atomic_load(&conn->client.broker->node->peers.lowest_version);
 
     start_engine(conn, open);
-    if (lowest_version != 0 && lowest_version < PEER_VERSION_AMQP10)
+    if (peers_have_older(conn->client.broker->node, PEER_VERSION_AMQP10))
         return amqp10_fail(conn, "amqp:not-allowed", "upgrade all nodes of the cluster first");
     if (frame_max < FRAME_SIZE_MIN)
         return amqp10_fail(conn, "amqp:frame-size-too-small",

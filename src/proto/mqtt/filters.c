@@ -152,13 +152,6 @@ void mqtt_options_write(struct writer *w, const struct mqtt_options *options)
     table_end(w, mark);
 }
 
-static bool is_set(struct str table, struct str name)
-{
-    struct table_value value;
-
-    return table_find(table, name, &value) && value.tag == 't' && value.boolean;
-}
-
 /* An AMQP client may have made the binding, so values are kept in range. */
 struct mqtt_options mqtt_options_read(struct str arguments)
 {
@@ -169,8 +162,8 @@ struct mqtt_options mqtt_options_read(struct str arguments)
     return (struct mqtt_options){
         .id = table_number(table.bytes, STR("id")) & MQTT_VARINT_MAX,
         .qos = (uint8_t)MIN(table_number(table.bytes, STR("qos")), UINT64_C(2)),
-        .no_local = is_set(table.bytes, STR("no-local")),
-        .retain_as_published = is_set(table.bytes, STR("retain-as-published")),
+        .no_local = table_is_true(table.bytes, STR("no-local")),
+        .retain_as_published = table_is_true(table.bytes, STR("retain-as-published")),
     };
 }
 

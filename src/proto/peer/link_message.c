@@ -46,11 +46,6 @@ static void send_image_pieces(struct stream *stream, struct message *message, ui
     }
 }
 
-static uint32_t image_length(const struct message *message)
-{
-    return message->flags & MESSAGE_SHARED ? message->shared->place.length : message->length;
-}
-
 /* The frame up to the image, of which `image` bytes come in it. */
 static inline void write_head(struct writer *w, enum peer_frame type, struct str head,
                               const struct message *message, uint64_t left_ms, uint32_t image)
@@ -65,7 +60,7 @@ static COLD void send_large(struct peer_link *link, enum peer_frame type, struct
                             struct message *message, uint64_t left_ms)
 {
     struct stream *stream = &link->stream;
-    uint32_t length = image_length(message);
+    uint32_t length = message_image_len(message);
     size_t room = head.len + 64;
     struct writer w;
     struct block *block;
@@ -89,7 +84,7 @@ HOT void link_send_message(struct peer_link *link, enum peer_frame type, struct 
                            struct message *message, uint64_t left_ms)
 {
     struct stream *stream = &link->stream;
-    uint32_t length = image_length(message);
+    uint32_t length = message_image_len(message);
     size_t room = head.len + 64 + length;
     struct writer w;
 
