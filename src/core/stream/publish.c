@@ -116,10 +116,9 @@ static inline void count_entry(struct stream_queue *stream, size_t bytes, uint32
     open->header.entry_bytes += (uint32_t)bytes;
     open->header.entries++;
     open->header.records += records;
-    if (LIKELY(!filter_value.data)) {
-        open->has_unfiltered = true;
+    open->has_unfiltered |= filter_value.len == 0; /* an empty value, too, as in RabbitMQ */
+    if (LIKELY(!filter_value.data))
         return;
-    }
     if (open->header.filter_bytes == 0)
         open->header.filter_bytes = (uint8_t)stream->queue.settings.effective.stream.filter_bytes;
     chunk_filter_add(open->filter, open->header.filter_bytes, chunk_filter_hash(filter_value));

@@ -154,19 +154,15 @@ static bool text_matches(struct str wanted, struct str text)
     return str_equals(text, wanted);
 }
 
-/* Null in a filter matches everything. */
+/* Null in a filter matches any value that is there. Only strings can be a prefix or a suffix. */
 static bool value_matches(const struct amqp10_value *wanted, const struct amqp10_value *value)
 {
     if (wanted->type == AMQP10_NULL)
-        return true;
-    if (amqp10_is_text(wanted))
-        return value->type >= AMQP10_BINARY && value->type <= AMQP10_SYMBOL &&
+        return value->encoded.len > 0;
+    if (wanted->type == AMQP10_STRING)
+        return value->type >= AMQP10_UUID && value->type <= AMQP10_SYMBOL &&
                text_matches(wanted->bytes, value->bytes);
-    if (amqp10_is_integer(wanted) && amqp10_is_integer(value))
-        return wanted->number == value->number &&
-               (value->integer >= 0 || amqp10_is_unsigned(wanted) == amqp10_is_unsigned(value));
-    return wanted->type == value->type && wanted->number == value->number &&
-           str_equals(wanted->bytes, value->bytes);
+    return sql_values_are_equal(*wanted, *value);
 }
 
 static bool map_matches(enum kind kind, struct str map, const struct amqp10_sections *message)

@@ -16,6 +16,7 @@ enum sql_kind {
     SQL_UTC,
     /* These replace the top one. */
     SQL_NOT,
+    SQL_KEEP_SIGN,
     SQL_NEGATE,
     SQL_IS,   /* NULL */
     SQL_LIKE, /* value.bytes: the pattern; value.count: its escape byte, or 0 */

@@ -128,6 +128,18 @@ static int is_in_word(int c)
     return isalnum(c) || c == '_' || c == '.';
 }
 
+/* Otherwise "done = true" would compare with a property named "true", and never match. */
+static bool is_reserved(struct str word)
+{
+    char upper[sizeof "ESCAPE"];
+    size_t len = MIN(word.len, sizeof upper);
+
+    for (size_t i = 0; i < len; i++)
+        upper[i] = (char)toupper((uint8_t)word.data[i]);
+    return str_has_word(STR("AND OR NOT IN IS NULL LIKE ESCAPE TRUE FALSE INF NAN"),
+                        str_of(upper, len));
+}
+
 static struct sql_token read_word(struct sql_lexer *lexer)
 {
     struct str word = take_while(lexer, is_in_word);
@@ -139,6 +151,8 @@ static struct sql_token read_word(struct sql_lexer *lexer)
     if (str_has_word(STR("TRUE FALSE"), word))
         return (struct sql_token){SQL_CONSTANT,
                                   {.type = AMQP10_BOOLEAN, .number = word.data[0] == 'T'}};
+    if (is_reserved(word))
+        sql_fail(lexer, "write keywords in upper case, and properties of such names in [brackets]");
     writer_str(&lexer->texts, word);
     return field_of(lexer, written_since(lexer, start));
 }
@@ -152,7 +166,8 @@ static struct sql_token read_token(struct sql_lexer *lexer)
     if (isdigit((uint8_t)first))
         return (struct sql_token){SQL_CONSTANT, read_number(lexer)};
     if (first == '[')
-        return field_of(lexer, read_quoted(lexer, '[', ']'));
+        return (struct sql_token){SQL_APPLICATION_PROPERTY,
+                                  {.bytes = read_quoted(lexer, '[', ']')}};
     if (first == '\'' || first == '"')
         return (struct sql_token){
             SQL_CONSTANT, {.type = AMQP10_STRING, .bytes = read_quoted(lexer, first, first)}};

@@ -61,6 +61,7 @@ static void parse_value(struct parser *p)
         expect(p, SQL_CLOSE, "')' is missing");
     } else if (skip(p, SQL_PLUS)) {
         parse_value(p);
+        emit_kind(p, SQL_KEEP_SIGN);
     } else if (skip(p, SQL_MINUS)) {
         parse_value(p);
         emit_kind(p, SQL_NEGATE);

@@ -40,7 +40,7 @@ static struct amqp10_value simplify(struct amqp10_value value)
 {
     if (value.type == AMQP10_ULONG && value.integer < 0)
         return real((double)value.number);
-    if (amqp10_is_integer(&value) || value.type == AMQP10_TIMESTAMP)
+    if (amqp10_is_integer(&value) || value.type == AMQP10_TIMESTAMP || value.type == AMQP10_CHAR)
         return integer(value.integer);
     if (value.type == AMQP10_FLOAT || value.type == AMQP10_DOUBLE)
         return real(value.real);
@@ -63,7 +63,7 @@ static bool find_order(const struct amqp10_value *a, const struct amqp10_value *
 {
     if (a->type == b->type && a->type == AMQP10_STRING)
         *order = str_compare(a->bytes, b->bytes);
-    else if (a->type == b->type && (a->type == AMQP10_LONG || a->type == AMQP10_BOOLEAN))
+    else if (a->type == b->type && a->type == AMQP10_LONG)
         *order = (a->integer > b->integer) - (a->integer < b->integer);
     else if (!isunordered(as_real(a), as_real(b)))
         *order = (as_real(a) > as_real(b)) - (as_real(a) < as_real(b));
@@ -72,18 +72,38 @@ static bool find_order(const struct amqp10_value *a, const struct amqp10_value *
     return true;
 }
 
+static bool are_equal(const struct amqp10_value *a, const struct amqp10_value *b)
+{
+    int order;
+
+    if (find_order(a, b, &order))
+        return order == 0;
+    return a->type != AMQP10_NULL && a->type == b->type && a->number == b->number &&
+           str_equals(a->bytes, b->bytes);
+}
+
+bool sql_values_are_equal(struct amqp10_value a, struct amqp10_value b)
+{
+    a = simplify(a);
+    b = simplify(b);
+    return are_equal(&a, &b);
+}
+
+/* As in JMS, values of unlike types are unequal, and neither is less than the other. */
 static struct amqp10_value compare(enum sql_kind how, const struct amqp10_value *a,
                                    const struct amqp10_value *b)
 {
     int order;
 
-    if (!find_order(a, b, &order))
+    if (a->type == AMQP10_NULL || b->type == AMQP10_NULL)
         return unknown;
+    if (how == SQL_EQUAL || how == SQL_UNEQUAL)
+        return truth(are_equal(a, b) == (how == SQL_EQUAL));
+    if (!find_order(a, b, &order))
+        return truth(false);
     if (order == 0)
-        return truth(how == SQL_EQUAL || how == SQL_LESS_EQUAL || how == SQL_GREATER_EQUAL);
-    if (order < 0)
-        return truth(how == SQL_UNEQUAL || how == SQL_LESS || how == SQL_LESS_EQUAL);
-    return truth(how == SQL_UNEQUAL || how == SQL_GREATER || how == SQL_GREATER_EQUAL);
+        return truth(how == SQL_LESS_EQUAL || how == SQL_GREATER_EQUAL);
+    return truth((order < 0) == (how == SQL_LESS || how == SQL_LESS_EQUAL));
 }
 
 /* Integers that overflow go on as doubles. */
@@ -132,10 +152,8 @@ static struct amqp10_value combine(enum sql_kind how, const struct amqp10_value 
 /* Is values[0] one of the `count` behind it? */
 static struct amqp10_value is_in(const struct amqp10_value *values, uint32_t count)
 {
-    int order;
-
     for (uint32_t i = 1; i <= count; i++)
-        if (find_order(&values[0], &values[i], &order) && order == 0)
+        if (are_equal(&values[0], &values[i]))
             return truth(true);
     return values[0].type == AMQP10_NULL ? unknown : truth(false);
 }
@@ -215,6 +233,8 @@ static struct amqp10_value apply(const struct sql_token *step, const struct amqp
     switch (step->kind) {
     case SQL_NOT:
         return value->type == AMQP10_BOOLEAN ? truth(!value->number) : unknown;
+    case SQL_KEEP_SIGN:
+        return calculate(SQL_PLUS, &zero, value);
     case SQL_NEGATE:
         return calculate(SQL_MINUS, &zero, value);
     case SQL_IS:

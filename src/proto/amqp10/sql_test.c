@@ -49,6 +49,8 @@ static void these_are_true(void **state)
         "7 / 2 = 3.5",
         "p.message_id % 5 = 2",
         "[x y]",
+        "[a.n] IS NULL",
+        "s <> 1",
         "properties.subject = \"Order\"",
         "p.subject = 0x4F72646572",
         "h.priority = 4",
@@ -72,15 +74,15 @@ static void these_are_true(void **state)
 
 static void these_are_false(void **state)
 {
-    const char *const all[] = {"n <> -3",        "n != n",         "n >= 0",
-                               "s LIKE 'a'",     "s LIKE '_____'", "s LIKE '%a'",
-                               "s NOT LIKE '%'", "none AND FALSE", "NOT n <= -3"};
+    const char *const all[] = {"s > 1",       "s = 1",          "TRUE > FALSE",   "n <> -3",
+                               "n != n",      "n >= 0",         "s LIKE 'a'",     "s LIKE '_____'",
+                               "s LIKE '%a'", "s NOT LIKE '%'", "none AND FALSE", "NOT n <= -3"};
     assert_all(all, ARRAY_LEN(all), false, true);
 }
 
 static void these_are_unknown(void **state)
 {
-    const char *const all[] = {"none = 1",      "s > 1",      "n / 0 = 0",
+    const char *const all[] = {"none = 1",      "+s = s",     "n / 0 = 0",
                                "n % 0 = 0",     "n LIKE '%'", "none IN (1)",
                                "none AND TRUE", "n",          "s + s = s"};
     assert_all(all, ARRAY_LEN(all), false, false);
@@ -89,11 +91,23 @@ static void these_are_unknown(void **state)
 static void these_are_refused(void **state)
 {
     char deep[SQL_TEXT_MAX] = {0};
-    const char *const all[] = {
-        "",        "a =",       "a and b", "(a",
-        "'a",      "[a",        "a IN ()", "a LIKE b",
-        "a NOT b", "p.nothing", "h.ttl",   "0x1",
-        "1E999",   "a ? b",     "UTC",     memset(deep, '(', sizeof deep - 1)};
+    const char *const all[] = {"",
+                               "a =",
+                               "a and b",
+                               "a = true",
+                               "(a",
+                               "'a",
+                               "[a",
+                               "a IN ()",
+                               "a LIKE b",
+                               "a NOT b",
+                               "p.nothing",
+                               "h.ttl",
+                               "0x1",
+                               "1E999",
+                               "a ? b",
+                               "UTC",
+                               memset(deep, '(', sizeof deep - 1)};
     const char *error;
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
