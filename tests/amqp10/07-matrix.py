@@ -77,7 +77,10 @@ class Mqtt:
 
     def send(self, body, content_type, correlation_id, color, **_):
         own = f"content-type {content_type}", f"correlation-data {correlation_id}", f"user-property color {color}"
-        self.run("pub", "-m", body, *(word for one in own for word in f"-D publish {one}".split()))
+        self.publish(body, *own)
+
+    def publish(self, body, *properties):
+        self.run("pub", "-m", body, *(word for one in properties for word in f"-D publish {one}".split()))
 
     def receive(self):
         got = json.loads(self.run("sub", "-c", "-i", self.key, "-C", "1", "-F", "%j"))
@@ -113,6 +116,30 @@ def what_only_one_side_has():
     old.ch.publish("amq.topic", key, body, got.props | {"headers": {"x-list": [1], "list": [1], "n": -1}})
     got = new.into.get()
     eq((got.value, got.properties.id, got.annotations["x-list"], got.application), ({"a": [1]}, urn, [1], {"n": -1}))
+
+
+@check
+def requests_and_responses_of_mqtt():
+    new, mqtt, long_id = Amqp10(key := unique()), Mqtt(key), "c" * 300
+    new.out.put(message(value=5, properties=dict(reply_to="/exchanges/amq.topic/a.b%20c", correlation_id=b"c")))
+    eq(mqtt.run("sub", "-c", "-i", key, "-C", "1", "-F", "%R|%D|%C"), b"a/b c|c|message/vnd.rabbitmq.amqp\n")
+    new.into.get()
+    s = new.out.session
+    server.amqp().bind(name_of(stream := s.queue("stream")), "amq.topic", key)
+    stored = s.receiver(stream)
+    mqtt.publish("?", "response-topic a/b", f"correlation-data {long_id}", "user-property n 1", "user-property n 2")
+    for got in new.into.get(), stored.get():
+        eq((got.properties.reply_to, got.properties.correlation_id), ("/exchanges/amq.topic/a.b", long_id.encode()))
+        eq(got.application, {"n": "1"})
+
+
+@check
+def binaries_become_strings_and_keys_symbols():
+    old, new = Amqp091(key := unique()), Amqp10(key)
+    old.ch.publish("amq.topic", key, b"", {"headers": {"x-table": {"key": 1}}})
+    assert b"\xa3\x03key" in new.into.get().payload and old.receive()
+    new.out.put(message(b"", application={"binary": b"b"}))
+    eq(old.receive()["binary"], "b")
 
 
 @only("tokkimq")

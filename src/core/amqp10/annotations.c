@@ -6,6 +6,36 @@
 
 #define SECONDS_MAX ((uint64_t)INT64_MAX / 1000)
 
+/* ---- each name once ---- */
+
+void unique_headers_init(struct unique_headers *headers, struct str table)
+{
+    table_iter_init(&headers->iter, table);
+    headers->has_skipped = false;
+    headers->count = 0;
+}
+
+static bool is_new_name(struct unique_headers *headers, struct str name)
+{
+    for (uint32_t i = 0; i < headers->count; i++)
+        if (str_equals(headers->seen[i], name))
+            return false;
+    if (headers->count < ARRAY_LEN(headers->seen))
+        headers->seen[headers->count++] = name;
+    return true;
+}
+
+bool unique_headers_next(struct unique_headers *headers, struct str *name,
+                         struct table_value *field)
+{
+    while (table_next(&headers->iter, name, field)) {
+        if (is_new_name(headers, *name))
+            return true;
+        headers->has_skipped = true;
+    }
+    return false;
+}
+
 /* ---- x-death as x-opt-deaths ---- */
 
 static void put_routing_keys(struct writer *w, struct str keys)
@@ -111,12 +141,12 @@ static bool is_reserved(struct str name)
 static uint32_t put_headers(struct writer *w, const struct content_props *props)
 {
     struct table_value field;
-    struct table_iter iter;
+    struct unique_headers iter;
     struct str name;
     uint32_t count = 0;
 
-    table_iter_init(&iter, props->headers);
-    while (table_next(&iter, &name, &field)) {
+    unique_headers_init(&iter, props->headers);
+    while (unique_headers_next(&iter, &name, &field)) {
         if (!is_annotation_header(name) || is_reserved(name) || !str_is_utf8(name) ||
             (props->origin.len > 0 && !changes_on_the_way(name)))
             continue;
@@ -161,6 +191,11 @@ static bool is_header_exact(struct str name, const struct table_value *field)
     return !strchr("AFDT", field->tag);
 }
 
+static bool becomes_property(struct str header)
+{
+    return str_equals(header, HEADER_REPLY_TOPIC) || str_equals(header, HEADER_CORRELATION_ID);
+}
+
 /* Do the sections surely give the same properties back? */
 static bool is_exact(const struct content_props *props)
 {
@@ -168,7 +203,7 @@ static bool is_exact(const struct content_props *props)
                                 props->correlation_id, props->message_id,
                                 props->type,           props->app_id};
     struct table_value field;
-    struct table_iter iter;
+    struct unique_headers iter;
     struct str name;
     uint64_t ttl_ms;
 
@@ -184,11 +219,11 @@ static bool is_exact(const struct content_props *props)
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         if (!str_is_utf8(texts[i]))
             return false;
-    table_iter_init(&iter, props->headers);
-    while (table_next(&iter, &name, &field))
-        if (!is_header_exact(name, &field))
+    unique_headers_init(&iter, props->headers);
+    while (unique_headers_next(&iter, &name, &field))
+        if (!is_header_exact(name, &field) || (props->origin.len == 0 && becomes_property(name)))
             return false;
-    return true;
+    return !iter.has_skipped;
 }
 
 static uint32_t put_text(struct writer *w, struct str name, struct str text)

@@ -6,6 +6,12 @@
 #include "core/amqp10/sections.h"
 #include "core/image.h"
 
+/* The property `type` of a message whose body is sections. */
+#define AMQP10_TYPE_ENCODED STR("amqp-1.0")
+/* Headers for what AMQP 1.0 and MQTT can say, and the properties of 0-9-1 cannot. */
+#define HEADER_CORRELATION_ID STR("x-correlation-id") /* binary, or long */
+#define HEADER_REPLY_TOPIC STR("x-reply-to-topic")    /* a routing key */
+
 /* ---- from a message to sections ---- */
 
 enum amqp10_purpose {

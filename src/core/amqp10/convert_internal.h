@@ -13,8 +13,6 @@
 /* Only in streams: the 0-9-1 properties as a binary, when the sections cannot say all of them. */
 #define ANNOTATION_EXACT STR("x-opt-basic-properties")
 
-/* The property `type` of a message whose body is sections. */
-#define TYPE_ENCODED STR("amqp-1.0")
 #define QUEUE_ADDRESS STR("/queues/")
 
 /* Only the broker writes these; a publisher's are dropped. */
@@ -55,6 +53,19 @@ static inline bool is_annotation_header(struct str name)
 {
     return str_starts_with(name, STR("x-")) || str_equals(name, STR("CC"));
 }
+
+/* Walks headers, and skips those whose name came before: MQTT may repeat a user property, but a map
+ * has each key once. Only the first names are remembered, so that the work stays linear. */
+struct unique_headers {
+    struct table_iter iter;
+    bool has_skipped;
+    uint32_t count;
+    struct str seen[64];
+};
+
+void unique_headers_init(struct unique_headers *headers, struct str table);
+bool unique_headers_next(struct unique_headers *headers, struct str *name,
+                         struct table_value *field);
 
 /* The section of message annotations. `has_type`: with x-basic-type. */
 void amqp10_write_annotations(struct writer *w, const struct amqp10_outgoing *outgoing,

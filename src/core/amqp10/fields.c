@@ -133,22 +133,33 @@ void amqp10_put_text(struct writer *w, struct str text)
         amqp10_put_binary(w, text);
 }
 
-static void put_nested_field(struct writer *w, const struct table_value *field)
+void amqp10_put_table(struct writer *w, struct str table, enum amqp10_type key_type)
 {
-    bool is_map = field->tag == 'F';
-    size_t mark = amqp10_begin(w, is_map ? AMQP10_MAP : AMQP10_LIST);
+    size_t mark = amqp10_begin(w, AMQP10_MAP);
     struct table_value item;
     struct table_iter iter;
     struct str name;
     uint32_t count = 0;
 
-    table_iter_init(&iter, field->bytes);
-    while (is_map ? table_next(&iter, &name, &item) : array_next(&iter, &item)) {
-        if (is_map)
-            amqp10_put_text(w, name);
+    table_iter_init(&iter, table);
+    for (; table_next(&iter, &name, &item); count += 2) {
+        amqp10_put_length(w, str_is_utf8(name) ? key_type : AMQP10_BINARY, name.len);
+        writer_str(w, name);
         amqp10_put_field(w, &item);
-        count += is_map ? 2 : 1;
     }
+    amqp10_end(w, mark, count);
+}
+
+static void put_array(struct writer *w, struct str array)
+{
+    size_t mark = amqp10_begin(w, AMQP10_LIST);
+    struct table_value item;
+    struct table_iter iter;
+    uint32_t count = 0;
+
+    table_iter_init(&iter, array);
+    for (; array_next(&iter, &item); count++)
+        amqp10_put_field(w, &item);
     amqp10_end(w, mark, count);
 }
 
@@ -156,8 +167,10 @@ void amqp10_put_field(struct writer *w, const struct table_value *field)
 {
     switch (field->tag) {
     case 'A':
+        put_array(w, field->bytes);
+        break;
     case 'F':
-        put_nested_field(w, field);
+        amqp10_put_table(w, field->bytes, AMQP10_SYMBOL);
         break;
     case 'S':
         amqp10_put_text(w, field->bytes);

@@ -18,6 +18,8 @@ void amqp10_to_table(struct writer *w, const struct amqp10_value *map);
 bool amqp10_is_short_text(const struct amqp10_value *value);
 
 void amqp10_put_field(struct writer *w, const struct table_value *field);
+/* A map whose keys are strings or symbols. Those of nested tables are symbols, as in RabbitMQ. */
+void amqp10_put_table(struct writer *w, struct str table, enum amqp10_type key_type);
 /* A string, or a binary when it is not UTF-8. */
 void amqp10_put_text(struct writer *w, struct str text);
 

@@ -101,9 +101,12 @@ static void read_application_properties(struct conversion *c)
     struct amqp10_value key;
 
     c->props.flags |= CONTENT_HAS_HEADERS;
-    while (amqp10_next_pair(&items, &key, &value))
+    while (amqp10_next_pair(&items, &key, &value)) {
+        if (value.type == AMQP10_BINARY && !c->is_stored)
+            value.type = AMQP10_STRING; /* a long string, as in RabbitMQ */
         if (amqp10_is_short_text(&key) && (c->is_stored || !str_has_word(STR("CC BCC"), key.bytes)))
             add_header(c, key.bytes, &value);
+    }
 }
 
 /* ---- properties ---- */
@@ -182,7 +185,7 @@ static void read_properties(struct conversion *c)
     amqp10_fields(&list, fields, ARRAY_LEN(fields));
     props->message_id = read_id(c, &fields[AMQP10_MESSAGE_ID], STR("x-message-id"), c->message_id);
     props->correlation_id =
-        read_id(c, &fields[AMQP10_CORRELATION_ID], STR("x-correlation-id"), c->correlation_id);
+        read_id(c, &fields[AMQP10_CORRELATION_ID], HEADER_CORRELATION_ID, c->correlation_id);
     props->timestamp = created->number / 1000;
     flags |= props->message_id.data ? CONTENT_HAS_MESSAGE_ID : 0;
     flags |= props->correlation_id.data ? CONTENT_HAS_CORRELATION_ID : 0;
@@ -228,7 +231,7 @@ static void read_sections(struct conversion *c)
         read_application_properties(c);
     if (c->sections->is_body_encoded) {
         c->props.flags |= CONTENT_HAS_TYPE;
-        c->props.type = TYPE_ENCODED;
+        c->props.type = AMQP10_TYPE_ENCODED;
     }
 }
 

@@ -8,8 +8,9 @@
 
 /* Descriptors, sizes, null fields and the keys of the broker's annotations. */
 #define HEAD_FIXED_MAX 256U
-/* Three times for a percent-encoded reply-to or the times of a death, once more for ANNOTATION_EXACT. */
-#define HEAD_GROWTH 4U
+/* Three times for a percent-encoded name or the times of a death, once more each for an annotation and
+ * for ANNOTATION_EXACT. */
+#define HEAD_GROWTH 5U
 
 /* A list that ends with its last field that is set. */
 struct field_list {
@@ -70,10 +71,31 @@ static void put_queue_address(struct writer *w, struct str queue)
     percent_encode(w, queue);
 }
 
-static void write_properties(struct writer *w, const struct content_props *props)
+/* MQTT's response topic is a key of the exchange that the request was published to. */
+static void put_reply_topic(struct field_list *list, struct str exchange, struct str headers)
+{
+    const struct str prefix = STR("/exchanges/");
+    struct str key;
+
+    if (!table_find_longstr(headers, HEADER_REPLY_TOPIC, &key))
+        return;
+    table_find_longstr(headers, STR("x-first-death-exchange"), &exchange);
+    if (exchange.len == 0)
+        return;
+    amqp10_put_length(at_field(list, AMQP10_REPLY_TO), AMQP10_STRING,
+                      prefix.len + percent_encoded_len(exchange) + 1 + percent_encoded_len(key));
+    writer_str(list->w, prefix);
+    percent_encode(list->w, exchange);
+    writer_u8(list->w, '/');
+    percent_encode(list->w, key);
+}
+
+static void write_properties(struct writer *w, struct str exchange,
+                             const struct content_props *props)
 {
     uint8_t *start = w->pos;
     struct field_list list = list_begin(w, AMQP10_PROPERTIES);
+    struct str id;
 
     if (props->flags & CONTENT_HAS_MESSAGE_ID)
         put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id);
@@ -81,8 +103,13 @@ static void write_properties(struct writer *w, const struct content_props *props
         amqp10_put_binary(at_field(&list, AMQP10_USER_ID), props->user_id);
     if (props->flags & CONTENT_HAS_REPLY_TO)
         put_queue_address(at_field(&list, AMQP10_REPLY_TO), props->reply_to);
+    else if (props->headers.len > 0)
+        put_reply_topic(&list, exchange, props->headers);
     if (props->flags & CONTENT_HAS_CORRELATION_ID)
         put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id);
+    else if (props->headers.len > 0 &&
+             table_find_longstr(props->headers, HEADER_CORRELATION_ID, &id))
+        amqp10_put_binary(at_field(&list, AMQP10_CORRELATION_ID), id);
     if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && str_is_utf8(props->content_type))
         amqp10_put_symbol(at_field(&list, AMQP10_CONTENT_TYPE), props->content_type);
     if ((props->flags & CONTENT_HAS_CONTENT_ENCODING) && str_is_utf8(props->content_encoding))
@@ -103,15 +130,15 @@ static void write_application_properties(struct writer *w, struct str headers)
 {
     uint8_t *start = w->pos;
     struct table_value field;
-    struct table_iter iter;
+    struct unique_headers iter;
     struct str name;
     uint32_t count = 0;
     size_t mark;
 
     amqp10_put_descriptor(w, AMQP10_APPLICATION_PROPERTIES);
     mark = amqp10_begin(w, AMQP10_MAP);
-    table_iter_init(&iter, headers);
-    while (table_next(&iter, &name, &field)) {
+    unique_headers_init(&iter, headers);
+    while (unique_headers_next(&iter, &name, &field)) {
         if (is_annotation_header(name) || field.tag == 'A' || field.tag == 'F' ||
             !str_is_utf8(name))
             continue;
@@ -131,7 +158,7 @@ static bool is_body_encoded(const struct amqp10_outgoing *outgoing,
 {
     struct amqp10_sections sections;
 
-    return str_equals(props->type, TYPE_ENCODED) &&
+    return str_equals(props->type, AMQP10_TYPE_ENCODED) &&
            amqp10_sections_parse(outgoing->draft.body, &sections) == 0 &&
            sections.body.len == outgoing->body_bytes;
 }
@@ -142,7 +169,7 @@ static void write_converted(struct writer *w, const struct amqp10_outgoing *outg
     bool is_data = !is_body_encoded(outgoing, props);
 
     amqp10_write_annotations(w, outgoing, props, is_data && (props->flags & CONTENT_HAS_TYPE));
-    write_properties(w, props);
+    write_properties(w, outgoing->draft.exchange, props);
     if (props->flags & CONTENT_HAS_HEADERS)
         write_application_properties(w, props->headers);
     if (is_data) {
@@ -174,8 +201,8 @@ struct str amqp10_write_head(struct writer *w, const struct amqp10_outgoing *out
 
 size_t amqp10_head_max(const struct message_draft *draft)
 {
-    return HEAD_FIXED_MAX + draft->exchange.len + draft->routing_key.len +
-           HEAD_GROWTH * draft->properties.len;
+    return HEAD_FIXED_MAX +
+           HEAD_GROWTH * (draft->exchange.len + draft->routing_key.len + draft->properties.len);
 }
 
 struct amqp10_outgoing amqp10_outgoing_of(const struct message *message,
@@ -196,7 +223,7 @@ struct amqp10_outgoing amqp10_outgoing_of(const struct message *message,
 
 size_t amqp10_sections_max(const struct message *message)
 {
-    return HEAD_FIXED_MAX + message->names_len + HEAD_GROWTH * message_properties(message).len +
+    return HEAD_FIXED_MAX + HEAD_GROWTH * (message->names_len + message_properties(message).len) +
            message->body_bytes;
 }
 

@@ -148,8 +148,7 @@ static void put_binding(struct writer *w, const struct management_request *reque
                                                                    : "destination_exchange"),
                       binding->destination);
     amqp10_put_string(at_key(w, "binding_key"), binding->routing_key);
-    amqp10_put_field(at_key(w, "arguments"),
-                     &(struct table_value){.tag = 'F', .bytes = binding->arguments});
+    amqp10_put_table(at_key(w, "arguments"), binding->arguments, AMQP10_STRING);
     put_location(at_key(w, "location"), request, binding);
     amqp10_end(w, mark, 2 * BINDING_KEYS);
 }

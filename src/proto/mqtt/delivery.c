@@ -161,7 +161,7 @@ static void put_properties(const struct mqtt_conn *conn, const struct mqtt_deliv
     uint64_t expires_ms = delivery->message->expires_ms;
 
     if (delivery->props.flags & ~CONTENT_HAS_DELIVERY_MODE)
-        mqtt_map_from_amqp(&delivery->props, w);
+        mqtt_map_from_amqp(&delivery->props, conn->shard->settings->exchange, w);
     if ((delivery->props.flags & CONTENT_HAS_EXPIRATION) && expires_ms != 0)
         mqtt_property_put_number(w, MQTT_MESSAGE_EXPIRY,
                                  (uint32_t)((MAX(expires_ms, now_ms) - now_ms + 999) / 1000));

@@ -3,12 +3,13 @@
 #include "proto/mqtt/mapping.h"
 
 #include "base/bug.h"
+#include "base/percent.h"
+#include "base/text.h"
+#include "core/amqp10/convert.h"
 #include "core/table.h"
 
 #include <stdio.h>
 
-#define REPLY_TOPIC STR("x-reply-to-topic")
-#define CORRELATION STR("x-correlation-id")
 #define IS_UTF8 STR("x-mqtt-utf8")
 /* The properties in their wire form, when the other headers cannot hold all of them. */
 #define ORIGINAL STR("x-mqtt-properties")
@@ -17,6 +18,9 @@
 #define PUBLISHER STR("x-mqtt-publisher")
 #define RETAINED_FOR STR("x-mqtt-retained-for")
 #define RETAIN STR("x-mqtt-retain")
+
+/* The content type of a payload that is sections of AMQP 1.0. */
+#define ENCODED_SECTIONS STR("message/vnd.rabbitmq.amqp")
 
 #define NUMBER_TEXT_MAX 32U
 /* Three names of 255 bytes, and the names of all headers above. */
@@ -28,7 +32,7 @@
 static bool is_reserved(struct str name)
 {
     return str_equals(name, STR("CC")) || str_equals(name, STR("BCC")) ||
-           str_equals(name, REPLY_TOPIC) || str_equals(name, CORRELATION) ||
+           str_equals(name, HEADER_REPLY_TOPIC) || str_equals(name, HEADER_CORRELATION_ID) ||
            str_starts_with(name, STR("x-mqtt-"));
 }
 
@@ -54,7 +58,7 @@ static void put_marks(struct writer *w, const struct mqtt_marks *marks)
 static void map_correlation(struct str data, struct writer *headers, struct content_props *out)
 {
     if (data.len > UINT8_MAX || !mqtt_is_text(data)) {
-        table_put_longstr(headers, CORRELATION, data);
+        table_put_longstr(headers, HEADER_CORRELATION_ID, data);
         return;
     }
     out->flags |= CONTENT_HAS_CORRELATION_ID;
@@ -83,7 +87,7 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
     case MQTT_RESPONSE_TOPIC:
         if (!mqtt_topic_to_key(property->bytes, false, &key))
             return false;
-        table_put_longstr(headers, REPLY_TOPIC, mqtt_name_str(&key));
+        table_put_longstr(headers, HEADER_REPLY_TOPIC, mqtt_name_str(&key));
         return !memchr(property->bytes.data, '.', property->bytes.len);
     case MQTT_USER_PROPERTY:
         if (property->name.len > UINT8_MAX || is_reserved(property->name))
@@ -200,30 +204,62 @@ static void write_user_properties(struct str headers, struct writer *w)
     }
 }
 
+static void write_correlation(const struct content_props *props, struct writer *w)
+{
+    struct table_value id;
+
+    if (props->flags & CONTENT_HAS_CORRELATION_ID)
+        mqtt_property_put_bytes(w, MQTT_CORRELATION_DATA, props->correlation_id);
+    else if (table_find(props->headers, HEADER_CORRELATION_ID, &id) &&
+             (id.tag == 'S' || id.tag == 'x') && id.bytes.len <= UINT16_MAX)
+        mqtt_property_put_bytes(w, MQTT_CORRELATION_DATA, id.bytes);
+}
+
+/* The key of the AMQP 1.0 address "/exchanges/`exchange`/key", decoded into `w`. Empty: it is another. */
+static struct str key_of_address(struct str address, const char *exchange, struct writer w)
+{
+    struct str key;
+
+    if (!text_skip(&address, STR("/exchanges/")) ||
+        !str_equals(percent_decode(&w, text_cut(&address, '/')), str_from_c(exchange)))
+        return STR("");
+    w.pos = w.start;
+    key = percent_decode(&w, address);
+    return w.failed ? STR("") : key;
+}
+
+static void write_response_topic(const struct content_props *props, const char *exchange,
+                                 struct writer *w)
+{
+    char bytes[UINT8_MAX];
+    struct mqtt_name topic;
+    struct str key;
+
+    if (!table_find_longstr(props->headers, HEADER_REPLY_TOPIC, &key))
+        key = key_of_address(props->reply_to, exchange, writer_of(bytes, sizeof bytes));
+    if (key.len > 0 && key.len <= UINT8_MAX && mqtt_key_to_topic(key, false, &topic))
+        mqtt_property_put_bytes(w, MQTT_RESPONSE_TOPIC, mqtt_name_str(&topic));
+}
+
 /* A float without a name grows most: from 6 bytes to 5 and its text. */
 size_t mqtt_map_from_amqp_room(const struct content_props *props)
 {
     return FIXED_ROOM + 6 * props->headers.len;
 }
 
-void mqtt_map_from_amqp(const struct content_props *props, struct writer *w)
+void mqtt_map_from_amqp(const struct content_props *props, const char *exchange, struct writer *w)
 {
     struct table_value value;
-    struct mqtt_name topic;
-    struct str text;
 
     if (write_original(props->headers, w))
         return;
     if (table_find(props->headers, IS_UTF8, &value) && value.tag == 't')
         mqtt_property_put_number(w, MQTT_PAYLOAD_FORMAT, value.boolean);
-    if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && mqtt_is_text(props->content_type))
+    if (str_equals(props->type, AMQP10_TYPE_ENCODED))
+        mqtt_property_put_bytes(w, MQTT_CONTENT_TYPE, ENCODED_SECTIONS);
+    else if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && mqtt_is_text(props->content_type))
         mqtt_property_put_bytes(w, MQTT_CONTENT_TYPE, props->content_type);
-    if (props->flags & CONTENT_HAS_CORRELATION_ID)
-        mqtt_property_put_bytes(w, MQTT_CORRELATION_DATA, props->correlation_id);
-    else if (table_find_longstr(props->headers, CORRELATION, &text) && text.len <= UINT16_MAX)
-        mqtt_property_put_bytes(w, MQTT_CORRELATION_DATA, text);
-    if (table_find_longstr(props->headers, REPLY_TOPIC, &text) && text.len <= UINT8_MAX &&
-        mqtt_key_to_topic(text, false, &topic))
-        mqtt_property_put_bytes(w, MQTT_RESPONSE_TOPIC, mqtt_name_str(&topic));
+    write_correlation(props, w);
+    write_response_topic(props, exchange, w);
     write_user_properties(props->headers, w);
 }

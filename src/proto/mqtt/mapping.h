@@ -33,7 +33,8 @@ void mqtt_marks_read(struct str headers, struct mqtt_marks *out);
 
 /* Bytes that mqtt_map_from_amqp writes at most. */
 size_t mqtt_map_from_amqp_room(const struct content_props *props);
-/* Write the properties for a subscriber, except the expiry. What MQTT cannot express is left out. */
-void mqtt_map_from_amqp(const struct content_props *props, struct writer *w);
+/* Write the properties for a subscriber, except the expiry. What MQTT cannot express is left out.
+ * `exchange` is mqtt.exchange: only an address in it can be a response topic. */
+void mqtt_map_from_amqp(const struct content_props *props, const char *exchange, struct writer *w);
 
 #endif

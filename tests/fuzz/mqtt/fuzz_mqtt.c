@@ -12,7 +12,7 @@ static size_t check_from_amqp(const struct content_props *props)
     struct writer w = writer_of(mem_alloc(room), room);
     size_t len;
 
-    mqtt_map_from_amqp(props, &w);
+    mqtt_map_from_amqp(props, "amq.topic", &w);
     len = writer_len(&w);
     BUG_ON(w.failed || mqtt_properties_check(str_of(w.start, len), MQTT_PUBLISH),
            "invalid properties");
