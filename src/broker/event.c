@@ -124,7 +124,7 @@ bool event_begin(struct event *event, struct broker_shard *here)
     if (!event->vhost && !event->is_kept)
         return false;
     event->headers = writer_of(mem_alloc(HEADERS_MAX), HEADERS_MAX);
-    event_put_number(event, "timestamp_in_ms", clock_wall_ms());
+    event_put_number(event, EVENT_TIME, clock_wall_ms());
     return true;
 }
 
@@ -143,7 +143,9 @@ void event_end(struct event *event, const char *key)
             },
     };
 
-    if (event->vhost)
+    if (event->vhost && event->here->node->settings.are_events_amqp10)
+        event_send_amqp10(event, message.routing_key);
+    else if (event->vhost)
         own_message_send(event->here, event->vhost, &message);
     if (event->is_kept)
         recent_events_add(event->here->node->recent_events, message.routing_key,
@@ -194,7 +196,7 @@ static void put_term(struct writer *w, struct str entry, char *text)
         array_put_longstr(w, str_of(text + 1, len - 2));
 }
 
-void event_put_terms(struct event *event, const char *name, struct str table)
+static void put_terms(struct event *event, const char *name, struct str table)
 {
     struct writer *w = &event->headers;
     struct writer before = *w;
@@ -209,6 +211,21 @@ void event_put_terms(struct event *event, const char *name, struct str table)
         put_term(w, str_of(start, (size_t)(iter.in.pos - start)), text);
     table_end(w, mark);
     mem_free(text);
+    check_room(w, before);
+}
+
+void event_put_terms(struct event *event, const char *name, struct str table)
+{
+    struct writer *w = &event->headers;
+    struct writer before = *w;
+
+    if (table.len == 0 || !event->here->node->settings.are_events_amqp10) {
+        put_terms(event, name, table);
+        return;
+    }
+    table_put(w, str_from_c(name), &(struct table_value){.tag = 'F', .bytes = table});
+    w->failed =
+        w->failed || table_validate(writer_text(w)) != 0; /* it nests one level deeper now */
     check_room(w, before);
 }
 

@@ -11,11 +11,13 @@
  *
  *     event_catalog.c      what the catalog tells its observer: queues, bindings, users, policies ...
  *     event_connection.c   connections, channels, consumers, logins
+ *     event_amqp10.c       the other form of the message: event_exchange.protocol = amqp_1_0
  *     event.c              alarms; what all share
  *
  * An event that nobody has bound a queue for costs a look at the exchange; without the plugin not even that. */
 
 #define EVENT_EXCHANGE "amq.rabbitmq.event"
+#define EVENT_TIME "timestamp_in_ms" /* the first header */
 
 /* Tell events if the file of enabled plugins has the plugin. Any thread that is no shard. An error has been logged: those of
  * plugins_read and own_exchange_declare. */
@@ -53,11 +55,14 @@ struct event {
 bool event_begin(struct event *event, struct broker_shard *here);
 /* Publish it as `key`. */
 void event_end(struct event *event, const char *key);
+/* For event_end. */
+void event_send_amqp10(const struct event *event, struct str key);
 
 /* Texts, numbers and flags are put by table_put_*. What may be long comes last: it is left out when there is no room. */
 void event_put_number(struct event *event, const char *name, uint64_t number);
 void event_put_text(struct event *event, const char *name, struct str text);
-/* The entries of a table as RabbitMQ's plugin shows arguments: an array of texts in Erlang's notation. */
+/* The entries of a table as RabbitMQ's plugin shows arguments: an array of texts in Erlang's notation.
+ * For AMQP 1.0 they stay a table. */
 void event_put_terms(struct event *event, const char *name, struct str table);
 /* Any value of a table, with the types that the plugin gives to JSON's. */
 void event_put_value(struct event *event, struct str name, const struct table_value *value);

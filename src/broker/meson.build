@@ -40,6 +40,7 @@ sources += files(
   'durable.c',
   'entry.c',
   'event.c',
+  'event_amqp10.c',
   'event_catalog.c',
   'event_connection.c',
   'exchange_history.c',

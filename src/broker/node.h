@@ -80,8 +80,9 @@ struct node_settings {
     struct node_defaults defaults;   /* all 0: NODE_DEFAULTS */
     struct password_rules passwords; /* of users who are added, or get a new one */
     struct sasl_settings sasl;
-    struct str server_properties;     /* a table: what clients are told of the server, too */
-    struct str event_vhost;           /* where amq.rabbitmq.event is, if anywhere */
+    struct str server_properties; /* a table: what clients are told of the server, too */
+    struct str event_vhost;       /* where amq.rabbitmq.event is, if anywhere */
+    bool are_events_amqp10;
     const struct str *loopback_users; /* who may connect from this machine only */
     size_t loopback_user_count;
     const struct auth_settings *backends; /* who says who users are; NULL: the catalog alone */

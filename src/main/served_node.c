@@ -114,6 +114,7 @@ static struct node_settings node_settings_of(const struct settings *settings, st
         .passwords = settings->passwords,
         .sasl = sasl_of(settings),
         .server_properties = settings->server_properties,
+        .are_events_amqp10 = str_equals(str_from_c(settings->event_protocol), STR("amqp_1_0")),
         .event_vhost =
             str_from_c(settings->event_vhost ? settings->event_vhost : settings->default_vhost),
         .loopback_users = settings->loopback_users,

@@ -82,6 +82,7 @@ struct settings {
 
     /* The first user, and who may connect from this machine only. */
     const char *default_vhost;
+    const char *event_protocol;
     const char *event_vhost;        /* of amq.rabbitmq.event; NULL: the default one */
     const char *default_queue_type; /* NULL: classic */
     const char *otlp_traces_url;    /* NULL: no spans are sent */

@@ -582,7 +582,7 @@ const struct setting_key setting_keys[] = {
     TUNING("federation.*"),
     LATER("trust_store.*", TLS),
     WORKS("event_exchange.vhost", SETTING_TEXT, event_vhost, 0, 255),
-    ITEM("event_exchange.protocol", rule_event_protocol),
+    CHOICE("event_exchange.protocol", event_protocol, rule_event_protocol),
     LATER("aws.*", CLUSTER),
     WORKS("amqp_client.ssl_options.password", SETTING_TEXT, links.amqp091_tls.key_password, 0, 0),
     CLIENT_TLS("amqp_client.ssl_options", links.amqp091_tls),
