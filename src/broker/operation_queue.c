@@ -330,7 +330,8 @@ static int declare_check_existing(struct queue_declare *declare, const struct qu
 {
     struct refusal *refusal = &declare->operation.refusal;
 
-    if (check_owner(queue, declare->operation.by, declare->vhost, refusal) != 0)
+    if (!declare->ignores_owner &&
+        check_owner(queue, declare->operation.by, declare->vhost, refusal) != 0)
         return ERR_REFUSED;
     if (declare->passive)
         return 0;

@@ -11,6 +11,7 @@ struct queue_declare {
     struct str name;      /* not empty */
     struct str arguments; /* table */
     bool passive;         /* only ask whether it is there */
+    bool ignores_owner;   /* passive: also of another connection's exclusive queue */
     bool durable;
     bool exclusive;
     bool auto_delete;

@@ -165,6 +165,8 @@ const struct setting_key setting_keys[] = {
     WORKS("link_max_per_session", SETTING_NUMBER32, amqp10.links_max, 1, 32767),
     WORKS("amqp1_0.default_vhost", SETTING_TEXT, amqp10.default_vhost, 0, 255),
     CHOICE("amqp1_0.default_user", amqp10.default_user, rule_amqp10_user),
+    WORKS("deprecated_features.permit.amqp_address_v1", SETTING_BOOL, amqp10.permits_address_v1, 0,
+          0),
     TUNING("amqp1_0.protocol_strict_mode"),
     TUNING("amqp1_0.convert_amqp091_headers_to_app_props"), /* both are always converted */
     TUNING("amqp1_0.convert_app_props_to_amqp091_headers"),

@@ -3,7 +3,12 @@
 from amqp10_client import *
 from harness import *
 
-REFUSAL = by_target("end", "detach")
+REFUSAL = "detach" if is_at_least(4, 2) else "end"
+
+
+def dynamic(end, capability):
+    terms = dict(expiry_policy=Symbol("link-detach"), capabilities=symbol_array(capability))
+    return {end: Fields(end, dynamic=True, **terms)}
 
 
 @check
@@ -96,33 +101,52 @@ def links_end_with_their_queue():
     s.fails("detach", "resource-deleted")
 
 
-@only("tokkimq")
+@since(4, 2)
 def dynamic_nodes_live_as_long_as_their_link():
     s = Session()
-    source = s.receiver(None, source=Fields("source", dynamic=True))
+    source = s.receiver(None, **dynamic("source", "temporary-queue"))
     Session().sender(source.attach.source.address).put(b"1")
     eq(source.get().data, b"1")
-    target = s.sender(None, target=Fields("target", dynamic=True)).put(b"2")
+    target = s.sender(None, **dynamic("target", "temporary-queue")).put(b"2")
     eq(s.receiver(target.attach.target.address).get().data, b"2")
+    for end in source.attach.source, target.attach.target:
+        eq((end.address[:16], end.capabilities), ("/queues/amq.dyn-", ["temporary-queue"]))
     source.detach()
     eq(s.request("GET", source.attach.source.address)[0], 404)
     s.send("detach", handle=target.handle, closed=True)
     until(lambda: Session().request("GET", target.attach.target.address)[0] == 404)
 
 
-@only("tokkimq")
+@since(4, 2)
 def direct_replies_need_no_queue(ch):
-    s, source = Session(), Fields("source", dynamic=True, capabilities=Symbol("rabbitmq:volatile-queue"))
-    replies = s.receiver(None, source=source, snd_mode=SETTLED)
+    s = Session()
+    replies = s.receiver(None, snd_mode=SETTLED, **dynamic("source", "rabbitmq:volatile-queue"))
+    eq(replies.attach.source.capabilities, ["rabbitmq:volatile-queue"])
     address, requests = replies.attach.source.address, ch.queue()
     s.sender(f"/queues/{requests}").put(message(b"?", properties={"reply_to": address}))
     ch.publish("", ch.get(requests).props["reply_to"], b"from 0-9-1")
     eq(replies.get().data, b"from 0-9-1")
     Session().sender(address).put(b"from 1.0")
     eq(replies.get().data, b"from 1.0")
-    eq(s.request("GET", address)[0], 200)
+    eq(Session().request("GET", address)[0], 200)
     replies.detach()
     eq(s.request("GET", address)[0], 404)
+
+
+@since(4, 2)
+def a_temporary_topic_is_refused():
+    Sender(s := Session(), None, **dynamic("target", "temporary-topic"))
+    s.fails("detach", "not-implemented")
+
+
+@check
+def a_sender_learns_which_exchange_is_gone():
+    s, name = Session(), unique()
+    s.request("PUT", f"/exchanges/{name}", {})
+    link = s.sender(f"/exchanges/{name}")
+    s.request("DELETE", f"/exchanges/{name}")
+    link.transfer(b"1")
+    s.fails("detach", "not-found", name)
 
 
 main()

@@ -69,7 +69,7 @@ def the_session_window_counts_frames():
         narrow.flow()
 
 
-@only("tokkimq")
+@since(4, 2)
 def credit_is_taken_back_in_the_middle_of_a_message():
     s, body = Session(), os.urandom(1200)
     s.sender(address := s.queue()).put(body)

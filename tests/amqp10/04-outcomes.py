@@ -62,7 +62,12 @@ def a_detach_returns_only_the_messages_of_its_link():
 def each_message_of_a_pipeline_gets_its_own_outcome_once():
     s, wanted = Session(), {}
     full = s.queue(max_length=Typed("long", 0), overflow="reject-publish")
-    targets = {s.queue(): "accepted", s.queue("quorum"): "accepted", full: "rejected", "/exchanges/amq.direct/no": "released"}
+    targets = {
+        s.queue(): "accepted",
+        s.queue("quorum"): "accepted",
+        full: "rejected",
+        "/exchanges/amq.direct/no": "released",
+    }
     links, chance = [(s.sender(address), outcome) for address, outcome in targets.items()], random.Random(1)
     for link, outcome in chance.choices(links, k=600):
         number = link.transfer(b"1", settled=(settled := chance.random() < 0.2))
@@ -76,7 +81,8 @@ def each_message_of_a_pipeline_gets_its_own_outcome_once():
 def an_outcome_that_is_not_settled_gets_settled():
     s = Session()
     s.sender(address := s.queue()).put(b"1")
-    got = s.receiver(address, rcv_mode=Typed("ubyte", by_target(0, 1))).get()
+    got = (link := s.receiver(address, rcv_mode=Typed("ubyte", by_target(0, 1)))).get()
+    eq(link.attach.rcv_mode, by_target(0, 1))
     s.send("disposition", role=True, first=got.id, settled=False, state=Fields("accepted"))
     s.wait("disposition", role=False, first=got.id, settled=True)
 
@@ -125,10 +131,10 @@ def the_user_id_is_checked():
     s = Session()
     link = s.sender(s.queue()).put(message(b"1", properties={"user": b"guest"}))
     link.transfer(message(b"1", properties={"user": b"boss"}))
-    s.fails(by_target("end", "detach"), "unauthorized-access", "user_id property set to 'boss'")
+    s.fails("detach" if is_at_least(4, 2) else "end", "unauthorized-access", "user_id property set to 'boss'")
 
 
-@only("tokkimq")  # and RabbitMQ 4.1
+@since(4, 2)
 def x_cc_names_further_keys():
     s = Session()
     s.sender(s.queue()).put(message(b"1", annotations={"x-cc": [name_of(other := s.queue())]}))

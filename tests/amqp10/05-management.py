@@ -25,6 +25,7 @@ def queues():
 def exclusive_queues_belong_to_their_connection():
     s, other, path = Session(), Session(), "/queues/" + unique()
     eq(s.request("PUT", path, {"exclusive": True})[0], 201)
+    eq(other.request("GET", path)[0], 200)  # so responders ask whether a requester still waits
     eq(other.request("DELETE", path)[0], 400)
     s.peer.close()
     until(lambda: other.request("GET", path)[0] == 404)
@@ -55,7 +56,7 @@ def requests_that_are_refused():
         (403, "PUT", "/queues/amq.q", {}),
         (400, "PUT", "/queues/a%0Ab", {}),
         (409, "PUT", "/queues/" + unique(), {"arguments": {"x-max-length": "long"}}),
-        (by_target(400, 404), "DELETE", "/queues/nowhere/messages"),
+        (404 if is_at_least(4, 2) else 400, "DELETE", "/queues/nowhere/messages"),
         (400, "PUT", "/exchanges/x", {"type": "unknown"}),
         (403, "PUT", "/exchanges/amq.x", {"type": "direct"}),
         (403, "DELETE", "/exchanges/amq.direct"),
@@ -65,6 +66,15 @@ def requests_that_are_refused():
     if TOKKI:
         for request in ("GET", "/"), ("PUT", "/queues/%zz", {}), ("PUT", "/queues/q", 5), ("POST", "/bindings", {}):
             eq(s.request(*request)[0], 400, request)
+
+
+@check
+def what_the_clients_of_rabbitmq_rely_on():
+    """The one for Python sends the body first. The one for JavaScript knows only one encoding of true."""
+    s = Session()
+    request = message(properties=dict(id="1", subject="GET", to=s.queue(), reply_to="$me"))
+    s.pair[0].transfer(Raw(message(value=None) + request), settled=True)
+    assert b"durable\x56\x01" in s.pair[1].get().payload
 
 
 main()

@@ -49,7 +49,11 @@ def tokki_perf(ch):
         command = [perf, "--json", "-h", f"amqp://{HOST}:{PORT}", "--amqp10", address, *words.split()]
         return subprocess.run(command, capture_output=True, text=True, timeout=4 * PATIENCE)
 
-    for words, total in ("-a -x 2 -y 2 -C 3000", 6000), ("-c 50 -A 7 -C 900 --properties", 900), ("-s 300000 -C 5 -D 3", 3):
+    for words, total in (
+        ("-a -x 2 -y 2 -C 3000", 6000),
+        ("-c 50 -A 7 -C 900 --properties", 900),
+        ("-s 300000 -C 5 -D 3", 3),
+    ):
         eq(json.loads(run(name := unique(), words).stdout)["consumed_total"], total)
     eq(ch.count(name), 2)
     assert "amqp:not-found" in run("/queues/missing", "-C 1").stderr

@@ -17,6 +17,11 @@ if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 
+def may_not_declare(s, queue):
+    Session(s.peer, 1).ask("PUT", f"/queues/{queue}", {})
+    s.fails("end", "unauthorized-access", queue)
+
+
 @check
 def connections_sessions_and_links_are_listed():
     with Server(plugins="rabbitmq_management,rabbitmq_amqp1_0") as server:
@@ -107,7 +112,9 @@ def every_step_waits_for_an_authorization_backend():
         link, relay = s.receiver("/topic/a"), s.sender(None)
         relay.put(message(b"in parts", properties={"to": "/exchanges/amq.topic/a"}), part=9)
         eq(link.get().data, b"in parts")
-        eq([s.request("PUT", f"/queues/{name}", {})[0] for name in ("open", "secret")], [201, 403])
+        eq(s.request("PUT", "/queues/open", {})[0], 201)
+        may_not_declare(s, "secret")
+        eq(s.request("PUT", "/auth/tokens", b"any")[0], 204)
         for kind, address in itertools.product((Sender, Receiver), ("/topic/secret", "secret")):
             kind(s, address)
             s.fails("detach", "unauthorized-access")
@@ -121,10 +128,14 @@ def a_token_is_renewed():
     issuer = Issuer()
     settings = "auth_oauth2.resource_server_id = rabbitmq", f"auth_oauth2.signing_keys.k1 = {issuer.public}"
     with Server("auth_backends.1 = oauth2", *settings) as server:
-        s = session_at(server.broker, "", issuer.token("rabbitmq.configure:*/before"))
-        eq(s.request("PUT", "/auth/tokens", issuer.token("rabbitmq.configure:*/after").encode()), (204, None))
-        eq([s.request("PUT", f"/queues/{name}", {})[0] for name in ("before", "after")], [403, 201])
-        s.pair[0].transfer(message(properties=dict(subject="PUT", to="/auth/tokens"), value=b"wrong"), settled=True)
+        s = session_at(server.broker, "", issuer.token("rabbitmq.configure:*/before rabbitmq.read:*/before"))
+        (reader := Session(s.peer, 2)).receiver("before")
+        eq(s.request("GET", "/queues/before")[1]["consumer_count"], 1)
+        s.ask("PUT", "/auth/tokens", issuer.token("rabbitmq.configure:*/after").encode())
+        reader.fails("detach", "unauthorized-access", "before")
+        eq((s.pair[1].get().properties.subject, s.request("PUT", "/queues/after", {})[0]), ("204", 201))
+        may_not_declare(s, "before")
+        s.ask("PUT", "/auth/tokens", b"wrong")
         s.fails("close", "unauthorized-access")
         s.peer.ends()
 
@@ -143,6 +154,14 @@ def what_was_accepted_survives_kill_9_and_drain_waits_for_the_disk():
             got = s.receiver(address, 0).drain()
             assert len(got) == len(sent) and all(one.payload.endswith(bare) for one, bare in zip(got, sent))
         s.peer.close()
+
+
+@check
+def addresses_of_version_1_can_be_forbidden():
+    with Server("deprecated_features.permit.amqp_address_v1 = false") as server:
+        Sender(s := session_at(server.broker), "q")
+        s.fails("detach", "invalid-field", "amqp_address_v1_not_permitted")
+        s.sender(s.queue()).put(b"1")
 
 
 main()

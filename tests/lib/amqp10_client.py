@@ -108,16 +108,20 @@ class Session:
         state = Fields(outcome, **fields)
         self.send("disposition", role=True, first=first.id, last=last and last.id, settled=True, state=state)
 
-    def request(self, method, path, body=None):
-        """To the management node. Returns the status and the body of the response."""
+    def ask(self, method, path, body=None):
+        """Sends a request to the management node, and returns its id."""
         if not self.pair:
             both = dict(name="pair", snd_mode=SETTLED, rcv_mode=UNSETTLED, properties=symbols({"paired": True}))
             both |= {end: Fields(end, address="/management") for end in ("source", "target")}
             self.pair = self.sender(None, **both), self.receiver(None, 10**6, **both)
         properties = dict(id=unique(), subject=method, to=path, reply_to="$me")
         self.pair[0].transfer(message(properties=properties, value=body), settled=True)
-        got = self.pair[1].get()
-        eq(got.properties.correlation_id, properties["id"])
+        return properties["id"]
+
+    def request(self, *request):
+        """Returns the status and the body of the response."""
+        asked, got = self.ask(*request), self.pair[1].get()
+        eq(got.properties.correlation_id, asked)
         return int(got.properties.subject), got.value
 
     def queue(self, kind="classic", **arguments):

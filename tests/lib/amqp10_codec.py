@@ -70,6 +70,10 @@ def sized(code, raw):
     return struct.pack(">BI", code, len(raw)) + raw
 
 
+def symbol_array(*names):
+    return Raw(sized(0xF0, struct.pack(">IB", len(names), 0xB3) + b"".join(encode(name)[1:] for name in names)))
+
+
 def encode(v):
     if v is None or isinstance(v, bool):
         return {None: b"\x40", True: b"\x41", False: b"\x42"}[v]

@@ -11,11 +11,12 @@ struct amqp10_settings {
     uint32_t links_max;        /* of one session */
     const char *default_vhost; /* NULL: the node's */
     const char *default_user;  /* "none": ANONYMOUS is not offered */
+    bool permits_address_v1;
 };
 
 #define AMQP10_SETTINGS_DEFAULT                                                                    \
     {                                                                                              \
-        .sessions_max = 64, .links_max = 256                                                       \
+        .sessions_max = 64, .links_max = 256, .permits_address_v1 = true                           \
     }
 
 /* port_rules.adopt */

@@ -45,9 +45,23 @@ static struct engine_terminus terminus_of(const struct fields *fields, struct st
     };
 }
 
-static void answer(struct amqp10_link *link, const struct fields *ours, const struct fields *theirs)
+/* A queue that ends with its link is not durable, whatever the client has asked for. */
+static struct engine_terminus own_terminus(const struct amqp10_link *link,
+                                           const struct fields *fields)
 {
-    struct engine_terminus own = terminus_of(ours, link->address_text);
+    struct engine_terminus own = terminus_of(fields, link->address_text);
+
+    if (own.is_dynamic)
+        own.capability = link->node == NODE_REPLIES ? VOLATILE_QUEUE : "temporary-queue";
+    if (own.is_dynamic || link->own_queue.data)
+        own.durable = 0;
+    return own;
+}
+
+static void answer(struct amqp10_link *link, const struct frame *attach, const struct fields *ours,
+                   const struct fields *theirs)
+{
+    struct engine_terminus own = own_terminus(link, ours);
     struct engine_terminus other = terminus_of(theirs, theirs->at[TERMINUS_ADDRESS].bytes);
     size_t room = ours->at[SOURCE_FILTER].encoded.len + 16;
     struct writer filter = writer_of(mem_alloc(room), room);
@@ -57,6 +71,7 @@ static void answer(struct amqp10_link *link, const struct fields *ours, const st
         .mode = link->mode,
         .message_max = link->is_outgoing ? 0 : link->message_max,
         .copies = link->is_outgoing && link->out.is_stream,
+        .settles_second = link->is_outgoing && frame_number(attach, ATTACH_RECEIVE_MODE) == 1,
         .is_paired = link->node == NODE_MANAGEMENT,
     };
 
@@ -89,7 +104,7 @@ enum handled amqp10_on_attach(struct amqp10_link *link, const struct frame *atta
     }
     if (refusal->code != REFUSAL_NONE)
         return amqp10_link_fail(link, amqp10_condition_of(refusal), refusal->text);
-    answer(link, &ours, &theirs);
+    answer(link, attach, &ours, &theirs);
     if (!link->is_outgoing)
         incoming_top_up(link);
     return DONE;

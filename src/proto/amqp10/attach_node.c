@@ -71,7 +71,7 @@ static enum handled declare_own(struct amqp10_link *link)
     struct bind bind = {.vhost = link->session->core.vhost,
                         .source = link->address.exchange,
                         .routing_key = link->address.key,
-                        .destination = progress_queue_name(progress)};
+                        .destination = progress_queue_name(progress, STR("amq.gen-"))};
 
     if (progress->stage < STAGE_DECLARED)
         return declare(link, (struct queue_declare){
@@ -114,6 +114,11 @@ static int check_target(const struct amqp10_link *link, struct refusal *refusal)
 }
 
 /* ---- sources ---- */
+
+static struct str queue_of(const struct amqp10_link *link)
+{
+    return link->own_queue.data ? link->own_queue : link->address.key;
+}
 
 static struct str tag_of(const struct amqp10_link *link)
 {
@@ -171,8 +176,7 @@ static enum handled consume_from(struct amqp10_link *link, const struct frame *a
                                  const struct fields *source)
 {
     const struct session *core = &link->session->core;
-    struct str name = divided_queue_to_read(
-        core->broker, core->vhost, link->own_queue.data ? link->own_queue : link->address.key);
+    struct str name = divided_queue_to_read(core->broker, core->vhost, queue_of(link));
     const struct queue_record *queue = view_find_queue(view_of(link), name);
 
     link->out.is_stream = queue && queue->ref.type == QUEUE_STREAM;
@@ -189,8 +193,11 @@ static enum handled consume_from(struct amqp10_link *link, const struct frame *a
 
 /* ---- other nodes ---- */
 
-static bool has_capability(const struct amqp10_value *capabilities, struct str name)
+static bool has_capability(const struct fields *terminus, struct str name)
 {
+    const struct amqp10_value *capabilities =
+        &terminus
+             ->at[terminus->kind == TERMINUS_SOURCE ? SOURCE_CAPABILITIES : TARGET_CAPABILITIES];
     struct amqp10_items items = amqp10_items_of(capabilities);
     struct amqp10_value one = *capabilities;
 
@@ -236,11 +243,17 @@ static bool read_address(struct amqp10_link *link, struct str text, bool is_dyna
     if (link->address_text.data)
         return true;
     if (is_dynamic)
-        set_queue_address(link, progress_queue_name(progress_of(link)));
+        set_queue_address(link, progress_queue_name(progress_of(link), STR("amq.dyn-")));
     if (!amqp10_address_parse(is_dynamic ? link->address_text : text, address) ||
         (link->is_outgoing && !address->is_queue &&
          (!address->is_v1 || address->exchange.len == 0))) {
         refuse(&progress_of(link)->refusal, REFUSAL_SYNTAX_ERROR, "bad address '%.*s'",
+               STR_ARG(text));
+        return false;
+    }
+    if (address->is_v1 && !link->conn->settings->permits_address_v1) {
+        refuse(&progress_of(link)->refusal, REFUSAL_SYNTAX_ERROR,
+               "amqp_address_v1_not_permitted: '%.*s' must begin with /exchanges/ or /queues/",
                STR_ARG(text));
         return false;
     }
@@ -275,9 +288,11 @@ enum handled amqp10_prepare_node(struct amqp10_link *link, const struct frame *a
     struct str text = terminus->at[TERMINUS_ADDRESS].bytes;
     bool is_dynamic = terminus->at[TERMINUS_DYNAMIC].number;
 
-    if (is_dynamic &&
-        has_capability(&terminus->at[SOURCE_CAPABILITIES], STR("rabbitmq:volatile-queue")))
+    if (is_dynamic && link->is_outgoing && has_capability(terminus, STR(VOLATILE_QUEUE)))
         return prepare_replies(link);
+    /* A queue in its place would give each message to only one of the subscribers. */
+    if (is_dynamic && has_capability(terminus, STR("temporary-topic")))
+        return refuse_link(link, REFUSAL_NOT_IMPLEMENTED, "temporary topics are not supported");
     if (str_equals(text, MANAGEMENT_ADDRESS))
         return prepare_management(link);
     if (!is_dynamic && !link->is_outgoing && text.len == 0) {
@@ -285,4 +300,29 @@ enum handled amqp10_prepare_node(struct amqp10_link *link, const struct frame *a
         return DONE;
     }
     return read_address(link, text, is_dynamic) ? prepare_fixed(link, attach, terminus) : DONE;
+}
+
+/* ---- permissions that have changed ---- */
+
+static void detach_if_forbidden(struct amqp10_link *link)
+{
+    const struct session *core = &link->session->core;
+    struct refusal refusal;
+    int rc;
+
+    if (link->node != NODE_FIXED || !amqp10_link_is_up(link))
+        return;
+    rc = link->is_outgoing ? check_permission(session_requester(core), core->vhost, PERMISSION_READ,
+                                              "queue", queue_of(link), &refusal)
+                           : check_target(link, &refusal);
+    if (rc != 0 && refusal.code == REFUSAL_ACCESS_REFUSED)
+        amqp10_link_fail(link, amqp10_condition_of(&refusal), refusal.text);
+    core->broker->work++;
+}
+
+void amqp10_detach_forbidden_links(struct amqp10_conn *conn)
+{
+    LIST_FOR_EACH (in_conn, &conn->sessions)
+        LIST_FOR_EACH (at, &SESSION_OF(in_conn, in_conn)->links)
+            detach_if_forbidden(LINK_OF(at, in_session));
 }

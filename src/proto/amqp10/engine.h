@@ -51,7 +51,8 @@ struct engine_terminus {
     bool is_there;
     bool is_dynamic;
     uint32_t durable;
-    struct str address; /* without data: null */
+    struct str address;     /* without data: null */
+    const char *capability; /* or NULL */
 };
 
 /* A zeroed one refuses the link. */
@@ -60,8 +61,9 @@ struct engine_answer {
     struct engine_terminus target;
     enum send_mode mode;
     uint64_t message_max;
-    struct str filter; /* an encoded map, or empty */
-    bool copies;       /* the distribution mode */
+    struct str filter;   /* an encoded map, or empty */
+    bool copies;         /* the distribution mode */
+    bool settles_second; /* the receiver */
     bool is_paired;
 };
 

@@ -28,6 +28,8 @@ static void set_terminus(pn_terminus_t *terminus, const struct engine_terminus *
     pn_terminus_set_durability(terminus, to->durable > 0 ? PN_CONFIGURATION : PN_NONDURABLE);
     if (to->is_dynamic)
         pn_terminus_set_expiry_policy(terminus, PN_EXPIRE_WITH_LINK);
+    if (to->capability)
+        pn_data_fill(pn_terminus_capabilities(terminus), "@T[s]", PN_SYMBOL, to->capability);
     str_free(address);
 }
 
@@ -61,6 +63,7 @@ uint32_t engine_answer(struct engine *engine, pn_link_t *link, const struct engi
     if (answer->is_paired)
         pn_data_fill(pn_link_properties(link), "{so}", "paired", true);
     pn_link_set_snd_settle_mode(link, (pn_snd_settle_mode_t)answer->mode);
+    pn_link_set_rcv_settle_mode(link, answer->settles_second ? PN_RCV_SECOND : PN_RCV_FIRST);
     pn_link_set_max_message_size(link, answer->message_max);
     pn_link_open(link);
     handle = read_handle(engine_peek(engine));

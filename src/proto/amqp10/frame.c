@@ -35,7 +35,7 @@ static const struct layout {
     [OUTCOME_RELEASED] = {STR("amqp:released:list"), "", NULL},
     [OUTCOME_MODIFIED] = {STR("amqp:modified:list"), "oom", NULL},
     [TERMINUS_SOURCE] = {STR("amqp:source:list"), "si..o.sm...", NULL},
-    [TERMINUS_TARGET] = {STR("amqp:target:list"), "si..o", NULL},
+    [TERMINUS_TARGET] = {STR("amqp:target:list"), "si..o..", NULL},
     [TERMINUS_COORDINATOR] = {STR("amqp:coordinator:list"), "", NULL},
     [AMQP10_SASL_MECHANISMS] = {STR("amqp:sasl-mechanisms:list"), "", NULL},
     [AMQP10_SASL_INIT] = {STR("amqp:sasl-init:list"), "Sz", NULL},

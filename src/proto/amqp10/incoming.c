@@ -125,8 +125,10 @@ static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sec
 
 static enum handled refuse_publish(struct amqp10_link *link, struct refusal *refusal)
 {
-    if (refusal->code == REFUSAL_NOT_FOUND && link->node == NODE_FIXED)
-        return lose_target(link);
+    if (refusal->code == REFUSAL_NOT_FOUND && link->node == NODE_FIXED) {
+        settle(link, OUTCOME_RELEASED, NULL);
+        return amqp10_link_fail(link, amqp10_condition_of(refusal), refusal->text);
+    }
     /* RabbitMQ calls another user's user-id a failed precondition only in 0-9-1. */
     if (str_starts_with(str_from_c(refusal->text), STR("user_id ")))
         refusal->code = REFUSAL_ACCESS_REFUSED;
@@ -160,7 +162,7 @@ static struct amqp10_link *find_partner(const struct amqp10_link *link)
     return NULL;
 }
 
-static enum handled serve(struct amqp10_link *link, const struct amqp10_sections *sections)
+static enum handled serve(struct amqp10_link *link, struct str sections)
 {
     struct amqp10_link *partner = find_partner(link);
     struct arena arena = {0};
@@ -173,7 +175,10 @@ static enum handled serve(struct amqp10_link *link, const struct amqp10_sections
         return reject(link, &refusal);
     }
     response = management_serve(&link->conn->progress, sections, &arena);
-    if (response.len > 0)
+    if (response.len > 0 && management_lacks_permission(&link->conn->progress))
+        amqp10_session_fail(link->session, "amqp:unauthorized-access",
+                            link->conn->progress.refusal.text);
+    else if (response.len > 0)
         outgoing_send(partner, response, 0);
     arena_fini(&arena);
     return response.len > 0 ? settle(link, OUTCOME_ACCEPTED, NULL) : AGAIN;
@@ -225,6 +230,7 @@ static void take_frame(struct amqp10_link *link, const struct frame *transfer)
 
 static enum handled take_message(struct amqp10_link *link, const struct frame *last)
 {
+    struct str encoded = link->in.partial.start ? writer_text(&link->in.partial) : last->payload;
     struct amqp10_sections sections;
     struct refusal refusal;
 
@@ -232,10 +238,10 @@ static enum handled take_message(struct amqp10_link *link, const struct frame *l
         return DONE;
     if (!amqp10_link_is_up(link))
         return settle(link, OUTCOME_RELEASED, NULL);
-    if (amqp10_sections_parse(link->in.partial.start ? writer_text(&link->in.partial)
-                                                     : last->payload,
-                              &sections) == 0)
-        return link->node == NODE_MANAGEMENT ? serve(link, &sections) : publish(link, &sections);
+    if (link->node == NODE_MANAGEMENT)
+        return serve(link, encoded);
+    if (amqp10_sections_parse(encoded, &sections) == 0)
+        return publish(link, &sections);
     refuse(&refusal, REFUSAL_FRAME_ERROR, "the message has malformed sections, or no body");
     return reject(link, &refusal);
 }

@@ -114,10 +114,15 @@ void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has
 
 /* ---- attach.c, attach_node.c ---- */
 
+/* The capability of a dynamic source that asks for direct reply-to. */
+#define VOLATILE_QUEUE "rabbitmq:volatile-queue"
+
 enum handled amqp10_on_attach(struct amqp10_link *link, const struct frame *attach);
 /* Find or make what `terminus` names, and start the consumer. DONE: see progress.refusal. */
 enum handled amqp10_prepare_node(struct amqp10_link *link, const struct frame *attach,
                                  const struct fields *terminus);
+/* After a new token, which may allow less than the old one. */
+void amqp10_detach_forbidden_links(struct amqp10_conn *conn);
 
 /* ---- incoming.c, incoming_credit.c ---- */
 

@@ -3,7 +3,7 @@
 #include "proto/amqp10/management_internal.h"
 
 #include "base/text.h"
-#include "proto/amqp10/address.h"
+#include "proto/amqp10/link.h"
 
 #define RESPONSE_FIXED_BYTES 128U
 
@@ -58,7 +58,7 @@ struct str management_arguments(struct management_request *request)
 
 /* ---- handlers ---- */
 
-/* Passwords do not expire, so a new one changes nothing. A token that is refused closes the connection. */
+/* Passwords do not expire, so a new one is not checked. A token that is refused closes the connection. */
 static enum status put_token(struct management_request *request)
 {
     struct client *client = request->progress->client;
@@ -67,8 +67,10 @@ static enum status put_token(struct management_request *request)
     struct writer w = writer_of(arena_take(request->arena, room), room);
 
     if (management_is_complete(request) || !identity->rights ||
-        !rights_are_renewed(identity->rights))
+        !rights_are_renewed(identity->rights)) {
+        amqp10_detach_forbidden_links(CONN_OF(client, client));
         return STATUS_NO_CONTENT;
+    }
     writer_u8(&w, 0);
     writer_str(&w, identity_name(identity));
     writer_u8(&w, 0);
@@ -139,6 +141,13 @@ static enum status respond_refusal(struct management_request *request, managemen
     }
 }
 
+/* Reserved names have the same code, and get a 403. */
+bool management_lacks_permission(const struct progress *progress)
+{
+    return progress->refusal.code == REFUSAL_ACCESS_REFUSED &&
+           strstr(progress->refusal.text, " refused for user '");
+}
+
 static void put_or_null(struct writer *w, struct str encoded)
 {
     if (encoded.len > 0)
@@ -173,8 +182,8 @@ static struct str write_response(struct management_request *request, enum status
     return writer_text(&w);
 }
 
-struct str management_serve(struct progress *progress, const struct amqp10_sections *message,
-                            struct arena *arena)
+static struct str serve_sections(struct progress *progress, const struct amqp10_sections *message,
+                                 struct arena *arena)
 {
     struct management_request request = {
         .progress = progress,
@@ -198,4 +207,15 @@ struct str management_serve(struct progress *progress, const struct amqp10_secti
     if (status == STATUS_LATER)
         return STR("");
     return write_response(&request, status, amqp10_property(message, AMQP10_MESSAGE_ID).encoded);
+}
+
+/* A request needs no body. RabbitMQ's client for Python writes a null body in front of the properties. */
+struct str management_serve(struct progress *progress, struct str encoded, struct arena *arena)
+{
+    const struct str null_body = STR("\x00\x53\x77\x40");
+    struct amqp10_sections message;
+
+    text_skip(&encoded, null_body);
+    amqp10_sections_parse_head(encoded, &message);
+    return serve_sections(progress, &message, arena);
 }

@@ -10,7 +10,8 @@
 #define MANAGEMENT_REQUEST_MAX 131072U
 
 /* Returns the sections of the response, in `arena`. Empty: call again when the client no longer waits. */
-struct str management_serve(struct progress *progress, const struct amqp10_sections *message,
-                            struct arena *arena);
+struct str management_serve(struct progress *progress, struct str encoded, struct arena *arena);
+/* Then the session ends in place of the response: RabbitMQ's clients make a security error of only that. */
+bool management_lacks_permission(const struct progress *progress);
 
 #endif

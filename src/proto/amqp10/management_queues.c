@@ -6,6 +6,7 @@
 #include "broker/operation_consume.h"
 #include "broker/operation_queue.h"
 #include "broker/peers.h"
+#include "core/amqp10/codes.h"
 #include "core/catalog/replicated.h"
 
 /* All but the arguments: keys, and names of the queue, its vhost and its nodes. */
@@ -38,6 +39,13 @@ static void put_nodes(struct writer *w, const struct management_request *request
     amqp10_end(w, mark, count);
 }
 
+/* RabbitMQ's client for JavaScript reads the short encoding of true as false. */
+static void put_flag(struct writer *w, bool on)
+{
+    writer_u8(w, CODE_BOOLEAN);
+    writer_u8(w, on);
+}
+
 static void respond_queue(struct management_request *request, const struct queue_record *queue)
 {
     struct writer *w = management_respond(request, QUEUE_FIXED_BYTES + AMQP10_FROM_FIELD_GROWTH *
@@ -48,12 +56,11 @@ static void respond_queue(struct management_request *request, const struct queue
     table_find_longstr(queue->arguments, STR("x-queue-type"), &type);
     amqp10_put_string(at_key(w, "name"), queue->name);
     amqp10_put_string(at_key(w, "vhost"), request->vhost->name);
-    amqp10_put_boolean(at_key(w, "durable"), queue->durable);
-    amqp10_put_boolean(at_key(w, "exclusive"), queue->exclusive);
-    amqp10_put_boolean(at_key(w, "auto_delete"), queue->auto_delete);
+    put_flag(at_key(w, "durable"), queue->durable);
+    put_flag(at_key(w, "exclusive"), queue->exclusive);
+    put_flag(at_key(w, "auto_delete"), queue->auto_delete);
     amqp10_put_string(at_key(w, "type"), type);
-    amqp10_put_field(at_key(w, "arguments"),
-                     &(struct table_value){.tag = 'F', .bytes = queue->arguments});
+    amqp10_put_table(at_key(w, "arguments"), queue->arguments, AMQP10_STRING);
     amqp10_put_number(at_key(w, "message_count"), AMQP10_ULONG, request->progress->message_count);
     amqp10_put_number(at_key(w, "consumer_count"), AMQP10_UINT, request->progress->consumer_count);
     put_nodes(w, request, queue);
@@ -132,7 +139,8 @@ enum status management_get_queue(struct management_request *request)
 
     if (!management_is_refused(request) && str_starts_with(name, STR(REPLY_TO_PREFIX)))
         return get_reply_address(request, name);
-    return declare_queue(request, &(struct queue_declare){.name = name, .passive = true});
+    return declare_queue(
+        request, &(struct queue_declare){.name = name, .passive = true, .ignores_owner = true});
 }
 
 enum status management_put_queue(struct management_request *request)

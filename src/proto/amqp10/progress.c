@@ -29,9 +29,9 @@ void progress_done(struct operation *operation, struct broker_shard *here)
     client_go_on(progress->client);
 }
 
-struct str progress_queue_name(struct progress *progress)
+struct str progress_queue_name(struct progress *progress, struct str prefix)
 {
     if (progress->name.len == 0)
-        progress->name = name_generate(STR("amq.gen-"), progress->name_text);
+        progress->name = name_generate(prefix, progress->name_text);
     return progress->name;
 }

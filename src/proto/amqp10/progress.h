@@ -28,7 +28,7 @@ struct operation progress_operation(struct progress *progress, enum progress_sta
 /* Its `done`. */
 void progress_done(struct operation *operation, struct broker_shard *here);
 /* A new name, and the same one when the frame comes again: the authorization backend was asked about it. */
-struct str progress_queue_name(struct progress *progress);
+struct str progress_queue_name(struct progress *progress, struct str prefix);
 
 /* The frame is handled. */
 static inline void progress_clear(struct progress *progress)
