@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Protocol headers, SASL, open and close, idle timeouts, sessions.
+import contextlib
+
 from amqp10_client import *
 from harness import *
 
@@ -42,9 +44,14 @@ def plain_without_an_initial_response_gets_a_challenge():
 
 @only("tokkimq")
 def a_refused_open_is_answered_before_the_close():
-    Peer().sasl().open(hostname="vhost:nowhere").fails("close", "not-allowed", "nowhere")
     Peer().sasl().open(max_frame_size=511).fails("close", "frame-size-too-small")
     Peer().sasl().open(idle_time_out=1).fails("close", "not-allowed", "idle-time-out")
+
+
+@check
+def a_missing_vhost_gets_no_open():
+    with contextlib.suppress(EOFError, ConnectionResetError):
+        assert not Peer().sasl().open(hostname="vhost:nowhere").opened
 
 
 @check

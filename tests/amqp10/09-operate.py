@@ -41,7 +41,7 @@ def connections_sessions_and_links_are_listed():
         eq(server.ctl("list_consumers", "queue_name", "consumer_tag"), "q\tout\n")
         ch.c.close()
         server.ctl("close_all_connections", "go away")
-        s.fails("close", "connection:forced", "go away")
+        s.fails("close", "connection:forced", "Connection forced: go away")
         s.peer.ends()
 
 

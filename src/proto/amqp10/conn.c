@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "proto/amqp10/link.h"
 
+#include <stdio.h>
+
 /* Before `open`, as in RabbitMQ: room for a token. */
 #define LOGIN_FRAME_MAX 8192U
 
@@ -162,9 +164,15 @@ static void send_heartbeat(struct client *client)
 
 static void on_dismissed(struct client *client, enum client_dismissal why, const char *reason)
 {
-    amqp10_fail(CONN_OF(client, client),
-                why == DISMISS_SILENT ? "amqp:resource-limit-exceeded" : "amqp:connection:forced",
-                reason);
+    struct amqp10_conn *conn = CONN_OF(client, client);
+    char text[REFUSAL_TEXT_MAX];
+
+    if (why == DISMISS_SILENT) {
+        amqp10_fail(conn, "amqp:resource-limit-exceeded", reason);
+        return;
+    }
+    snprintf(text, sizeof text, "Connection forced: %s", reason); /* RabbitMQ's words */
+    amqp10_fail(conn, "amqp:connection:forced", text);
 }
 
 static void on_end(struct client *client)

@@ -91,9 +91,13 @@ struct engine *engine_new(const struct frame *open, const struct engine_offer *o
     drop_output(engine); /* its header */
     pn_transport_push(driver->transport, AMQP10_PROTOCOL_HEADER.data, AMQP10_PROTOCOL_HEADER.len);
     engine_feed(engine, open);
-    pn_connection_open(driver->connection);
-    engine_flush(engine);
     return engine;
+}
+
+void engine_open(struct engine *engine)
+{
+    pn_connection_open(engine->driver.connection);
+    engine_flush(engine);
 }
 
 void engine_free(struct engine *engine)

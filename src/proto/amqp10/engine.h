@@ -26,9 +26,11 @@ struct engine_offer {
 
 typedef void engine_output_fn(void *context, struct str bytes);
 
-/* Answers the client's `open`. The protocol headers were exchanged before. */
+/* Takes the client's `open`. The protocol headers were exchanged before. */
 MUST_CHECK struct engine *engine_new(const struct frame *open, const struct engine_offer *offer,
                                      engine_output_fn *output, void *context);
+/* Answers the `open`. engine_close does that, too, if it comes first. */
+void engine_open(struct engine *engine);
 void engine_free(struct engine *engine);
 /* Not NULL: it has sent a close for this reason, and takes no more frames. */
 const char *engine_failure(const struct engine *engine);

@@ -182,10 +182,19 @@ static enum handled on_open(struct amqp10_conn *conn, const struct frame *open)
     return DONE;
 }
 
+/* A client that may not enter gets no frame, as from RabbitMQ: its clients take an `open` for success,
+ * and reconnect without end after the `close`. The reason is in the log. */
 void amqp10_logged_in(struct client *client, enum client_admission admission, const char *reason)
 {
-    if (admission != CLIENT_ADMITTED)
-        amqp10_fail(CONN_OF(client, client), "amqp:not-allowed", reason);
+    struct amqp10_conn *conn = CONN_OF(client, client);
+
+    (void)reason;
+    if (admission == CLIENT_ADMITTED) {
+        engine_open(conn->engine);
+    } else {
+        engine_free(conn->engine);
+        conn->engine = NULL;
+    }
 }
 
 enum handled amqp10_on_handshake(struct amqp10_conn *conn, const struct frame *frame)

@@ -55,6 +55,8 @@ static void on_frame(struct peer *peer, const struct frame *frame)
         if (kind == AMQP10_OPEN)
             peer->engine =
                 engine_new(frame, &(struct engine_offer){.frame_max = 4096}, drop_output, NULL);
+        if (peer->engine)
+            engine_open(peer->engine);
     } else if (!peer->session) {
         if (kind == AMQP10_BEGIN)
             peer->session = engine_begin(peer->engine, frame, &(uint16_t){0});
