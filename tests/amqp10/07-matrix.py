@@ -121,7 +121,8 @@ def what_only_one_side_has():
 @check
 def requests_and_responses_of_mqtt():
     new, mqtt, long_id = Amqp10(key := unique()), Mqtt(key), "c" * 300
-    new.out.put(message(value=5, properties=dict(reply_to="/exchanges/amq.topic/a.b%20c", correlation_id=b"c")))
+    request = dict(reply_to="/exchanges/amq.topic/a.b%20c", correlation_id=b"c")
+    new.out.put(message(value=5, header={"durable": True}, properties=request))
     eq(mqtt.run("sub", "-c", "-i", key, "-C", "1", "-F", "%R|%D|%C"), b"a/b c|c|message/vnd.rabbitmq.amqp\n")
     new.into.get()
     s = new.out.session
