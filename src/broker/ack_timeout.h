@@ -3,7 +3,7 @@
 #ifndef TOKKI_BROKER_ACK_TIMEOUT_H
 #define TOKKI_BROKER_ACK_TIMEOUT_H
 
-#include <stdint.h>
+#include "base/id_map.h"
 
 struct broker_shard;
 struct session;
@@ -19,9 +19,23 @@ struct ack_note {
     uint64_t ms;  /* ... then, on the shard's clock */
 };
 
+/* Notes that are spaced for one timeout. */
+struct ack_clock {
+    struct ack_note notes[ACK_NOTES];
+    uint32_t next; /* it takes the place of the oldest */
+};
+
+/* Owner: the session. Thread: its shard. Freed by: ack_timeout_session_end. */
+struct ack_watch {
+    struct id_map
+        consumers;          /* those with the argument x-consumer-timeout: each has its own clock */
+    struct ack_clock clock; /* for all other deliveries */
+};
+
 /* The shard has a session: look after it. Thread: the shard's. */
 void ack_timeout_watch(struct broker_shard *here);
-/* It has joined its queue, which may have a shorter timeout. */
+/* It has joined its queue. Either may have a timeout of its own. */
 void ack_timeout_watch_consumer(const struct subscription *subscription);
+void ack_timeout_session_end(struct session *session);
 
 #endif

@@ -9,12 +9,6 @@
 #include <stdio.h>
 #include "core/queue/steering.h"
 
-static int refuse_missing(struct refusal *refusal, struct str argument)
-{
-    return refuse(refusal, REFUSAL_NOT_IMPLEMENTED, "argument '%.*s' is not supported",
-                  STR_ARG(argument));
-}
-
 /* "invalid arg 'x-expires' for queue 'q' in vhost '/': DETAIL". */
 static int refuse_value(struct refusal *refusal, struct str argument, struct str name,
                         struct str vhost, const char *detail)
@@ -283,12 +277,15 @@ int arguments_compare_exchange(const struct exchange *exchange, struct str type,
 int arguments_consumer(struct str arguments, struct str queue, struct str vhost, int32_t *priority,
                        struct refusal *refusal)
 {
+    const struct str timeout = STR("x-consumer-timeout");
     char detail[80];
     struct table_value value;
 
     *priority = 0;
-    if (table_find(arguments, STR("x-consumer-timeout"), &value))
-        return refuse_missing(refusal, STR("x-consumer-timeout"));
+    if (table_find(arguments, timeout, &value) &&
+        check_rule(&(struct argument_check){.name = queue, .vhost = vhost},
+                   rule_of_argument(timeout), &value, refusal) != 0)
+        return ERR_REFUSED;
     if (!table_find(arguments, STR("x-priority"), &value))
         return 0;
     if (!table_tag_is_integer(value.tag)) {

@@ -9,7 +9,7 @@
 #include "core/table.h"
 
 /* Check a new queue's arguments and fill the settings they determine. ERR_REFUSED: 406 with
- * RabbitMQ's text, or 540 for an argument whose feature this version does not have. */
+ * RabbitMQ's text. */
 MUST_CHECK int arguments_queue_settings(struct str name, struct str vhost, struct str arguments,
                                         struct queue_settings *settings, struct refusal *refusal);
 
@@ -49,7 +49,7 @@ MUST_CHECK int arguments_compare_exchange(const struct exchange *exchange, struc
                                           struct str arguments, struct str vhost,
                                           struct refusal *refusal);
 
-/* A consumer's x-priority (0 when absent); 540 for consumer arguments of missing features. */
+/* Check a consumer's arguments, and fill its x-priority (0 when absent). */
 MUST_CHECK int arguments_consumer(struct str arguments, struct str queue, struct str vhost,
                                   int32_t *priority, struct refusal *refusal);
 

@@ -304,7 +304,7 @@ static void consumer_priorities(void **state)
                    406, INVALID, "x-priority", "\"expected integer, got longstr\"", NULL);
     assert_refused(arguments_consumer(table_of("x-consumer-timeout", longstr("first")), STR("q"),
                                       STR("/"), &priority, &refusal),
-                   540, "argument '%s' is not supported", "x-consumer-timeout", NULL, NULL);
+                   406, INVALID, "x-consumer-timeout", "\"expected integer, got longstr\"", NULL);
 }
 
 static void expirations(void **state)

@@ -59,18 +59,14 @@ static bool covers(const struct session *session, const struct lease *lease, uin
     return lease && tag <= lease->last_tag && session->broker->shard->now_ms < lease->until_ms;
 }
 
-bool lease_skip(struct session *session, struct ledger_run *delivery)
+bool lease_covers(const struct session *session, const struct ledger_run *delivery)
 {
     const struct leases *leases = session->leases;
-    struct ledger_run at = *delivery;
+    uint64_t tag = delivery->tag;
 
-    while (leases &&
-           (covers(session, id_map_find(&leases->by_tag, at.tag), at.tag) ||
-            covers(session, id_map_find(&leases->by_queue, at.queue.incarnation), at.tag)))
-        if (!ledger_next(&session->ledger, &at))
-            return false;
-    *delivery = at;
-    return true;
+    return leases &&
+           (covers(session, id_map_find(&leases->by_tag, tag), tag) ||
+            covers(session, id_map_find(&leases->by_queue, delivery->queue.incarnation), tag));
 }
 
 /* ---- by the consumer ---- */

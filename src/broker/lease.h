@@ -16,8 +16,8 @@ MUST_CHECK int lease_by_name(struct session *session, struct str name, struct re
 /* For all deliveries of the queue that sessions of this node have now. Any thread that is no shard. Errors: as listing_collect. */
 MUST_CHECK int lease_queue(struct node *node, uint64_t incarnation, uint64_t ms);
 
-/* Move `delivery` on to the first open one that has no lease. False: there is none, and it stays. */
-bool lease_skip(struct session *session, struct ledger_run *delivery);
+/* Has this open delivery a lease now? */
+bool lease_covers(const struct session *session, const struct ledger_run *delivery);
 void lease_session_end(struct session *session);
 
 #endif

@@ -202,6 +202,7 @@ void session_end(struct session *session)
         event_channel_closed(session);
     trace_session_end(session);
     lease_session_end(session);
+    ack_timeout_session_end(session);
     session_detach(session);
     ledger_fini(&session->ledger);
     confirms_fini(&session->confirms);

@@ -151,8 +151,7 @@ struct session {
     struct places places;
     struct ledger ledger;
     struct confirms confirms;
-    struct ack_note ack_notes[ACK_NOTES];
-    uint32_t ack_note; /* the next one takes the place of the oldest */
+    struct ack_watch ack_watch;
     struct list subscriptions;
     struct list confirming;     /* on broker->confirming */
     struct subscription *reply; /* direct reply-to consumer */

@@ -74,5 +74,34 @@ def also_a_longer_one():
     eq(ch.count(queue), 0)
 
 
+def consumer_hangs(ch, timeout):
+    ch.publish("", queue := ch.queue(arguments={"x-consumer-timeout": 100}), "x")
+    tag = ch.consume(queue, arguments={"x-consumer-timeout": timeout})
+    ch.delivery()
+    return tag
+
+
+@check
+def a_consumer_has_its_own_which_outlives_it_and_masks_no_other():
+    for hang in lambda: consumer_hangs(ch, 500), lambda: hangs(ch, **{"x-consumer-timeout": 500}):
+        ch = opened()
+        ch.rpc("basic.cancel", consumer_tag=consumer_hangs(ch, 1_000_000))
+        hang()
+        ch.closed(406, TEXT.replace("1000 ms", "500 ms"), None)
+
+
+@check
+def a_stream_has_none_and_masks_no_other():
+    ch = opened()
+    stream = ch.queue(unique(), durable=True, exclusive=False, arguments={"x-queue-type": "stream"})
+    ch.rpc("basic.qos", prefetch_count=1)
+    for arguments in {}, {"x-consumer-timeout": 1}:
+        ch.consume(stream, arguments=arguments)
+    ch.publish("", stream, "x")
+    ch.deliveries(2)
+    hangs(ch, **{"x-consumer-timeout": 300})
+    ch.closed(406, TEXT.replace("1000 ms", "300 ms"), None)
+
+
 with broker:
     main()

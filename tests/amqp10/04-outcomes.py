@@ -141,4 +141,13 @@ def x_cc_names_further_keys():
     eq(s.receiver(other).get().data, b"1")
 
 
+@only("tokkimq")
+def a_receiver_has_its_own_timeout():
+    s = Session()
+    s.sender(address := s.queue("quorum")).put(b"1")
+    s.receiver(address, properties=symbols({"rabbitmq:consumer-timeout": Typed("uint", 200)})).get()
+    s.fails("end", "precondition-failed", "200 ms")
+    eq(Session().receiver(address).get().data, b"1")
+
+
 main()

@@ -155,6 +155,8 @@ static enum handled consume_with_terms(struct amqp10_link *link, struct str queu
 {
     struct amqp10_value priority =
         amqp10_find(&attach->fields.at[ATTACH_PROPERTIES], STR("rabbitmq:priority"));
+    struct amqp10_value timeout =
+        amqp10_find(&attach->fields.at[ATTACH_PROPERTIES], STR("rabbitmq:consumer-timeout"));
     struct writer arguments = writer_of(mem_alloc(ARGUMENTS_MAX), ARGUMENTS_MAX);
     struct consume consume = {.queue_name = queue};
 
@@ -162,6 +164,8 @@ static enum handled consume_with_terms(struct amqp10_link *link, struct str queu
         consume.priority = (int32_t)priority.integer;
         table_put_i32(&arguments, STR("x-priority"), consume.priority);
     }
+    if (amqp10_is_integer(&timeout) && timeout.integer >= 0)
+        table_put_i64(&arguments, STR("x-consumer-timeout"), timeout.integer);
     filter_fini(&link->out.filter);
     if (!link->out.is_stream || filter_read(&source->at[SOURCE_FILTER], &link->out.filter,
                                             &arguments, &progress_of(link)->refusal) == 0) {
