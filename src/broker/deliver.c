@@ -49,10 +49,25 @@ static void ask_local(struct consumer *consumer)
     places_ask(consumer->owner.context);
 }
 
+void receive_activity(struct subscription *subscription, bool is_active)
+{
+    const struct session_events *events = subscription->session->events;
+
+    subscription->activity = is_active ? ACTIVITY_ACTIVE : ACTIVITY_WAITING;
+    if (events->activity_changed && subscription->context && !subscription->is_cancelling)
+        events->activity_changed(subscription);
+}
+
+static void activity_local(struct consumer *consumer)
+{
+    receive_activity(consumer->owner.context, consumer_is_active(consumer));
+}
+
 const struct consumer_events local_consumer_events = {
     .deliver = deliver_local,
     .cancelled = cancelled_local,
     .ask = ask_local,
+    .activity_changed = activity_local,
 };
 
 /* ---- across shards ---- */
@@ -72,10 +87,16 @@ static void ask_remote(struct consumer *consumer)
     mail_ask(broker_of(shard_current), &consumer->owner);
 }
 
+static void activity_remote(struct consumer *consumer)
+{
+    mail_activity(broker_of(shard_current), &consumer->owner, consumer_is_active(consumer));
+}
+
 const struct consumer_events remote_consumer_events = {
     .deliver = deliver_remote,
     .cancelled = cancelled_remote,
     .ask = ask_remote,
+    .activity_changed = activity_remote,
 };
 
 static struct subscription *find_by_id(struct broker_shard *here, uint32_t slot,

@@ -17,6 +17,8 @@ void receive_delivery(struct subscription *subscription, struct message *message
 /* A queue of another shard ended, and with it this consumer. */
 void receive_cancel(struct broker_shard *here, uint32_t slot, uint32_t generation,
                     uint32_t subscription);
+/* Its consumer is the single active one now, or waits. The subscription is alive, as for a delivery. */
+void receive_activity(struct subscription *subscription, bool is_active);
 /* A direct reply; takes the message's reference, also when nobody waits for it. */
 void deliver_reply(struct broker_shard *here, const struct reply_address *to,
                    struct message *message);

@@ -20,6 +20,7 @@ enum mail_kind {
     MAIL_ASK,
     MAIL_RECALL,
     MAIL_RETURN,
+    MAIL_ACTIVITY,
     MAIL_CANCELLED,
     MAIL_REPLY,
     MAIL_MOVE,
@@ -70,7 +71,7 @@ struct credit_mail {
     struct consumer_ref consumer;
 };
 
-/* MAIL_ASK, MAIL_RETURN. The subscription is alive, as for a delivery. */
+/* MAIL_ASK, MAIL_RETURN, MAIL_ACTIVITY. The subscription is alive, as for a delivery. */
 struct places_mail {
     struct mail_header header;
     uint32_t count;
@@ -300,6 +301,11 @@ void mail_return(struct broker_shard *from, const struct consumer_owner *owner, 
     mail_places(from, owner, MAIL_RETURN, places);
 }
 
+void mail_activity(struct broker_shard *from, const struct consumer_owner *owner, bool is_active)
+{
+    mail_places(from, owner, MAIL_ACTIVITY, is_active);
+}
+
 /* What is ready uses its places first: they may have come with the mail before. A cancelled consumer does
  * not answer, its subscription may be gone. */
 static void on_recall(struct broker_shard *broker, const struct credit_mail *mail)
@@ -412,6 +418,11 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
     case MAIL_RETURN: {
         const struct places_mail *mail = entry;
         places_returned(mail->subscription, mail->count);
+        return;
+    }
+    case MAIL_ACTIVITY: {
+        const struct places_mail *mail = entry;
+        receive_activity(mail->subscription, mail->count != 0);
         return;
     }
     case MAIL_CANCELLED: {

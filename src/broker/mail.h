@@ -24,6 +24,7 @@ void mail_recall(struct broker_shard *from, uint16_t to, struct consumer_ref con
 /* It needs a place (places_ask) / answers a recall: it had so many that it does not need (places_returned). */
 void mail_ask(struct broker_shard *from, const struct consumer_owner *owner);
 void mail_return(struct broker_shard *from, const struct consumer_owner *owner, uint32_t places);
+void mail_activity(struct broker_shard *from, const struct consumer_owner *owner, bool is_active);
 void mail_cancelled(struct broker_shard *from, const struct consumer_owner *owner);
 /* A direct reply to a session of another shard, or by the link shard of another node; takes the message's reference. */
 void mail_reply(struct broker_shard *from, uint16_t shard, const struct reply_address *to,

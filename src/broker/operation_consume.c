@@ -244,6 +244,8 @@ static bool begin_move(struct subscription *subscription)
 void consumer_lost(struct subscription *subscription)
 {
     subscription->local = NULL;
+    if (subscription->activity == ACTIVITY_ACTIVE)
+        receive_activity(subscription, false); /* the next leader may choose another one */
     if (subscription->session->vhost && !wants_to_be_told(subscription) && begin_move(subscription))
         return;
     subscription->session->events->cancelled(subscription);

@@ -32,6 +32,8 @@ struct session_events {
     void (*count_batched)(const struct session *session, struct counters *out);
     /* Of AMQP 1.0, else NULL: its windows and links, as a table on the heap. */
     struct str (*describe_links)(const struct session *session);
+    /* subscription.activity has changed. Only once the subscription has a context. May be NULL. */
+    void (*activity_changed)(struct subscription *subscription);
     /* With GATE_RELAYING, else NULL: the queue asks for a place / gives back so many. */
     void (*asked)(struct subscription *subscription);
     void (*returned)(struct subscription *subscription, uint32_t places);
@@ -39,6 +41,9 @@ struct session_events {
 
 /* Of a subscription whose client does not count deliveries. */
 #define NO_CREDIT UINT32_MAX
+
+/* Only quorum queues with a single active consumer tell it. */
+enum activity { ACTIVITY_UNKNOWN, ACTIVITY_WAITING, ACTIVITY_ACTIVE };
 
 /* One consumer, as its session sees it.
  * Owner: the session. Thread: its shard. Freed by: cancel, the queue's end, the session's end. */
@@ -56,6 +61,7 @@ struct subscription {
     bool no_ack;
     bool is_cancelling;
     bool is_exclusive;
+    uint8_t activity; /* enum activity */
     int32_t priority;
     bool is_moving;           /* it has no consumer, and looks for its queue's next leader ... */
     struct operation *cancel; /* ... and this waits for the outcome; or NULL */

@@ -157,4 +157,21 @@ def a_receiver_limits_the_size():
     eq(s.receiver(address).get().data, bytes(2000))
 
 
+@only("tokkimq")  # and RabbitMQ 4.3
+def receivers_are_told_who_is_active():
+    s = Session()
+    first = s.receiver(address := s.queue("quorum", single_active_consumer=True))
+    second = Session().receiver(address)
+    eq(activity(first, second), [True, False])
+    s.sender(address).put(b"1")
+    got = first.flow(5).get()
+    high = Session().receiver(address, properties=symbols({"rabbitmq:priority": Typed("int", 5)}))
+    eq(activity(high), [False])
+    s.settle(got)
+    eq(activity(first, high), [False, True])
+    first.detach()
+    high.session.peer.close()
+    eq(activity(second), [True])
+
+
 main()

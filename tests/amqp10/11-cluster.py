@@ -43,11 +43,25 @@ def modified_and_released():
 
 
 @check
+def receivers_are_told_who_is_active():
+    address = home.queue("quorum", single_active_consumer=True)
+    first, second = s.receiver(address), s.receiver(address)
+    eq(activity(first, second), [True, False])
+    first.detach()
+    eq(activity(second), [True])
+    second.detach()
+
+
+@check
 def links_go_on_after_a_failover():
     out = s.sender(address := home.queue("quorum")).put(BARE, b"2", b"3")
     eq(sorted(s.request("GET", address)[1]["replicas"]), [node.name for node in nodes])
     links = [session_at(node).receiver(address, 0) for node in (b, c)]
+    single = s.receiver(address := home.queue("quorum", single_active_consumer=True))
+    home.sender(address).put(b"1")
+    eq(activity(single), [True])
     a.kill()
+    eq(activity(single, single), [False, True])
     assert links[0].flow(1).get().payload.endswith(BARE)
     eq(links[1].flow(1).get().data, b"2")
     out.put(b"4")

@@ -236,6 +236,11 @@ def session_at(broker, user="guest", password="guest", **fields):
     return Session(Peer(broker.port).sasl(response=f"\0{user}\0{password}".encode()).open(**fields))
 
 
+def activity(*links):
+    """What the next flow of each link says."""
+    return [link.wait("flow").properties["rabbitmq:active"] for link in links]
+
+
 def bodies(messages):
     return [one.data for one in messages]
 

@@ -142,6 +142,12 @@ static void make_ready(struct queue *queue, struct consumer *consumer)
 
 /* ---- single active consumer ---- */
 
+static void tell_activity(struct consumer *consumer)
+{
+    if (consumer->queue->ref.type == QUEUE_QUORUM && consumer->events->activity_changed)
+        consumer->events->activity_changed(consumer);
+}
+
 static void move_to_waiting(struct queue *queue, struct consumer *consumer)
 {
     consumer->is_waiting = true;
@@ -150,6 +156,7 @@ static void move_to_waiting(struct queue *queue, struct consumer *consumer)
     consumer->is_yielding = false;
     list_remove(&consumer->link);
     insert_in_order(&queue->waiting, consumer);
+    tell_activity(consumer);
 }
 
 /* The active consumer; NULL when there is none. */
@@ -203,6 +210,7 @@ static void choose_active(struct queue *queue)
         next->is_waiting = false;
         next->since_ms = queue->host->shard->now_ms;
         make_ready(queue, next);
+        tell_activity(next);
     }
 }
 
@@ -281,6 +289,8 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
         turns_rebalance(turns_of(queue));
     capacity_release(&queue->capacity, queue->host->shard->now_ms);
     choose_active(queue);
+    if (consumer->is_waiting)
+        tell_activity(consumer);
     if (settings->exclusive)
         queue->exclusive_consumer = consumer;
     timer_stop(&queue->host->shard->timers, &queue->idle_timer);

@@ -38,6 +38,8 @@ struct consumer_events {
     void (*cancelled)(struct consumer *consumer);
     /* A message was there, and only a place for it was missing. The answer is consumer_let_in. */
     void (*ask)(struct consumer *consumer);
+    /* In a quorum queue with a single active consumer: it is new, or consumer_is_active has changed. May be NULL. */
+    void (*activity_changed)(struct consumer *consumer);
 };
 
 #define CONSUMER_NO_WINDOW UINT32_MAX

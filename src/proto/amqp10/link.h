@@ -44,6 +44,8 @@ struct review {
 struct outgoing {
     struct subscription *subscription; /* NULL: none, or not any more */
     bool is_stream;
+    bool has_flow;         /* the client has sent one */
+    uint8_t told_activity; /* enum activity */
     struct filter filter;
     struct ring held;   /* of struct held */
     size_t sent_bytes;  /* of the first of them, which has taken its credit then */
@@ -108,6 +110,8 @@ void amqp10_send_begin(struct amqp10_session *session);
 /* A flow. `link` and `probe` may be NULL. */
 void amqp10_send_state(struct amqp10_session *session, const struct amqp10_link *link,
                        const struct probe *probe);
+/* A flow that nobody has asked for, with the property rabbitmq:active. */
+void amqp10_send_activity(const struct amqp10_link *link, bool is_active);
 void amqp10_send_disposition(struct amqp10_session *session, const struct disposition *disposition);
 /* One frame of the delivery `link->out.id`. The caller minds credit, window and frame size. */
 void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has_more);
@@ -143,6 +147,7 @@ void incoming_on_blockade_timer(struct timer *timer);
 void outgoing_subscribe(struct amqp10_link *link, struct subscription *subscription);
 void outgoing_deliver(struct subscription *subscription, struct message *message, uint64_t tag);
 void outgoing_on_filter_pause_end(struct timer *timer);
+void outgoing_on_activity(struct subscription *subscription);
 void outgoing_on_cancelled(struct subscription *subscription);
 /* Send these sections (borrowed), now or later. */
 void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag);
@@ -154,6 +159,8 @@ void outgoing_give_back(struct amqp10_link *link, uint32_t kept);
 void outgoing_on_flow(struct amqp10_link *link, const struct frame *flow);
 /* Tell the queue how many messages the link takes. */
 void outgoing_pass_credit(struct amqp10_link *link);
+/* Tell the client if it has become the single active consumer, or has ceased to be. */
+void outgoing_tell_activity(struct amqp10_link *link);
 void outgoing_on_review_timer(struct timer *timer);
 void outgoing_end_review(struct amqp10_link *link);
 

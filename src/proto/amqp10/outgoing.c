@@ -22,6 +22,11 @@ void outgoing_subscribe(struct amqp10_link *link, struct subscription *subscript
     link->out.subscription = subscription;
 }
 
+void outgoing_on_activity(struct subscription *subscription)
+{
+    outgoing_tell_activity(link_of(subscription));
+}
+
 void outgoing_on_cancelled(struct subscription *subscription)
 {
     struct amqp10_link *link = link_of(subscription);

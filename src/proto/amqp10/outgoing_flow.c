@@ -40,6 +40,21 @@ static void return_surplus(struct amqp10_link *link)
     outgoing_give_back(link, link->credit + (link->out.sent_bytes > 0));
 }
 
+/* ---- the single active consumer ---- */
+
+/* As in RabbitMQ, from the client's first flow on. One that waits for an echo or a drain would take this for the answer. */
+void outgoing_tell_activity(struct amqp10_link *link)
+{
+    struct outgoing *out = &link->out;
+    uint8_t activity = out->subscription ? out->subscription->activity : ACTIVITY_UNKNOWN;
+
+    if (activity == ACTIVITY_UNKNOWN || activity == out->told_activity || !out->has_flow ||
+        out->review.echoes || out->review.drains || !amqp10_link_is_up(link))
+        return;
+    out->told_activity = activity;
+    amqp10_send_activity(link, activity == ACTIVITY_ACTIVE);
+}
+
 /* ---- the review ---- */
 
 /* False: not yet. */
@@ -80,9 +95,12 @@ static void conclude(struct amqp10_link *link, const struct probe *probe)
         return;
     }
     return_surplus(link);
-    if (review->drains || review->echoes)
+    if (review->drains || review->echoes) {
         amqp10_send_state(link->session, link, probe);
+        link->out.told_activity = probe->is_active ? ACTIVITY_ACTIVE : ACTIVITY_WAITING;
+    }
     review->drains = review->is_stopping = review->echoes = false;
+    outgoing_tell_activity(link);
 }
 
 static void on_probed(struct operation *operation, struct broker_shard *here)
@@ -109,7 +127,8 @@ static void start_probe(struct amqp10_link *link)
     if (review->is_stale || !amqp10_link_is_up(link))
         return;
     if (!subscription || subscription->consumer.generation == 0) {
-        conclude(link, &(struct probe){.is_active = true});
+        conclude(link, &(struct probe){.is_active = !subscription ||
+                                                    subscription->activity != ACTIVITY_WAITING});
         return;
     }
     review->ticket = mem_alloc(sizeof(struct amqp10_link *));
@@ -143,6 +162,8 @@ void outgoing_on_flow(struct amqp10_link *link, const struct frame *flow)
     review->echoes |= frame_number(flow, FLOW_ECHO) != 0;
     review->is_stopping = false;
     review->pause_ms = 0;
+    link->out.has_flow = true;
+    outgoing_tell_activity(link);
     outgoing_pass_credit(link);
     if (review->drains || review->echoes || is_recalling(link) ||
         link->out.held.count > link->credit) {

@@ -23,22 +23,33 @@ void amqp10_send_begin(struct amqp10_session *session)
     send_frame(session, frame_end(&w, BEGIN_HANDLE_MAX + 1));
 }
 
-static uint32_t put_link_state(struct writer *w, const struct amqp10_link *link,
-                               const struct probe *probe)
+/* Returns the number of fields. `link` may be NULL. */
+static uint32_t begin_flow(struct writer *w, const struct amqp10_session *session,
+                           const struct amqp10_link *link)
 {
-    size_t mark;
-
+    frame_begin(w, AMQP10_FLOW, session->own_channel);
+    amqp10_put_number(w, AMQP10_UINT, session->next_incoming);
+    amqp10_put_number(w, AMQP10_UINT, SESSION_WINDOW);
+    amqp10_put_number(w, AMQP10_UINT, session->next_outgoing);
+    amqp10_put_number(w, AMQP10_UINT, SESSION_WINDOW);
+    if (!link)
+        return FLOW_HANDLE;
     amqp10_put_number(w, AMQP10_UINT, link->own_handle);
     amqp10_put_number(w, AMQP10_UINT, link->delivery_count);
     amqp10_put_number(w, AMQP10_UINT, link->credit);
-    if (!probe)
-        return FLOW_CREDIT + 1;
-    amqp10_put_number(w, AMQP10_UINT, probe->available);
+    return FLOW_CREDIT + 1;
+}
+
+/* The fields behind `available`. Returns the number of all fields. */
+static uint32_t put_consumer_state(struct writer *w, const struct amqp10_link *link, bool is_active)
+{
+    size_t mark;
+
     amqp10_put_boolean(w, link->out.review.drains);
     amqp10_put_boolean(w, false);
     mark = amqp10_begin(w, AMQP10_MAP);
     amqp10_put_symbol(w, STR("rabbitmq:active"));
-    amqp10_put_boolean(w, probe->is_active);
+    amqp10_put_boolean(w, is_active);
     amqp10_end(w, mark, 2);
     return FLOW_PROPERTIES + 1;
 }
@@ -48,13 +59,23 @@ void amqp10_send_state(struct amqp10_session *session, const struct amqp10_link 
 {
     uint8_t bytes[FRAME_SIZE_MIN];
     struct writer w = writer_of(bytes, sizeof bytes);
+    uint32_t fields = begin_flow(&w, session, link);
 
-    frame_begin(&w, AMQP10_FLOW, session->own_channel);
-    amqp10_put_number(&w, AMQP10_UINT, session->next_incoming);
-    amqp10_put_number(&w, AMQP10_UINT, SESSION_WINDOW);
-    amqp10_put_number(&w, AMQP10_UINT, session->next_outgoing);
-    amqp10_put_number(&w, AMQP10_UINT, SESSION_WINDOW);
-    send_frame(session, frame_end(&w, link ? put_link_state(&w, link, probe) : FLOW_HANDLE));
+    if (link && probe) {
+        amqp10_put_number(&w, AMQP10_UINT, probe->available);
+        fields = put_consumer_state(&w, link, probe->is_active);
+    }
+    send_frame(session, frame_end(&w, fields));
+}
+
+void amqp10_send_activity(const struct amqp10_link *link, bool is_active)
+{
+    uint8_t bytes[FRAME_SIZE_MIN];
+    struct writer w = writer_of(bytes, sizeof bytes);
+
+    (void)begin_flow(&w, link->session, link);
+    amqp10_put_null(&w); /* only the queue knows what is available */
+    send_frame(link->session, frame_end(&w, put_consumer_state(&w, link, is_active)));
 }
 
 void amqp10_send_disposition(struct amqp10_session *session, const struct disposition *disposition)

@@ -83,6 +83,7 @@ static const struct session_events events = {
     .deliver = outgoing_deliver,
     .confirm = incoming_on_confirm,
     .cancelled = outgoing_on_cancelled,
+    .activity_changed = outgoing_on_activity,
     .timed_out = on_ack_timeout,
     .describe = amqp10_describe_session,
     .describe_links = amqp10_describe_links,

@@ -27,6 +27,7 @@
  *       ASK       <-  consumer: it needs a place
  *       RETURN    <-  consumer, count: the answer to RECALL
  *       CANCELLED <-  consumer: its queue is gone
+ *       ACTIVITY  <-  consumer, count: 1 if it is the single active one, 0 if it waits; since version 5
  *       SETTLE    ->  how: enum queue_settle_how, number: the first tag, count: so many follow each other
  *       SETTLE_SAFELY ->  the same, counted and confirmed like a PUBLISH_SAFELY; since version 3
  *     PIECE     <-> of the image:8 bytes            of the message that follows, when it is large
@@ -66,10 +67,13 @@ enum peer_frame {
     PEER_REPLICA,
     PEER_SETTLE_SAFELY,
     PEER_USAGE = 32,
+    PEER_ACTIVITY,
 };
 
 #define PEER_VERSION_LOWEST 1U
 #define PEER_VERSION_HIGHEST 5U
+/* The first version with NOTE_ANNOTATE and PEER_ACTIVITY. Older nodes are not sent these. */
+#define PEER_VERSION_OUTCOMES 5U
 
 #define PEER_FRAME_HEADER 5U
 /* Of a frame, without its length. The receiver must have room for it (io/input.h). */

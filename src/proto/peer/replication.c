@@ -13,8 +13,6 @@
 /* Each shard sends beats. One in so much time is enough. */
 #define BEAT_GAP_MS 100U
 #define SHELF_PLACES 4096U
-/* The first version of the protocol with NOTE_ANNOTATE. */
-#define ANNOTATE_VERSION 5U
 
 /* ---- to followers ---- */
 
@@ -67,7 +65,7 @@ static void send_message(struct peer_client *client, struct batched_note *item)
 
 static void send_order(struct peer_client *client, struct batched_note *item)
 {
-    if (item->note.kind == NOTE_ANNOTATE && client->wire.version < ANNOTATE_VERSION)
+    if (item->note.kind == NOTE_ANNOTATE && client->wire.version < PEER_VERSION_OUTCOMES)
         return; /* it gets them when it comes back from its upgrade */
     if (note_has_message(&item->note)) {
         send_message(client, item);

@@ -66,10 +66,18 @@ static void on_returned(struct subscription *subscription, uint32_t places)
     tell(subscription, PEER_RETURN, places);
 }
 
+void server_tell_activity(struct subscription *subscription)
+{
+    if (subscription->activity != ACTIVITY_UNKNOWN &&
+        server_of(subscription->session)->wire.version >= PEER_VERSION_OUTCOMES)
+        tell(subscription, PEER_ACTIVITY, subscription->activity == ACTIVITY_ACTIVE);
+}
+
 static const struct session_events session_events = {
     .deliver = on_deliver,
     .confirm = on_confirm,
     .cancelled = on_cancelled,
+    .activity_changed = server_tell_activity,
     .asked = on_asked,
     .returned = on_returned,
 };

@@ -49,5 +49,7 @@ void servers_stop(struct peer_links *links);
 enum link_progress server_on_question(struct peer_server *server, struct cursor *in);
 /* A question is answered: the end may go on. */
 void server_question_done(struct peer_server *server);
+/* Pass subscription.activity on, if it is known. */
+void server_tell_activity(struct subscription *subscription);
 
 #endif

@@ -91,6 +91,7 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
         *number = asked->consumer;
         subscription->context = number; /* freed with it */
         asked->server->consumers[asked->consumer] = subscription;
+        server_tell_activity(subscription);
     }
     answer(operation, 0, 0);
 }
