@@ -85,3 +85,11 @@ void id_map_filter(struct id_map *map, bool (*keeps)(void *context, struct id_sl
     if (map->count < before)
         rebuild(map, map->capacity);
 }
+
+void id_map_free_values(struct id_map *map)
+{
+    for (uint32_t i = 0; i < map->capacity; i++)
+        mem_free(map->slots[i].value);
+    mem_free(map->slots);
+    *map = (struct id_map){0};
+}

@@ -27,5 +27,7 @@ void *id_map_remove(struct id_map *map, uint64_t id);
 /* Keep the entries for which `keeps` is true. It may free the others' values, but must not use the map. */
 void id_map_filter(struct id_map *map, bool (*keeps)(void *context, struct id_slot slot),
                    void *context);
+/* For values on the heap: free them and the slots. The map is empty then. */
+void id_map_free_values(struct id_map *map);
 
 #endif

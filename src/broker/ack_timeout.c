@@ -149,12 +149,7 @@ static uint64_t add_consumer_timeout(const struct subscription *subscription)
 
 void ack_timeout_session_end(struct session *session)
 {
-    struct id_map *consumers = &session->ack_watch.consumers;
-
-    for (uint32_t i = 0; i < consumers->capacity; i++)
-        mem_free(consumers->slots[i].value);
-    mem_free(consumers->slots);
-    *consumers = (struct id_map){0};
+    id_map_free_values(&session->ack_watch.consumers);
 }
 
 /* ---- looking ---- */

@@ -9,6 +9,7 @@
 #include "broker/exchange_memory_internal.h"
 #include "broker/late_publish.h"
 #include "broker/mail.h"
+#include "broker/overflow.h"
 #include "core/table.h"
 
 /* ---- which memory ---- */
@@ -179,7 +180,15 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
     }
 }
 
-static const struct session_events events = {.confirm = on_confirm};
+static void on_overflowed(struct session *session, uint64_t tag, struct str queue)
+{
+    struct exchange_memories *memories = CONTAINER_OF(session, struct exchange_memories, session);
+
+    for (const struct publisher *to = relayed_at(memories, tag)->publishers; to; to = to->next)
+        overflow_tell(session->broker, to->session, to->seq, queue);
+}
+
+static const struct session_events events = {.confirm = on_confirm, .overflowed = on_overflowed};
 
 static struct exchange_memories *memories_of(struct broker_shard *here)
 {

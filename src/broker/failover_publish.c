@@ -4,6 +4,7 @@
 #include "broker/deliver.h"
 #include "broker/failover.h"
 #include "broker/mail.h"
+#include "broker/overflow.h"
 #include "broker/replicas.h"
 #include "core/queue/load.h"
 
@@ -69,6 +70,8 @@ static void send_to(struct broker_shard *here, struct held_publish *publish,
     }
     queue = queue_find(&here->queues, leader);
     result = enqueue_here(here, queue, &publish->message);
+    if (UNLIKELY(result.is_full))
+        overflow_tell(here, publish->session, publish->seq, queue->name);
     if (result.lsn != 0 && publish->seq != 0)
         confirm_when_safe(here, queue, result.lsn, publish->session, publish->seq);
     else

@@ -37,19 +37,12 @@ static void grant(const struct session *session, struct id_map *map, uint64_t id
     id_map_add(map, id, lease);
 }
 
-static void free_map(const struct id_map *map)
-{
-    for (uint32_t i = 0; i < map->capacity; i++)
-        mem_free(map->slots[i].value);
-    mem_free(map->slots);
-}
-
 void lease_session_end(struct session *session)
 {
     if (!session->leases)
         return;
-    free_map(&session->leases->by_tag);
-    free_map(&session->leases->by_queue);
+    id_map_free_values(&session->leases->by_tag);
+    id_map_free_values(&session->leases->by_queue);
     mem_free(session->leases);
     session->leases = NULL;
 }

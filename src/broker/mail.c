@@ -6,6 +6,7 @@
 #include "broker/deliver.h"
 #include "broker/far.h"
 #include "broker/operation.h"
+#include "broker/overflow.h"
 #include "broker/places.h"
 #include "broker/transaction.h"
 #include "core/queue/consumer.h"
@@ -172,6 +173,8 @@ static void on_publish(struct broker_shard *broker, uint16_t from, const struct 
     result = enqueue_here(broker, queue, &message);
     if (mail->seq == 0)
         return;
+    if (UNLIKELY(result.is_full))
+        overflow_tell(broker, session, mail->seq, queue->name);
     /* A queue that is gone counts as confirmed (reference, section 8). */
     if (result.lsn != 0 && !result.is_refused)
         confirm_when_safe(broker, queue, result.lsn, session, mail->seq);

@@ -77,6 +77,7 @@ sources += files(
   'operation_setting.c',
   'operation_stream.c',
   'operation_vhost.c',
+  'overflow.c',
   'own_exchange.c',
   'own_message.c',
   'pid.c',

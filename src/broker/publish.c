@@ -9,6 +9,7 @@
 #include "broker/late_publish.h"
 #include "broker/mail.h"
 #include "broker/message_sizes.h"
+#include "broker/overflow.h"
 #include "broker/replicas.h"
 
 static void count_confirm(struct session *session, uint32_t remote, uint64_t *seq)
@@ -141,6 +142,8 @@ static HOT void publish_one(struct session *session, struct queue_ref target,
         count_confirm(session, result.lsn != 0 || result.is_refused, &seq);
         if (LIKELY(seq == 0))
             return;
+        if (UNLIKELY(result.is_full))
+            overflow_tell(broker, session->ref, seq, queue->name);
         if (UNLIKELY(result.is_refused))
             session_answered(session, seq, 1, true);
         else if (result.lsn != 0)
@@ -210,6 +213,8 @@ static struct enqueue_result publish_near(struct session *session, const struct 
             continue;
         queue = queue_find(&broker->queues, cache->targets[i]);
         one = enqueue_here(broker, queue, &copy);
+        if (UNLIKELY(one.is_full))
+            overflow_tell(broker, session->ref, seq, queue->name);
         all.is_refused |= one.is_refused;
         if (LIKELY(one.lsn == 0 || (queue && queue->commits == &broker->commits)))
             all.lsn = MAX(all.lsn, one.lsn);
@@ -240,6 +245,8 @@ static COLD void publish_each(struct session *session, const struct route_cache 
         if (!queue && take_otherwise(broker, &cache->targets[i], &copy, &session->ref, seq))
             continue;
         one = enqueue_here(broker, queue, &copy);
+        if (UNLIKELY(one.is_full))
+            overflow_tell(broker, session->ref, seq, queue->name);
         if (seq == 0)
             continue;
         if (one.lsn != 0 && !one.is_refused)

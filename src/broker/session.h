@@ -22,6 +22,8 @@ struct session_events {
     void (*deliver)(struct subscription *subscription, struct message *message, uint64_t tag);
     /* What became of publishes, when the session is confirming. */
     void (*confirm)(struct session *session, uint64_t tag, enum confirm_answer answer);
+    /* Publish `tag` will be refused, because this queue is full (overflow.h). It may come within session_publish. May be NULL. */
+    void (*overflowed)(struct session *session, uint64_t tag, struct str queue);
     /* The queue went away and took the consumer with it. The subscription is freed after this. */
     void (*cancelled)(struct subscription *subscription);
     /* A delivery was not acknowledged in time (ack_timeout.h): close the channel. NULL: nothing is ever delivered. */

@@ -150,4 +150,17 @@ def a_receiver_has_its_own_timeout():
     eq(Session().receiver(address).get().data, b"1")
 
 
+@only("tokkimq")  # and RabbitMQ 4.3
+def a_rejection_names_the_full_queue():
+    s, limit = Session(), {"x-max-length": Typed("long", 0), "x-overflow": "reject-publish"}
+    for kind in "classic", "quorum":
+        full, key = unique().ljust(255, "q"), unique()
+        s.request("PUT", "/queues/" + full, {"durable": True, "arguments": {"x-queue-type": kind, **limit}})
+        for queue in full, name_of(s.queue()):
+            s.request("POST", "/bindings", {"source": "amq.direct", "binding_key": key, "destination_queue": queue})
+            for session in s, Session():
+                error = session.sender("/exchanges/amq.direct/" + key).outcome(b"1").error
+                eq((error.condition, error.info), ("amqp:resource-limit-exceeded", {"queue": full, "reason": "maxlen"}))
+
+
 main()

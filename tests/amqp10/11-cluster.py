@@ -53,6 +53,13 @@ def receivers_are_told_who_is_active():
 
 
 @check
+def a_rejection_names_the_full_queue():
+    for kind in "classic", "quorum":
+        address = home.queue(kind, max_length=Typed("long", 0), overflow="reject-publish")
+        eq(s.sender(address).outcome(b"1").error.info, {"queue": name_of(address), "reason": "maxlen"})
+
+
+@check
 def links_go_on_after_a_failover():
     out = s.sender(address := home.queue("quorum")).put(BARE, b"2", b"3")
     eq(sorted(s.request("GET", address)[1]["replicas"]), [node.name for node in nodes])
@@ -60,7 +67,9 @@ def links_go_on_after_a_failover():
     single = s.receiver(address := home.queue("quorum", single_active_consumer=True))
     home.sender(address).put(b"1")
     eq(activity(single), [True])
+    stranded = s.sender(plain := home.queue())
     a.kill()
+    eq(stranded.outcome(b"1").error.info, {"queue": name_of(plain), "reason": "unavailable"})
     eq(activity(single, single), [False, True])
     assert links[0].flow(1).get().payload.endswith(BARE)
     eq(links[1].flow(1).get().data, b"2")

@@ -55,7 +55,9 @@ static HOT struct enqueue_result replicated_enqueue(struct queue *queue,
     result = enqueue_without_sync(queue, message);
     result.lsn = join_round(leader); /* a refused one may stay as a dead letter */
     leader->published_ms = host_now(replica->host);
-    return result.is_refused ? (struct enqueue_result){.is_refused = true} : result;
+    if (result.is_refused)
+        result.lsn = 0;
+    return result;
 }
 
 /* Rule 23. A delivery may be from an earlier time as the leader. If the copy was cut since, the message may be back at another

@@ -307,7 +307,7 @@ static struct enqueue_result refuse_message(struct lane *lane, const struct mess
         (void)bury(lane, &message, DEATH_MAXLEN);
     else
         message_unref(lane->host->shard, &lane->host->descriptors, &message);
-    return (struct enqueue_result){.is_refused = true};
+    return (struct enqueue_result){.is_refused = true, .is_full = true};
 }
 
 /* Its publisher gets the confirm when the message that is there is safe, too. */

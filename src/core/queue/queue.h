@@ -222,6 +222,7 @@ struct queue_walk {
 struct enqueue_result {
     lsn_t lsn;       /* its confirm waits for this number of queue->commits; 0: for nothing */
     bool is_refused; /* the queue would not take it: its publisher gets a nack */
+    bool is_full;    /* it is refused for the queue's length limit */
 };
 
 /* A queue type. All functions run on the queue's shard. The lsn_t that some return is a number of

@@ -95,6 +95,7 @@ struct amqp10_session {
     struct unsettled unsettled;
     struct ring unconfirmed; /* incoming_credit.c: by confirm number, from ... */
     uint64_t first_unconfirmed;
+    struct id_map full_queues; /* by confirm number: the name of the queue that refuses it; heap */
 };
 
 #define CONN_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_conn, member)

@@ -198,23 +198,39 @@ struct str frame_error_text(const struct amqp10_error *error)
     return str_valid_utf8(str_of(error->text, strnlen(error->text, ERROR_TEXT_MAX)));
 }
 
-static void put_error(struct writer *w, const struct amqp10_error *error)
+static void put_error_info(struct writer *w, const struct disposition *disposition)
+{
+    size_t mark = amqp10_begin(w, AMQP10_MAP);
+    bool has_queue = disposition->queue.len > 0;
+
+    if (has_queue) {
+        amqp10_put_symbol(w, STR("queue"));
+        amqp10_put_string(w, str_valid_utf8(disposition->queue));
+    }
+    amqp10_put_symbol(w, STR("reason"));
+    amqp10_put_symbol(w, str_from_c(disposition->reason));
+    amqp10_end(w, mark, has_queue ? 4 : 2);
+}
+
+static void put_error(struct writer *w, const struct disposition *disposition)
 {
     size_t mark = fields_begin(w, AMQP10_ERROR);
 
-    amqp10_put_symbol(w, str_from_c(error->condition));
-    amqp10_put_string(w, frame_error_text(error));
-    amqp10_end(w, mark, 2);
+    amqp10_put_symbol(w, str_from_c(disposition->error->condition));
+    amqp10_put_string(w, frame_error_text(disposition->error));
+    if (disposition->reason)
+        put_error_info(w, disposition);
+    amqp10_end(w, mark, disposition->reason ? 3 : 2);
 }
 
-static void put_outcome(struct writer *w, enum composite outcome, const struct amqp10_error *error)
+static void put_outcome(struct writer *w, const struct disposition *disposition)
 {
-    if (error) {
-        size_t mark = fields_begin(w, outcome);
-        put_error(w, error);
+    if (disposition->error) {
+        size_t mark = fields_begin(w, disposition->outcome);
+        put_error(w, disposition);
         amqp10_end(w, mark, 1);
     } else {
-        amqp10_put_descriptor(w, (uint8_t)outcome);
+        amqp10_put_descriptor(w, (uint8_t)disposition->outcome);
         writer_u8(w, CODE_LIST0);
     }
 }
@@ -229,7 +245,7 @@ struct str frame_of_disposition(uint8_t bytes[FRAME_SIZE_MIN], uint16_t channel,
     amqp10_put_number(&w, AMQP10_UINT, disposition->first);
     amqp10_put_number(&w, AMQP10_UINT, disposition->first + disposition->count - 1);
     amqp10_put_boolean(&w, true);
-    put_outcome(&w, disposition->outcome, disposition->error);
+    put_outcome(&w, disposition);
     return frame_end(&w, DISPOSITION_STATE + 1);
 }
 

@@ -173,6 +173,8 @@ struct disposition {
     uint32_t count;
     enum composite outcome;
     const struct amqp10_error *error; /* of OUTCOME_REJECTED; or NULL */
+    const char *reason;               /* for the info of an error with a short text; or NULL */
+    struct str queue;                 /* beside the reason; or empty */
 };
 
 struct str frame_of_disposition(uint8_t bytes[FRAME_SIZE_MIN], uint16_t channel,

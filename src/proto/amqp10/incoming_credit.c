@@ -2,6 +2,8 @@
 /* Confirms become outcomes; a sender gets credit as its queues keep up, and none during an alarm. */
 #include "proto/amqp10/link.h"
 
+#include "base/mem.h"
+
 /* RabbitMQ gives 170, with which a sender of durable messages waits for the disk most of the time. */
 #define CREDIT 1024U
 #define MANAGEMENT_CREDIT 8U
@@ -157,21 +159,58 @@ static void tell(struct unconfirmed *entry, struct disposition *run)
     incoming_top_up(link);
 }
 
-void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer)
+void incoming_on_overflow(struct session *core, uint64_t number, struct str queue)
 {
-    static const struct amqp10_error refused = {"amqp:resource-limit-exceeded",
-                                                "a queue is full or unavailable"};
-    struct amqp10_session *session = SESSION_OF(core, core);
+    struct id_map *full_queues = &SESSION_OF(core, core)->full_queues;
+
+    if (!id_map_find(full_queues, number))
+        id_map_add(full_queues, number,
+                   memcpy(mem_alloc_zero(queue.len + 1), queue.data, queue.len));
+}
+
+/* Nobody tells which queue is unavailable, so only the link's address can name it. */
+static COLD void tell_rejected(struct amqp10_session *session, uint64_t number)
+{
+    static const struct amqp10_error full = {"amqp:resource-limit-exceeded",
+                                             "a queue exceeded its maximum length"};
+    static const struct amqp10_error unavailable = {"amqp:precondition-failed",
+                                                    "a queue is unavailable"};
+    char *full_queue = id_map_remove(&session->full_queues, number);
+    struct disposition run = {.is_receiver = true,
+                              .outcome = OUTCOME_REJECTED,
+                              .error = full_queue ? &full : &unavailable,
+                              .reason = full_queue ? "maxlen" : "unavailable"};
+
+    if (number >= session->first_unconfirmed) {
+        struct unconfirmed *entry = entry_at(session, number - session->first_unconfirmed);
+        if (full_queue)
+            run.queue = str_from_c(full_queue);
+        else if (entry->link && entry->link->address.is_queue)
+            run.queue = entry->link->address.key;
+        tell(entry, &run);
+        amqp10_send_disposition(session, &run);
+    }
+    mem_free(full_queue);
+}
+
+static void tell_accepted(struct amqp10_session *session, uint64_t from, uint64_t last)
+{
     struct disposition run = {.is_receiver = true, .outcome = OUTCOME_ACCEPTED};
     uint64_t first = session->first_unconfirmed;
 
-    if (answer == CONFIRM_REFUSED) {
-        run.outcome = OUTCOME_REJECTED;
-        run.error = &refused;
-    }
-    for (uint64_t at = answer == CONFIRM_ALL_UP_TO ? first : MAX(first, number); at <= number; at++)
+    for (uint64_t at = MAX(first, from); at <= last; at++)
         tell(entry_at(session, at - first), &run);
     amqp10_send_disposition(session, &run);
+}
+
+void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer)
+{
+    struct amqp10_session *session = SESSION_OF(core, core);
+
+    if (answer == CONFIRM_REFUSED)
+        tell_rejected(session, number);
+    else
+        tell_accepted(session, answer == CONFIRM_ALL_UP_TO ? 0 : number, number);
     while (session->unconfirmed.count > 0 && !entry_at(session, 0)->link) {
         ring_pop(&session->unconfirmed);
         session->first_unconfirmed++;

@@ -135,6 +135,7 @@ void incoming_drop_partial(struct amqp10_link *link);
 /* The message was published with the session's last confirm number. One that no queue got has its outcome already. */
 void incoming_await_confirm(struct amqp10_link *link, bool is_routed);
 void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer);
+void incoming_on_overflow(struct session *core, uint64_t number, struct str queue);
 void incoming_forget_confirms(struct amqp10_link *link);
 void incoming_top_up(struct amqp10_link *link);
 void incoming_on_flow(struct amqp10_link *link, const struct frame *flow);

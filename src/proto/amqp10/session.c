@@ -61,6 +61,7 @@ void amqp10_session_free(struct amqp10_session *session)
     unsettled_fini(&session->unsettled);
     mem_free(session->by_handle);
     mem_free(session->unconfirmed.items);
+    id_map_free_values(&session->full_queues);
     mem_free(session);
 }
 
@@ -82,6 +83,7 @@ static enum handled on_end(struct amqp10_session *session, const struct frame *e
 static const struct session_events events = {
     .deliver = outgoing_deliver,
     .confirm = incoming_on_confirm,
+    .overflowed = incoming_on_overflow,
     .cancelled = outgoing_on_cancelled,
     .activity_changed = outgoing_on_activity,
     .timed_out = on_ack_timeout,

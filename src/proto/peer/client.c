@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/alarm.h"
 #include "broker/mail.h"
+#include "broker/overflow.h"
 #include "io/tls.h"
 #include "io/dial.h"
 #include "proto/peer/transactions.h"
@@ -65,6 +66,18 @@ static enum link_progress on_confirm(struct peer_client *client, const struct pe
 {
     if (!outstanding_answer(&client->outstanding, note->number, note->how, tell_publisher, client))
         return LINK_BROKEN;
+    return LINK_TAKEN;
+}
+
+static enum link_progress on_overflow(struct peer_client *client, struct cursor *in)
+{
+    const struct outstanding_publish *publish =
+        outstanding_find(&client->outstanding, cursor_u64(in));
+    struct str queue = cursor_shortstr(in);
+
+    if (!publish || !cursor_is_done(in))
+        return LINK_BROKEN;
+    overflow_tell(client->links->here, publish->session, publish->seq, queue);
     return LINK_TAKEN;
 }
 
@@ -152,6 +165,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
         return replication_on_answer(client, in);
     if (type == PEER_ANSWER)
         return question_on_answer(client, in);
+    if (type == PEER_OVERFLOW)
+        return on_overflow(client, in);
     return on_note(client, type, in);
 }
 

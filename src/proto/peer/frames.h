@@ -38,6 +38,7 @@
  *     QUESTION  ->  struct peer_question
  *     ANSWER    <-  struct peer_answer
  *     USAGE     ->  kind:8 connections:32 channels:32 name      struct usage_report; since version 2
+ *     OVERFLOW  <-  number:64 name      that queue was full; before the CONFIRM with this number; since version 5
  *     REPLICA   <-> kind:8 flags:8 lane:16 epoch:32 feed:32 queue:64 first:64 end:64 value:64 shelving:8 place:16 [message]
  *                   struct replica_note; since version 3. With a message, `flags` and `end` are its flags and time left
  *
@@ -68,11 +69,12 @@ enum peer_frame {
     PEER_SETTLE_SAFELY,
     PEER_USAGE = 32,
     PEER_ACTIVITY,
+    PEER_OVERFLOW,
 };
 
 #define PEER_VERSION_LOWEST 1U
 #define PEER_VERSION_HIGHEST 5U
-/* The first version with NOTE_ANNOTATE and PEER_ACTIVITY. Older nodes are not sent these. */
+/* The first version with NOTE_ANNOTATE, PEER_ACTIVITY and PEER_OVERFLOW. Older nodes are not sent these. */
 #define PEER_VERSION_OUTCOMES 5U
 
 #define PEER_FRAME_HEADER 5U

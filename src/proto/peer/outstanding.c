@@ -29,6 +29,12 @@ HOT void outstanding_add(struct outstanding *outstanding, const struct outstandi
     *at(outstanding, outstanding->next++) = *publish;
 }
 
+const struct outstanding_publish *outstanding_find(struct outstanding *outstanding, uint64_t number)
+{
+    return number >= outstanding->first && number < outstanding->next ? at(outstanding, number)
+                                                                      : NULL;
+}
+
 static inline bool is_answered(const struct outstanding_publish *publish)
 {
     return publish->seq == 0 && !publish->transaction;

@@ -28,6 +28,9 @@ typedef void outstanding_tell(void *context, const struct outstanding_publish *p
                               bool is_refused);
 
 void outstanding_add(struct outstanding *outstanding, const struct outstanding_publish *publish);
+/* NULL: it is not in the ring. */
+const struct outstanding_publish *outstanding_find(struct outstanding *outstanding,
+                                                   uint64_t number);
 /* False: there is no such publish. */
 MUST_CHECK bool outstanding_answer(struct outstanding *outstanding, uint64_t number,
                                    enum confirm_answer answer, outstanding_tell tell,

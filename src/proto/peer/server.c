@@ -44,6 +44,19 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
                    &(struct peer_note){.how = (uint8_t)answer, .number = tag});
 }
 
+static void on_overflowed(struct session *session, uint64_t tag, struct str queue)
+{
+    struct peer_link *link = &server_of(session)->wire;
+    uint8_t frame[PEER_FRAME_HEADER + sizeof tag + 1 + UINT8_MAX];
+    struct writer w = writer_of(frame, sizeof frame);
+
+    peer_frame_begin(&w, PEER_OVERFLOW, sizeof tag + 1 + queue.len);
+    writer_u64(&w, tag);
+    writer_shortstr(&w, queue);
+    if (!w.failed && link_is_open(link) && link->version >= PEER_VERSION_OUTCOMES)
+        stream_write(&link->stream, frame, writer_len(&w));
+}
+
 static void tell(struct subscription *subscription, enum peer_frame type, uint32_t count)
 {
     link_send_note(&server_of(subscription->session)->wire, type,
@@ -76,6 +89,7 @@ void server_tell_activity(struct subscription *subscription)
 static const struct session_events session_events = {
     .deliver = on_deliver,
     .confirm = on_confirm,
+    .overflowed = on_overflowed,
     .cancelled = on_cancelled,
     .activity_changed = server_tell_activity,
     .asked = on_asked,
