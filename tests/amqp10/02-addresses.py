@@ -94,10 +94,8 @@ def links_end_with_their_queue():
     s.receiver(address := s.queue())
     Session().request("DELETE", address)
     s.fails("detach", "resource-deleted")
-    link = s.sender(address := s.queue()).put(b"1")
+    s.sender(address := s.queue()).put(b"1")
     Session().request("DELETE", address)
-    if TOKKI:
-        eq(link.outcome(b"2").kind, "released")
     s.fails("detach", "resource-deleted")
 
 

@@ -105,7 +105,9 @@ enum handled amqp10_on_attach(struct amqp10_link *link, const struct frame *atta
     if (refusal->code != REFUSAL_NONE)
         return amqp10_link_fail(link, amqp10_condition_of(refusal), refusal->text);
     answer(link, attach, &ours, &theirs);
-    if (!link->is_outgoing)
+    if (!link->is_outgoing) {
+        incoming_watch_target(link);
         incoming_top_up(link);
+    }
     return DONE;
 }

@@ -96,6 +96,7 @@ struct amqp10_session {
     struct ring unconfirmed; /* incoming_credit.c: by confirm number, from ... */
     uint64_t first_unconfirmed;
     struct id_map full_queues; /* by confirm number: the name of the queue that refuses it; heap */
+    struct catalog_watch targets; /* runs from its first sender to a queue on */
 };
 
 #define CONN_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_conn, member)

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/deliver.h"
 #include "core/amqp10/convert.h"
 #include "proto/amqp10/management.h"
 
@@ -71,10 +72,44 @@ static enum handled reject(struct amqp10_link *link, const struct refusal *refus
     return DONE;
 }
 
+/* ---- a target that is deleted ---- */
+
+static enum handled detach_from_target(struct amqp10_link *link)
+{
+    return amqp10_link_fail(link, "amqp:resource-deleted", "the target was deleted");
+}
+
 static enum handled lose_target(struct amqp10_link *link)
 {
     settle(link, OUTCOME_RELEASED, NULL);
-    return amqp10_link_fail(link, "amqp:resource-deleted", "the target was deleted");
+    return detach_from_target(link);
+}
+
+static bool sends_to_queue(const struct amqp10_link *link)
+{
+    return !link->is_outgoing && link->address.is_queue &&
+           !str_starts_with(link->address.key, STR(REPLY_TO_PREFIX));
+}
+
+static void on_catalog_change(struct catalog_watch *watch)
+{
+    struct amqp10_session *session = SESSION_OF(watch, targets);
+    const struct session *core = &session->core;
+
+    LIST_FOR_EACH (at, &session->links) {
+        struct amqp10_link *link = LINK_OF(at, in_session);
+        if (amqp10_link_is_up(link) && sends_to_queue(link) &&
+            !view_find_queue(broker_view(core->broker, core->vhost), link->address.key))
+            detach_from_target(link);
+    }
+}
+
+void incoming_watch_target(struct amqp10_link *link)
+{
+    struct amqp10_session *session = link->session;
+
+    if (sends_to_queue(link) && !list_is_linked(&session->targets.link))
+        catalog_watch_start(session->core.broker, &session->targets, on_catalog_change);
 }
 
 /* ---- publishing ---- */

@@ -131,6 +131,8 @@ void amqp10_detach_forbidden_links(struct amqp10_conn *conn);
 /* ---- incoming.c, incoming_credit.c ---- */
 
 enum handled incoming_on_transfer(struct amqp10_link *link, const struct frame *transfer);
+/* Detach the link when its queue is deleted, even if it sends nothing. */
+void incoming_watch_target(struct amqp10_link *link);
 void incoming_drop_partial(struct amqp10_link *link);
 /* The message was published with the session's last confirm number. One that no queue got has its outcome already. */
 void incoming_await_confirm(struct amqp10_link *link, bool is_routed);

@@ -58,6 +58,7 @@ void amqp10_session_free(struct amqp10_session *session)
     LIST_FOR_EACH_SAFE (at, &session->links)
         amqp10_link_free(LINK_OF(at, in_session));
     list_remove(&session->in_conn);
+    catalog_watch_stop(&session->targets);
     unsettled_fini(&session->unsettled);
     mem_free(session->by_handle);
     mem_free(session->unconfirmed.items);
@@ -116,6 +117,7 @@ static enum handled on_begin(struct amqp10_conn *conn, const struct frame *begin
     }
     list_init(&session->links);
     list_init(&session->holders);
+    list_init(&session->targets.link);
     list_push_back(&conn->sessions, &session->in_conn);
     client_open_session(&conn->client, &session->core, &events);
     places_set_limit(&session->core, 0);
