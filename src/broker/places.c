@@ -120,6 +120,12 @@ void places_relay_recall(struct subscription *subscription)
         recall(subscription);
 }
 
+void places_go_last(struct subscription *subscription)
+{
+    list_remove(&subscription->link);
+    list_push_back(&subscription->session->subscriptions, &subscription->link);
+}
+
 /* One after the other, each time another: most often the first has what is needed. */
 static void recall_one(struct session *session)
 {
@@ -130,8 +136,7 @@ static void recall_one(struct session *session)
             return;
         recall(CONTAINER_OF(link, struct subscription, link));
         if (session->places.recalls > 0) {
-            list_remove(link);
-            list_push_back(&session->subscriptions, link);
+            places_go_last(CONTAINER_OF(link, struct subscription, link));
             return;
         }
     }

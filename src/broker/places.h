@@ -34,6 +34,9 @@ static inline void places_use_credit(struct subscription *subscription)
     subscription->credit -= subscription->credit > 0;
 }
 
+/* When the gate opens again, the other subscriptions of its session are served first. */
+void places_go_last(struct subscription *subscription);
+
 /* A subscription has its consumer / ends. */
 void places_join(struct subscription *subscription);
 void places_leave(struct subscription *subscription);

@@ -93,6 +93,13 @@ static inline bool amqp10_link_is_up(const struct amqp10_link *link)
     return link->state == LINK_ATTACHED && amqp10_session_is_up(link->session);
 }
 
+/* Its queue has given each message away for good, for credit that the link had then. So the message counts as in flight:
+ * it is sent even if that credit was taken back since (AMQP 1.0, 2.6.10). */
+static inline bool outgoing_has_last_copy(const struct amqp10_link *link)
+{
+    return link->mode == SEND_SETTLED && link->node == NODE_FIXED && !link->out.is_stream;
+}
+
 /* ---- link.c ---- */
 
 /* NULL: the engine has failed. */

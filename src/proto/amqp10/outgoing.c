@@ -67,12 +67,13 @@ static void free_held(struct amqp10_link *link, const struct held *held)
 
 void outgoing_give_back(struct amqp10_link *link, uint32_t kept)
 {
-    while (link->out.held.count > kept) {
-        const struct held *held = held_at(link, --link->out.held.count);
+    for (uint32_t i = kept; i < link->out.held.count; i++) {
+        const struct held *held = held_at(link, i);
         if (link->session->state != SESSION_RELEASED)
             session_settle_range(&link->session->core, held->tag, 1, QUEUE_SETTLE_RETURN);
         free_held(link, held);
     }
+    link->out.held.count = MIN(link->out.held.count, kept);
     if (link->out.held.count == 0)
         list_remove(&link->out.holder);
 }
@@ -87,7 +88,8 @@ static void ack_later(struct amqp10_link *link, uint64_t tag)
 
 static bool may_send(const struct amqp10_link *link)
 {
-    return link->session->window > 0 && (link->credit > 0 || link->out.sent_bytes > 0) &&
+    return link->session->window > 0 &&
+           (link->credit > 0 || link->out.sent_bytes > 0 || outgoing_has_last_copy(link)) &&
            amqp10_link_is_up(link);
 }
 
@@ -95,7 +97,7 @@ static void begin_delivery(struct amqp10_link *link, uint64_t tag)
 {
     struct unsettled *unsettled = &link->session->unsettled;
 
-    link->credit--;
+    link->credit -= link->credit > 0;
     link->delivery_count++;
     link->out.id = link->mode == SEND_SETTLED ? unsettled_skip(unsettled)
                                               : unsettled_add(unsettled, link->handle, tag);
@@ -138,6 +140,8 @@ void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag)
         outgoing_pass_credit(link);
         amqp10_tidy_later(link->conn);
     }
+    if (link->session->window == 0 && link->out.subscription)
+        places_go_last(link->out.subscription);
     update_gate(link->session);
 }
 

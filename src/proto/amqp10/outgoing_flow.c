@@ -32,6 +32,13 @@ static bool is_recalling(const struct amqp10_link *link)
     return subscription && subscription->lent > subscription->credit;
 }
 
+/* May a message still be sent for credit that was taken back? */
+static bool has_excess_in_flight(const struct amqp10_link *link)
+{
+    return is_recalling(link) ||
+           (outgoing_has_last_copy(link) && link->out.held.count > link->credit);
+}
+
 /* What arrived after its credit was taken back. Streams and settled links have no way back. */
 static void return_surplus(struct amqp10_link *link)
 {
@@ -90,7 +97,8 @@ static void conclude(struct amqp10_link *link, const struct probe *probe)
 {
     struct review *review = &link->out.review;
 
-    if (review->is_stale || is_recalling(link) || (review->drains && !end_drain(link, probe))) {
+    if (review->is_stale || has_excess_in_flight(link) ||
+        (review->drains && !end_drain(link, probe))) {
         probe_later(link);
         return;
     }

@@ -39,10 +39,21 @@ static void on_ack_timeout(struct session *core, uint64_t timeout_ms)
     amqp10_session_fail(SESSION_OF(core, core), "amqp:precondition-failed", text);
 }
 
+/* The end of a session counts as a failed try of all that it has. What was never sent was not tried. */
+static void give_back_unsent(struct amqp10_session *session)
+{
+    LIST_FOR_EACH_SAFE (at, &session->holders) {
+        struct amqp10_link *link = LINK_OF(at, out.holder);
+        outgoing_give_back(link, link->out.sent_bytes > 0);
+    }
+}
+
 void amqp10_session_release(struct amqp10_session *session)
 {
     if (session->state == SESSION_RELEASED)
         return;
+    session_set_gate(&session->core, GATE_CLOSING, true);
+    give_back_unsent(session);
     session->state = SESSION_RELEASED;
     client_close_session(&session->conn->client, &session->core);
     LIST_FOR_EACH (at, &session->links) {
