@@ -4,6 +4,7 @@
 import shutil
 
 from amqp10_client import *
+from amqp10_model import Model
 from cluster import Node, await_cluster
 from harness import *
 
@@ -60,6 +61,13 @@ def a_rejection_names_the_full_queue():
 
 
 @check
+def random_conversations():
+    for _ in range(int(os.environ.get("TOKKI_ROUNDS", 1))):
+        queues = [home.queue(), s.queue()] + [one.queue("quorum", delivery_limit=10**6) for one in (home, s)]
+        Model(b.port, queues, [home.queue("stream")]).run(3000).finish()
+
+
+@check
 def links_go_on_after_a_failover():
     out = s.sender(address := home.queue("quorum")).put(BARE, b"2", b"3")
     eq(sorted(s.request("GET", address)[1]["replicas"]), [node.name for node in nodes])
@@ -68,8 +76,12 @@ def links_go_on_after_a_failover():
     home.sender(address).put(b"1")
     eq(activity(single), [True])
     stranded = s.sender(plain := home.queue())
+    queues = [home.queue("quorum", delivery_limit=10**6) for _ in range(3)]
+    model = Model(b.port, queues, has_settled_links=False).run(1000)
     a.kill()
     eq(stranded.outcome(b"1").error.info, {"queue": name_of(plain), "reason": "unavailable"})
+    model.has_failed_over = True
+    model.run(1000).finish()
     eq(activity(single, single), [False, True])
     assert links[0].flow(1).get().payload.endswith(BARE)
     eq(links[1].flow(1).get().data, b"2")

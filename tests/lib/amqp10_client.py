@@ -183,6 +183,17 @@ class Sender(Link):
         return self
 
 
+def joined(parts):
+    """The first transfer of a message, with the sizes of its `parts`, and its sections as attributes."""
+    got = parts[0]
+    got.parts, got.payload = [part.size for part in parts], b"".join(part.payload for part in parts)
+    file, names = io.BytesIO(got.payload), {code: name for name, code in SECTIONS.items()}
+    while file.tell() < len(got.payload):
+        one = decode(file)
+        vars(got).update({one.kind: one} if isinstance(one, Fields) else {names[one.descriptor]: one.value})
+    return got
+
+
 class Receiver(Link):
     def __init__(self, session, address, **fields):
         ends = dict(source=Fields("source", address=address), target=Fields("target"))
@@ -193,18 +204,12 @@ class Receiver(Link):
         return self
 
     def get(self):
-        """The first transfer of the next message, with its `parts`, and its sections as attributes."""
         parts = [self.wait("transfer")]
         while parts[-1].more:
             parts.append(self.wait("transfer"))
-        got, self.count = parts[0], self.count + 1
+        self.count += 1
         self.session.next_in += len(parts)
-        got.parts, got.payload = [part.size for part in parts], b"".join(part.payload for part in parts)
-        file, names = io.BytesIO(got.payload), {code: name for name, code in SECTIONS.items()}
-        while file.tell() < len(got.payload):
-            one = decode(file)
-            vars(got).update({one.kind: one} if isinstance(one, Fields) else {names[one.descriptor]: one.value})
-        return got
+        return joined(parts)
 
     def arrived(self):
         wanted, frames = ("transfer", self.attach.handle), self.session.peer.frames
