@@ -2,6 +2,7 @@
 # timeout: 180
 # Credit, drain and outcomes work with queues of other nodes, and links outlive the leader of a quorum queue.
 import shutil
+import signal
 
 from amqp10_client import *
 from amqp10_model import Model
@@ -78,11 +79,18 @@ def links_go_on_after_a_failover():
     stranded = s.sender(plain := home.queue())
     queues = [home.queue("quorum", delivery_limit=10**6) for _ in range(3)]
     model = Model(b.port, queues, has_settled_links=False).run(1000)
+    home.sender(other := home.queue("quorum")).put(b"5")
+    draining = s.receiver(other, 0)
+    os.kill(a.pid, signal.SIGSTOP)
+    draining.flow(9, drain=True)
+    s.sender(None)  # a round trip
     a.kill()
     eq(stranded.outcome(b"1").error.info, {"queue": name_of(plain), "reason": "unavailable"})
     model.has_failed_over = True
     model.run(1000).finish()
     eq(activity(single, single), [False, True])
+    draining.wait("flow", credit=0)
+    eq(set(bodies(draining.arrived())), {b"5"})
     assert links[0].flow(1).get().payload.endswith(BARE)
     eq(links[1].flow(1).get().data, b"2")
     out.put(b"4")

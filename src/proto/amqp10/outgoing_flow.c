@@ -64,11 +64,12 @@ void outgoing_tell_activity(struct amqp10_link *link)
 
 /* ---- the review ---- */
 
-/* False: not yet. */
+/* False: not yet. A probe is refused when the queue's leader has gone; the consumer then moves or ends. */
 static bool end_drain(struct amqp10_link *link, const struct probe *probe)
 {
     struct outgoing *out = &link->out;
-    bool has_more = probe->available > 0 || (out->subscription && out->subscription->is_moving);
+    bool has_more = probe->available > 0 || probe->operation.refusal.code != REFUSAL_NONE ||
+                    (out->subscription && out->subscription->is_moving);
 
     if (out->sent_bytes > 0 ||
         (link->credit > 0 && (out->held.count > 0 || (has_more && !out->review.is_stopping))))
