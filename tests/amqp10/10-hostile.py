@@ -89,6 +89,22 @@ def who_takes_nothing_gets_little():
 
 
 @check
+def a_long_range_is_annotated_over_many_turns():
+    s, count = session_at(server.broker), 3000
+    out = s.sender(address := s.queue(delivery_limit=9))
+    for _ in range(count):
+        out.transfer(b"1", settled=True)
+    link = s.receiver(address, count + 1)
+    ids = [link.get().id for _ in range(count)]
+    state = Fields("modified", annotations=symbols({"x-why": "later"}))
+    s.send("disposition", role=True, first=ids[0], last=ids[-1], settled=False, state=state)
+    s.peer.frames.append(first := s.peer.wait("transfer", "disposition"))
+    eq(first.kind, "transfer", "the queue has had no turn:")
+    eq([one.annotations["x-why"] for one in link.drain(count)], ["later"] * count)
+    s.peer.close()
+
+
+@check
 def publishers_of_a_paused_queue_wait_and_others_go_on():
     s, stomp = session_at(server.broker), server.client()
     link = s.sender(address := s.queue())

@@ -79,9 +79,13 @@ static enum handled dispatch(struct amqp10_conn *conn, const struct frame *frame
 
 static size_t handle_frame(struct amqp10_conn *conn, const struct frame *frame)
 {
-    while (dispatch(conn, frame) == AGAIN) {
+    enum handled handled;
+
+    while ((handled = dispatch(conn, frame)) != DONE) {
         conn->is_repeated = true;
-        if (!may_work(conn) || conn->client.awaits_resume)
+        if (handled == NEXT_TURN)
+            conn->client.broker->work += CONN_WORK_MAX;
+        if (handled == NEXT_TURN || !may_work(conn) || conn->client.awaits_resume)
             return 0;
     }
     progress_clear(&conn->progress);

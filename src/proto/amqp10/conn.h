@@ -93,6 +93,7 @@ struct amqp10_session {
     uint32_t remote_outgoing_window;
 
     struct unsettled unsettled;
+    uint32_t annotated;      /* deliveries since the last pause (outgoing_settle.c) */
     struct ring unconfirmed; /* incoming_credit.c: by confirm number, from ... */
     uint64_t first_unconfirmed;
     struct id_map full_queues; /* by confirm number: the name of the queue that refuses it; heap */
@@ -102,8 +103,9 @@ struct amqp10_session {
 #define CONN_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_conn, member)
 #define SESSION_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_session, member)
 
-/* What a handler has done with its frame. AGAIN: call it again when the client no longer waits. */
-enum handled { DONE, AGAIN };
+/* What a handler has done with its frame. AGAIN: call it again when the client no longer waits.
+ * NEXT_TURN: the same, but other connections are served first. */
+enum handled { DONE, AGAIN, NEXT_TURN };
 
 /* ---- conn.c ---- */
 

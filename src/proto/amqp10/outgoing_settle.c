@@ -2,7 +2,11 @@
 /* A receiver's outcomes become acks, requeues and dead letters. */
 #include "proto/amqp10/link.h"
 
+#include "broker/operation_barrier.h"
 #include "core/amqp10/annotate.h"
+
+/* Each delivery gets its own copy of the annotations: up to 4 KiB and 10 us. One frame may name millions of them. */
+#define ANNOTATED_PER_TURN 256U
 
 /* Neighbouring tags are settled together. */
 struct settlement {
@@ -26,8 +30,10 @@ static void add(void *context, uint64_t tag)
 {
     struct settlement *run = context;
 
-    if (run->annotations.len > 0)
+    if (run->annotations.len > 0) {
         session_annotate(run->core, tag, run->annotations);
+        SESSION_OF(run->core, core)->annotated++;
+    }
     if (tag != run->first + run->count) {
         finish(run);
         run->first = tag;
@@ -47,6 +53,35 @@ static enum queue_settle_how how_of(const struct fields *outcome)
         return QUEUE_SETTLE_REJECT;
     return is_modified && outcome->at[MODIFIED_FAILED].number ? QUEUE_SETTLE_FAILED
                                                               : QUEUE_SETTLE_RELEASE;
+}
+
+static enum handled await_queues(struct amqp10_session *session)
+{
+    const struct barrier barrier = {.operation =
+                                        progress_operation(&session->conn->progress, STAGE_NEW),
+                                    .session = &session->core};
+
+    session->annotated = 0;
+    barrier_start(session->core.broker, &barrier);
+    return NEXT_TURN;
+}
+
+/* False: a part of the range is left. */
+static bool settle_range(struct amqp10_session *session, struct settlement *run, uint32_t first,
+                         uint32_t count)
+{
+    uint32_t *done = &session->conn->progress.settled_ids;
+
+    while (*done < count && session->annotated < ANNOTATED_PER_TURN) {
+        uint32_t part = count - *done;
+        if (run->annotations.len > 0)
+            part = unsettled_clip(&session->unsettled, first + *done, part);
+        run->core->broker->work +=
+            unsettled_take(&session->unsettled, first + *done, part, add, run);
+        *done += part;
+    }
+    finish(run);
+    return *done == count;
 }
 
 /* A sender's disposition says nothing new: we settle first. */
@@ -74,8 +109,8 @@ enum handled outgoing_on_disposition(struct amqp10_session *session,
                 "annotations must begin with 'x-', and be at most 32 in 4096 bytes");
     }
     run.how = how_of(&outcome);
-    session->core.broker->work += unsettled_take(&session->unsettled, first, span + 1, add, &run);
-    finish(&run);
+    if (!settle_range(session, &run, first, span + 1))
+        return await_queues(session);
     if (!frame_number(disposition, DISPOSITION_SETTLED))
         amqp10_send_disposition(
             session,

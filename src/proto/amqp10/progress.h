@@ -18,7 +18,8 @@ struct progress {
     uint32_t message_count; /* results */
     uint32_t consumer_count;
     bool is_new;
-    struct str name; /* in `name_text`; empty until progress_queue_name */
+    uint32_t settled_ids; /* of the range of a disposition */
+    struct str name;      /* in `name_text`; empty until progress_queue_name */
     char name_text[GENERATED_NAME_MAX];
     struct refusal refusal; /* code 0: none */
 };
@@ -34,6 +35,7 @@ struct str progress_queue_name(struct progress *progress, struct str prefix);
 static inline void progress_clear(struct progress *progress)
 {
     progress->stage = STAGE_NEW;
+    progress->settled_ids = 0;
     progress->name.len = 0;
     progress->refusal.code = REFUSAL_NONE;
 }

@@ -109,11 +109,26 @@ static void take_bits(struct unsettled *unsettled, struct unsettled_run *run, ui
         taken(context, run->tag + (unsigned)__builtin_ctzll(bits));
 }
 
+static int64_t unwrap(const struct unsettled *unsettled, uint32_t id)
+{
+    uint32_t age = (uint32_t)unsettled->next_id - id;
+
+    return unsettled->next_id - age;
+}
+
+uint32_t unsettled_clip(const struct unsettled *unsettled, uint32_t first, uint32_t count)
+{
+    int64_t start = unwrap(unsettled, first);
+    uint32_t next = find_run(unsettled, start) + 1;
+
+    return next < unsettled->count ? (uint32_t)MIN(unsettled->runs[next].id - start, (int64_t)count)
+                                   : count;
+}
+
 uint32_t unsettled_take(struct unsettled *unsettled, uint32_t first, uint32_t count,
                         unsettled_fn *taken, void *context)
 {
-    uint32_t age = (uint32_t)unsettled->next_id - first; /* ids wrap */
-    int64_t start = unsettled->next_id - age;
+    int64_t start = unwrap(unsettled, first);
     int64_t end = start + count;
     uint32_t first_run = find_run(unsettled, start);
     uint32_t i = first_run;
