@@ -4,7 +4,7 @@ import os
 import tarfile
 
 import streams
-from amqp10_client import message, session_at
+from amqp10_client import message, session_at, symbols
 from durable import Node, Publisher, bodies, take
 from harness import connect, eq, until
 from management import Api
@@ -202,6 +202,21 @@ def _check_amqp10(broker, ch, life):
     session.peer.close()
 
 
+def _fill_annotations(node, life):
+    session, address = session_at(node.broker), f"/queues/annotated-{life}"
+    session.request("PUT", address, {"durable": True, "arguments": {"x-queue-type": "quorum"}})
+    sender = session.sender(address).put(b"annotated")
+    session.settle(session.receiver(address, 1).get(), "modified", annotations=symbols({"x-opt-life": life}))
+    sender.put(b"its sync takes the annotations along")
+    session.peer.close()
+
+
+def _check_annotations(broker, ch, life):
+    session = session_at(broker)
+    eq(session.receiver(f"/queues/annotated-{life}").get().annotations["x-opt-life"], life)
+    session.peer.close()
+
+
 # The first format that has it. A new row needs a new format: the archives never change.
 LATER = [
     (2, _fill_settings, _check_settings),
@@ -210,6 +225,7 @@ LATER = [
     (5, _fill_mqtt, _check_mqtt),
     (6, _fill_stream, _check_stream),
     (6, _fill_amqp10, _check_amqp10),
+    (7, _fill_annotations, _check_annotations),
 ]
 
 
