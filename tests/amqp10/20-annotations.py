@@ -49,7 +49,7 @@ def failovers():
     annotate(b, address := fill(a, 10), 10, "", "a")
     c.join(a)
     await_cluster(nodes)
-    eq(a.tool("add_member", name_of(address), c.name, tool="rabbitmq-queues")[0], 0)
+    eq(a.tool("add_member", name_of(address), c.name, "--membership", "voter", tool="rabbitmq-queues")[0], 0)
     annotate(a, address, 10, "a", "b")
     a.kill()
     annotate(c, address, 10, "ab", "c")
