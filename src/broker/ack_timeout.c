@@ -13,12 +13,13 @@ static_assert(NO_TIMEOUT == UINT64_MAX, "it is longer than any timeout");
 
 /* A policy may set a shorter timeout for queues that are consumed already. */
 #define LOOK_MS_MAX 60000U
-/* A look may walk all open deliveries of a session. */
 #define LOOK_MS_MIN 50U
-/* So many timeouts of consumers that have ended may pile up between two looks. */
+/* A shard walks at most this many open deliveries per millisecond on average, however short a timeout is. */
+#define WALKED_PER_MS 256U
+/* A session may keep this many timeouts of ended consumers before a new consumer frees them. */
 #define STALE_MAX 64U
 
-/* It holds until the consumer's last delivery is settled, also after a cancel or a failover.
+/* A consumer's own timeout. It holds until the last delivery is settled, also after a cancel or a failover.
  * Owner: ack_watch.consumers. Freed by: forget_unused. */
 struct consumer_timeout {
     uint64_t ms;
@@ -127,7 +128,7 @@ static void forget_unused(struct session *session)
     id_map_filter(&session->ack_watch.consumers, keep_if_used, NULL);
 }
 
-/* Returns its timeout, or NO_TIMEOUT. */
+/* Returns the consumer's own timeout, or NO_TIMEOUT. */
 static uint64_t add_consumer_timeout(const struct subscription *subscription)
 {
     struct session *session = subscription->session;
@@ -214,7 +215,7 @@ static uint64_t check_by_queue(struct session *session)
     return NO_TIMEOUT;
 }
 
-/* Returns the shortest of their timeouts. */
+/* Returns the shortest timeout of the session's consumers. */
 static uint64_t take_consumer_notes(struct session *session)
 {
     const struct id_map *consumers = &session->ack_watch.consumers;
@@ -231,7 +232,7 @@ static uint64_t take_consumer_notes(struct session *session)
     return shortest;
 }
 
-/* Returns the shortest timeout of its consumers. */
+/* Closes the channel if a delivery is late. Returns the timeout by which to plan the next look. */
 static uint64_t look_at(struct session *session)
 {
     bool has_own = session->ack_watch.consumers.count > 0;
@@ -246,6 +247,41 @@ static uint64_t look_at(struct session *session)
         return has_own ? take_consumer_notes(session) : NO_TIMEOUT;
     session->events->timed_out(session, exceeded_ms);
     return exceeded_ms;
+}
+
+/* ---- the cost of looking ---- */
+
+/* How many deliveries and consumers look_at may visit. 0 for most sessions: their oldest delivery decides. */
+static uint64_t walk_length(const struct session *session)
+{
+    const struct id_map *consumers = &session->ack_watch.consumers;
+    struct ledger_run oldest;
+
+    if (session->is_closing || !session->events->timed_out)
+        return 0;
+    if (consumers->count > 0)
+        return session->ledger.total + session->places.count + consumers->capacity;
+    if (session->ledger.total == 0)
+        return 0;
+    oldest = ledger_lowest(&session->ledger);
+    return is_exempt(session, &oldest) ? session->ledger.total : 0;
+}
+
+/* Sessions that need a walk get it only in the first LOOK_MS_MIN of each period of the shard's clock. The period is a
+ * power of two, so that a changing number of deliveries cannot put the walk off for ever. Returns 0 if it is time now. */
+static uint64_t ms_until_walk(const struct broker_shard *here)
+{
+    uint64_t length = 0;
+    uint64_t period_ms = 1;
+    uint64_t passed_ms;
+
+    for (uint32_t i = 0; i < here->session_capacity; i++)
+        if (here->session_slots[i].session)
+            length += walk_length(here->session_slots[i].session);
+    while (period_ms * WALKED_PER_MS < length)
+        period_ms *= 2;
+    passed_ms = here->shard->now_ms % period_ms;
+    return passed_ms < LOOK_MS_MIN ? 0 : period_ms - passed_ms;
 }
 
 /* ---- the timer ---- */
@@ -263,33 +299,42 @@ static uint64_t shortest_timeout(const struct node *node)
     return shortest > 0 ? shortest : LOOK_MS_MAX;
 }
 
-static void look_in_time(struct broker_shard *here, uint64_t consumer_timeout_ms);
+static void on_timer(struct timer *timer);
 
-static void on_timer(struct timer *timer)
+static void look_within(struct broker_shard *here, uint64_t wait_ms)
 {
-    struct broker_shard *here = CONTAINER_OF(timer, struct broker_shard, ack_timer);
-    uint64_t shortest = NO_TIMEOUT;
-
-    /* The table may grow or lose sessions meanwhile. */
-    for (uint32_t i = 0; i < here->session_capacity; i++)
-        if (here->session_slots[i].session)
-            shortest = MIN(shortest, look_at(here->session_slots[i].session));
-    if (here->channel_count > 0)
-        look_in_time(here, shortest);
-}
-
-static void look_in_time(struct broker_shard *here, uint64_t consumer_timeout_ms)
-{
-    uint64_t timeout_ms = MIN(shortest_timeout(here->node), consumer_timeout_ms);
-    uint64_t wait_ms = MAX(timeout_ms / ACK_NOTES + 1, (uint64_t)LOOK_MS_MIN);
     uint64_t due_ms = here->shard->now_ms + MIN(wait_ms, (uint64_t)LOOK_MS_MAX);
 
     if (!timer_is_running(&here->ack_timer))
         timer_init(&here->ack_timer, on_timer);
     else if (here->ack_timer.due_ms <= due_ms)
         return;
-    timer_stop(&here->shard->timers, &here->ack_timer);
     timer_start(&here->shard->timers, &here->ack_timer, due_ms);
+}
+
+static void look_in_time(struct broker_shard *here, uint64_t consumer_timeout_ms)
+{
+    uint64_t timeout_ms = MIN(shortest_timeout(here->node), consumer_timeout_ms);
+
+    look_within(here, MAX(timeout_ms / ACK_NOTES + 1, (uint64_t)LOOK_MS_MIN));
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct broker_shard *here = CONTAINER_OF(timer, struct broker_shard, ack_timer);
+    uint64_t walk_in_ms = ms_until_walk(here);
+    uint64_t shortest = NO_TIMEOUT;
+
+    /* The table may grow or lose sessions meanwhile. */
+    for (uint32_t i = 0; i < here->session_capacity; i++) {
+        struct session *session = here->session_slots[i].session;
+        if (session && (walk_in_ms == 0 || walk_length(session) == 0))
+            shortest = MIN(shortest, look_at(session));
+    }
+    if (here->channel_count > 0)
+        look_in_time(here, shortest);
+    if (walk_in_ms > 0)
+        look_within(here, walk_in_ms);
 }
 
 void ack_timeout_watch(struct broker_shard *here)

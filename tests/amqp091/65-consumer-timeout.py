@@ -103,5 +103,18 @@ def a_stream_has_none_and_masks_no_other():
     ch.closed(406, TEXT.replace("1000 ms", "300 ms"), None)
 
 
+@check
+def a_late_delivery_is_found_behind_very_many():
+    """So many are not walked at each look."""
+    ch = opened()
+    queue = ch.queue()
+    for _ in range(20_000):
+        ch.publish("", queue, "")
+    ch.consume(queue, arguments={"x-consumer-timeout": 1_000_000})
+    ch.deliveries(20_000)
+    consumer_hangs(ch, 1)
+    ch.closed(406, TEXT.replace("1000 ms", "1 ms"), None)
+
+
 with broker:
     main()
