@@ -42,6 +42,19 @@ def restarts():
         annotate(broker, address, 300, "abcd", "e")
 
 
+@check
+def the_neighbours_of_a_settled_message_keep_theirs():
+    with TokkiMQ() as broker:
+        annotate(broker, address := fill(broker, 3), 3, "", "a")
+        link = (s := session_at(broker)).receiver(address, 3)
+        s.settle([link.get() for _ in range(3)][1])
+        s.sender(address).put(b"the settle is safe, too")
+        broker.kill()
+        broker.start()
+        link = session_at(broker).receiver(address, 2)
+        eq([link.get().annotations["x-opt-a"] for _ in range(2)], [0, 2])
+
+
 def failovers():
     a, b, c = nodes = [Node(name) for name in "abc"]
     b.join(a)

@@ -363,6 +363,8 @@ static int settle(struct recovery *recovery, struct cursor *in, uint64_t id, boo
     if (command.transaction != 0)
         take.undo = get_undo(recovery, command.transaction);
     queue_model_take(take.queue, first, count, take.undo ? note_taken : NULL, &take);
+    if (!take.undo && take.queue->returns) /* or all annotations in the log would pile up */
+        return_counts_forget_annotations(take.queue->returns, first, first + count);
     return 0;
 }
 
