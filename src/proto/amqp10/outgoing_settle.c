@@ -107,6 +107,8 @@ enum handled outgoing_on_disposition(struct amqp10_session *session,
             return amqp10_session_fail(
                 session, "amqp:invalid-field",
                 "annotations must begin with 'x-', and be at most 32 in 4096 bytes");
+        /* They are written to the log, so the client must wait for a slow disk as a publisher does. */
+        session->conn->client.flow.may_be_congested = true;
     }
     run.how = how_of(&outcome);
     if (!settle_range(session, &run, first, span + 1))
