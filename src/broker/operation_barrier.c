@@ -50,7 +50,7 @@ static void barrier_step(struct operation *operation, struct broker_shard *here)
         return;
     }
     if (here->shard->id != operation->origin) {
-        mail_flush_confirms(here); /* refusals are at home before the barrier */
+        mail_flush_confirms(here); /* last_step must know all refusals */
         operation_send(operation, here, operation->origin, barrier_step);
         return;
     }

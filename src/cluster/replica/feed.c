@@ -32,7 +32,7 @@ static void send_with_message(struct feed *feed, struct replica_note note, struc
     replica->host->events->send(replica->host, feed->peer->node, &note, message);
 }
 
-/* Like other edits they take no room in the window, since no SEAL need follow. */
+/* Annotations do not count towards the window: only the answer to a SEAL frees room there, and there may be none. */
 static void send_annotations(struct feed *feed, const struct lane *lane, uint64_t position)
 {
     const struct message_draft draft = {

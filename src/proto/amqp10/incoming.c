@@ -238,7 +238,7 @@ static void count_frame(struct amqp10_link *link, const struct frame *transfer)
     }
 }
 
-/* Only the first frame of a message must have it. */
+/* The delivery-id is required in the first frame of a message, and optional in the others. */
 static bool has_right_id(const struct amqp10_link *link, const struct frame *transfer)
 {
     if (!frame_has(transfer, TRANSFER_ID))

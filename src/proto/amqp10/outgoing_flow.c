@@ -49,7 +49,8 @@ static void return_surplus(struct amqp10_link *link)
 
 /* ---- the single active consumer ---- */
 
-/* As in RabbitMQ, from the client's first flow on. One that waits for an echo or a drain would take this for the answer. */
+/* As in RabbitMQ, nothing is sent before the client's first flow. Nothing is sent during an echo or a drain either: the
+ * client would mistake this flow for the answer. */
 void outgoing_tell_activity(struct amqp10_link *link)
 {
     struct outgoing *out = &link->out;

@@ -39,7 +39,8 @@ static void on_ack_timeout(struct session *core, uint64_t timeout_ms)
     amqp10_session_fail(SESSION_OF(core, core), "amqp:precondition-failed", text);
 }
 
-/* The end of a session counts as a failed try of all that it has. What was never sent was not tried. */
+/* The end of a session raises the delivery count of its unsettled messages. Those that the client never saw return first,
+ * so that their count stays. */
 static void give_back_unsent(struct amqp10_session *session)
 {
     LIST_FOR_EACH_SAFE (at, &session->holders) {

@@ -193,7 +193,8 @@ void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id)
     qos2->batch++;
 }
 
-/* Deliveries that come later may be of transactions that this one is not ordered behind (end_transaction). */
+/* Copy the deliveries in flight now, though the state may be published later. A later delivery must not be in the state:
+ * our commit does not wait for the transaction that published its message (see end_transaction). */
 static void capture_flights(struct mqtt_conn *conn)
 {
     size_t room = FLIGHT_BYTES * conn->outbox.flights.ring.count;
