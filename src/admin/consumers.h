@@ -32,6 +32,7 @@ struct consumer_row {
     bool
         is_far; /* the queue is on another node: `trend` and `is_exclusive` are not known, nor whose turn it is */
     bool no_ack;
+    bool lacks_credit; /* a receiver of AMQP 1.0 */
     bool is_exclusive;
     bool is_active;        /* else it waits for its turn ... */
     bool is_one_at_a_time; /* ... as the queue has a single active consumer */

@@ -170,10 +170,12 @@ static const char *const obstacles[OBSTACLES] = {
 };
 
 static const char *tell_obstacle(const struct consumer_trend *consumer,
-                                 const struct session_trend *session)
+                                 const struct session_trend *session, bool lacks_credit)
 {
     if (consumer->obstacle == OBSTACLE_NONE || consumer->obstacle == OBSTACLE_TURN)
         return obstacles[consumer->obstacle];
+    if (lacks_credit && session->obstacle == OBSTACLE_NONE)
+        return "no credit";
     if (session->is_blocked)
         return "connection blocked";
     return obstacles[consumer->obstacle == OBSTACLE_SESSION ? session->obstacle
@@ -201,11 +203,11 @@ static double busy_rate(const struct consumer_trend *consumer, const struct sess
 
 void row_add_consumer_reasons(const struct request *request, json_t *row,
                               const struct consumer_trend *consumer,
-                              const struct session_trend *session)
+                              const struct session_trend *session, bool lacks_credit)
 {
     static const char *const columns[] = {"held_back_by", "held_back_since", "acks_per_second",
                                           "seconds_per_message", "seconds_to_ack"};
-    const char *obstacle = tell_obstacle(consumer, session);
+    const char *obstacle = tell_obstacle(consumer, session, lacks_credit);
     double rate = busy_rate(consumer, session);
 
     row_add_number(request, row, "messages_unacknowledged", consumer->unacked);

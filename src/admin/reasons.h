@@ -20,7 +20,7 @@ void row_add_queue_reasons(const struct request *request, json_t *row,
 /* A consumer, with what both its shards know. */
 void row_add_consumer_reasons(const struct request *request, json_t *row,
                               const struct consumer_trend *consumer,
-                              const struct session_trend *session);
+                              const struct session_trend *session, bool lacks_credit);
 
 /* When memory and disk space reach their limits. */
 void row_add_alarm_times(const struct request *request, json_t *row);

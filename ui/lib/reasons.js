@@ -62,6 +62,7 @@ export function tellQueue(queue) {
 const OBSTACLES = {
   "prefetch used up": "Prefetch used up",
   "prefetch of the channel used up": "Prefetch of the channel used up",
+  "no credit": "No credit",
   "slow network": "Slow network",
   "stopped by the client": "Stopped by the client",
   "connection blocked": "Connection blocked",
@@ -72,6 +73,7 @@ export const tellObstacle = (consumer) => (consumer.held_back_by ? t(OBSTACLES[c
 const HELD = {
   "prefetch used up": ["{tag} gets no more messages until it acknowledges some.", "All {n} of its prefetch are with it. Faster or more consumers help."],
   "prefetch of the channel used up": ["{tag} gets no more messages until this channel acknowledges some.", "The limit holds for all its consumers together."],
+  "no credit": ["{tag} gets no more messages until its client gives it credit.", "Faster or more consumers help."],
   "slow network": ["{tag} does not read as fast as messages come.", "Look at the client and the network between."],
   "stopped by the client": ["The client has stopped the flow to {tag}.", "Messages come again when it lets them."],
   "connection blocked": ["An alarm stops the connection of {tag}, and its acknowledgements are not read.", "Use one connection to publish and one to consume."],

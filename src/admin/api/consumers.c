@@ -53,6 +53,7 @@ static void add_half(struct listing *listing, const struct session *session,
     row->tag = listing_keep(listing, subscription->tag);
     row->arguments = listing_keep(listing, subscription->arguments);
     row->no_ack = subscription->no_ack;
+    row->lacks_credit = subscription->credit == 0;
     row->prefetch = subscription->prefetch;
     session_trend_read(session, &row->session_trend);
     if (subscription->queue.shard == node_link_shard(session->broker->node))
@@ -183,7 +184,8 @@ static json_t *describe(const struct request *request, const struct consumer_row
     row_add_number(request, json, "prefetch_count", row->prefetch);
     add_activity(request, json, row);
     if (!row->is_far)
-        row_add_consumer_reasons(request, json, &row->trend, &row->session_trend);
+        row_add_consumer_reasons(request, json, &row->trend, &row->session_trend,
+                                 row->lacks_credit);
     request_add_arguments(request, json, row->arguments);
     return json;
 }
