@@ -49,6 +49,16 @@ def connections_sessions_and_links_are_listed():
 
 
 @check
+def the_log_names_the_container_and_its_errors():
+    with Server() as server:
+        Receiver(s := session_at(server.broker), "/exchanges/amq.topic/a")
+        s.fails("detach", "invalid-field", "receive from /queues/QUEUE")
+        s.peer.send("close", error=Fields("error", condition="amqp:internal-error", description="no\ndatabase"))
+        until(lambda: b"the client reports amqp:internal-error: no?database" in server.broker.log())
+        assert b"container 'test' using SASL mechanism PLAIN" in server.broker.log()
+
+
+@check
 def an_alarm_takes_credit_back_and_consumers_go_on():
     with Server() as server:
         s = session_at(server.broker)

@@ -251,8 +251,10 @@ static bool read_address(struct amqp10_link *link, struct str text, bool is_dyna
     if (!amqp10_address_parse(is_dynamic ? link->address_text : text, address) ||
         (link->is_outgoing && !address->is_queue &&
          (!address->is_v1 || address->exchange.len == 0))) {
-        refuse(&progress_of(link)->refusal, REFUSAL_SYNTAX_ERROR, "bad address '%.*s'",
-               STR_ARG(text));
+        refuse(&progress_of(link)->refusal, REFUSAL_SYNTAX_ERROR,
+               "bad address '%.*s': %s, with percent-encoded names", STR_ARG(text),
+               link->is_outgoing ? "receive from /queues/QUEUE"
+                                 : "send to /queues/QUEUE or /exchanges/EXCHANGE/KEY");
         return false;
     }
     if (address->is_v1 && !link->conn->settings->permits_address_v1) {

@@ -61,6 +61,18 @@ static bool may_work(const struct amqp10_conn *conn)
     return conn->client.state == CLIENT_OPEN && !client_is_waiting(&conn->client);
 }
 
+static enum handled on_close(struct amqp10_conn *conn, const struct frame *frame)
+{
+    struct frame_error error;
+
+    if (frame_is_end(frame, &error) && error.condition.len > 0)
+        client_close_for(&conn->client, LOG_WARN, "the client reports %.*s: %.*s",
+                         STR_ARG(error.condition), STR_ARG(error.text));
+    else
+        client_close(&conn->client);
+    return DONE;
+}
+
 static enum handled dispatch(struct amqp10_conn *conn, const struct frame *frame)
 {
     enum composite kind = frame->fields.kind;
@@ -73,8 +85,7 @@ static enum handled dispatch(struct amqp10_conn *conn, const struct frame *frame
         return amqp10_on_session_frame(conn, frame);
     if (kind != AMQP10_CLOSE)
         return amqp10_fail(conn, "amqp:illegal-state", "the connection is open already");
-    client_close(&conn->client);
-    return DONE;
+    return on_close(conn, frame);
 }
 
 static size_t handle_frame(struct amqp10_conn *conn, const struct frame *frame)

@@ -52,8 +52,10 @@ size_t amqp10_on_header(struct amqp10_conn *conn, struct str input)
         return 0;
     amqp10_write(conn, header);
     if (!str_starts_with(input, header)) {
-        client_close_for(&conn->client, LOG_ERROR,
-                         "bad protocol header: a client must log in by SASL, once");
+        client_close_for(&conn->client, LOG_ERROR, "bad protocol header: %s",
+                         conn->phase == PHASE_SASL_HEADER
+                             ? "the client must log in by SASL; give it a user name"
+                             : "AMQP 1.0 must follow the SASL login");
     } else if (conn->phase++ == PHASE_SASL_HEADER) {
         choose_mechanisms(conn);
         send_mechanisms(conn);
@@ -182,6 +184,17 @@ static enum handled on_open(struct amqp10_conn *conn, const struct frame *open)
     return DONE;
 }
 
+/* In RabbitMQ's words, which operators search for. */
+static void log_container(struct amqp10_conn *conn)
+{
+    struct str id;
+
+    if (table_find_longstr(conn->details, STR("container_id"), &id))
+        client_log(&conn->client, LOG_INFO,
+                   "Connection from AMQP 1.0 container '%.*s' using SASL mechanism %s", STR_ARG(id),
+                   sasl_mechanism_name(conn->mechanism));
+}
+
 /* A client that may not enter gets no frame, as from RabbitMQ: its clients take an `open` for success,
  * and reconnect without end after the `close`. The reason is in the log. */
 void amqp10_logged_in(struct client *client, enum client_admission admission, const char *reason)
@@ -190,6 +203,7 @@ void amqp10_logged_in(struct client *client, enum client_admission admission, co
 
     (void)reason;
     if (admission == CLIENT_ADMITTED) {
+        log_container(conn);
         engine_open(conn->engine);
     } else {
         engine_free(conn->engine);

@@ -20,8 +20,8 @@ enum handled amqp10_session_fail(struct amqp10_session *session, const char *con
 
     if (session->state != SESSION_BEGUN)
         return DONE;
-    client_log(&conn->client, LOG_WARN, "session %u ends with %s: %s", session->channel, condition,
-               text);
+    client_log(&conn->client, LOG_WARN, "session %u (listed as channel %u) ends with %s: %s",
+               session->channel, session->channel + 1U, condition, text);
     session->state = SESSION_ENDING;
     session_set_gate(&session->core, GATE_CLOSING, true);
     engine_end(conn->engine, session->in_engine, &(struct amqp10_error){condition, text});
