@@ -273,6 +273,8 @@ static int store(const struct invocation *invocation, const struct plugin_file *
     }
     if (!invocation->is_silent && invocation->format == FORMAT_TABLE)
         tell_change(invocation, file, now);
+    if (file->all & ~now & plugin_of(STR("rabbitmq_amqp1_0")))
+        fputs("Warning: AMQP 1.0 stays on. As in RabbitMQ 4, it needs no plugin.\n", stderr);
     return tell_node(invocation, file);
 }
 
