@@ -57,6 +57,7 @@ def tokki_perf(ch):
         eq(json.loads(run(name := unique(), words).stdout)["consumed_total"], total)
     eq(ch.count(name), 2)
     assert "amqp:not-found" in run("/queues/missing", "-C 1").stderr
+    assert "cannot open vhost 'missing'" in run(name, f"-h amqp://{HOST}:{PORT}/missing").stderr
     eq(run(name, "--rate 5").returncode, 2)
 
 

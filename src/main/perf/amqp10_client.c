@@ -97,6 +97,9 @@ static int open_vhost(struct perf10_link *link, const struct options *o)
     amqp10_put_string(&w, str_from_c(hostname));
     amqp10_put_number(&w, AMQP10_UINT, FRAME_MAX);
     rc = call(link->socket, frame_end(&w, OPEN_FRAME_MAX + 1), AMQP10_OPEN, &answer);
+    if (rc != 0 && rc != ERR_REFUSED) /* a broker refuses a vhost by closing the socket */
+        return failure_set(&link->socket->why, rc, "cannot open vhost '%s': see the broker's log",
+                           o->uri.vhost);
     link->frame_max = MAX(frame_number_or(&answer, OPEN_FRAME_MAX, FRAME_MAX), FRAME_SIZE_MIN);
     return rc;
 }
