@@ -297,6 +297,8 @@ export default {
   "Close connection with {n} {n:channel|channels}": "채널 {n}개와 함께 연결 닫기",
   "Closed {name}": "{name} 연결을 닫았습니다",
   "This connection is closed.": "이 연결은 닫혔습니다.",
+  "The senders of this connection get no credit.": "이 연결의 송신 링크는 크레딧을 받지 못합니다.",
+  "The node is low on memory or disk. Receivers go on.": "노드의 메모리나 디스크가 부족합니다. 수신은 계속됩니다.",
   "The broker does not read from this connection.": "브로커가 이 연결에서 읽지 않습니다.",
   "It publishes, and the node is low on memory or disk. It goes on when there is room.": "메시지를 발행하는데 노드의 메모리나 디스크가 부족합니다. 여유가 생기면 다시 시작됩니다.",
   "Its next message will block this connection.": "다음 메시지를 발행하면 이 연결이 차단됩니다.",

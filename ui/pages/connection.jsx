@@ -74,9 +74,12 @@ const STOPS = {
   blocking: ["watch", "Its next message will block this connection.", "The node is low on memory or disk."],
   flow: ["watch", "The broker slows this connection down.", "It publishes faster than its queues take messages."],
 };
+const BLOCKED_AMQP10 = ["need", "The senders of this connection get no credit.", "The node is low on memory or disk. Receivers go on."];
+
+const isAmqp10 = (connection) => "container_id" in connection;
 
 function Because({ connection }) {
-  const stop = STOPS[connection.state];
+  const stop = isAmqp10(connection) && connection.state === "blocked" ? BLOCKED_AMQP10 : STOPS[connection.state];
   if (!stop) return null;
   const since = connection.blocked_since ? t("Since {time}.", { time: time(connection.blocked_since) }) : "";
   return <div class="because"><Mark kind={stop[0]} /><p class="why"><strong>{t(stop[1])}</strong> {t(stop[2])} {since}</p></div>;
@@ -185,7 +188,7 @@ export const Connection = live(sources, ({ connection, channels, query }) => (
     <Because connection={connection} />
     <Charts connection={connection} channels={channels} span={spans[query.span] ? query.span : usualSpan} />
     {connection.protocol === "stream" && connection.vhost ? <div class="nested"><StreamClients connection={connection} /></div> : <Channels channels={channels} />}
-    {"container_id" in connection && <div class="nested"><Links name={connection.name} /></div>}
+    {isAmqp10(connection) && <div class="nested"><Links name={connection.name} /></div>}
     <Client connection={connection} />
   </div>
 ), { Gone });

@@ -6,16 +6,16 @@ import { number } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { link } from "../lib/route.js";
 import { t } from "../lib/text.js";
-import { Section } from "./basics.jsx";
+import { Chip, Section } from "./basics.jsx";
 
 function Row({ one, vhost }) {
-  const address = one.source_address || one.target_address || t("in each message");
+  const address = one.source_address || one.target_address || <span class="quiet">{t("in each message")}</span>;
   return (
     <tr>
       <td class="name">{one.link_name}</td>
       <td class="held">{one.queue_name ? <a href={link("queues", vhost, one.queue_name)}>{address}</a> : address}</td>
-      <td class="quiet">{"source_address" in one ? t("To client") : t("From client")}</td>
-      <td class="num">{number(one.credit)}</td>
+      <td class="quiet time nowrap">{"source_address" in one ? t("To client") : t("From client")}</td>
+      <td class="num total nowrap">{one.credit ? number(one.credit) : <Chip kind="watch">{t("No credit")}</Chip>}</td>
       <td class="num">{number(one.delivery_count)}</td>
     </tr>
   );
@@ -27,7 +27,7 @@ function Session({ session }) {
     <Section title={t("Links of channel {n}", { n: session.channel_number + 1 })} aside={number(links.length)}>
       {session.remote_incoming_window === 0 && <p class="hint">{t("The client's session window is closed: it takes no messages now.")}</p>}
       {links.length > 0 && (
-        <table class="fold cons">
+        <table class="fold links">
           <thead><tr>
             <th>{t("Name")}</th><th>{t("Address")}</th><th>{t("Direction")}</th><th class="num">{t("Credit")}</th><th class="num">{t("Delivery count")}</th>
           </tr></thead>
