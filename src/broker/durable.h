@@ -31,7 +31,7 @@ void durable_release(struct broker_shard *broker);
 
 /* Has the log failed, or does the node stop while the log waits for room on the disk? */
 bool durable_is_hopeless(const struct broker_shard *broker);
-/* Is so much on its way to the disk that publishers should wait? */
+/* Is so much on its way to the disk that publishers should wait? Thread: any shard. */
 bool durable_is_behind(const struct broker_shard *broker);
 
 void durable_on_timer(struct timer *timer);

@@ -332,9 +332,20 @@ bool session_fills_rings(const struct session *session)
     return false;
 }
 
+/* A message goes to the log on its queue's shard. */
+static bool logs_are_behind(const struct session *session)
+{
+    const struct broker_shard *here = session->broker;
+
+    for (uint64_t rest = session->touched; rest != 0; rest &= rest - 1)
+        if (durable_is_behind(here->node->brokers[__builtin_ctzll(rest)]))
+            return true;
+    return durable_is_behind(here);
+}
+
 bool session_is_congested(const struct session *session)
 {
-    return UNLIKELY(durable_is_behind(session->broker) || dead_letters_are_behind(session) ||
+    return UNLIKELY(logs_are_behind(session) || dead_letters_are_behind(session) ||
                     failover_is_behind(session) || memories_are_behind(session) ||
                     session->over_quota_until_ms > session->broker->shard->now_ms) ||
            session_fills_rings(session);

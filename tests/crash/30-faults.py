@@ -422,6 +422,21 @@ def what_is_not_kept_waits_for_nothing():
 
 
 @check
+def a_publisher_on_another_shard_waits_for_the_disk():
+    with FaultyNode() as node:
+        assert node.start("sync:SLOW:1-:segment-"), node.said()
+        ch = node.channel()
+        ch.queue("near", exclusive=False)  # the connection moves there; the next queue goes to the other shard
+        ch.queue("far", exclusive=False, durable=True)
+        publish = codec.method_frame(1, "basic.publish", exchange="", routing_key="far")
+        raw, sent = publish + codec.content_frames(1, bytes(100_000), PERSISTENT), 0
+        while select.select([], [ch.c.sock], [], 0.5)[1]:
+            sent += ch.c.sock.send(raw[sent % len(raw) :])
+            assert sent < 200_000_000, "all of that waits in memory"
+        node.kill()
+
+
+@check
 def confirms_wait_for_what_goes():
     with FaultyNode() as node:
         assert node.start("sync:SLOW:1-:segment-"), node.said()
