@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tells idle clients of a shard that the catalog has changed, within 100 ms. */
+/* Tells idle clients of a shard that the catalog has changed, usually within 100 ms. */
 #ifndef TOKKI_BROKER_CATALOG_WATCH_H
 #define TOKKI_BROKER_CATALOG_WATCH_H
 

@@ -226,6 +226,7 @@ static const struct client_ops ops = {
     .logged_in = amqp10_logged_in,
     .dismissed = on_dismissed,
     .heartbeat = send_heartbeat,
+    .is_congested = incoming_is_congested,
     .describe = amqp10_describe,
     .end = on_end,
     .ended = on_ended,

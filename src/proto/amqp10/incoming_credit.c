@@ -7,7 +7,7 @@
 /* RabbitMQ gives 170, with which a sender of durable messages waits for the disk most of the time. */
 #define CREDIT 1024U
 #define MANAGEMENT_CREDIT 8U
-/* Of a connection. */
+/* Of a connection, whose many links may have more credit together. Beyond it the connection is not read. */
 #define UNCONFIRMED_MAX 262144U
 /* What may still arrive after the credit was taken back. Then the connection is not read. */
 #define BLOCKADE_GRACE_BYTES (1U << 20)
@@ -130,9 +130,12 @@ void incoming_await_confirm(struct amqp10_link *link, bool is_routed)
     if (++link->in.unconfirmed > 3 * CREDIT)
         amqp10_link_fail(link, "amqp:link:transfer-limit-exceeded",
                          "messages were sent without credit");
-    if (++link->conn->unconfirmed > UNCONFIRMED_MAX)
-        amqp10_fail(link->conn, "amqp:resource-limit-exceeded",
-                    "too many messages wait for their queues");
+    link->conn->unconfirmed++;
+}
+
+bool incoming_is_congested(const struct client *client)
+{
+    return CONTAINER_OF(client, const struct amqp10_conn, client)->unconfirmed >= UNCONFIRMED_MAX;
 }
 
 void incoming_forget_confirms(struct amqp10_link *link)

@@ -145,6 +145,7 @@ void incoming_drop_partial(struct amqp10_link *link);
 void incoming_await_confirm(struct amqp10_link *link, bool is_routed);
 void incoming_on_confirm(struct session *core, uint64_t number, enum confirm_answer answer);
 void incoming_on_overflow(struct session *core, uint64_t number, struct str queue);
+bool incoming_is_congested(const struct client *client);
 void incoming_forget_confirms(struct amqp10_link *link);
 void incoming_top_up(struct amqp10_link *link);
 void incoming_on_flow(struct amqp10_link *link, const struct frame *flow);
