@@ -74,7 +74,8 @@ static void check_hello(struct str payload, struct writer *w)
     struct cursor in = cursor_of_str(payload);
     struct peer_hello hello;
 
-    if (peer_hello_read(&in, &hello) != 0 || cursor_left(&in) > 0)
+    /* An older node sends no history, and a newer one may send more. We write neither form. */
+    if (peer_hello_read(&in, &hello) != 0 || !hello.has_history || cursor_left(&in) > 0)
         return;
     peer_hello_write(w, &hello);
     check_same(w, payload);
