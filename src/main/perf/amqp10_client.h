@@ -26,7 +26,7 @@ MUST_CHECK int perf10_open(struct framed *c, const struct options *o);
 MUST_CHECK int perf10_attach(struct perf10_link *link, const struct options *o, bool is_receiver);
 /* The next frame, which borrows until the next call. ERR_REFUSED: it is a detach, an end or a close with an error. */
 MUST_CHECK int perf10_read(struct framed *c, struct frame *frame);
-/* Of a receiver. */
+/* Send a flow that lets the broker deliver `credit` more messages. */
 MUST_CHECK int perf10_grant(struct perf10_link *link, uint32_t credit);
 /* End and close. When this returns, the broker has read all that was sent. */
 MUST_CHECK int perf10_close(struct framed *c);

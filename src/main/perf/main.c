@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tokki-perf: a load tool for AMQP 0-9-1 brokers (docs/tokki-perf.md). */
+/* tokki-perf: a load tool for AMQP 0-9-1, AMQP 1.0 and streams (docs/tokki-perf.md). */
 #include "main/perf/options.h"
 #include "main/perf/scenario.h"
 

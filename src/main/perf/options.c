@@ -454,7 +454,7 @@ static int check_load(const struct options *o, struct failure *why)
     return 0;
 }
 
-/* No option is taken and then ignored. */
+/* Refuses the options that --amqp10 would ignore. */
 static int check_amqp10(const bool is_given[ARRAY_LEN(specs)], struct failure *why)
 {
     const struct str known =

@@ -9,7 +9,7 @@
 #include "proto/amqp10/progress.h"
 #include "proto/amqp10/unsettled.h"
 
-/* The payload of one of our frames. */
+/* The largest payload of a transfer frame that we send. */
 #define PIECE_MAX 16384U
 /* Our incoming and outgoing window, renewed by every flow. Credit is what limits a sender. */
 #define SESSION_WINDOW 2147483647U
@@ -55,7 +55,7 @@ struct amqp10_conn {
     struct list sessions;
 
     struct progress progress;
-    bool is_repeated; /* the handler of the frame at hand has run before, and said AGAIN */
+    bool is_repeated; /* the current frame's handler has run before, and was not DONE */
 
     struct list chores; /* links with work that no callback of the broker may do */
     struct deferred tidy;
@@ -97,7 +97,7 @@ struct amqp10_session {
     struct ring unconfirmed; /* incoming_credit.c: by confirm number, from ... */
     uint64_t first_unconfirmed;
     struct id_map full_queues; /* by confirm number: the name of the queue that refuses it; heap */
-    struct catalog_watch targets; /* runs from its first sender to a queue on */
+    struct catalog_watch targets; /* notices when the queue of a sender is deleted */
 };
 
 #define CONN_OF(pointer, member) CONTAINER_OF(pointer, struct amqp10_conn, member)

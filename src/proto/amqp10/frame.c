@@ -167,7 +167,7 @@ struct str frame_end(struct writer *w, uint32_t count)
     return writer_text(w);
 }
 
-/* Every message needs one, so all fields have fixed places. */
+/* This runs for every message, so it writes at fixed offsets and skips the general encoder. */
 void frame_put_transfer(uint8_t head[TRANSFER_HEAD_BYTES], const struct transfer *transfer)
 {
     const uint8_t list[] = {CODE_DESCRIBED,

@@ -168,7 +168,7 @@ void frame_put_transfer(uint8_t head[TRANSFER_HEAD_BYTES], const struct transfer
 
 /* Settles the deliveries from `first` on. */
 struct disposition {
-    bool is_receiver; /* who writes it */
+    bool is_receiver; /* the role of the side that sends this frame */
     uint32_t first;
     uint32_t count;
     enum composite outcome;
@@ -196,7 +196,8 @@ static inline uint32_t frame_number_or(const struct frame *frame, unsigned field
     return frame_has(frame, field) ? frame_number(frame, field) : fallback;
 }
 
-/* Of a window or a credit that was `granted` when the counter, now at `count`, was at `seen`. Counters wrap. */
+/* Returns the window or credit that is left. The peer `granted` it when our counter was at `seen`;
+ * the counter is now at `count`. Counters wrap. */
 static inline uint32_t allowance_left(uint32_t granted, uint32_t seen, uint32_t count)
 {
     return granted - MIN(granted, count - seen);

@@ -269,7 +269,7 @@ static enum handled take_message(struct amqp10_link *link, const struct frame *l
     struct amqp10_sections sections;
     struct refusal refusal;
 
-    if (frame_number(last, TRANSFER_ABORTED)) /* which settles it */
+    if (frame_number(last, TRANSFER_ABORTED)) /* an aborted message gets no outcome */
         return DONE;
     if (!amqp10_link_is_up(link))
         return settle(link, OUTCOME_RELEASED, NULL);

@@ -7,7 +7,7 @@
 /* RabbitMQ gives 170, with which a sender of durable messages waits for the disk most of the time. */
 #define CREDIT 1024U
 #define MANAGEMENT_CREDIT 8U
-/* Of a connection, whose many links may have more credit together. Beyond it the connection is not read. */
+/* We stop reading a connection that has this many unconfirmed messages on all its links together. */
 #define UNCONFIRMED_MAX 262144U
 /* What may still arrive after the credit was taken back. Then the connection is not read. */
 #define BLOCKADE_GRACE_BYTES (1U << 20)

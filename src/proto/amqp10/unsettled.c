@@ -32,7 +32,7 @@ void unsettled_fini(struct unsettled *unsettled)
     mem_free(unsettled->runs);
 }
 
-/* Only when most runs are empty, so that it costs a constant time for each. */
+/* Compacts the array only when most runs are empty. That keeps the average cost per run constant. */
 static void drop_empty_runs(struct unsettled *unsettled)
 {
     uint32_t kept = 0;

@@ -34,7 +34,7 @@ static inline uint32_t unsettled_skip(struct unsettled *unsettled)
 /* Gets each delivery that is taken out, the oldest first. It must not add any. */
 typedef void unsettled_fn(void *context, uint64_t tag);
 
-/* How many of the `count` ids from `first` on lie before their second run? At least one. */
+/* Shortens a range of ids so that it covers at most one run. Returns the new count, at least 1. */
 uint32_t unsettled_clip(const struct unsettled *unsettled, uint32_t first, uint32_t count);
 
 /* Take out those of the `count` ids from `first` on that are there / all deliveries of a link.
