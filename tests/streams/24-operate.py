@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Streams as operators see them: tools, HTTP API, metrics, TLS, alarms, definitions and import-from.
 import json
-import time
 import urllib.parse
 import urllib.request
 
@@ -175,14 +174,14 @@ def tls_and_a_user_of_another_backend():
 @check
 def quotas_count_each_record():
     user = server.user(".*", ".*", ".*")
-    server.ctl("set_user_limits", user, '{"max-publish-rate": 100}')
+    server.ctl("set_user_limits", user, '{"max-publish-rate": 2}')
     c = server.client(user)
-    stream, began = c.declare(c.create()), time.monotonic()
-    c.send_entries([entry(b"a")] * 75 + [sub_batch([b"b"] * 75)])
-    c.confirms(76)
-    c.publish([b"waits"])
-    assert time.monotonic() - began > 0.4
-    c.ask("delete", stream)
+    stream = c.declare(c.create())
+    c.send_entries([sub_batch([b"b"] * 120)])  # one entry is within the quota; its records are a minute's worth
+    c.confirms(1)
+    until(lambda: f"{user}\tflow" in server.ctl("list_connections", "user", "state"))
+    server.ctl("close_all_user_connections", user, "the test is over")
+    server.ctl("delete_queue", stream)
     c.drop()
 
 
