@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The start of the page: language, theme, login, and which view an address shows.
 import { Component, h, render } from "preact";
-import { isLoggedIn, logOut } from "./lib/api.js";
 import { onKey } from "./lib/keys.js";
-import { readUser } from "./lib/rights.js";
+import { resumeLogin } from "./lib/login.js";
 import { readRoute } from "./lib/route.js";
 import { state, subscribe } from "./lib/store.js";
 import { loadLanguage, t } from "./lib/text.js";
@@ -63,19 +62,9 @@ class App extends Component {
   }
 }
 
-// Who was logged in before a reload still is.
-async function findUser() {
-  if (!isLoggedIn()) return;
-  try {
-    await readUser();
-  } catch {
-    logOut();
-  }
-}
-
 async function start() {
   applyTheme();
-  await Promise.all([loadLanguage(), findUser()]);
+  await Promise.all([loadLanguage(), resumeLogin()]);
   render(<App />, document.body);
 }
 start();

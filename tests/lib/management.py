@@ -9,12 +9,12 @@ import os
 class Api:
     """Of the runner's broker, unless a port is named. `user` None: without a login."""
 
-    def __init__(self, port=None, user="guest", password="guest", host="127.0.0.1"):
+    def __init__(self, port=None, user="guest", password="guest", host="127.0.0.1", prefix="/api"):
         self.port = port or int(os.environ["MANAGEMENT_PORT"])
-        self.host, self.user, self.password = host, user, password
+        self.host, self.user, self.password, self.prefix = host, user, password, prefix
 
     def as_user(self, user, password):
-        return Api(self.port, user, password, self.host)
+        return Api(self.port, user, password, self.host, self.prefix)
 
     def send(self, method, path, body=None, headers=()):
         """Returns status, headers and the body's bytes. `body` may be bytes, or anything that becomes JSON."""
@@ -27,7 +27,7 @@ class Api:
             body = json.dumps(body).encode()
             headers.setdefault("Content-Type", "application/json")
         try:
-            connection.request(method, "/api" + path, body, headers)
+            connection.request(method, self.prefix + path, body, headers)
             answer = connection.getresponse()
             return answer.status, answer.headers, answer.read()
         finally:

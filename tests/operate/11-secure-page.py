@@ -28,6 +28,8 @@ def every_setting_and_command():
     shutil.copy(authority.path("server.pem"), authority.path("issuer.pem"))
     settings = "\n".join(blocks("ini")).replace("/etc/rabbitmq", authority.directory)
     settings = settings.replace("listeners.tcp = none", "").replace("= 5671", f"= {free_port()}").replace("= 15671", f"= {free_port()}")
+    # A build without the npm registry refuses this key, so 12-sign-on.py tries it.
+    settings = settings.replace("management.oauth_enabled = true", "")
     path = authority.path("rabbitmq.conf")
     with open(path, "w") as file:
         file.write(settings)

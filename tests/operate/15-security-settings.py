@@ -80,7 +80,6 @@ def lenient_passes_over_no_guard():
         "auth_ldap.ssl_options.cert = bytes",
         "auth_oauth2.oauth_providers.a.https.cert = bytes",
         "auth_mechanisms.1 = RABBIT-CR-DEMO",
-        "management.oauth_disable_basic_auth = true",
         "management.option_of_a_later_release = true",
         "tcp_listen_options.ip = 127.0.0.1",
     ):

@@ -33,7 +33,7 @@ check("a wrong password, then the right one", async ({ open }) => {
   await page.getByLabel("Username").fill("guest");
   await page.getByLabel("Password").fill("wrong");
   await button(page, "Log in").click();
-  await page.getByText("This name and password do not fit").waitFor();
+  await page.getByText("Wrong username or password").waitFor();
   await page.getByLabel("Password").fill("guest");
   await button(page, "Log in").click();
   await page.getByText("The broker runs.").waitFor();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the page's tests share: a broker of their own, a browser, checks one after the other.
 import { spawn, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
@@ -17,9 +17,11 @@ export const patience = 1000 * Number(process.env.TOKKI_TEST_PATIENCE || 15);
 
 // ---- the broker ----
 
-export async function startBroker() {
+// `conf` has lines of rabbitmq.conf.
+export async function startBroker(conf = "") {
   const data = mkdtempSync(path.join(tmpdir(), "tokki-page-"));
-  const child = spawn(process.env.TOKKI_BIN, ["--data-dir", data, "--address", "127.0.0.1", "--port", "0", "--management-port", "0", "--metrics-port", "0", "--log", path.join(data, "log")],
+  writeFileSync(path.join(data, "rabbitmq.conf"), conf + "\n");
+  const child = spawn(process.env.TOKKI_BIN, ["--config", path.join(data, "rabbitmq.conf"), "--data-dir", data, "--address", "127.0.0.1", "--port", "0", "--management-port", "0", "--metrics-port", "0", "--log", path.join(data, "log")],
     { stdio: ["ignore", "pipe", "inherit"] });
   let url = null;
   let amqp = null;
@@ -36,7 +38,7 @@ export async function startBroker() {
     rmSync(data, { recursive: true, force: true });
     if (code !== 0) throw new Error(`the broker ended with ${code}`);
   };
-  return { url, amqp: `amqp://${amqp}`, stop, api: client(url) };
+  return { url, amqp: `amqp://${amqp}`, stop, api: client(url), log: () => readFileSync(path.join(data, "log"), "utf8") };
 }
 
 // A publisher and a consumer, with options of tokki-perf. Returns what ends them.
@@ -61,6 +63,14 @@ const client = (url) => async (method, where, body) => {
 export const publish = (api, queue, payload = "hello", properties = {}) =>
   api("POST", "exchanges/%2F/amq.default/publish", { routing_key: queue, payload, payload_encoding: "string", properties });
 
+export async function until(isSo, what) {
+  const deadline = Date.now() + patience;
+  while (!(await isSo())) {
+    if (Date.now() > deadline) throw new Error(`waited in vain for ${what}`);
+    await new Promise((resolve) => { setTimeout(resolve, 20); });
+  }
+}
+
 // Waits until the queue has so many messages.
 export async function waitForMessages(api, queue, count) {
   const deadline = Date.now() + patience;
@@ -75,9 +85,9 @@ export async function waitForMessages(api, queue, count) {
 // ---- the browser ----
 
 /* A page that fails its check when a script fails, or something is logged as an error or refused by the browser.
- * options: {theme: "dark", size: [390, 844], locale: "ko-KR", user: ["name", "password"] or null} */
-export async function openPage(browser, url, { theme = "light", size = [1440, 900], locale = "en-US", user = ["guest", "guest"] } = {}) {
-  const context = await browser.newContext({ viewport: { width: size[0], height: size[1] }, colorScheme: theme, locale, baseURL: url });
+ * options: {theme: "dark", size: [390, 844], locale: "ko-KR", user: ["name", "password"] or null, beside: a page whose next tab it is} */
+export async function openPage(browser, url, { theme = "light", size = [1440, 900], locale = "en-US", beside = null, user = beside ? null : ["guest", "guest"] } = {}) {
+  const context = beside?.context() ?? await browser.newContext({ viewport: { width: size[0], height: size[1] }, colorScheme: theme, locale, baseURL: url });
   const page = await context.newPage();
   page.setDefaultTimeout(patience);
   page.complaints = [];
@@ -112,8 +122,14 @@ export async function main() {
       pages.push(await openPage(browser, broker.url, options));
       return pages[pages.length - 1];
     };
+    const atEnd = (end) => ends.push(end);
+    const ownBroker = async (conf) => {
+      const own = await startBroker(conf);
+      atEnd(own.stop);
+      return own;
+    };
     try {
-      await work({ open, api: broker.api, url: broker.url, amqp: broker.amqp, startClients: (...options) => ends.push(startClients(broker.amqp, ...options)) });
+      await work({ open, atEnd, ownBroker, api: broker.api, url: broker.url, amqp: broker.amqp, startClients: (...options) => ends.push(startClients(broker.amqp, ...options)) });
       for (const page of pages) if (page.complaints.length) throw new Error(page.complaints.join("\n"));
       console.log(`ok   ${name}`);
     } catch (error) {

@@ -2,18 +2,16 @@
 // Requests to the broker's HTTP API (api/index.html), as the user who logged in.
 
 import { tellRefusal } from "./refusals.js";
+import { authorization } from "./renewal.js";
 
-// Gone with the browser's tab.
-const KEY = "authorization";
-const SINCE = "since";
-
-export const isLoggedIn = () => Boolean(sessionStorage.getItem(KEY));
-export const logOut = () => sessionStorage.removeItem(KEY);
-export const minutesSinceLogin = () => (Date.now() - Number(sessionStorage.getItem(SINCE))) / 60000;
-export function logIn(name, password) {
-  sessionStorage.setItem(SINCE, Date.now());
-  const text = new TextEncoder().encode(`${name}:${password}`);
-  sessionStorage.setItem(KEY, "Basic " + btoa(String.fromCharCode(...text)));
+// What fetch needs to ask as the user. A proxy that logs users in knows them by its cookie, so that goes along with a token.
+async function asUser(headers = {}) {
+  const login = await authorization();
+  return {
+    credentials: login?.startsWith("Bearer ") ? "same-origin" : "omit",
+    // The second header keeps the browser from asking for a password by itself.
+    headers: { Authorization: login || "", "X-Tokki-Page": "true", ...headers },
+  };
 }
 
 export class Refusal extends Error {
@@ -29,7 +27,7 @@ export const path = (texts, ...names) =>
 
 // A file of the API, as the browser's download.
 export async function download(where, name) {
-  const answer = await fetch(`api/${where}`, { credentials: "omit", headers: { Authorization: sessionStorage.getItem(KEY) } });
+  const answer = await fetch(`api/${where}`, await asUser());
   if (!answer.ok) throw new Refusal(answer.status, answer.statusText);
   const link = document.createElement("a");
   link.href = URL.createObjectURL(await answer.blob());
@@ -44,9 +42,8 @@ export async function request(method, where, body, headers = {}) {
   try {
     answer = await fetch(`api/${where}`, {
       method,
-      credentials: "omit", // or the browser asks for a password by itself
       // The views need statistics, also when management.disable_stats hides them from other clients.
-      headers: { Authorization: sessionStorage.getItem(KEY), "X-With-Statistics": "true", ...headers },
+      ...(await asUser({ "X-With-Statistics": "true", ...headers })),
       body: body === undefined ? undefined : typeof body === "string" || body instanceof ArrayBuffer ? body : JSON.stringify(body),
     });
   } catch (error) {

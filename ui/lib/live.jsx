@@ -2,6 +2,7 @@
 // Views whose data are read again every 5 seconds.
 import { Component, h } from "preact";
 import { get } from "./api.js";
+import { checkLogin } from "./login.js";
 import { set, state, subscribe } from "./store.js";
 
 const PERIOD_MS = 5000;
@@ -66,8 +67,8 @@ export function live(sources, View, { Gone = null, isEager = false, period = PER
     }
 
     refuse(refusal) {
-      if (refusal.status === 401) set({ user: null });
-      else if (refusal.status === 0 || refusal.status === 503) {
+      if (refusal.status === 401) checkLogin();
+      if (refusal.status === 0 || refusal.status === 503) {
         if (!state.silentSince) set({ silentSince: Date.now() }); // the last numbers stay readable
       } else this.take({ data: null, refusal });
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the user's permissions allow, so that nothing is offered that would be refused. The broker checks it again.
-import { get, logOut, minutesSinceLogin } from "./api.js";
+import { get } from "./api.js";
 import { set, state } from "./store.js";
 
 // Who logged in. What other backends than the broker's own permit is not known.
@@ -8,21 +8,6 @@ export async function readUser() {
   const user = await get("whoami");
   const permissions = user.is_internal_user ? await get("whoami/permissions").catch(() => null) : null;
   set({ user: { ...user, permissions } });
-  watchSession();
-}
-
-// management.login_session_timeout ends a login. The clock is polled, because timers stand still while a computer sleeps.
-let sessionTimer;
-function watchSession() {
-  const minutes = state.user?.login_session_timeout;
-  clearTimeout(sessionTimer);
-  if (!minutes) return;
-  if (minutesSinceLogin() < minutes) {
-    sessionTimer = setTimeout(watchSession, 1000);
-    return;
-  }
-  logOut();
-  set({ user: null, vhost: "" });
 }
 
 function fits(pattern, name) {

@@ -4,6 +4,8 @@
 
 export const state = {
   user: null, // {name, tags} of api/whoami
+  loginRules: null, // see login_rules.js
+  loginTrouble: null, // see login.js
   vhost: "", // "": all
   isLive: true, // false: the reader has paused the numbers
   silentSince: null, // no answer since then

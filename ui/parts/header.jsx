@@ -2,8 +2,8 @@
 // The head of every view: tabs, virtual host, pause, language, theme, user.
 import { Component, h } from "preact";
 import { adminStart } from "../lib/admin_pages.js";
-import { logOut } from "../lib/api.js";
 import { live } from "../lib/live.jsx";
+import { logOut } from "../lib/login.js";
 import { set, state } from "../lib/store.js";
 import { language, switchLanguage, t } from "../lib/text.js";
 import { switchTheme } from "../lib/theme.js";
@@ -77,15 +77,10 @@ export const ThemeButton = () => (
   <button class="btn plain" aria-label={t("Dark or light")} onClick={switchTheme}><MoonIcon /></button>
 );
 
-function leave() {
-  logOut();
-  set({ user: null, vhost: "" });
-}
-
 const UserMenu = () => (
   <Menu label={state.user.name}>
     <p class="quiet">{state.user.tags.join(", ") || t("no tags")}</p>
-    <button class="btn plain" onClick={leave}>{t("Log out")}</button>
+    <button class="btn plain" onClick={logOut}>{t("Log out")}</button>
   </Menu>
 );
 

@@ -15,6 +15,7 @@
     X(whoami_routes) \
     X(own_permission_routes) \
     X(login_routes) \
+    X(sign_on_routes) \
     X(aliveness_routes) \
     X(node_list_routes) \
     X(download_routes) \

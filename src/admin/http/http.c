@@ -198,6 +198,16 @@ void http_peer(const struct request *request, struct sockaddr_storage *out)
     read_peer(request->connection, out);
 }
 
+bool http_has_tls(const struct request *request)
+{
+    return has_tls(request->connection);
+}
+
+const char *http_cookie(const struct request *request, const char *name)
+{
+    return MHD_lookup_connection_value(request->connection, MHD_COOKIE_KIND, name);
+}
+
 bool http_peer_has_left(const struct request *request)
 {
     const union MHD_ConnectionInfo *info =
@@ -312,7 +322,8 @@ static void add_headers(const struct request *request, const struct http_port *p
     if (!has_header(request, "Cache-Control"))
         MHD_add_response_header(response, "Cache-Control", "no-cache");
     MHD_add_response_header(response, "Vary", "accept, accept-encoding, origin");
-    if (request->status == MHD_HTTP_UNAUTHORIZED)
+    /* The page has a login of its own, and a challenge would open the browser's. */
+    if (request->status == MHD_HTTP_UNAUTHORIZED && !request_header(request, "X-Tokki-Page"))
         MHD_add_response_header(response, "WWW-Authenticate",
                                 port->role == HTTP_METRICS ? "Basic realm=\"RabbitMQ Prometheus\""
                                                            : "Basic realm=\"RabbitMQ Management\"");
@@ -481,6 +492,7 @@ static void begin(struct http_port *port, struct arrival *arrival, const char *m
     if (strcmp(method, "OPTIONS") == 0)
         answer_options(request, methods);
     else if (port->policy && strcmp(method, "GET") != 0 &&
+             !(arrival->operation && arrival->operation->is_for_portals) &&
              http_policy_is_foreign(port->policy, request))
         request_refuse(request, REQUEST_BAD,
                        "cross-origin request refused; add the origin to "

@@ -79,6 +79,10 @@ void http_port_close(struct http_port *self);
 void http_peer(const struct request *request, struct sockaddr_storage *out);
 /* Has he left meanwhile? */
 bool http_peer_has_left(const struct request *request);
+/* Did it come to the port with TLS? */
+bool http_has_tls(const struct request *request);
+/* A cookie of the request; NULL: it has none. Borrowed. */
+const char *http_cookie(const struct request *request, const char *name);
 /* The name and password of its Authorization header, each for http_forget; false: there are none. */
 bool http_credentials(const struct request *request, char **name, char **password);
 void http_forget(char *secret);

@@ -7,6 +7,14 @@
 
 #define HTTP_ORIGINS_MAX 16U
 
+/* Single sign-on to the page, by OAuth 2. */
+struct sign_on {
+    const char *rules; /* what GET /api/auth tells the page, as JSON; NULL: it is off */
+    bool takes_tokens; /* a portal may send a token to /login */
+    bool asks_https;   /* the page sends requests to a provider */
+    bool asks_http;    /* to one without TLS */
+};
+
 /* From the configuration: management.*. Owner: the settings. NULL: not set. */
 struct http_policy {
     struct str origins[HTTP_ORIGINS_MAX]; /* whose pages may send requests; "*": all */
@@ -29,6 +37,7 @@ struct http_policy {
     bool hides_statistics; /* statistics_switch.h */
     bool has_no_collector; /* another key with the same effect */
     bool keeps_queue_totals;
+    struct sign_on sign_on;
 };
 
 /* May a page from the request's Origin send it? One without that header comes from no page. */

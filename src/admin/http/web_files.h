@@ -3,6 +3,7 @@
 #ifndef TOKKI_ADMIN_WEB_FILES_H
 #define TOKKI_ADMIN_WEB_FILES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -17,5 +18,7 @@ struct web_file {
 /* None in a program built with UI=no. */
 extern const struct web_file web_files[];
 extern const size_t web_file_count;
+/* False if the build could not fetch the library for single sign-on. */
+extern const bool web_files_have_sign_on;
 
 #endif

@@ -10,6 +10,9 @@ struct oauth2_provider {
     const char *name;             /* NULL for the one that the keys at the top level describe */
     struct auth_pairs algorithms; /* none means all that are known */
     struct key_ring_settings keys;
+    /* The management page sends its users to these two, which may be NULL. */
+    const char *issuer;
+    const char *end_session_url;
 };
 
 struct resource_server {

@@ -15,6 +15,7 @@
 #include "server/settings/partition_rules.h"
 #include "server/settings/server_properties.h"
 #include "server/settings/settings_keys.h"
+#include "server/settings/sign_on_settings.h"
 #include "server/settings/tls_options.h"
 #include "server/settings/user_settings.h"
 #include "server/settings/vhost_defaults.h"
@@ -568,6 +569,8 @@ int settings_take_items(struct settings *settings, uint64_t machine_bytes, bool 
     if (tls_options_take(settings, errors) != 0)
         rc = ERR_USAGE;
     if (oauth2_settings_take(settings, errors) != 0)
+        rc = ERR_USAGE;
+    if (sign_on_settings_take(settings, is_lenient, errors) != 0)
         rc = ERR_USAGE;
     if (http_listeners_take(settings, errors) != 0)
         rc = ERR_USAGE;

@@ -187,12 +187,17 @@ static const char *replacement_of(const struct config_item *item)
                : setting_key_find(item->key)->instead;
 }
 
+static void add_lines(struct lines *out, struct str text)
+{
+    while (text.len > 0) {
+        struct str line = lines_take(&text);
+        lines_add(out, "%.*s", STR_ARG(line));
+    }
+}
+
 static void warn_of_items(const struct settings *settings, struct lines *warnings)
 {
-    for (struct str rest = settings->items.warnings; rest.len > 0;) {
-        struct str warning = lines_take(&rest);
-        lines_add(warnings, "%.*s", STR_ARG(warning));
-    }
+    add_lines(warnings, settings->items.warnings);
     for (size_t i = 0; i < settings->items.count; i++) {
         const struct config_item *item = &settings->items.all[i];
         const char *flaw = flaw_of(settings, item);
@@ -221,6 +226,7 @@ static void warn_of_unknown_terms(const struct settings *settings, struct lines 
 void start_check_warn(const struct settings *settings, struct lines *warnings)
 {
     warn_of_oauth2(&settings->backends.oauth2, warnings);
+    add_lines(warnings, settings->sign_on_warnings);
     if (settings->definitions_url && !is_https(settings->definitions_url))
         lines_add(warnings, "'definitions.https.url' is not an https:// address: whoever can "
                             "change that traffic can add users; use HTTPS");

@@ -8,7 +8,9 @@
 
 #define HEAD_LIMIT "the request line and all headers together may take about 30 KiB"
 #define LISTENER_OPTION "this option of an HTTP listener"
-#define SINGLE_SIGN_ON "logins to the management page by OAuth 2"
+#define SIGN_ON_SERVER "management.oauth_resource_servers.$"
+
+STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "idp_initiated");
 
 /* clang-format off */
 /* The options of RabbitMQ's HTTP server and of its sockets that have no counterpart here. */
@@ -31,6 +33,18 @@
     KEEP_ALIVE_KEY(begin ".max_keepalive", field.requests_max)
 #define HTTP_KEEP_ALIVE(begin, field) \
     KEEP_ALIVE(begin ".tcp", field.plain, "60000"), KEEP_ALIVE(begin ".ssl", field.tls, "60000")
+
+/* sign_on_settings.c reads these for the top level and for each resource server. */
+#define SIGN_ON_KEYS(begin) \
+    ITEM(begin ".oauth_provider_url", rule_any), \
+    ITEM(begin ".oauth_metadata_url", rule_any), \
+    ITEM(begin ".oauth_client_id", rule_any), \
+    ITEM(begin ".oauth_client_secret", rule_any), \
+    ITEM(begin ".oauth_response_type", rule_any), \
+    ITEM(begin ".oauth_scopes", rule_any), \
+    ITEM(begin ".oauth_initiated_logon_type", rule_logon_type), \
+    ITEM(begin ".oauth_authorization_endpoint_params.$", rule_any), \
+    ITEM(begin ".oauth_token_endpoint_params.$", rule_any)
 /* clang-format on */
 
 /* The ports of a struct http_setting; http_listeners.c completes it. */
@@ -102,10 +116,15 @@ static const struct setting_key rows[] = {
           http_policy.locks_replicas, 0, 0),
     WORKS("management.login_session_timeout", SETTING_NUMBER32, http_policy.session_minutes, 0,
           UINT32_MAX, WORDS({"undefined", 0}, {"infinity", 0})),
-    GUARD("management.oauth_disable_basic_auth", SINGLE_SIGN_ON),
-    LATER("management.oauth_enabled", SINGLE_SIGN_ON),
-    /* RabbitMQ, too, reads the others only when that one is true. */
-    WARNED("management.oauth_*", "the management page has no login by OAuth 2"),
+    ITEM("management.oauth_enabled", rule_flag),
+    ITEM("management.oauth_disable_basic_auth", rule_flag),
+    SIGN_ON_KEYS("management"),
+    ITEM(SIGN_ON_SERVER ".id", rule_text),
+    ITEM(SIGN_ON_SERVER ".label", rule_any),
+    ITEM(SIGN_ON_SERVER ".disabled", rule_flag),
+    ITEM(SIGN_ON_SERVER ".index", rule_count), /* the order of the servers in Erlang terms */
+    SIGN_ON_KEYS(SIGN_ON_SERVER),
+    WARNED("management.oauth_*", "single sign-on has no such option"),
     WORKS("management.http_log_dir", SETTING_TEXT, http_log_dir, 0, 0),
     WORKS("http_dispatch.access_log_dir", SETTING_TEXT, http_log_dir, 0, 0),
     WORKS("management.disable_stats", SETTING_BOOL, http_policy.hides_statistics, 0, 0),

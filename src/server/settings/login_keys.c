@@ -22,10 +22,10 @@
     ITEM(begin ".discovery_endpoint_params.$", rule_any), \
     ITEM(begin ".https.peer_verification", rule_verify), \
     CLIENT_TLS(begin ".https"), \
-    /* Only a login on the management page uses these three. */ \
+    ITEM(begin ".end_session_endpoint", rule_text), \
+    /* As in RabbitMQ, the management page asks the provider for these two. */ \
     TUNING(begin ".token_endpoint"), \
-    TUNING(begin ".authorization_endpoint"), \
-    TUNING(begin ".end_session_endpoint")
+    TUNING(begin ".authorization_endpoint")
 #define SERVER_KEYS(begin) \
     ITEM(begin ".scope_aliases.$", rule_any), \
     ITEM(begin ".scope_aliases.$.alias", rule_text), \

@@ -6,8 +6,8 @@
 #include "base/err.h"
 #include "base/percent.h"
 #include "base/text.h"
+#include "server/settings/key_section.h"
 #include "server/settings/tls_options.h"
-#include "server/settings/user_settings.h"
 
 #include <stdlib.h>
 
@@ -15,61 +15,12 @@
 #define DISCOVERY_PATH ".well-known/openid-configuration"
 #define ISSUER_TIMEOUT_MS 10000U
 
-/* ---- keys below a name ---- */
-
-/* The keys that begin alike, such as those of "auth_oauth2.resource_servers.shop". */
-struct section {
-    struct settings *settings;
-    struct arena *arena;
-    struct str begin;
-};
-
-static struct section section_below(const struct section *section, struct str name)
-{
-    struct str begin =
-        arena_print(section->arena, "%.*s.%.*s", STR_ARG(section->begin), STR_ARG(name));
-
-    return (struct section){section->settings, section->arena, begin};
-}
-
-static const char *text_or(const struct section *section, const char *name, const char *otherwise)
-{
-    const struct config_item *item = setting_item_find(
-        &section->settings->items, section_below(section, str_from_c(name)).begin);
-
-    return item ? item->value.data : otherwise;
-}
-
-static struct auth_pairs pairs_of(const struct section *section, const char *name)
-{
-    return settings_list_pairs(section->settings, section_below(section, str_from_c(name)).begin);
-}
-
-static struct str first_part(const char *key)
-{
-    return config_key_cut(&(struct str){key, strlen(key)});
-}
-
-static const char *unescaped(struct arena *arena, struct str part)
-{
-    return config_key_name(arena, part).data;
-}
-
-/* Is pair `i` the first whose key begins with this part? */
-static bool is_first_of_its_name(const struct auth_pairs *pairs, size_t i)
-{
-    for (size_t before = 0; before < i; before++)
-        if (str_equals(first_part(pairs->all[before].name), first_part(pairs->all[i].name)))
-            return false;
-    return true;
-}
-
 /* ---- providers ---- */
 
 /* Erlang terms may hold a JSON Web Key as a map. */
 static const char *json_of_map(const struct section *key)
 {
-    struct auth_pairs members = pairs_of(key, "map");
+    struct auth_pairs members = section_pairs(key, "map");
     json_t *object = json_object();
     const char *text;
     char *dump;
@@ -86,9 +37,9 @@ static const char *json_of_map(const struct section *key)
 /* `name` is "ID" in rabbitmq.conf, and "ID.FORM" or "ID.map.MEMBER" in Erlang terms. */
 static struct configured_key read_key(const struct section *keys, const struct auth_pair *pair)
 {
-    struct str id = first_part(pair->name);
+    struct str id = key_first_part(pair->name);
     struct str form = str_from_c(pair->name + id.len);
-    struct configured_key key = {unescaped(keys->arena, id), KEY_IN_FILE, pair->value};
+    struct configured_key key = {key_unescaped(keys->arena, id), KEY_IN_FILE, pair->value};
 
     if (str_equals(form, STR(".pem")))
         key.form = KEY_AS_PEM;
@@ -106,7 +57,7 @@ static struct configured_key read_key(const struct section *keys, const struct a
 static void take_signing_keys(const struct section *provider, struct key_ring_settings *out)
 {
     struct section section = section_below(provider, STR("signing_keys"));
-    struct auth_pairs pairs = pairs_of(provider, "signing_keys");
+    struct auth_pairs pairs = section_pairs(provider, "signing_keys");
     struct configured_key *keys = arena_take(section.arena, (pairs.count + 1) * sizeof *keys);
     size_t count = 0;
 
@@ -133,8 +84,8 @@ static struct str percent_encoded(struct arena *arena, const char *text)
 
 static const char *discovery_url(const struct section *provider, const char *issuer)
 {
-    const char *path = text_or(provider, "discovery_endpoint_path", DISCOVERY_PATH);
-    struct auth_pairs parameters = pairs_of(provider, "discovery_endpoint_params");
+    const char *path = section_text(provider, "discovery_endpoint_path", DISCOVERY_PATH);
+    struct auth_pairs parameters = section_pairs(provider, "discovery_endpoint_params");
     struct arena *arena = provider->arena;
     struct str query = str_from_c(issuer);
     struct str url = text_cut(&query, '?');
@@ -145,7 +96,7 @@ static const char *discovery_url(const struct section *provider, const char *iss
                       query.len > 0 ? "?" : "", STR_ARG(query));
     for (size_t i = 0; i < parameters.count; i++) {
         const struct auth_pair *one = &parameters.all[i];
-        struct str name = percent_encoded(arena, unescaped(arena, str_from_c(one->name)));
+        struct str name = percent_encoded(arena, key_unescaped(arena, str_from_c(one->name)));
         struct str value = percent_encoded(arena, one->value);
         url = arena_print(arena, "%s%c%.*s=%.*s", url.data, strchr(url.data, '?') ? '&' : '?',
                           STR_ARG(name), STR_ARG(value));
@@ -157,7 +108,9 @@ static const char *discovery_url(const struct section *provider, const char *iss
 static int complete_provider(const struct section *section, const char *issuer,
                              struct oauth2_provider *provider, struct lines *errors)
 {
-    provider->algorithms = pairs_of(section, "algorithms");
+    provider->algorithms = section_pairs(section, "algorithms");
+    provider->issuer = issuer;
+    provider->end_session_url = section_text(section, "end_session_endpoint", NULL);
     take_signing_keys(section, &provider->keys);
     provider->keys.discovery_url = issuer ? discovery_url(section, issuer) : NULL;
     provider->keys.client.total_ms = ISSUER_TIMEOUT_MS;
@@ -169,7 +122,7 @@ static int take_providers(const struct section *top, struct lines *errors)
 {
     struct settings *settings = top->settings;
     struct section list = section_below(top, STR("oauth_providers"));
-    struct auth_pairs pairs = pairs_of(top, "oauth_providers");
+    struct auth_pairs pairs = section_pairs(top, "oauth_providers");
     struct oauth2_provider *all = arena_take(top->arena, (pairs.count + 1) * sizeof *all);
     size_t count = 1;
     int rc;
@@ -177,14 +130,14 @@ static int take_providers(const struct section *top, struct lines *errors)
     all[0] = settings->oauth2.provider;
     rc = complete_provider(top, settings->oauth2.issuer, &all[0], errors);
     for (size_t i = 0; i < pairs.count; i++) {
-        struct str name = first_part(pairs.all[i].name);
+        struct str name = key_first_part(pairs.all[i].name);
         struct section own = section_below(&list, name);
-        if (!is_first_of_its_name(&pairs, i))
+        if (!key_is_first_of_its_name(&pairs, i))
             continue;
-        all[count].name = unescaped(top->arena, name);
-        all[count].keys.default_key = text_or(&own, "default_key", NULL);
-        all[count].keys.url = text_or(&own, "jwks_uri", NULL);
-        if (complete_provider(&own, text_or(&own, "issuer", NULL), &all[count++], errors) != 0)
+        all[count].name = key_unescaped(top->arena, name);
+        all[count].keys.default_key = section_text(&own, "default_key", NULL);
+        all[count].keys.url = section_text(&own, "jwks_uri", NULL);
+        if (complete_provider(&own, section_text(&own, "issuer", NULL), &all[count++], errors) != 0)
             rc = ERR_USAGE;
     }
     settings->backends.oauth2.providers = all;
@@ -210,16 +163,16 @@ static const struct oauth2_provider *find_provider(const struct oauth2_settings 
 static struct auth_pairs read_aliases(const struct section *server)
 {
     struct section list = section_below(server, STR("scope_aliases"));
-    struct auth_pairs pairs = pairs_of(server, "scope_aliases");
+    struct auth_pairs pairs = section_pairs(server, "scope_aliases");
     struct auth_pair *all = arena_take(list.arena, (pairs.count + 1) * sizeof *all);
     size_t count = 0;
 
     for (size_t i = 0; i < pairs.count; i++) {
-        struct str first = first_part(pairs.all[i].name);
+        struct str first = key_first_part(pairs.all[i].name);
         const char *rest = pairs.all[i].name + first.len;
         struct section own = section_below(&list, first);
-        const char *alias = strcmp(rest, ".scope") == 0 ? text_or(&own, "alias", NULL)
-                                                        : unescaped(list.arena, first);
+        const char *alias = strcmp(rest, ".scope") == 0 ? section_text(&own, "alias", NULL)
+                                                        : key_unescaped(list.arena, first);
         if (alias && strcmp(rest, ".alias") != 0)
             all[count++] = (struct auth_pair){alias, pairs.all[i].value};
     }
@@ -234,7 +187,7 @@ static int compare_names(const void *a, const void *b)
 /* RabbitMQ orders the claims of a named server by their numbers, and those of the top level by their lines. */
 static struct auth_pairs read_sorted_claims(const struct section *server)
 {
-    struct auth_pairs claims = pairs_of(server, "preferred_username_claims");
+    struct auth_pairs claims = section_pairs(server, "preferred_username_claims");
 
     qsort((void *)(uintptr_t)claims.all, claims.count, sizeof *claims.all, compare_names);
     return claims;
@@ -246,22 +199,23 @@ static struct resource_server read_server(const struct section *section, const c
     struct resource_server server = settings->oauth2.server;
     struct auth_pairs aliases = read_aliases(section);
     struct auth_pairs names = read_sorted_claims(section);
-    const char *checks = text_or(section, "verify_aud", NULL);
+    const char *checks = section_text(section, "verify_aud", NULL);
 
-    server.id = text_or(section, "id", name);
-    server.type = text_or(section, "resource_server_type", server.type);
-    server.scope_prefix = text_or(section, "scope_prefix", server.scope_prefix);
-    server.more_scopes = text_or(section, "extra_scopes_source",
-                                 text_or(section, "additional_scopes_key", server.more_scopes));
+    server.id = section_text(section, "id", name);
+    server.type = section_text(section, "resource_server_type", server.type);
+    server.scope_prefix = section_text(section, "scope_prefix", server.scope_prefix);
+    server.more_scopes =
+        section_text(section, "extra_scopes_source",
+                     section_text(section, "additional_scopes_key", server.more_scopes));
     if (checks)
         server.checks_audience = !str_has_word(STR("false off"), str_from_c(checks));
-    if (aliases.count > 0 || text_or(section, "scope_aliases", NULL))
+    if (aliases.count > 0 || section_text(section, "scope_aliases", NULL))
         server.aliases = aliases;
     if (names.count > 0)
         server.names = names;
     server.provider =
-        find_provider(&settings->backends.oauth2,
-                      text_or(section, "oauth_provider_id", settings->oauth2.default_provider));
+        find_provider(&settings->backends.oauth2, section_text(section, "oauth_provider_id",
+                                                               settings->oauth2.default_provider));
     return server;
 }
 
@@ -282,20 +236,20 @@ static void take_servers(const struct section *top)
     struct settings *settings = top->settings;
     struct resource_server *of_top = &settings->oauth2.server;
     struct section list = section_below(top, STR("resource_servers"));
-    struct auth_pairs pairs = pairs_of(top, "resource_servers");
+    struct auth_pairs pairs = section_pairs(top, "resource_servers");
     struct resource_server *all = arena_take(top->arena, (pairs.count + 1) * sizeof *all);
     size_t count = 0;
 
     of_top->aliases = read_aliases(top);
-    of_top->names = pairs_of(top, "preferred_username_claims");
+    of_top->names = section_pairs(top, "preferred_username_claims");
     of_top->provider = find_provider(&settings->backends.oauth2, settings->oauth2.default_provider);
     if (of_top->id)
         add_server(top->arena, all, &count, *of_top);
     for (size_t i = 0; i < pairs.count; i++) {
-        struct str name = first_part(pairs.all[i].name);
+        struct str name = key_first_part(pairs.all[i].name);
         struct section own = section_below(&list, name);
-        if (is_first_of_its_name(&pairs, i))
-            add_server(top->arena, all, &count, read_server(&own, unescaped(top->arena, name)));
+        if (key_is_first_of_its_name(&pairs, i))
+            add_server(top->arena, all, &count, read_server(&own, key_unescaped(top->arena, name)));
     }
     settings->backends.oauth2.servers = all;
     settings->backends.oauth2.server_count = count;

@@ -79,6 +79,7 @@ struct settings {
         bool has_port_mapper;
     } far_tools; /* far_tools.h */
     struct http_policy http_policy;
+    struct str sign_on_warnings; /* lines about keys of single sign-on that have no effect */
     struct metrics_rules metrics_rules;
     struct tls_client_options syslog_tls;
     const char *traces_dir; /* NULL: in the data directory */

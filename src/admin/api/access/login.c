@@ -2,48 +2,26 @@
 /* What is asked before or about a login. */
 #include "admin/api/routes.h"
 #include "admin/http/http.h"
+#include "admin/request/form.h"
 #include "auth/user/password.h"
 #include "base/mem.h"
 
-#include <microhttpd.h>
-
-/* How a page logs in: with a name and a password only. RabbitMQ 3.10 has the first three, later ones the last. */
+/* How a page logs in. RabbitMQ 3.10 has the three members about UAA, later ones the others. As there, a client secret is
+ * among them, because the browser needs it. */
 static void get_login_rules(struct request *request)
 {
-    request_answer(request, json_pack("{s:b, s:s, s:s, s:b}", "enable_uaa", 0, "uaa_client_id", "",
-                                      "uaa_location", "", "oauth_enabled", 0));
+    const struct http_policy *policy = request->policy;
+
+    if (policy && policy->sign_on.rules)
+        request_answer(request, json_loads(policy->sign_on.rules, 0, NULL));
+    else
+        request_answer(request, json_pack("{s:b, s:s, s:s, s:b}", "enable_uaa", 0, "uaa_client_id",
+                                          "", "uaa_location", "", "oauth_enabled", 0));
+    if (policy && policy->refuses_passwords)
+        json_object_set_new(request->answer, "disable_basic_auth", json_true());
 }
 
 /* ---- POST /api/login ---- */
-
-/* A value of "username=a&password=b%20c". Heap, with a NUL; NULL: it is not there. */
-static char *read_field(struct str form, const char *name)
-{
-    size_t name_len = strlen(name);
-    const char *end = form.data + form.len;
-
-    for (const char *at = form.data; at < end;) {
-        const char *stop = memchr(at, '&', (size_t)(end - at));
-        size_t len = (size_t)((stop ? stop : end) - at);
-        if (len > name_len && memcmp(at, name, name_len) == 0 && at[name_len] == '=') {
-            char *value = mem_alloc_zero(len - name_len);
-            memcpy(value, at + name_len + 1, len - name_len - 1);
-            for (char *space = value; (space = strchr(space, '+'));)
-                *space = ' ';
-            (void)MHD_http_unescape(value);
-            return value;
-        }
-        at += len + 1;
-    }
-    return NULL;
-}
-
-static void forget_field(char *value)
-{
-    if (value)
-        explicit_bzero(value, strlen(value));
-    mem_free(value);
-}
 
 static void answer_login(struct request *request, const char *name, const char *password)
 {
@@ -77,15 +55,15 @@ static void answer_login(struct request *request, const char *name, const char *
 
 static void check_login(struct request *request)
 {
-    char *name = read_field(request->raw, "username");
-    char *password = read_field(request->raw, "password");
+    char *name = form_field(request->raw, "username");
+    char *password = form_field(request->raw, "password");
 
     if (name && password)
         answer_login(request, name, password);
     else
         request_refuse(request, REQUEST_BAD, "The body needs 'username=...&password=...'");
-    forget_field(name);
-    forget_field(password);
+    form_forget(name);
+    form_forget(password);
 }
 
 /* ---- others ---- */

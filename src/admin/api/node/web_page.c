@@ -2,6 +2,7 @@
 /* The management page: its files lie packed in the program. */
 #include "admin/api/node/reference.h"
 #include "admin/api/routes.h"
+#include "admin/http/http_policy.h"
 #include "admin/http/web_files.h"
 #include "base/bug.h"
 #include "base/mem.h"
@@ -11,7 +12,15 @@
 /* No script, style or request but our own, and nobody may show the page inside his. */
 #define PAGE_MAY                                                                                   \
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "        \
-    "'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    "'self'%s; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+
+/* Only a provider's discovery document names its token endpoint, which is often on another host. */
+static const char *sources_of_providers(const struct http_policy *policy)
+{
+    if (!policy || !policy->sign_on.asks_https)
+        return "";
+    return policy->sign_on.asks_http ? " https: http:" : " https:";
+}
 
 static const struct web_file *find_file(struct str name)
 {
@@ -67,7 +76,8 @@ static void get_web_page(struct request *request)
         return;
     }
     answer_file(request, page);
-    request_add_header(request, "Content-Security-Policy", "%s", PAGE_MAY);
+    request_add_header(request, "Content-Security-Policy", PAGE_MAY,
+                       sources_of_providers(request->policy));
 }
 
 static void get_web_file(struct request *request)

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fetches the page's library for single sign-on, which Debian does not have, from the npm registry."""
+import base64
+import hashlib
+import io
+import os
+import subprocess
+import sys
+import tarfile
+import tempfile
+
+NAME = "oidc-client-ts"
+VERSION = "3.5.0"
+# As `npm view NAME@VERSION dist.integrity` prints it.
+INTEGRITY = "sha512-l2q8l9CTCTOlbX+AnK4p3M+4CEpKpyQhle6blQkdFhm0IsBqsxm15bYaSa11G7pWdsYr6epdsRZxJpCyCRbT8A=="
+# This file includes the library's one dependency, and defines the variable `oidc`.
+BUNDLE = "package/dist/browser/oidc-client-ts.js"
+PATIENCE_SECONDS = 60
+
+
+def module_path(build_dir: str) -> str:
+    return os.path.abspath(os.path.join(build_dir, f"{NAME}-{VERSION}", f"{NAME}.js"))
+
+
+def download() -> bytes:
+    """Asks npm, so that its mirror, proxy and cache count. No script of the package runs."""
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(
+            ["npm", "pack", "--ignore-scripts", "--prefer-offline", "--fetch-retries=0", f"{NAME}@{VERSION}"],
+            cwd=folder, check=True, capture_output=True, timeout=PATIENCE_SECONDS)
+        with open(os.path.join(folder, f"{NAME}-{VERSION}.tgz"), "rb") as file:
+            return file.read()
+
+
+def fetch(path: str) -> bool:
+    """Makes sure that the module is at `path`. Returns False if npm cannot get it; a wrong checksum ends the build."""
+    if os.path.exists(path):
+        return True
+    try:
+        package = download()
+    except (OSError, subprocess.SubprocessError):
+        print(f"note: `npm pack {NAME}@{VERSION}` failed, so the management page is built without single sign-on")
+        return False
+    found = "sha512-" + base64.b64encode(hashlib.sha512(package).digest()).decode()
+    if found != INTEGRITY:
+        sys.exit(f"{NAME} {VERSION} from npm has the checksum {found}, and not {INTEGRITY}")
+    with tarfile.open(fileobj=io.BytesIO(package)) as archive:
+        bundle = archive.extractfile(BUNDLE)
+        assert bundle, f"{BUNDLE} is not a file"
+        source = bundle.read()
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(f"{path}.new", "wb") as file:
+        file.write(source + b"\nexport default oidc;\n")
+    os.replace(f"{path}.new", path)
+    return True
