@@ -20,6 +20,7 @@ fuzzers += {
   'proxy': files('proxy/fuzz_proxy.c'),
   'records': files('records/fuzz_records.c'),
   'requests': files('requests/fuzz_requests.c'),
+  'selectors': files('selectors/fuzz_selectors.c'),
   'stomp': files('stomp/fuzz_stomp.c'),
   'stored_values': files('stored_values/fuzz_stored_values.c'),
   'streams': files('streams/fuzz_streams.c'),

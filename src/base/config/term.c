@@ -11,8 +11,6 @@
 
 /* Members of members; far above what any configuration has, far below the stack. */
 #define DEPTH_MAX 64
-/* Each join copies the string so far. */
-#define JOINED_BYTES_MAX 16384U
 
 struct reader {
     struct arena *arena;
@@ -202,34 +200,40 @@ static int take_number(struct reader *reader, struct term *term)
 
 static int take_term(struct reader *reader, struct term **out);
 
-/* Appends to a list or a string. */
-static int append(struct reader *reader, struct term *term, const struct term *more)
-{
-    struct term **end = &term->first;
+/* Lists or strings that are joined one after the other. The work is linear in their number: each member of a list is passed
+ * once, and the further parts of a string are its members until join_bytes copies them all. */
+struct joining {
+    struct term *whole;
+    struct term **end; /* the link of a member, at or before the last one */
+};
 
-    if (term->kind != more->kind || (term->kind != TERM_LIST && term->kind != TERM_STRING))
+static struct joining joining_of(struct term *whole)
+{
+    return (struct joining){whole, &whole->first};
+}
+
+static int append(struct reader *reader, struct joining *joining, struct term *more)
+{
+    enum term_kind kind = joining->whole->kind;
+
+    if (kind != more->kind || (kind != TERM_LIST && kind != TERM_STRING))
         return fail(reader, "only two lists or two strings can be joined");
-    if (term->kind == TERM_STRING) {
-        if (term->text.len + more->text.len > JOINED_BYTES_MAX)
-            return fail(reader, "the joined string is too long");
-        term->text =
-            arena_print(reader->arena, "%.*s%.*s", STR_ARG(term->text), STR_ARG(more->text));
-    }
-    while (*end)
-        end = &(*end)->next;
-    *end = more->first;
-    term->count += more->count;
+    while (*joining->end)
+        joining->end = &(*joining->end)->next;
+    *joining->end = kind == TERM_STRING ? more : more->first;
+    joining->whole->count += more->count;
     return 0;
 }
 
 /* [a | [b]] is [a, b]. */
 static int take_tail(struct reader *reader, struct term *list)
 {
+    struct joining joining = joining_of(list);
     struct term *tail;
     int rc = take_term(reader, &tail);
 
     if (rc == 0)
-        rc = append(reader, list, tail);
+        rc = append(reader, &joining, tail);
     return rc != 0 || take(reader, "]") ? rc : fail(reader, "a closing bracket is missing");
 }
 
@@ -262,16 +266,17 @@ static int take_members(struct reader *reader, struct term *term, const char *cl
     }
 }
 
-/* <<1, 2>> and <<"a", "b">> are texts like any other. */
+/* The members go to the end of the text. So <<1, 2>> and <<"a", "b">> are texts like any other. */
 static int join_bytes(struct reader *reader, struct term *term)
 {
-    size_t room = 1;
+    size_t room = term->text.len + 1;
     char *bytes;
     char *at;
 
     for (const struct term *part = term->first; part; part = part->next)
         room += part->text.len;
     at = bytes = arena_take(reader->arena, room);
+    (void)str_place(term->text, &at);
     for (const struct term *part = term->first; part; part = part->next) {
         if (part->kind == TERM_STRING)
             (void)str_place(part->text, &at);
@@ -284,6 +289,13 @@ static int join_bytes(struct reader *reader, struct term *term)
     term->first = NULL;
     term->count = 0;
     return 0;
+}
+
+static int end_joining(struct reader *reader, const struct joining *joining)
+{
+    struct term *whole = joining->whole;
+
+    return whole->kind == TERM_STRING && whole->first ? join_bytes(reader, whole) : 0;
 }
 
 static int take_binary(struct reader *reader, struct term *term)
@@ -330,13 +342,18 @@ static int take_bracketed(struct reader *reader, struct term *term, bool *found)
 /* Strings that follow each other are one. */
 static int take_string(struct reader *reader, struct term *term)
 {
-    struct term more = {.kind = TERM_STRING};
+    struct joining joining = joining_of(term);
     int rc = take_quoted(reader, '"', &term->text);
 
     term->kind = TERM_STRING;
-    while (rc == 0 && take(reader, "\"") && (rc = take_quoted(reader, '"', &more.text)) == 0)
-        rc = append(reader, term, &more);
-    return rc;
+    while (rc == 0 && take(reader, "\"")) {
+        struct term *more = arena_take(reader->arena, sizeof *more);
+        more->kind = TERM_STRING;
+        rc = take_quoted(reader, '"', &more->text);
+        if (rc == 0)
+            rc = append(reader, &joining, more);
+    }
+    return rc != 0 ? rc : end_joining(reader, &joining);
 }
 
 /* $a is the number of that character. */
@@ -434,11 +451,15 @@ static int take_product(struct reader *reader, struct term **out)
 
 static int take_term(struct reader *reader, struct term **out)
 {
+    struct joining joining;
     int rc;
 
     if (++reader->depth > DEPTH_MAX)
         return fail(reader, "terms are nested too deeply");
     rc = take_product(reader, out);
+    if (rc != 0)
+        return rc;
+    joining = joining_of(*out);
     while (rc == 0) {
         struct term *right;
         bool joins = take(reader, "++");
@@ -447,10 +468,10 @@ static int take_term(struct reader *reader, struct term **out)
             break;
         rc = take_product(reader, &right);
         if (rc == 0)
-            rc = joins ? append(reader, *out, right) : compute(reader, *out, sign, right);
+            rc = joins ? append(reader, &joining, right) : compute(reader, *out, sign, right);
     }
     reader->depth--;
-    return rc;
+    return rc != 0 ? rc : end_joining(reader, &joining);
 }
 
 struct str term_text_start(struct str text)

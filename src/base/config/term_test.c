@@ -3,6 +3,7 @@
 #include "base/config/term.h"
 
 #include "base/err.h"
+#include "base/mem.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -103,6 +104,28 @@ static void expressions_are_computed(void **state)
             "this is an Erlang function, which cannot run here; remove the setting");
 }
 
+/* A copy of the text for each of these 4,190 joins would take 32 MB. The chunks of an arena double. */
+static void joining_takes_memory_in_proportion(void **state)
+{
+    static char text[16384];
+    struct arena arena = {0};
+    struct term_error error;
+    struct term *term;
+    uint64_t calls = mem_calls_of_thread();
+
+    memset(text, '"', sizeof text);
+    memset(text + 1, 'a', 8001);
+    text[sizeof text - 1] = '.';
+    assert_int_equal(term_parse(&arena, str_of(text, sizeof text), &term, &error), 0);
+    assert_int_equal(term->text.len, 8001);
+    assert_in_range(mem_calls_of_thread() - calls, 1, 7);
+    assert_int_equal(term_parse(&arena, STR("\"a\\0b\" \"c\" ++ (\"d\" ++ \"e\")."), &term, &error),
+                     0);
+    assert_true(str_equals(term->text, STR("a\0bcde")));
+    arena_fini(&arena);
+    reads("[] ++ [a] ++ [] ++ ([b] ++ [c, d]) ++ [e].", "[a,b,c,d,e]");
+}
+
 static void what_is_wrong_has_a_line(void **state)
 {
     char deep[300];
@@ -127,6 +150,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(terms_of_all_kinds),
         cmocka_unit_test(expressions_are_computed),
+        cmocka_unit_test(joining_takes_memory_in_proportion),
         cmocka_unit_test(what_is_wrong_has_a_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -163,6 +163,16 @@ static void compile(struct compiler *c, const struct term *term)
 
 /* ---- the program ---- */
 
+/* Returns the first step that has the text of step `i`. 'between' repeats its operand, whose text is kept only once. */
+static uint32_t first_with_text(const struct compiler *c, uint32_t i)
+{
+    uint32_t first = 0;
+
+    while (c->steps[first].value.bytes.data != c->steps[i].value.bytes.data)
+        first++;
+    return first;
+}
+
 static struct sql_program *keep_program(const struct compiler *c)
 {
     size_t size = sizeof(struct sql_program) + c->count * sizeof *c->steps;
@@ -170,13 +180,15 @@ static struct sql_program *keep_program(const struct compiler *c)
     char *texts;
 
     for (uint32_t i = 0; i < c->count; i++)
-        size += c->steps[i].value.bytes.len;
+        size += first_with_text(c, i) == i ? c->steps[i].value.bytes.len : 0;
     program = mem_alloc(size);
     program->count = c->count;
     texts = (char *)&program->steps[c->count];
     for (uint32_t i = 0; i < c->count; i++) {
+        uint32_t first = first_with_text(c, i);
         program->steps[i] = c->steps[i];
-        program->steps[i].value.bytes = str_place(c->steps[i].value.bytes, &texts);
+        program->steps[i].value.bytes = first == i ? str_place(c->steps[i].value.bytes, &texts)
+                                                   : program->steps[first].value.bytes;
     }
     return program;
 }
