@@ -4,7 +4,7 @@
 from cluster import Node
 from harness import check, eq, main, until
 from management import Api
-from replicated import QUORUM, bodies, empty, fill, shows
+from replicated import QUORUM, bodies, empty, fill, numbers, shows, tool
 
 a, b, c = nodes = [Node(name, options=["--shards=2"], starts=False) for name in "abc"]
 for node in nodes:
@@ -45,8 +45,24 @@ def the_level_takes_effect_with_the_last_node():
 
 
 @check
+def a_replica_that_catches_up_learns_which_message_is_older():
+    a.declare("aged", QUORUM)
+    shows(a, "aged", online="abc")
+    eq(b.halt(), [])
+    fill(a, "aged", numbers(0, 6), {"priority": 9})
+    fill(a, "aged", numbers(6, 9), {"priority": 0})
+    b.start()
+    shows(a, "aged", online="abc")
+    tool(a, "queues", "delete_member", "aged", c.name)
+    tool(a, "queues", "delete_member", "aged", a.name)
+    shows(b, "aged", on="b")
+    eq(bodies(empty(b, "aged")), numbers(0, 9))
+
+
+@check
 def the_next_leader_keeps_order_and_limit():
-    shows(a, "old", online="abc")
+    for queue in "old", "new":
+        shows(a, queue, online="abc")
     a.kill()
     for queue, limit, order in ("old", "unlimited", [b"normal", b"high"]), ("new", 20, [b"high", b"normal"]):
         until(lambda: Api(b.http_port()).get(f"/queues/%2F/{queue}").get("delivery_limit") == limit, queue, 60)

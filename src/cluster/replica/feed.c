@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
 #include "core/image.h"
+#include "core/queue/classic/classic.h"
 #include "core/queue/features/past.h"
 #include "core/queue/paging/load.h"
 
@@ -213,26 +214,53 @@ static COLD void skip_unreadable(struct feed *feed, struct feed_lane *at)
 
 /* ---- sending ---- */
 
-/* False: it waits for room, for the disk or for the next batch. */
-static HOT bool send_lane(struct feed *feed, struct lane *lane, uint64_t *budget)
+/* Moves to the lane's next message of this round. False: there is none. */
+static inline bool find_next(struct feed *feed, const struct lane *lane)
 {
     struct feed_lane *at = &feed->lanes[lane->number];
 
-    while (at->next < at->goal && (at->next = lane_next_current(lane, at->next)) < at->goal) {
-        struct message *message = entries_at(&lane->entries, at->next);
-        if (*budget == 0 || !feed_has_room(feed))
-            return false;
-        if (UNLIKELY(!message || (message->flags & MESSAGE_OUT))) {
-            if (feed->requests > REQUESTS_MAX)
-                skip_unreadable(feed, at);
-            else if (lane_load_from(lane, at->next) || feed->requests == 0)
-                feed->requests++;
-            return false;
-        }
-        send_message(feed, lane, at->next, message);
-        --*budget;
+    return at->next < at->goal && (at->next = lane_next_current(lane, at->next)) < at->goal;
+}
+
+/* False: it waits for room, for the disk or for the next batch. */
+static inline bool send_next(struct feed *feed, struct lane *lane, uint64_t *budget)
+{
+    struct feed_lane *at = &feed->lanes[lane->number];
+    struct message *message = entries_at(&lane->entries, at->next);
+
+    if (*budget == 0 || !feed_has_room(feed))
+        return false;
+    if (UNLIKELY(!message || (message->flags & MESSAGE_OUT))) {
+        if (feed->requests > REQUESTS_MAX)
+            skip_unreadable(feed, at);
+        else if (lane_load_from(lane, at->next) || feed->requests == 0)
+            feed->requests++;
+        return false;
     }
-    feed_pass_receipts(feed, lane, spans_sequence_of(&lane->spans, at->goal));
+    send_message(feed, lane, at->next, message);
+    --*budget;
+    return true;
+}
+
+static HOT bool send_lane(struct feed *feed, struct lane *lane, uint64_t *budget)
+{
+    while (find_next(feed, lane))
+        if (!send_next(feed, lane, budget))
+            return false;
+    feed_pass_receipts(feed, lane, spans_sequence_of(&lane->spans, feed->lanes[lane->number].goal));
+    return true;
+}
+
+/* A queue whose two priorities take turns also minds which message is older. A member learns that from the order in which
+ * it gets them. */
+static bool send_in_order_of_arrival(struct feed *feed, struct classic_queue *classic,
+                                     uint64_t *budget)
+{
+    while (find_next(feed, &classic->lanes[0]) && find_next(feed, &classic->lanes[1])) {
+        const uint64_t positions[] = {feed->lanes[0].next, feed->lanes[1].next};
+        if (!send_next(feed, weighted_older(classic, positions), budget))
+            return false;
+    }
     return true;
 }
 
@@ -251,6 +279,9 @@ static bool send_round(struct feed *feed, uint64_t *budget)
             feed->lanes[0].goal = stream_of(queue)->tape.end.position;
     }
     if (stream_of(queue) && !stream_copy_send(feed, budget))
+        return false;
+    if (!stream_of(queue) && classic_of(queue)->has_weights &&
+        !send_in_order_of_arrival(feed, classic_of(queue), budget))
         return false;
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         if (!send_lane(feed, lane, budget))

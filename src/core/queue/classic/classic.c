@@ -399,7 +399,7 @@ static COLD struct enqueue_result enqueue_delayed(struct classic_queue *classic,
 
     message.flags &= (uint8_t)~MESSAGE_DELAYED;
     message.expires_ms = lane_expiry_after(lane, from, until_ms);
-    if (!classic_has_room(classic, &message))
+    if (!classic_has_room(lane, &message))
         return refuse_message(lane, &message);
     observe_arrival(lane, &message);
     position = lane->entries.tail;
@@ -421,7 +421,7 @@ static struct enqueue_result enqueue_by_rules(struct classic_queue *classic,
         return drop_duplicate(lane, message);
     if (UNLIKELY(message->flags & MESSAGE_DELAYED))
         return enqueue_delayed(classic, message, has_key ? &key : NULL);
-    if (!classic_has_room(classic, message))
+    if (!classic_has_room(lane, message))
         return refuse_message(lane, message);
     observe_arrival(lane, message);
     return (struct enqueue_result){.lsn = has_key ? append_with_key(lane, message, &key)

@@ -37,6 +37,8 @@ uint64_t classic_purge(struct queue *queue, lsn_t *lsn, lane_purge_fn keep);
 struct lane *classic_delay_lane(struct classic_queue *classic);
 /* The lane that a new message goes to. */
 struct lane *classic_lane_for(struct classic_queue *classic, const struct message *message);
+/* Of a queue with `has_weights`: returns the lane whose live message came first. `positions` has one for each lane. */
+struct lane *weighted_older(struct classic_queue *classic, const uint64_t positions[2]);
 /* Drop the messages of [first, end), whatever state they have. */
 void lane_drop(struct lane *lane, uint64_t first, uint64_t end);
 

@@ -56,8 +56,8 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
 /* Give up messages that are too many. `has_returns`: some have just come back. If their time is over, too, they die of the
  * length, as in RabbitMQ. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns);
-/* May a message be added? If not, its publisher is told so. */
-bool classic_has_room(struct classic_queue *classic, const struct message *message);
+/* May a message be added to this lane? If not, its publisher is told so. */
+bool classic_has_room(struct lane *lane, const struct message *message);
 
 /* classic_once.c: is there a message with this key? */
 bool classic_has_duplicate(struct classic_queue *classic, const struct message_key *key);
@@ -108,7 +108,11 @@ void lane_clear(struct lane *lane);
 uint32_t weighted_lane_number(uint32_t priority);
 /* Returns the lane whose turn it is, and fills the position of its first ready message. NULL: none is ready. */
 struct lane *weighted_next(struct classic_queue *classic, uint64_t *position);
-/* That message is about to be taken. */
+/* The same for a length limit, which does not wait for the disk: among messages in pages only the weights count. */
+struct lane *weighted_next_to_drop(struct classic_queue *classic, uint64_t *position);
+/* A message arrives for `lane`. Will the queue have one of high priority then? */
+bool weighted_is_mixed(const struct classic_queue *classic, const struct lane *lane);
+/* The message that weighted_next or weighted_next_to_drop has found is about to be taken. */
 void weighted_count(struct classic_queue *classic, const struct lane *lane, uint64_t position);
 
 /* ---- classic_take.c ---- */

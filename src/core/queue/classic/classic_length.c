@@ -61,6 +61,24 @@ static void trim_lane(struct lane *lane, bool has_returns, uint64_t *budget)
     flush_gone(lane, &gone);
 }
 
+static void trim_by_weight(struct classic_queue *classic, bool has_returns, uint64_t *budget)
+{
+    struct gone_run gone[2] = {{.kind = RECORD_SETTLE}, {.kind = RECORD_SETTLE}};
+    struct lane *lane;
+    uint64_t position;
+
+    for (size_t i = 0; i < ARRAY_LEN(gone) && !has_returns; i++)
+        expire_head(&classic->lanes[i]);
+    while (*budget > 0 && is_over(&classic->queue, 0, 0) &&
+           (lane = weighted_next_to_drop(classic, &position))) {
+        weighted_count(classic, lane, position);
+        lane_give_up_first(lane, position, &gone[lane->number], DEATH_MAXLEN);
+        --*budget;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(gone); i++)
+        flush_gone(&classic->lanes[i], &gone[i]);
+}
+
 /* Would consumers have taken some messages already, if they did not have to wait for other copies? Then the length says nothing
  * yet. */
 static bool waits_for_copies(const struct queue *queue)
@@ -73,7 +91,7 @@ static bool waits_for_copies(const struct queue *queue)
     return false;
 }
 
-/* From the head, as RabbitMQ: those of the highest priority go first. */
+/* From the head, as RabbitMQ: messages go in the order in which they would be delivered. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns)
 {
     struct queue *queue = &classic->queue;
@@ -85,22 +103,37 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
-    for (uint32_t i = classic->queue.lane_count; i > 0 && budget > 0; i--)
-        trim_lane(&classic->lanes[i - 1], has_returns, &budget);
+    if (classic->has_weights)
+        trim_by_weight(classic, has_returns, &budget);
+    else
+        for (uint32_t i = classic->queue.lane_count; i > 0 && budget > 0; i--)
+            trim_lane(&classic->lanes[i - 1], has_returns, &budget);
     if (budget == 0)
         queue_mark_dirty(queue);
 }
 
-bool classic_has_room(struct classic_queue *classic, const struct message *message)
+/* Consumers may take some of those that wait. */
+static void dispatch_now(struct queue *queue)
 {
-    struct queue *queue = &classic->queue;
-
-    if (queue->settings.effective.overflow == OVERFLOW_DROP_HEAD ||
-        !is_over(queue, 1, message->body_bytes))
-        return true;
     queue->is_urgent = true;
-    queue->ops->dispatch(queue); /* consumers may take some of those that wait */
+    queue->ops->dispatch(queue);
     queue->is_urgent = false;
+}
+
+bool classic_has_room(struct lane *lane, const struct message *message)
+{
+    struct queue *queue = lane->queue;
+    const struct classic_queue *classic = classic_of(queue);
+
+    if (queue->settings.effective.overflow == OVERFLOW_DROP_HEAD) {
+        /* Where priorities take turns, a later message would change which of the earlier ones are dropped. */
+        if (classic->has_weights && weighted_is_mixed(classic, lane) && is_over(queue, 0, 0))
+            dispatch_now(queue);
+        return true;
+    }
+    if (!is_over(queue, 1, message->body_bytes))
+        return true;
+    dispatch_now(queue);
     return !is_over(queue, 1, message->body_bytes) ||
            (waits_for_copies(queue) && queue_serves(queue));
 }

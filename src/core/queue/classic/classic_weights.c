@@ -13,11 +13,19 @@ uint32_t weighted_lane_number(uint32_t priority)
     return priority >= HIGH_PRIORITY_MIN ? LANE_HIGH : LANE_NORMAL;
 }
 
-/* The identities of bodies rise with the log, so they tell the order of arrival, also after a restart. Returns 0 for a
- * message whose identity is not in memory. */
-static uint64_t arrival_of(const struct lane *lane, uint64_t position)
+/* The identities of bodies rise with the log, so they tell the order of arrival, also after a restart. A message in a page
+ * has none in memory. It counts as the older one, so the caller reads it back and then asks again. */
+struct lane *weighted_older(struct classic_queue *classic, const uint64_t positions[2])
 {
-    return entries_at(&lane->entries, position) ? entries_body(&lane->entries, position) : 0;
+    uint64_t arrivals[2];
+
+    for (uint32_t i = 0; i < ARRAY_LEN(arrivals); i++) {
+        const struct entries *entries = &classic->lanes[i].entries;
+        if (!entries_at(entries, positions[i]))
+            return &classic->lanes[i];
+        arrivals[i] = entries_body(entries, positions[i]);
+    }
+    return &classic->lanes[arrivals[LANE_HIGH] < arrivals[LANE_NORMAL] ? LANE_HIGH : LANE_NORMAL];
 }
 
 static bool has_come_back(const struct lane *lane, uint64_t position)
@@ -25,38 +33,53 @@ static bool has_come_back(const struct lane *lane, uint64_t position)
     return position < lane->next;
 }
 
-/* As in RabbitMQ, what has come back goes first, and a normal message does not overtake one of high priority that is known to be older. */
-static bool prefers_normal(const struct classic_queue *classic, uint64_t normal, uint64_t high)
+/* Both lanes have a ready message. As in RabbitMQ, what has come back goes first, and a normal message does not overtake an
+ * older one of high priority. */
+static struct lane *choose(struct classic_queue *classic, const uint64_t positions[2],
+                           bool may_load)
 {
-    uint64_t high_arrival;
+    struct lane *normal = &classic->lanes[LANE_NORMAL];
+    struct lane *high = &classic->lanes[LANE_HIGH];
 
-    if (has_come_back(&classic->lanes[LANE_HIGH], high))
-        return false;
-    if (has_come_back(&classic->lanes[LANE_NORMAL], normal))
-        return true;
+    if (has_come_back(high, positions[LANE_HIGH]))
+        return high;
+    if (has_come_back(normal, positions[LANE_NORMAL]))
+        return normal;
     if (classic->turn < HIGH_PER_NORMAL)
-        return false;
-    high_arrival = arrival_of(&classic->lanes[LANE_HIGH], high);
-    return high_arrival == 0 || arrival_of(&classic->lanes[LANE_NORMAL], normal) < high_arrival;
+        return high;
+    if (!may_load && !entries_at(&high->entries, positions[LANE_HIGH]))
+        return normal;
+    return weighted_older(classic, positions);
+}
+
+static struct lane *find_first(struct classic_queue *classic, uint64_t *position, bool may_load)
+{
+    struct lane *lane = NULL;
+    uint64_t positions[2];
+
+    for (uint32_t i = 0; i < ARRAY_LEN(positions); i++)
+        if (first_ready(&classic->lanes[i], &positions[i]))
+            lane = lane ? choose(classic, positions, may_load) : &classic->lanes[i];
+    if (lane)
+        *position = positions[lane->number];
+    return lane;
 }
 
 struct lane *weighted_next(struct classic_queue *classic, uint64_t *position)
 {
-    struct lane *normal = &classic->lanes[LANE_NORMAL];
-    struct lane *high = &classic->lanes[LANE_HIGH];
-    uint64_t first_normal;
-    bool has_normal;
+    expire_head(&classic->lanes[LANE_HIGH]);
+    expire_head(&classic->lanes[LANE_NORMAL]);
+    return find_first(classic, position, true);
+}
 
-    expire_head(high);
-    expire_head(normal);
-    has_normal = first_ready(normal, &first_normal);
-    if (first_ready(high, position) &&
-        !(has_normal && prefers_normal(classic, first_normal, *position)))
-        return high;
-    if (!has_normal)
-        return NULL;
-    *position = first_normal;
-    return normal;
+struct lane *weighted_next_to_drop(struct classic_queue *classic, uint64_t *position)
+{
+    return find_first(classic, position, false);
+}
+
+bool weighted_is_mixed(const struct classic_queue *classic, const struct lane *lane)
+{
+    return lane->number == LANE_HIGH || classic->lanes[LANE_HIGH].ready > 0;
 }
 
 void weighted_count(struct classic_queue *classic, const struct lane *lane, uint64_t position)

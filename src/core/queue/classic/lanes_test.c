@@ -108,6 +108,30 @@ static void test_all_lanes_leave_memory_and_come_back(void **state)
     end_lanes(&p, &fake);
 }
 
+/* When it is the turn of a normal message, the queue reads the page of the high one to learn which is older. */
+static void test_a_normal_message_overtakes_no_older_one_in_a_page(void **state)
+{
+    const uint32_t high = 3 * ENTRIES_PER_CHUNK;
+    struct paging p;
+    struct fake fake;
+    (void)state;
+
+    begin_with(&p, (struct queue_settings){.durable = true, .level = COMPATIBILITY_4_2});
+    for (uint32_t i = 0; i < high + ENTRIES_PER_CHUNK; i++)
+        put_one(&p, i < high ? 9 : 0, 50);
+    page_out(&p);
+    for (uint32_t i = 0; i < high; i++) {
+        struct message message;
+        uint64_t position;
+        while (p.f.queue->ops->get(p.f.queue, true, &message, &position) == QUEUE_GOT_LATER)
+            turns(&p);
+        assert_int_equal(position, (1ULL << LANE_SHIFT) + i);
+        message_unref(p.f.shard, &p.f.host.descriptors, &message);
+    }
+    consume(&p, &fake, (struct consumer_settings){0});
+    end_lanes(&p, &fake);
+}
+
 /* The bug: each lane had a read-ahead of its own, though only one is read at a time. */
 static void test_lanes_share_the_read_ahead(void **state)
 {
@@ -130,6 +154,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_highest_priority_comes_first),
         cmocka_unit_test(test_all_lanes_leave_memory_and_come_back),
+        cmocka_unit_test(test_a_normal_message_overtakes_no_older_one_in_a_page),
         cmocka_unit_test(test_lanes_share_the_read_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
