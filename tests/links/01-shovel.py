@@ -200,12 +200,14 @@ def a_stream_is_read_from_an_offset_and_only_once():
 
 @check
 def a_stream_that_was_declared_again_is_read_from_its_beginning():
-    """Of another broker only a shorter one can be told from the old one."""
-    for remote, length in (False, 5), (True, 1):
-        here = Site(ours)
-        source = Site(ours) if remote else here
+    """The new stream is longer than the old one, as long, or shorter. A prefetch of 1 leaves no room for a delivery
+    that the shovel only looks at and does not settle."""
+    for broker, length in (None, 5), (other, 5), (other, 3), (other, 2), (ours, 1):
+        here, remote = Site(ours), broker is not None
+        source = Site(broker) if remote else here
         source.fill(source.queue("in", x_queue_type="stream"), numbers(3))
         shovel = {"src_uri": source.uri if remote else here.local, "src_queue": "in", "src_predeclared": True}
+        shovel["src_prefetch_count"] = 1
         here.shovel(src_consumer_args={"x-stream-offset": "first"}, dest_uri=here.local, dest_queue="out", **shovel)
         here.status(forwarded=3, pending=0)
         eq(here.bodies("out", 3), numbers(3))
@@ -214,6 +216,11 @@ def a_stream_that_was_declared_again_is_read_from_its_beginning():
         until(lambda: source.consumers("in") == 1, "the shovel is back")
         source.fill("in", numbers(1, 100 + length))
         eq(here.bodies("out", length + 1), numbers(length + 1, 100))
+        ctl(ours, "restart_shovel", "-p", here.vhost, "s")
+        source.fill("in", ["next"])
+        eq(here.bodies("out", 1), ["next"])
+        stored = until(lambda: here.api.get(f"/parameters/shovel-offset/{here.vhost}"), "the stored offset")
+        here.api.post(f"/definitions/{here.vhost}", {"parameters": stored})
         here.delete_shovel()
 
 

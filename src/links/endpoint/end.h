@@ -16,10 +16,16 @@
 struct address;
 struct end;
 
+/* A message of a stream, by which a shovel knows that stream again (run/stream_offset.h). */
+struct stream_mark {
+    int64_t offset;      /* -1: not known */
+    int64_t fingerprint; /* of the message at that offset */
+};
+
 /* A message on its way over a bridge. All of it is borrowed for one call. */
 struct parcel {
     struct message_draft message;
-    int64_t stream_offset; /* set by a shovel */
+    struct stream_mark mark; /* set by a shovel */
     bool is_redelivered;
     bool is_mandatory; /* the destination fails if no queue takes it */
     struct str

@@ -121,7 +121,7 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 
     /* Nothing is forwarded behind a skipped delivery: its ack would include the skipped one. */
     self->has_skipped |= bridge->mover.forwarded + bridge->mover.pending >= self->limit;
-    if (self->has_skipped || !stream_offset_note(&self->offset, bridge, parcel))
+    if (self->has_skipped || !stream_offset_note(&self->offset, bridge, parcel, tag))
         return;
     if ((self->properties.len > 0 || self->signature.data || self->adds_timestamp) &&
         !change_properties(self, parcel))

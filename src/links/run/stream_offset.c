@@ -68,6 +68,11 @@ static void load(struct stream_offset *offset, const struct bridge *bridge)
         value = STR("");
     offset->next = offset->stored = definition_number(value, "offset", -1);
     offset->stream = definition_number(value, "stream", 0);
+    offset->mark.offset = definition_number(value, "mark", -1);
+    offset->mark.fingerprint = definition_number(value, "fingerprint", 0);
+    /* An operator may have changed the offset alone. */
+    if (offset->mark.offset != offset->next && offset->mark.offset != offset->next - 1)
+        offset->mark.offset = -1;
 }
 
 static void on_stored(struct operation *operation, struct broker_shard *here)
@@ -92,7 +97,7 @@ static void on_stored_last(struct operation *operation, struct broker_shard *her
 static void store(struct bridge *bridge, const struct stream_offset *offset, operation_step done)
 {
     char name[NAME_ROOM];
-    uint8_t value[4 * OFFSET_ENTRY_BYTES];
+    uint8_t value[6 * OFFSET_ENTRY_BYTES];
     struct writer w = writer_of(value, sizeof value);
     size_t mark = table_begin_nested(&w, STR("value"), 'F');
     struct setting_change change = {
@@ -105,6 +110,10 @@ static void store(struct bridge *bridge, const struct stream_offset *offset, ope
     table_put_i64(&w, STR("offset"), offset->next);
     if (offset->stream != 0)
         table_put_i64(&w, STR("stream"), offset->stream);
+    if (offset->mark.offset >= 0) {
+        table_put_i64(&w, STR("mark"), offset->mark.offset);
+        table_put_i64(&w, STR("fingerprint"), offset->mark.fingerprint);
+    }
     table_put_i64(&w, STR("source"), source_hash(bridge->plan.definition));
     table_end(&w, mark);
     if (!change.is_deletion)
@@ -138,6 +147,7 @@ static void begin_anew(struct stream_offset *offset, const struct bridge *bridge
              "shovel='%.*s' old_offset=%lld", STR_ARG(bridge->plan.name), (long long)offset->next);
     offset->next = 0;
     offset->stored = -1;
+    offset->mark.offset = -1;
 }
 
 static void follow_incarnation(struct stream_offset *offset, const struct bridge *bridge)
@@ -148,6 +158,27 @@ static void follow_incarnation(struct stream_offset *offset, const struct bridge
         begin_anew(offset, bridge);
     offset->is_same_stream = stream != 0 && stream == offset->stream;
     offset->stream = stream;
+}
+
+/* AMQP does not say which stream of a name it is. So a consumer of another broker begins with a message that it has seen. */
+static int64_t first_wanted(const struct stream_offset *offset)
+{
+    return offset->is_same_stream || offset->mark.offset < 0 ? offset->next : offset->mark.offset;
+}
+
+/* It takes only what no broker changes on the way, not even after an upgrade. It fits a number of JSON. */
+static int64_t fingerprint_of(struct str body, const struct content_props *props)
+{
+    return (int64_t)(str_hash(body, str_hash(props->message_id, props->timestamp)) >> 11);
+}
+
+/* Asked for an offset beyond its end, a stream may deliver the next message that arrives. If the first one has a higher
+ * offset than was asked for, retention has removed the others, and nothing can be told. */
+static bool is_other_stream(const struct stream_offset *offset, struct stream_mark first)
+{
+    return !offset->is_same_stream && first.offset >= 0 &&
+           (first.offset < first_wanted(offset) ||
+            (first.offset == offset->mark.offset && first.fingerprint != offset->mark.fingerprint));
 }
 
 /* ---- following the messages ---- */
@@ -163,44 +194,51 @@ struct str stream_offset_begin(struct stream_offset *offset, const struct bridge
     if (!offset->arguments.data)
         load(offset, bridge);
     follow_incarnation(offset, bridge);
-    offset->delivered = -1;
+    offset->delivered.offset = -1;
     w = writer_of(mem_alloc(room), room);
     if (offset->next >= 0)
-        table_put_i64(&w, OFFSET, offset->next);
+        table_put_i64(&w, OFFSET, first_wanted(offset));
     rewrite_keep_others(&w, given);
     str_free(offset->arguments);
     offset->arguments = writer_text(&w);
     return offset->arguments;
 }
 
-/* A consumer that asks for an offset beyond the end of a stream gets the next message that arrives. Only by this can a
- * new stream of another broker be told from the old one. */
-bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, struct parcel *parcel)
+bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, struct parcel *parcel,
+                        uint64_t tag)
 {
-    bool is_first = offset->delivered < 0;
+    bool is_first = offset->delivered.offset < 0;
+    struct stream_mark mark = offset->delivered;
     struct content_props props;
 
-    if (offset->arguments.data && content_props_parse(parcel->message.properties, &props) == 0)
-        table_find_integer(props.headers, OFFSET, &offset->delivered);
-    if (offset->arguments.data && is_first && !offset->is_same_stream && offset->delivered >= 0 &&
-        offset->delivered < offset->next) {
+    if (!offset->arguments.data)
+        return true;
+    if (content_props_parse(parcel->message.properties, &props) == 0 &&
+        table_find_integer(props.headers, OFFSET, &mark.offset)) {
+        mark.offset = MIN(mark.offset, INT64_MAX - 1);
+        mark.fingerprint = fingerprint_of(parcel->message.body, &props);
+    }
+    if (is_first && is_other_stream(offset, mark)) {
         begin_anew(offset, bridge);
-        offset->delivered = -1;
         end_fail(bridge->mover.source, "the stream was deleted and declared again");
         return false;
     }
-    parcel->stream_offset = offset->delivered = MIN(offset->delivered, INT64_MAX - 1);
-    return true;
+    parcel->mark = offset->delivered = mark;
+    if (!is_first || offset->is_same_stream || mark.offset < 0 || mark.offset >= offset->next)
+        return true;
+    mover_discard(&bridge->mover, tag);
+    return false;
 }
 
 static void advance(struct stream_offset *offset, const struct bridge *bridge)
 {
     const struct mover *mover = &bridge->mover;
 
-    if (offset->arguments.data && mover->has_source && bridge->state != BRIDGE_STARTING &&
-        offset->delivered >= 0)
-        offset->next =
-            mover->pending > 0 ? mover_oldest(mover)->stream_offset : offset->delivered + 1;
+    if (!offset->arguments.data || !mover->has_source || bridge->state == BRIDGE_STARTING ||
+        offset->delivered.offset < 0)
+        return;
+    offset->mark = mover->pending > 0 ? mover_oldest(mover)->mark : offset->delivered;
+    offset->next = offset->mark.offset + (mover->pending == 0);
 }
 
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge)

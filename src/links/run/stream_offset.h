@@ -8,9 +8,10 @@
 /* It is also stored: as the parameter COMPONENT_SHOVEL_OFFSET with the shovel's name, or for a static one as a global parameter.
  * All 0: the source is no stream. Owner: a shovel. Freed by: stream_offset_fini. */
 struct stream_offset {
-    struct str arguments; /* heap: those of the consumer */
-    int64_t delivered;    /* last on this connection; -1: not known, as below */
-    int64_t next;         /* all before it is confirmed */
+    struct str arguments;         /* heap: those of the consumer */
+    struct stream_mark delivered; /* last on this connection */
+    int64_t next;                 /* all before it is confirmed; -1: not known */
+    struct stream_mark mark;      /* the message at `next`, or the one before it */
     int64_t stored;
     int64_t stream; /* the incarnation of the stream that `next` is of; 0: not known */
     bool
@@ -20,10 +21,10 @@ struct stream_offset {
 
 /* A new consumer starts. Returns its arguments. */
 struct str stream_offset_begin(struct stream_offset *offset, const struct bridge *bridge);
-/* Before the mover gets the delivery. False: the stream has been replaced, and the source has failed for that, so that
- * the next consumer begins at the first message. */
+/* Before the mover gets the delivery. False: it is not to be forwarded. Either it was asked for only to know the stream
+ * again, or the stream has been replaced. Then the source has failed, so that the next consumer begins at the first message. */
 MUST_CHECK bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge,
-                                   struct parcel *parcel);
+                                   struct parcel *parcel, uint64_t tag);
 /* The mover's counts have changed, or time has passed. */
 void stream_offset_update(struct stream_offset *offset, struct bridge *bridge);
 /* bridge_kind.stopping */
