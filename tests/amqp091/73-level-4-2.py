@@ -3,7 +3,7 @@
 import os
 
 from amqp10_client import Peer, Session
-from codec import Tagged
+from codec import Tagged, content_frames, method_frame
 from configured import Configured
 from harness import PORT, TARGET, TOKKI, check, eq, main, only, skip, unique, until
 from management import Api
@@ -59,6 +59,39 @@ def two_of_high_priority_go_for_each_normal_one():
         eq(ch.drain(fetched), order.split())
         ch.consume(consumed, no_ack=True)
         eq([got.body.decode() for got in ch.deliveries(len(order.split()))], order.split())
+
+
+@check
+def drop_head_drops_in_the_order_of_delivery():
+    """The result is the same when all messages come in one read."""
+    ch, bodies = channel(), "0a 0b 0c 0d 9a 9b 9c 9d 0e 9e".split()
+    for is_at_once in False, True:
+        dead = ch.queue()
+        queue = quorum(ch, {"x-max-length": 3, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
+        if is_at_once:
+            publisher = channel()
+            method = method_frame(publisher.number, "basic.publish", routing_key=queue)
+            contents = (content_frames(publisher.number, body.encode(), {"priority": int(body[0])}) for body in bodies)
+            publisher.c.write(b"".join(method + content for content in contents))
+            publisher.confirms(len(bodies))
+        else:
+            fill(queue, " ".join(bodies))
+        until(lambda: ch.count(dead) == 7, "the dead letters")
+        eq((sorted(ch.drain(dead)), ch.drain(queue)), ("0a 0b 0c 9a 9b 9c 9d".split(), "9e 0d 0e".split()))
+
+
+@check
+def a_classic_queue_has_its_type_among_its_arguments():
+    ch = channel()
+    durable = ch.queue(unique(), exclusive=False, durable=True, arguments={"x-max-length": 3})
+    shows(ch.queue(), arguments={"x-queue-type": "classic"})
+    shows(durable, arguments={"x-queue-type": "classic", "x-max-length": 3})
+    exported = [row["arguments"] for row in api.get("/definitions")["queues"] if row["name"] == durable]
+    eq(exported, [{"x-queue-type": "classic", "x-max-length": 3}])
+    ch.rpc("queue.declare", queue=durable, durable=True, arguments={"x-max-length": 3})
+    other = {"x-max-length": 3, "x-queue-type": "quorum"}
+    text = f"inequivalent arg 'x-queue-type' for queue '{durable}' in vhost '/': received 'quorum' but current is 'classic'"
+    ch.refused(406, f"PRECONDITION_FAILED - {text}", "queue.declare", queue=durable, durable=True, arguments=other)
 
 
 @check

@@ -460,16 +460,26 @@ static struct str default_type(const struct broker_shard *here, const struct vho
     return here->node->settings.default_queue_type;
 }
 
-/* RabbitMQ writes the default type into the arguments, so that it stays when the default changes; not where the queue
- * could not be of that type. Returns what the caller frees, or NULL. */
-static char *add_default_type(struct broker_shard *here, struct queue_declare *declare)
+/* The default type does not hold where the queue could not be of that type. Empty: the arguments name no type. */
+static struct str type_to_name(struct broker_shard *here, const struct queue_declare *declare)
 {
     struct str type = default_type(here, broker_view(here, declare->vhost));
+
+    if (type.len > 0 && !str_equals(type, STR("classic")) && declare->durable &&
+        !declare->exclusive && !declare->auto_delete && !declare->place_here)
+        return type;
+    return node_compatibility(here->node)->names_classic_type ? STR("classic") : STR("");
+}
+
+/* RabbitMQ writes the type into the arguments, so that it stays when the default changes. Returns what the caller frees,
+ * or NULL. */
+static char *add_default_type(struct broker_shard *here, struct queue_declare *declare)
+{
+    struct str type = type_to_name(here, declare);
     struct table_value value;
     struct writer w;
 
-    if (LIKELY(type.len == 0) || str_equals(type, STR("classic")) || declare->passive ||
-        !declare->durable || declare->exclusive || declare->auto_delete || declare->place_here ||
+    if (type.len == 0 || declare->passive ||
         table_find(declare->arguments, STR("x-queue-type"), &value))
         return NULL;
     w = writer_of(mem_alloc(declare->arguments.len + type.len + 32),
