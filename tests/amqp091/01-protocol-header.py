@@ -3,6 +3,8 @@
 from harness import *
 
 HEADER = codec.PROTOCOL_HEADER
+# RabbitMQ 4 answers a header that it does not know with that of AMQP 1.0 with SASL.
+OFFERED = b"AMQP\x03\x01\0\0" if TARGET == "rabbitmq4" else HEADER
 
 
 def refused(raw):
@@ -30,7 +32,7 @@ def header_0_9_is_treated_as_0_9_1():
     c.close()
 
 
-@check
+@only("tokkimq", "rabbitmq3")
 def header_0_8_gets_version_8_0():
     for header in b"AMQP\x01\x01\x08\x00", b"AMQP\x01\x01\x09\x01":
         c = Connection()
@@ -42,7 +44,7 @@ def header_0_8_gets_version_8_0():
 @check
 def wrong_versions_get_our_header():
     for version in b"\0\0\x09\x02", b"\0\0\x0a\0", b"\0\0\x08\0", b"\x02\x02\0\0", b"\xff\xff\xff\xff", b"\0\0\0\0":
-        eq(refused(b"AMQP" + version), HEADER, version)
+        eq(refused(b"AMQP" + version), OFFERED, version)
 
 
 @only("rabbitmq3")
@@ -54,7 +56,7 @@ def amqp_1_0_without_its_plugin_gets_our_header():
 @check
 def other_protocols_get_our_header():
     for raw in b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03", b"XXXXXXXX":
-        eq(refused(raw), HEADER, raw)
+        eq(refused(raw), OFFERED, raw)
 
 
 @check

@@ -19,7 +19,8 @@ def offered_values():
 
 @check
 def smaller_values_are_taken():
-    for answer in {"frame_max": 4096}, {"channel_max": 1}, {"frame_max": 4097, "channel_max": 2046, "heartbeat": 3}:
+    all_three = {"frame_max": FRAME_MIN + 1, "channel_max": 2046, "heartbeat": 3}
+    for answer in {"frame_max": FRAME_MIN}, {"channel_max": 1}, all_three:
         connect(**answer).end()
 
 
@@ -33,7 +34,7 @@ def any_heartbeat_is_taken():
 def values_out_of_range_are_cut():
     refused = []
     for answer in (
-        {"frame_max": 4095},
+        {"frame_max": FRAME_MIN - 1},
         {"frame_max": 131073},
         {"frame_max": 0},
         {"channel_max": 2048},

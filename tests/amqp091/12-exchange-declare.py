@@ -88,7 +88,7 @@ def unknown_arguments_are_not_compared(ch):
 def unknown_type(ch):
     for kind in "nonsense", "directly", "x-" + unique():
         name = unique()
-        if TOKKI:
+        if not OLD_RABBITMQ:
             ch.refused(
                 406,
                 f"PRECONDITION_FAILED - unknown exchange type '{kind}'",
@@ -105,7 +105,7 @@ def unknown_type(ch):
 @check
 def empty_type(ch):
     text = re.compile(" - (unknown|invalid) exchange type ''$")
-    if TOKKI:
+    if not OLD_RABBITMQ:
         ch.refused(406, text, "exchange.declare", exchange=unique())
     else:
         ch.kills(503, text, "exchange.declare", exchange=unique())
@@ -114,7 +114,7 @@ def empty_type(ch):
 @check
 def unknown_type_on_an_existing_name(ch):
     name = ch.exchange(unique())
-    if TOKKI:
+    if not OLD_RABBITMQ:
         ch.refused(
             406, "PRECONDITION_FAILED - unknown exchange type 'nope'", "exchange.declare", exchange=name, type="nope"
         )

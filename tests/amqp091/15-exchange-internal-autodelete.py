@@ -53,6 +53,8 @@ def auto_delete_when_the_owner_of_the_bound_queue_goes(ch, other):
     name = other.exchange(unique(), auto_delete=True)
     ch.bind(ch.queue(), name)
     ch.c.end()
+    if TARGET == "rabbitmq4":  # It deletes exclusive queues after close-ok.
+        until(lambda: not exists(other, name))
     assert not exists(other, name)
 
 

@@ -45,8 +45,9 @@ def twenty_messages(ch):
     ch.rpc("exchange.delete", exchange=exchange)
 
 
-@check
+@only("tokkimq")
 def more_than_are_sent_at_once(ch):
+    """RabbitMQ stores the whole history anew for each message, and would need many minutes."""
     exchange, queue = declare(ch, **{"x-recent-history-length": 20_000}), ch.queue()
     put(ch, exchange, range(20_010))
     ch.bind(queue, exchange)

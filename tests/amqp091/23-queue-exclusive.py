@@ -55,8 +55,9 @@ def gone_when_the_socket_dies(ch, other):
     until(free, "the exclusive queue of a dead connection is deleted")
 
 
-@check
+@only("tokkimq", "rabbitmq3")
 def its_name_is_free_after_close(ch, other):
+    """RabbitMQ 4 deletes exclusive queues after close-ok."""
     for _ in range(20):
         c = connect()
         name = c.channel().queue("taken-again-" + str(os.getpid()))

@@ -34,7 +34,7 @@ def messages_come_and_go(ch):
     ch.ack(again.delivery_tag)
     ch.rpc("basic.cancel", consumer_tag="c")
     ch.publish(key=name, body="four")
-    eq(ch.get(name).body, b"four")
+    eq(until(lambda: ch.get(name)).body, b"four")
     eq(ch.rpc("queue.purge", queue=name).message_count, 0)
     eq(ch.rpc("queue.delete", queue=name).message_count, 0)
 
@@ -110,7 +110,7 @@ def redeclared(ch):
     declare(ch, name, **{"x-max-priority": 5, "x-queue-mode": "lazy"})
     text = inequivalent(name, "x-queue-type", "'classic'", "'quorum'")
     refused(ch, text, name, **{"x-queue-type": "classic"})
-    text = inequivalent(name, "x-queue-type", "none", "the value 'quorum' of type 'longstr'")
+    text = by_level(inequivalent(name, "x-queue-type", "none", "the value 'quorum' of type 'longstr'"), text)
     ch.refused(406, f"PRECONDITION_FAILED - {text}", "queue.declare", queue=name, durable=True)
     refused(ch, inequivalent(name, "durable", "'false'", "'true'"), name, {})
     refused(ch, inequivalent(name, "auto_delete", "'true'", "'false'"), name, {"durable": True, "auto_delete": True})
@@ -122,7 +122,8 @@ def redeclared(ch):
 @check
 def a_classic_queue_redeclared_as_quorum(ch):
     name = ch.queue(unique(), exclusive=False, durable=True)
-    refused(ch, inequivalent(name, "x-queue-type", "the value 'quorum' of type 'longstr'", "none"), name)
+    types = by_level(("the value 'quorum' of type 'longstr'", "none"), ("'quorum'", "'classic'"))
+    refused(ch, inequivalent(name, "x-queue-type", *types), name)
     # Arguments of other types are not compared.
     ch.queue(name, exclusive=False, durable=True, arguments={"x-max-in-memory-length": 5})
     ch.rpc("queue.delete", queue=name)

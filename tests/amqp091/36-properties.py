@@ -92,7 +92,8 @@ def all_table_types(ch):
 @check
 def order_of_headers_is_kept(ch):
     names = [f"k{i}" for i in (5, 3, 9, 1, 7)]
-    eq(list(through(ch, {"headers": {n: 1 for n in names}}).props["headers"]), names)
+    kept = sorted(names) if TARGET == "rabbitmq4" else names
+    eq(list(through(ch, {"headers": {n: 1 for n in names}}).props["headers"]), kept)
 
 
 @check
@@ -146,7 +147,7 @@ def unreadable_properties(ch):
 def odd_delivery_modes_are_transient(ch):
     for mode in 0, 3, 255:
         ch.publish("", "x", "x", {"delivery_mode": mode}, mandatory=True)
-        if TOKKI:
+        if not OLD_RABBITMQ:
             eq(ch.wait("basic.return").props, {"delivery_mode": mode})
         else:
             text = f"PRECONDITION_FAILED - invalid message: {{delivery_mode_unknown,{mode}}}"

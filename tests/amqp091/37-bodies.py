@@ -48,7 +48,7 @@ def empty_body_frames_in_between(ch):
 
 @check
 def small_frames_to_large_and_back(ch):
-    small = connect(frame_max=4096).channel()
+    small = connect(frame_max=FRAME_MIN).channel()
     queue, body = ch.queue(unique(), exclusive=False, auto_delete=True), pattern(300000)
     small.publish("", queue, body)
     got = until(lambda: ch.get(queue))

@@ -171,9 +171,10 @@ def get(ch):
     eq(until(lambda: ch.get(queue)).body, b"x")
     ch.rpc("queue.delete", queue=queue)
     queue = declare(ch, QUORUM)
+    kind = '<<"quorum">>' if TARGET == "rabbitmq4" else "quorum"
     text = (
         f"RESOURCE_LOCKED - cannot obtain access to locked queue '{queue}' in vhost '/'. basic.get operations are not "
-        "supported by quorum queues with single active consumer"
+        f"supported by {kind} queues with single active consumer"
     )
     ch.refused(405, text, "basic.get", queue=queue)
     ch.rpc("queue.delete", queue=queue)

@@ -186,10 +186,10 @@ def mandatory_answers_are_not_returned(ch, other):
     reply_to = asked(ch, other, queue)
     other.publish("", reply_to, "a", mandatory=True)
     eq(ch.delivery().body, b"a")
-    if TOKKI:
-        other.quiet()
-    else:
+    if OLD_RABBITMQ:
         eq(other.wait("basic.return").body, b"a")
+    else:
+        other.quiet()
 
 
 main()

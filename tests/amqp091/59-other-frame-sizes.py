@@ -61,7 +61,7 @@ def smaller():
 
 @check
 def smallest_with_acks():
-    arrive_whole(131072, 4096, no_ack=False)
+    arrive_whole(131072, FRAME_MIN, no_ack=False)
 
 
 @check

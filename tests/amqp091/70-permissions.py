@@ -6,7 +6,7 @@ from harness import *
 
 def refused(what, name, user, how="configure"):
     """RabbitMQ names the permission from 3.13 on."""
-    prefix = f"{how} " if TOKKI else ""
+    prefix = "" if OLD_RABBITMQ else f"{how} "
     return f"ACCESS_REFUSED - {prefix}access to {what} '{name}' in vhost '/' refused for user '{user}'"
 
 
@@ -118,7 +118,7 @@ def an_impersonator_may_set_any_user_id():
 def topics_have_permissions_of_their_own():
     user = new_user(".*", ".*", ".*")
     admin.permit_topic("/", user, "amq.topic", "^{username}\\.", "^b")
-    how = lambda word: f"{word} " if TOKKI else ""
+    how = lambda word: "" if OLD_RABBITMQ else f"{word} "
     text = "ACCESS_REFUSED - {}access to topic '{}' in exchange 'amq.topic' in vhost '/' refused for user '{}'"
     ch = log_in(user).channel()
     queue = ch.rpc("queue.declare", exclusive=True).queue

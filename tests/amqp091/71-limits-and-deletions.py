@@ -73,8 +73,9 @@ def channels_of_a_user():
     c = log_in(user)
     c.channel(1)
     c.send("channel.open", 2)
+    named = os.environ["ORACLE_NODE"] if TARGET == "rabbitmq4" else user
     text = (
-        f"NOT_ALLOWED - number of channels opened for user '{user}' has reached the maximum allowed user limit of (1)"
+        f"NOT_ALLOWED - number of channels opened for user '{named}' has reached the maximum allowed user limit of (1)"
     )
     c.closes(530, text, ...)
 

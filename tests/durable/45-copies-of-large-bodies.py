@@ -3,8 +3,8 @@
 # timeout: 120
 import pathlib
 
-from durable import FILLER, Publisher, after, take
-from harness import TOKKI, eq, main, skip, unique, until
+from durable import FILLER, Node, Publisher, after, take
+from harness import TOKKI, check, eq, main, skip, unique, until
 
 if not TOKKI:
     skip("looks into TokkiMQ's data directory")
@@ -23,6 +23,15 @@ def discard(ch, queue):
     ch.rpc("queue.delete", queue=queue)
 
 
+def times_in_log(node, text):
+    while True:
+        try:
+            files = [file for file in pathlib.Path(node.broker.data).rglob("*") if file.is_file()]
+            return sum(file.read_bytes().count(text) for file in files)
+        except FileNotFoundError:  # A segment was renamed meanwhile.
+            continue
+
+
 def leave_a_trace(p):
     """Returns a text that is in the log's newest segment, and that no queue needs."""
     p.put(queue := durable_queue(p.ch), trace := unique("trace").encode())
@@ -38,15 +47,9 @@ def reuse_segments(node, p):
         p.put(queue, *[bytes(100_000)] * 20)
         take(p.ch, queue)
 
-    def is_in_log(text):
-        try:
-            return any(text in file.read_bytes() for file in pathlib.Path(node.broker.data).rglob("*") if file.is_file())
-        except FileNotFoundError:  # A segment was renamed meanwhile.
-            return True
-
     churn()
     trace = leave_a_trace(p)
-    until(lambda: churn() or not is_in_log(trace), "the reuse of the segments", 60)
+    until(lambda: churn() or times_in_log(node, trace) == 0, "the reuse of the segments", 60)
 
 
 def survive(node, p, queues):
@@ -114,6 +117,24 @@ def a_delayed_exchange_is_among_the_targets(node):
 @after("kill", options=OPTIONS)
 def a_blind_copy_passes_an_exchange_with_a_memory(node):
     publish_beside(node, "x-message-deduplication", {"x-cache-size": 10}, BCC=["other"])
+
+
+@check
+def no_shard_refers_to_pieces_that_another_one_logs():
+    """Its record could get a lower number than the pieces, and would not keep them then. That takes a race between the
+    shards, so this looks at the cause: each of the three queues and the delayed exchange logs the body."""
+    with Node(["--shards", "3", "--log-segment-size", "8MiB"]) as node:
+        p = Publisher(node)
+        later = p.ch.exchange(unique(), "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
+        queues = [durable_queue(p.ch) for _ in range(3)]
+        for first in range(3):
+            exchange, start = p.ch.exchange(unique(), "direct", durable=True), unique("start").encode()
+            p.ch.rpc("exchange.bind", source=exchange, destination=later, routing_key=queues[first])
+            for queue in queues:
+                p.ch.bind(queue, exchange, queue)
+            headers = {"x-delay": 3_600_000, "CC": queues}
+            p.put(queues[first], start + LARGE[0], exchange=exchange, headers=headers)
+            assert times_in_log(node, start) >= 4, first
 
 
 @after("kill", options=OPTIONS)

@@ -258,7 +258,7 @@ class Oracle:
 
     LISTENERS = {"rabbitmq3": ["HTTP"], "rabbitmq4": ["HTTP", "METRICS", "MQTT", "STOMP", "WEB_STOMP", "STREAM"]}
     PLUGINS_OF_4 = "shovel_management federation_management stream_management consistent_hash_exchange".split()
-    PLUGINS_OF_4.append("jms_topic_exchange")
+    PLUGINS_OF_4 += "event_exchange jms_topic_exchange random_exchange recent_history_exchange sharding".split()
 
     def __init__(self, target, listeners=None):
         self.script = rabbitmq_command(target)

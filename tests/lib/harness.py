@@ -17,8 +17,12 @@ from wire import HOST, PATIENCE, PORT, Channel, Closed, Connection, Socket, conn
 
 TARGET = os.environ.get("TOKKI_TARGET", "tokkimq")  # tokkimq, rabbitmq3, rabbitmq4
 TOKKI = TARGET == "tokkimq"
+# Debian's RabbitMQ 3.10. Where it differs from later ones, docs/differences.md has a row under "Only against older versions".
+OLD_RABBITMQ = TARGET == "rabbitmq3"
 # The target behaves like this release of RabbitMQ.
 LEVEL = "4.2" if TARGET == "rabbitmq4" else os.environ.get("TOKKI_TEST_LEVEL", "3.13")
+# The smallest frame_max that the target takes.
+FRAME_MIN = 8192 if TARGET == "rabbitmq4" else 4096
 SKIPPED = 77
 # A time that must not pass is that of a quiet machine times this.
 SLOWNESS = PATIENCE / 15

@@ -12,7 +12,7 @@ from harness import *
 from management import Api
 from mqtt_wire import *
 
-PEER = os.environ.get("MQTT_PEER", "tokkimq")  # tests/mqtt/README.md
+PEER = os.environ.get("MQTT_PEER", "tokkimq" if TOKKI else "rabbitmq")  # tests/mqtt/README.md
 
 
 class Listener:
@@ -28,6 +28,8 @@ class Listener:
 
 class MqttNode(Node, Listener):
     def __init__(self, settings="", name="m", options=("--shards=3",), starts=True, **more):
+        if not TOKKI:
+            skip("starts TokkiMQ brokers")
         super().__init__(name, options=options, starts=False, **more)
         self.mqtt_port, self.web_port, self.plugins = free_port(), free_port(), f"{self.directory}/enabled_plugins"
         self.wrapper += [f"RABBITMQ_ENABLED_PLUGINS_FILE={self.plugins}"]
@@ -69,6 +71,8 @@ class Mosquitto(Listener):
 
 def any_broker():
     if PEER == "rabbitmq":
+        if "ORACLE_MQTT_PORT" not in os.environ:
+            skip("needs ORACLE_MQTT_PORT")
         return Listener(int(os.environ["ORACLE_MQTT_PORT"]))
     return Mosquitto() if PEER == "mosquitto" else MqttNode()
 

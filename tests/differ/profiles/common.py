@@ -95,6 +95,7 @@ class QueueProfile(Profile):
     limits_channels = False  # basic.qos with global
     mixes_limits = True  # consumers and gets that no limit holds, beside those that it holds
     may_return = True  # nack and reject may requeue
+    ranks_consumers = True  # x-priority
     mixes_consumers = True  # one ack or nack may settle messages of several consumers
 
     def setup(self):
@@ -115,6 +116,7 @@ class QueueProfile(Profile):
         return OneWrite(*calls) if len(calls) > 1 else first
 
     def consume(self):
+        is_ranked = self.ranks_consumers and self.maybe(0.3)
         return self.call(
             "basic.consume",
             queue=self.queue(),
@@ -123,7 +125,7 @@ class QueueProfile(Profile):
             exclusive=self.maybe(0.05),
             nowait=self.maybe(0.05),
             no_local=self.maybe(0.05),
-            arguments={"x-priority": self.one_of([1, 2, 5, -1, 0, 10])} if self.maybe(0.3) else {},
+            arguments={"x-priority": self.one_of([1, 2, 5, -1, 0, 10])} if is_ranked else {},
         )
 
     def limit(self):

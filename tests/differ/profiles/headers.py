@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Headers exchanges: which bindings match which headers, over all types of values."""
 from codec import Tagged
+from player import is_level_4_2
 from profiles.common import VALUES, Profile
 from steps import Call
+
+# For RabbitMQ 4 no float equals an integer, and it routes by no table or array (docs/differences.md).
+COMPARED_BY_4 = [value for value in VALUES if value.tag not in "FA" and (value.tag not in "fd" or value.value != 1)]
+COMPARED = COMPARED_BY_4 if is_level_4_2() else VALUES
 
 
 class Headers(Profile):
@@ -17,7 +22,7 @@ class Headers(Profile):
         names = ["a", "b", "x-c"] if self.maybe(0.9) else ["a", "b", "x-c", "x", "x-match", "X-Match", ""]
         alike = [Tagged("I", 1), Tagged("l", 1), Tagged("V"), Tagged("S", "1")]
         return {
-            self.one_of(names): self.one_of(alike if self.maybe(0.8) else VALUES)
+            self.one_of(names): self.one_of(alike if self.maybe(0.8) else COMPARED)
             for _ in range(self.one_of([0, 1, 1, 2, 3]))
         }
 

@@ -46,6 +46,8 @@ class Properties(Profile):
     def publish(self):
         share = self.one_of([0.1, 0.5, 1])
         props = {name: self.value(name, kind) for name, kind in codec.PROPERTIES if self.maybe(share)}
+        if props.get("user_id", "guest") != "guest":  # Of two mistakes, each broker may name another.
+            props.pop("expiration", None)
         return self.publish_call(
             routing_key=self.one_of(["q0~", "q1~", "none"]),
             mandatory=self.maybe(0.6),

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Direct reply-to, used and misused."""
+from player import is_level_4_2
 from profiles.common import Profile
 from steps import Call, Seen
 
@@ -40,10 +41,14 @@ class ReplyTo(Profile):
 
     def use_as_queue(self):
         method = self.one_of(["queue.declare", "queue.declare", "queue.delete", "queue.purge", "basic.get"])
-        return self.call(method, queue=self.name())
+        # For RabbitMQ 4.2 an address is a queue of a special type (docs/differences.md).
+        return self.call(method, queue=self.one_of([NAME, NAME + ".x"]) if is_level_4_2() else self.name())
 
     def look(self):
-        return self.call("queue.declare", queue=self.name(), passive=True)
+        call = self.call("queue.declare", queue=self.name(), passive=True)
+        if is_level_4_2():  # It does not find the address of the channel that asks.
+            call.channel = 3
+        return call
 
     def confirm(self):
         return self.call("confirm.select")

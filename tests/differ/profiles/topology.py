@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Declaring, binding and deleting queues and exchanges: arguments, equivalence, odd and reserved names."""
 from codec import Tagged
-from player import is_level_4_2
 from profiles.common import Profile
 from steps import Seen
 
@@ -12,6 +11,7 @@ TIMES = [
 ]
 SIZES = [0, 5, Tagged("l", 5), Tagged("B", 200), -1, 2**40, "5", Tagged("d", 5.0), Tagged("t", True), Tagged("V"), {}]
 NAMES = ["e0~", "e1~", "", "nope", 5, Tagged("x", b"e0"), Tagged("V"), [], {}]
+# RabbitMQ refuses x-delivery-limit and x-dead-letter-strategy on classic queues (docs/differences.md).
 QUEUE_ARGUMENTS = {
     "x-expires": TIMES,
     "x-message-ttl": TIMES,
@@ -21,8 +21,6 @@ QUEUE_ARGUMENTS = {
     "x-overflow": ["drop-head", "reject-publish", "reject-publish-dlx", "drop-tail", "", 1, Tagged("V"), Tagged("x", b"a")],
     "x-dead-letter-exchange": NAMES,
     "x-dead-letter-routing-key": NAMES,
-    "x-dead-letter-strategy": ["at-most-once", "at-least-once", 1],
-    "x-delivery-limit": [3, "3"],
     "x-single-active-consumer": [True, False, 1, "true", Tagged("V")],
     "x-queue-mode": ["lazy", "default"],
     "x-queue-type": ["classic"],
@@ -32,8 +30,6 @@ QUEUE_ARGUMENTS = {
     "x-ha-policy": ["all", "nodes", 3],
     "x-cancel-on-ha-failover": [True],
 }
-if is_level_4_2():  # RabbitMQ 4 refuses these on classic queues (docs/differences.md).
-    del QUEUE_ARGUMENTS["x-dead-letter-strategy"], QUEUE_ARGUMENTS["x-delivery-limit"]
 ALTERNATES = ["e0~", "e1~", "amq.fanout", "", "nope", 5, Tagged("V"), Tagged("x", b"nope"), []]
 SYSTEM_EXCHANGES = [
     "",
