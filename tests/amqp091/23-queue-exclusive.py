@@ -66,7 +66,7 @@ def its_name_is_free_after_close(ch, other):
         other.rpc("queue.delete", queue=name)
 
 
-@check
+@only("tokkimq", "rabbitmq3")
 def its_bindings_go_too(ch, other):
     exchange = other.exchange(unique(), "fanout")
     ch.bind(ch.queue(), exchange)

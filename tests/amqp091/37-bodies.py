@@ -57,7 +57,7 @@ def small_frames_to_large_and_back(ch):
     ch.publish("", queue, body)
     got = until(lambda: small.get(queue))
     assert got.body == body
-    eq(got.frames, -(-300000 // 4088))
+    eq(got.frames, -(-300000 // (FRAME_MIN - 8)))
     ch.rpc("queue.delete", queue=queue)
 
 
