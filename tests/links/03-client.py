@@ -113,6 +113,14 @@ federation.internal_exchange_check_interval = 100
             until(lambda: channels() == [count], mode)
         far.ch.rpc("exchange.delete", exchange="x")
         until(lambda: "x" in far.names("exchanges"))
+        # Declared again between two checks, it only lacks the link's binding.
+        near.ch.bind(near.queue("out"), "x", "key")
+        bindings = lambda: far.api.get(f"/exchanges/{far.vhost}/x/bindings/source")
+        for _ in range(3):
+            until(bindings, "the binding upstream")
+            far.ch.send("exchange.delete", exchange="x", nowait=True)
+            far.ch.exchange("x")
+        until(bindings, "the binding upstream")
         near.ch.c.end(), far.ch.c.end()
 
 

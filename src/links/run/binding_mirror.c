@@ -7,6 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Each one is a request to the upstream, and a new binding waits behind them. */
+#define RENEWED_AT_ONCE 256U
+
 struct mirrored_binding {
     struct str key;
     struct str arguments;
@@ -100,15 +103,21 @@ static void ask_for_difference(const struct binding_mirror *these,
     }
 }
 
+static struct amqp_exchange_bind bind_request(const struct federation_link *link,
+                                              struct str collector)
+{
+    return (struct amqp_exchange_bind){
+        .source = link->upstream_name,
+        .destination = collector,
+        .nowait = definition_flag(link->bridge.plan.definition, "bind-nowait")};
+}
+
 void binding_mirror_update(struct binding_mirror *mirror, struct federation_link *link,
                            const struct exchange *exchange, struct str collector)
 {
     struct bridge *bridge = &link->bridge;
-    struct binding_mirror wanted = {.generation = exchange->generation};
-    const struct amqp_exchange_bind bind = {
-        .source = link->upstream_name,
-        .destination = collector,
-        .nowait = definition_flag(bridge->plan.definition, "bind-nowait")};
+    struct binding_mirror wanted = {.generation = exchange->generation, .renewed = mirror->renewed};
+    const struct amqp_exchange_bind bind = bind_request(link, collector);
 
     if (mirror->all && mirror->generation == exchange->generation)
         return;
@@ -117,6 +126,19 @@ void binding_mirror_update(struct binding_mirror *mirror, struct federation_link
     ask_for_difference(mirror, &wanted, bridge->mover.source, AMQP_EXCHANGE_UNBIND, bind);
     binding_mirror_clear(mirror);
     *mirror = wanted;
+}
+
+void binding_mirror_renew(struct binding_mirror *mirror, struct federation_link *link,
+                          struct str collector)
+{
+    struct amqp_exchange_bind bind = bind_request(link, collector);
+
+    for (size_t i = 0; i < MIN(mirror->count, (size_t)RENEWED_AT_ONCE); i++) {
+        const struct mirrored_binding *next = &mirror->all[mirror->renewed++ % mirror->count];
+        bind.routing_key = next->key;
+        bind.arguments = next->arguments;
+        end_ask(link->bridge.mover.source, AMQP_EXCHANGE_BIND, &bind, NULL);
+    }
 }
 
 void binding_mirror_clear(struct binding_mirror *mirror)

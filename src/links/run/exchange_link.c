@@ -216,7 +216,7 @@ static void prepare(struct bridge *bridge)
 /* ---- watching and leaving ---- */
 
 /* Nothing tells a consumer that its queue gets no messages any more. A missing exchange fails the link, which then
- * builds everything anew. */
+ * builds everything anew. One that was declared again since the last check only lacks its bindings. */
 static void tick(struct bridge *bridge)
 {
     struct exchange_link *self = exchange_link_of(bridge);
@@ -229,6 +229,7 @@ static void tick(struct bridge *bridge)
     end_ask(bridge->mover.source, AMQP_EXCHANGE_DECLARE, &check, NULL);
     check.exchange = str_from_c(self->collector);
     end_ask(bridge->mover.source, AMQP_EXCHANGE_DECLARE, &check, NULL);
+    binding_mirror_renew(&self->mirror, &self->link, str_from_c(self->collector));
 }
 
 /* The collector is auto-delete, so it goes with the queue. */
