@@ -90,7 +90,8 @@ def a_classic_queue_has_its_type_among_its_arguments():
     eq(exported, [{"x-queue-type": "classic", "x-max-length": 3}])
     ch.rpc("queue.declare", queue=durable, durable=True, arguments={"x-max-length": 3})
     other = {"x-max-length": 3, "x-queue-type": "quorum"}
-    text = f"inequivalent arg 'x-queue-type' for queue '{durable}' in vhost '/': received 'quorum' but current is 'classic'"
+    text = f"inequivalent arg 'x-queue-type' for queue '{durable}' in vhost '/': "
+    text += "received 'quorum' but current is 'classic'"
     ch.refused(406, f"PRECONDITION_FAILED - {text}", "queue.declare", queue=durable, durable=True, arguments=other)
 
 
