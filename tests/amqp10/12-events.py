@@ -14,7 +14,7 @@ def listen(key):
 
 
 def event_of(link, name):
-    return next(got for got in iter(link.get, None) if got.annotations["x-opt-name"] == name)
+    return next(got for got in iter(link.get, None) if got.annotations.get("x-opt-name") == name)
 
 
 @check

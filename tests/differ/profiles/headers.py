@@ -5,8 +5,8 @@ from player import is_level_4_2
 from profiles.common import VALUES, Profile
 from steps import Call
 
-# For RabbitMQ 4 no float equals an integer, and it routes by no table or array (docs/differences.md).
-COMPARED_BY_4 = [value for value in VALUES if value.tag not in "FA" and (value.tag not in "fd" or value.value != 1)]
+# For RabbitMQ 4 no float or timestamp equals an integer, and it routes by no table or array (docs/differences.md).
+COMPARED_BY_4 = [value for value in VALUES if value.tag not in "FA" and (value.tag not in "fdT" or value.value != 1)]
 COMPARED = COMPARED_BY_4 if is_level_4_2() else VALUES
 
 
