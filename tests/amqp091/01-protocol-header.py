@@ -44,7 +44,7 @@ def header_0_8_gets_version_8_0():
 @check
 def wrong_versions_get_our_header():
     for version in b"\0\0\x09\x02", b"\0\0\x0a\0", b"\0\0\x08\0", b"\x02\x02\0\0", b"\xff\xff\xff\xff", b"\0\0\0\0":
-        eq(refused(b"AMQP" + version), HEADER if version.startswith(b"\0\0\x09") else OFFERED, version)
+        eq(refused(b"AMQP" + version), HEADER if version in (b"\0\0\x09\x02", b"\0\0\x0a\0") else OFFERED, version)
 
 
 @only("rabbitmq3")

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# event_exchange.protocol = amqp_1_0: the details of events are message annotations. A RabbitMQ needs that setting.
+# event_exchange.protocol = amqp_1_0: the details of events are message annotations.
+import atexit
+
 from amqp10_client import *
+from broker import Oracle
 from harness import *
 from stomp_client import Server
 
@@ -36,5 +39,15 @@ def deep_arguments_do_not_hide_an_event():
         event_of(link, name)
 
 
+def set_protocol_of_rabbitmq(protocol):
+    """Its handler of events reads the setting when it is registered."""
+    term = f"application:set_env(rabbitmq_event_exchange, protocol, {protocol}), "
+    term += "rabbit_exchange_type_event:unregister(), rabbit_exchange_type_event:register()."
+    eq(Oracle(TARGET).call("ctl", "eval", term, quiet=True), 0)
+
+
+if not TOKKI:
+    set_protocol_of_rabbitmq("amqp_1_0")
+    atexit.register(set_protocol_of_rabbitmq, "amqp_0_9_1")
 with Server(*["event_exchange.protocol = amqp_1_0"] * TOKKI, plugins="rabbitmq_event_exchange") as server:
     main()
