@@ -225,8 +225,9 @@ static void on_failed(struct stream *stream, int error)
     struct client *client = CONTAINER_OF(stream, struct client, stream);
 
     if (client->state > CLIENT_OPEN || !receive_rest(client)) {
-        client_close_for(client, LOG_WARN, "client unexpectedly closed TCP connection (%s)",
-                         err_text(error));
+        /* Some load balancers end their checks with a reset. */
+        client_close_for(client, stream->received_total > 0 ? LOG_WARN : LOG_DEBUG,
+                         "client unexpectedly closed TCP connection (%s)", err_text(error));
         client_drop(client);
         return;
     }

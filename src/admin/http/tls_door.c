@@ -116,6 +116,9 @@ static bool settle(struct visitor *self)
     pthread_mutex_unlock(&self->door->mutex);
     if (has_shaken_hands && !is_sent_away)
         return true;
+    /* Who leaves without a byte has only checked the port, as probes and load balancers do. */
+    if (!is_sent_away && BIO_number_read(SSL_get_rbio(self->ssl)) == 0)
+        return false;
     address_format(&self->peer, peer);
     if (!is_sent_away)
         tls_tell_failure(self->ssl, why);

@@ -199,8 +199,9 @@ static void look_at_hello(struct door *door, struct visitor *visitor)
     int rc;
 
     if (n <= 0) {
+        /* Who leaves without a byte has only checked the port, as probes and load balancers do. */
         if (n == 0 || (errno != EAGAIN && errno != EINTR))
-            refuse(door, visitor, "the peer closed the connection before the TLS handshake");
+            dismiss(door, visitor);
         return;
     }
     rc = client_hello_read(str_of(bytes, (size_t)n), &hello);
