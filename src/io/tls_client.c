@@ -4,10 +4,25 @@
 
 #include "base/bug.h"
 #include "io/tls_internal.h"
+#include "io/tls_machine.h"
 
 #include <openssl/err.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* A machine need not have any authority: then no server is trusted. */
+static void use_machine_authorities(const struct tls_client_options *options, SSL_CTX *ssl)
+{
+    struct tls_machine machine = tls_machine_find();
+    bool needs_bundle =
+        !options->skips_bundle || !machine.directory || getenv(X509_get_default_cert_file_env());
+
+    if (machine.bundle && needs_bundle)
+        (void)SSL_CTX_load_verify_file(ssl, machine.bundle);
+    if (machine.directory)
+        (void)SSL_CTX_load_verify_dir(ssl, machine.directory);
+    ERR_clear_error();
+}
 
 static int use_authorities(const struct tls_client_options *options, SSL_CTX *ssl, char *error)
 {
@@ -22,11 +37,8 @@ static int use_authorities(const struct tls_client_options *options, SSL_CTX *ss
         return SSL_CTX_load_verify_file(ssl, options->ca_file) == 1
                    ? 0
                    : tls_complain(error, "cannot use the CA certificates", options->ca_file);
-    if (!options->skips_bundle || getenv(X509_get_default_cert_file_env()))
-        (void)SSL_CTX_set_default_verify_file(ssl); /* a machine need not have a bundle */
-    return SSL_CTX_set_default_verify_dir(ssl) == 1
-               ? 0
-               : tls_complain(error, "cannot use the CA certificates", "of the system");
+    use_machine_authorities(options, ssl);
+    return 0;
 }
 
 /* A context cannot hold the server name indication, so each connection takes it from the expected name. */

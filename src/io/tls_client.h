@@ -20,7 +20,7 @@ struct tls_client_options {
     uint32_t depth;           /* the most intermediate authorities, if has_depth is set */
     bool has_depth;
     bool trusts_anyone; /* verify_none */
-    /* Of the machine's authorities only the directory is read, not the bundle, which takes too long for a shard. */
+    /* Of the machine's authorities only the directory is read, if there is one: the bundle takes long for a shard. */
     bool skips_bundle;
 };
 

@@ -3,6 +3,7 @@
 #include "tools/rabbitmqadmin/request.h"
 
 #include "base/escape.h"
+#include "io/tls_machine.h"
 #include "tools/http_call.h"
 #include "tools/rabbitmqadmin/python_text.h"
 
@@ -20,6 +21,11 @@ static void set_up_tls(CURL *curl, const struct admin_options *options)
     if (options->value[OPTION_CA_FILE]) {
         curl_easy_setopt(curl, CURLOPT_CAINFO, options->value[OPTION_CA_FILE]);
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* the machine's authorities do not count */
+    } else if (option_is_on(options, OPTION_SSL)) {
+        struct tls_machine machine = tls_machine_find();
+
+        curl_easy_setopt(curl, CURLOPT_CAINFO, machine.bundle);
+        curl_easy_setopt(curl, CURLOPT_CAPATH, machine.directory);
     }
     if (is_insecure)
         curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
