@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Broker and tools find the same node: by rabbitmq-env.conf, by RabbitMQ's variables, by the node's name from anywhere.
 import subprocess
-import threading
 
 from broker import TokkiMQ
 from harness import *
@@ -55,8 +54,7 @@ def a_node_by_its_name():
         assert "guest" in broker.tool("rabbitmqctl", "list_users", RABBITMQ_NODENAME=NODE)
         nobody = "runs on this machine, and another one does not answer: "
         assert nobody in broker.tool("rabbitmqctl", "-n", f"not-{NODE}", "list_users", code=69)
-        threading.Thread(target=broker.process.wait).start()  # else it stayed as a zombie
-        broker.tool("rabbitmqctl", "-n", NODE, "stop")
+        broker.tool("rabbitmqctl", "-n", NODE, "stop")  # Nobody waits for the process meanwhile, as without an init.
         assert b"node stopped" in broker.log(), "the tool waits for the end"
     assert nobody in broker.tool("rabbitmqctl", "-n", NODE, "list_users", code=69)
 

@@ -8,10 +8,12 @@
 #include "tools/ctl/client/far_node.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define LOOK_US (100 * 1000)
@@ -33,9 +35,17 @@ static bool rest(uint64_t deadline)
     return true;
 }
 
+/* A process that has ended takes signals until its parent waits for it, which in a container without an init may be never. */
 static bool is_alive(int pid)
 {
-    return kill(pid, 0) == 0 || errno == EPERM;
+    struct pollfd end = {.fd = (int)syscall(SYS_pidfd_open, pid, 0), .events = POLLIN};
+    bool has_ended;
+
+    if (end.fd < 0) /* It is gone, or the kernel is older than 5.3. */
+        return kill(pid, 0) == 0 || errno == EPERM;
+    has_ended = poll(&end, 1, 0) == 1;
+    close(end.fd);
+    return !has_ended;
 }
 
 static int complain_of_time(const struct invocation *invocation)
