@@ -19,6 +19,7 @@ sources += files(
   'open_files.c',
   'percent.c',
   'pool.c',
+  'programs.c',
   'reclaim.c',
   'resident.c',
   'ring.c',

@@ -2,6 +2,7 @@
 /* When clients have used up all descriptors an administrator must get in, so one is kept for that moment. */
 #include "admin/http/local_socket.h"
 
+#include "base/config/node_place.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -71,16 +72,14 @@ static void *accept_all(void *arg)
     }
 }
 
-/* The directory is named by its descriptor: the path of a socket has 107 bytes at most. */
-static int start(struct local_socket *self)
+static int start(struct local_socket *self, const char *directory)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
     self->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (self->directory < 0 || self->listener < 0)
+    if (self->directory < 0 || self->listener < 0 ||
+        !node_socket_path(self->directory, directory, self->name, address.sun_path))
         return -errno;
-    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", self->directory,
-             self->name);
     unlink(address.sun_path);
     /* Nobody can connect before listen, and then the mode is right. */
     if (bind(self->listener, (const struct sockaddr *)&address, sizeof address) != 0 ||
@@ -109,7 +108,7 @@ int local_socket_open(const char *directory, const char *name, local_socket_take
     self->name = name;
     self->spare = open_spare();
     self->directory = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    rc = start(self);
+    rc = start(self, directory);
     if (rc == 0)
         *out = self;
     else

@@ -46,6 +46,7 @@ struct cluster_answer {
 struct program_access {
     void *program;
     struct str node_name;
+    char *const *arguments;         /* of the command line; NULL follows the last */
     struct str plugins_file;        /* of enabled plugins */
     const char *traces_dir;         /* NULL: in the data directory */
     const char *rabbitmq_data;      /* The start has found a RabbitMQ node's data here; or NULL. */

@@ -2,6 +2,7 @@
 /* A note lies in each directory that there is: cron has no /run/user, and containers have no other than /tmp. */
 #include "base/config/node_place.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <netdb.h>
@@ -15,6 +16,7 @@
 #include <unistd.h>
 
 #define SYSTEM_DIRECTORY "/var/lib/rabbitmq"
+#define SOCKET_NAME "admin.sock"
 
 /* ---- names ---- */
 
@@ -114,15 +116,26 @@ bool node_place_is_private(const char *data_dir, bool is_named)
            system.st_uid != own.st_uid;
 }
 
+bool node_socket_path(int directory, const char *data_dir, const char *name,
+                      char path[NODE_SOCKET_PATH_MAX])
+{
+    int len = access("/proc/self/fd", F_OK) == 0
+                  ? snprintf(path, NODE_SOCKET_PATH_MAX, "/proc/self/fd/%d/%s", directory, name)
+                  : snprintf(path, NODE_SOCKET_PATH_MAX, "%s/%s", data_dir, name);
+
+    if (len < (int)NODE_SOCKET_PATH_MAX)
+        return true;
+    errno = ENAMETOOLONG;
+    return false;
+}
+
 /* ---- notes ---- */
 
 #define PLACE_COUNT 3U
 
 /* The system's, where only root decides who may write; the user's own; and one that he can always have. */
-static void fill_place(unsigned number, char *path, size_t cap)
+static void fill_place(unsigned number, uid_t user, char *path, size_t cap)
 {
-    unsigned user = geteuid();
-
     if (number == 0)
         snprintf(path, cap, "/run/tokkimq");
     else if (number == 1)
@@ -132,27 +145,26 @@ static void fill_place(unsigned number, char *path, size_t cap)
 }
 
 /* Strangers can make a directory in /tmp, too. */
-static bool is_trusted(unsigned number, const char *path)
+static bool is_trusted(unsigned number, uid_t user, const char *path)
 {
     struct stat status;
 
     return lstat(path, &status) == 0 && S_ISDIR(status.st_mode) &&
-           (number == 0 ||
-            (status.st_uid == geteuid() && (status.st_mode & (S_IWGRP | S_IWOTH)) == 0));
+           (number == 0 || (status.st_uid == user && (status.st_mode & (S_IWGRP | S_IWOTH)) == 0));
 }
 
 /* False: there is no such place, or the name is none for a file. */
-static bool note_path(unsigned number, const char *node_name, char *path, size_t cap)
+static bool note_path(unsigned number, uid_t user, const char *node_name, char *path, size_t cap)
 {
     char place[100];
 
-    fill_place(number, place, sizeof place);
-    return !strchr(node_name, '/') && is_trusted(number, place) &&
+    fill_place(number, user, place, sizeof place);
+    return !strchr(node_name, '/') && is_trusted(number, user, place) &&
            snprintf(path, cap, "%s/%s", place, node_name) < (int)cap;
 }
 
 /* This returns 0 when a node listens in the directory, or else the errno of the attempt. It does not
- * wait for a node that is frozen. The path of a socket has 107 bytes at most. */
+ * wait for a node that is frozen. */
 static int knock(const char *data_dir)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -162,9 +174,9 @@ static int knock(const char *data_dir)
 
     if (directory < 0)
         return errno;
-    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/admin.sock", directory);
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) != 0)
+    if (fd < 0 || !node_socket_path(directory, data_dir, SOCKET_NAME, address.sun_path) ||
+        connect(fd, (const struct sockaddr *)&address, sizeof address) != 0)
         error = errno == EAGAIN ? 0 : errno;
     if (fd >= 0)
         close(fd);
@@ -199,9 +211,9 @@ void node_note_write(const char *node_name, const char *data_dir)
     char path[PATH_MAX];
 
     for (unsigned i = 0; whole && i < PLACE_COUNT; i++) {
-        fill_place(i, path, sizeof path);
+        fill_place(i, geteuid(), path, sizeof path);
         (void)mkdir(path, 0755);
-        if (note_path(i, node_name, path, sizeof path))
+        if (note_path(i, geteuid(), node_name, path, sizeof path))
             write_note(path, whole);
     }
     free(whole);
@@ -213,7 +225,8 @@ void node_note_remove(const char *node_name, const char *data_dir)
     char path[PATH_MAX];
 
     for (unsigned i = 0; whole && i < PLACE_COUNT; i++) {
-        char *target = note_path(i, node_name, path, sizeof path) ? realpath(path, NULL) : NULL;
+        char *target =
+            note_path(i, geteuid(), node_name, path, sizeof path) ? realpath(path, NULL) : NULL;
         if (target && strcmp(target, whole) == 0)
             (void)unlink(path);
         free(target);
@@ -224,7 +237,72 @@ void node_note_remove(const char *node_name, const char *data_dir)
 bool node_note_find(const char *node_name, char *path, size_t cap)
 {
     for (unsigned i = 0; i < PLACE_COUNT; i++)
-        if (note_path(i, node_name, path, cap) && knock(path) == 0)
+        if (note_path(i, geteuid(), node_name, path, cap) && knock(path) == 0)
             return true;
     return false;
+}
+
+/* ---- nodes of other users ---- */
+
+/* A note can lead anywhere, so the socket says whose node it is. */
+static bool is_run_by(uid_t user, const char *data_dir)
+{
+    char path[PATH_MAX];
+    struct stat status;
+
+    return snprintf(path, sizeof path, "%s/" SOCKET_NAME, data_dir) < (int)sizeof path &&
+           lstat(path, &status) == 0 && S_ISSOCK(status.st_mode) && status.st_uid == user &&
+           knock(data_dir) == 0;
+}
+
+bool node_note_find_of(uid_t user, const char *node_name, char *path, size_t cap)
+{
+    for (unsigned i = 1; i < PLACE_COUNT; i++)
+        if (note_path(i, user, node_name, path, cap) && is_run_by(user, path))
+            return true;
+    return false;
+}
+
+unsigned node_note_count_users(const char *node_name, uid_t *user)
+{
+    static const char *const parents[] = {"/run/user", "/tmp"};
+    char path[PATH_MAX];
+    unsigned count = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(parents); i++) {
+        DIR *parent = opendir(parents[i]);
+        const struct dirent *entry;
+
+        while (parent && count < 2 && (entry = readdir(parent))) {
+            /* A name only suggests a user. His place is checked like any other. */
+            const char *dash = strchr(entry->d_name, '-');
+            uid_t named = (uid_t)strtoul(dash ? dash + 1 : entry->d_name, NULL, 10);
+
+            if (named != 0 && (count == 0 || named != *user) &&
+                node_note_find_of(named, node_name, path, sizeof path)) {
+                *user = named;
+                count++;
+            }
+        }
+        if (parent)
+            closedir(parent);
+    }
+    return count;
+}
+
+bool node_is_installed(const char *node_name)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, SYSTEM_DIRECTORY "/mnesia/%s/tokkimq.format", node_name);
+    return access(path, F_OK) == 0;
+}
+
+bool node_is_forbidden(const char *node_name)
+{
+    char path[PATH_MAX];
+
+    if (note_path(0, geteuid(), node_name, path, sizeof path) && knock(path) == EACCES)
+        return true;
+    return !node_place_of_system(node_name, path, sizeof path) && knock(path) == EACCES;
 }

@@ -165,7 +165,8 @@ static int run(struct member *member)
     pid_t child;
 
     /* The package may have been upgraded since the last run. */
-    member_command_for(member->command, member_program_version(member->environment), command);
+    member_command_for(member->command,
+                       member_program_version(member->command[0], member->environment), command);
     if (pipe2(ends, O_CLOEXEC) != 0)
         return -errno;
     child = child_start(command, member->environment, ends[1]);
@@ -324,7 +325,6 @@ static void fill_texts(struct member *member, const struct member_setup *setup,
     };
     member->log_path = arena_print(arena, "%s/log", directory).data;
     member->directory = arena_copy(arena, str_from_c(setup->directory)).data;
-    member->command = member_command(arena, setup, directory);
     /* Nothing of the broker's own: ETCD_... would be options, and a proxy is not for members. */
     member->environment[ENVIRONMENT_MACHINE] = arm;
     member->environment[ENVIRONMENT_LAST] = setup->is_last ? last : NULL;
@@ -354,19 +354,22 @@ int member_start(const struct member_setup *setup, struct member **out,
 {
     struct member *member;
     const char *directory;
+    char program[PATH_MAX];
     int rc;
 
     *out = NULL;
-    if (access(MEMBER_PROGRAM, X_OK) != 0)
+    if (!member_find_program(program))
         return complain(error, ERR_NOT_FOUND,
-                        "a cluster needs etcd, but there is no " MEMBER_PROGRAM
-                        ": install the package " MEMBER_PACKAGE);
+                        "a cluster needs etcd, but it is neither beside tokkimq nor on the PATH: "
+                        "install the package etcd-server (Debian, Ubuntu) or etcd, or put the "
+                        "program etcd of a release from https://etcd.io beside tokkimq");
     if (strpbrk(setup->name, ",="))
         return complain(error, ERR_USAGE, "a cluster's node cannot be named '%s'", setup->name);
     member = mem_alloc_zero(sizeof *member);
     member->log.fd = member->notices = member->stopping = -1;
     pthread_mutex_init(&member->mutex, NULL);
     directory = arena_print(&member->texts, "%s/etcd", setup->directory).data;
+    member->command = member_command(&member->texts, program, setup, directory);
     fill_texts(member, setup, directory);
     rc = make_files(member, setup, directory, error);
     if (rc == 0)

@@ -3,6 +3,7 @@
 #include "cluster/etcd/member_command.h"
 
 #include "base/bug.h"
+#include "base/programs.h"
 #include "cluster/net/authority.h"
 #include "cluster/util/child.h"
 
@@ -93,13 +94,22 @@ static void add_cluster(struct words *words, const struct member_setup *setup, c
         arena_print(words->arena, "--initial-cluster-token=%016llx", (unsigned long long)token));
 }
 
-char **member_command(struct arena *arena, const struct member_setup *setup, const char *directory)
+bool member_find_program(char path[PATH_MAX])
+{
+    if (program_find_beside("etcd", path) || program_find_on_path("etcd", path))
+        return true;
+    (void)snprintf(path, PATH_MAX, "/usr/bin/etcd");
+    return access(path, X_OK) == 0;
+}
+
+char **member_command(struct arena *arena, const char *program, const struct member_setup *setup,
+                      const char *directory)
 {
     struct words words = {.arena = arena,
                           .all = arena_take(arena, MEMBER_WORDS_MAX * sizeof(char *))};
     char url[MEMBER_URL_MAX];
 
-    add(&words, arena_copy(arena, STR(MEMBER_PROGRAM)));
+    add(&words, arena_copy(arena, str_from_c(program)));
     for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
         add(&words, arena_copy(arena, str_from_c(fixed[i])));
     add_pair(&words, "name", setup->name);
@@ -140,9 +150,8 @@ uint32_t member_parse_version(const char *output)
     return *end == '.' ? (uint32_t)MEMBER_VERSION(major, strtoul(end + 1, NULL, 10)) : 0;
 }
 
-uint32_t member_program_version(char *const environment[])
+uint32_t member_program_version(char *program, char *const environment[])
 {
-    static char program[] = MEMBER_PROGRAM;
     static char flag[] = "--version";
     struct pollfd readable = {.events = POLLIN};
     char output[1000];

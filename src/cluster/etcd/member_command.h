@@ -6,22 +6,25 @@
 #include "base/arena.h"
 #include "cluster/etcd/member.h"
 
-#define MEMBER_PROGRAM "/usr/bin/etcd"
-#define MEMBER_PACKAGE "etcd-server"
+#include <limits.h>
+
 /* Below the member's own directory. */
 #define MEMBER_DATA "data"
 #define MEMBER_WORDS_MAX 48U
 
+/* Looks for etcd beside this program, on the PATH, and where Debian has it. */
+MUST_CHECK bool member_find_program(char path[PATH_MAX]);
+
 /* The program and its arguments, NULL behind the last; all in `arena`. `directory` is the member's own. */
-MUST_CHECK char **member_command(struct arena *arena, const struct member_setup *setup,
-                                 const char *directory);
+MUST_CHECK char **member_command(struct arena *arena, const char *program,
+                                 const struct member_setup *setup, const char *directory);
 /* Fills `out` with `command` and the flags that etcd of this version needs. */
 void member_command_for(char *const *command, uint32_t version, char *out[MEMBER_WORDS_MAX]);
 
 #define MEMBER_VERSION(major, minor) ((major)*1000U + (minor))
 /* The version in the output of "etcd --version"; 0: it names none. */
 uint32_t member_parse_version(const char *output);
-/* Runs the installed program to learn its version; 0: unknown. */
-uint32_t member_program_version(char *const environment[]);
+/* Runs the program to learn its version; 0: unknown. */
+uint32_t member_program_version(char *program, char *const environment[]);
 
 #endif

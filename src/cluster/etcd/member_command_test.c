@@ -25,7 +25,7 @@ static void flags_follow_the_version(void **state)
     };
     const struct member_setup setup = {.name = "rabbit@a", .host = "a", .address = "127.0.0.1"};
     struct arena arena = {0};
-    char **command = member_command(&arena, &setup, "/data");
+    char **command = member_command(&arena, "etcd", &setup, "/data");
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

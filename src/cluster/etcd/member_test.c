@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Members of the real etcd, on loopback. */
 #include "cluster/etcd/member.h"
+#include "cluster/etcd/member_command.h"
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -487,7 +488,7 @@ int main(void)
         cmocka_unit_test(it_gets_no_files_and_fills_no_disk),
     };
 
-    if (access("/usr/bin/etcd", X_OK) == 0)
+    if (member_find_program((char[PATH_MAX]){0}))
         return cmocka_run_group_tests(tests, NULL, NULL);
     if (cmocka_run_group_tests(without, NULL, NULL) != 0)
         return 1;

@@ -33,8 +33,8 @@ struct neighbours {
 
 struct place {
     char url[URL_MAX];
-    char socket[64]; /* "": none */
-    int directory;   /* that it is in; -1: none */
+    char socket[NODE_SOCKET_PATH_MAX]; /* "": none */
+    int directory;                     /* that it is in; -1: none */
 };
 
 static int find_note(const char *name, struct place *out)
@@ -45,9 +45,11 @@ static int find_note(const char *name, struct place *out)
         out->directory = open(note, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (out->directory < 0)
         return ERR_NOT_FOUND;
-    /* A socket's path has 107 bytes at most. */
-    snprintf(out->socket, sizeof out->socket, "/proc/self/fd/%d/" SOCKET_NAME, out->directory);
-    return 0;
+    if (node_socket_path(out->directory, note, SOCKET_NAME, out->socket))
+        return 0;
+    close(out->directory);
+    *out = (struct place){.directory = -1};
+    return ERR_NOT_FOUND;
 }
 
 static int find_place(const struct neighbour *neighbour, const char *path, struct place *out,

@@ -150,7 +150,7 @@ enum options_result options_parse(int argc, char **argv, struct options *out,
     struct option options[OPTION_COUNT + 1];
     int code;
 
-    *out = (struct options){0};
+    *out = (struct options){.arguments = argc > 0 ? argv + 1 : argv};
     fill_options(options);
     /* _only: guides write "rabbitmq-server -detached". */
     while (result == OPTIONS_RUN && (code = getopt_long_only(argc, argv, "", options, NULL)) != -1)

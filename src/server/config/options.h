@@ -10,6 +10,7 @@
 /* What the command line says besides settings. */
 struct options {
     const char *config_file; /* in place of rabbitmq.conf; NULL: where RabbitMQ looks */
+    char *const *arguments;  /* all behind the program's name; NULL follows the last */
     bool checks_config;      /* only tell whether the configuration is good */
     bool is_detached;        /* go on without the shell */
     bool is_lenient;         /* settings of features that are missing only cost a warning */

@@ -5,12 +5,15 @@
 #include "admin/server/server.h"
 #include "admin/views/advice.h"
 #include "base/log.h"
+#include "base/programs.h"
 #include "broker/limits/alarm.h"
 #include "server/config/configuration.h"
 #include "server/node/http_ports.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 /* ---- ports ---- */
 
@@ -98,6 +101,49 @@ static void print_advice(const struct node *node, bool is_logged)
     lines_fini(&advice);
 }
 
+/* ---- tools ---- */
+
+/* Whether the command rabbitmqctl is this file. */
+static bool is_on_path(const char *tool)
+{
+    char path[PATH_MAX];
+    struct stat found;
+    struct stat own;
+
+    return program_find_on_path("rabbitmqctl", path) && stat(path, &found) == 0 &&
+           stat(tool, &own) == 0 && found.st_dev == own.st_dev && found.st_ino == own.st_ino;
+}
+
+static void print_for_shell(const char *word)
+{
+    putchar('\'');
+    for (; *word != '\0'; word++) {
+        if (*word == '\'')
+            (void)fputs("'\\''", stdout);
+        else
+            putchar(*word);
+    }
+    putchar('\'');
+}
+
+/* Guides say "sudo rabbitmqctl", and sudo has a PATH of its own. */
+static void print_tools(void)
+{
+    char directory[PATH_MAX];
+    char tool[PATH_MAX];
+
+    if (!program_directory(directory) || !program_find_beside("rabbitmqctl", tool) ||
+        is_on_path(tool))
+        return;
+    printf("  To use rabbitmqctl and the other tools in another terminal:\n    export PATH=");
+    print_for_shell(directory);
+    printf(
+        ":\"$PATH\"\n  Or once for all terminals, and for sudo:\n"
+        "    for t in ctl admin -diagnostics -plugins -queues -streams -upgrade; do sudo ln -s ");
+    print_for_shell(directory);
+    printf("/rabbitmq$t /usr/local/bin; done\n\n");
+}
+
 void banner_print(const struct configuration *configuration, const struct node *node,
                   struct admin_server *admin)
 {
@@ -114,6 +160,7 @@ void banner_print(const struct configuration *configuration, const struct node *
            "  shards          %u\n",
            settings->data_dir, node->settings.shards);
     print_limits(node);
+    print_tools();
     print_advice(node, !configuration->logs_to_stderr);
     fflush(stdout);
 }

@@ -457,6 +457,7 @@ static int open_admin(struct program *program, struct lines *complaints)
     const struct program_access access = {
         .program = program,
         .node_name = str_from_c(program->name),
+        .arguments = program->configuration->options->arguments,
         .plugins_file = program->plugins_file,
         .rabbitmq_data =
             rabbitmq_data_report(&program->arena, program->configuration->settings.data_dir),

@@ -3,6 +3,7 @@
 #include "base/config/environment_file.h"
 #include "base/err.h"
 #include "base/logger/logger.h"
+#include "base/programs.h"
 #include "cluster/net/cookie.h"
 #include "server/config/complaints.h"
 #include "server/config/configuration.h"
@@ -131,6 +132,7 @@ int main(int argc, char **argv)
     enum options_result result = options_parse(argc, argv, &options, &command_line);
     int code = result == OPTIONS_WRONG ? 2 : EXIT_SUCCESS;
 
+    program_take_name();
     /* Large blocks go back to the system when a burst is over. Without this line glibc
      * raises the limit by itself. */
     (void)mallopt(M_MMAP_THRESHOLD, 256 * 1024);

@@ -91,19 +91,9 @@ static void get_node_variables(struct request *request)
 static void get_node_arguments(struct request *request)
 {
     json_t *rows = json_array();
-    FILE *file = fopen("/proc/self/cmdline", "re");
-    char *text = NULL;
-    size_t cap = 0;
-    bool is_program = true;
 
-    while (file && getdelim(&text, &cap, '\0', file) > 0) {
-        if (!is_program)
-            json_array_append_new(rows, json_of_text(str_from_c(text)));
-        is_program = false;
-    }
-    free(text);
-    if (file)
-        fclose(file);
+    for (char *const *each = request->program->arguments; each && *each; each++)
+        json_array_append_new(rows, json_of_text(str_from_c(*each)));
     request_answer(request, rows);
 }
 

@@ -9,45 +9,127 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define LOCAL_SOCKET "data/admin.sock"
+
+static void fill_name(const struct invocation *invocation, char name[NODE_NAME_MAX])
+{
+    node_name_fill(invocation->node ? invocation->node : getenv("RABBITMQ_NODENAME"), name);
+}
+
+/* Who called sudo vouches for his own node. Any other user could pose as an installed node that is down, and be told
+ * passwords, so he counts only on a machine without one. */
+static bool find_other_user(const char *name, struct client_place *out)
+{
+    const char *caller = getenv("SUDO_UID");
+    uid_t user = caller ? (uid_t)strtoul(caller, NULL, 10) : 0;
+    char *path = out->data_dir;
+
+    if (geteuid() != 0)
+        return false;
+    if (user == 0 || !node_note_find_of(user, name, path, sizeof out->data_dir)) {
+        if (node_is_installed(name) || node_note_count_users(name, &user) != 1 ||
+            !node_note_find_of(user, name, path, sizeof out->data_dir))
+            return false;
+    }
+    out->other_user = user;
+    return true;
+}
+
+static bool is_local(const char *data_dir)
+{
+    struct stat found;
+    struct stat local;
+
+    return stat(data_dir, &found) == 0 && stat("data", &local) == 0 &&
+           found.st_dev == local.st_dev && found.st_ino == local.st_ino;
+}
+
 void client_find_place(const struct invocation *invocation, struct client_place *out)
 {
     const char *named = invocation->data_dir ? invocation->data_dir : getenv("TOKKI_DATA_DIR");
+    bool has_local = access(LOCAL_SOCKET, F_OK) == 0;
+    bool wants_local = has_local && !invocation->node;
     char name[NODE_NAME_MAX];
 
     out->is_trusted = true;
-    node_name_fill(invocation->node ? invocation->node : getenv("RABBITMQ_NODENAME"), name);
+    out->other_user = 0;
+    fill_name(invocation, name);
     if (named)
         snprintf(out->data_dir, sizeof out->data_dir, "%s", named);
     if (named || node_place_of_environment(name, out->data_dir, sizeof out->data_dir))
         return;
-    if ((invocation->node || access("data/admin.sock", F_OK) != 0) &&
-        node_note_find(name, out->data_dir, sizeof out->data_dir))
+    if (!wants_local && node_note_find(name, out->data_dir, sizeof out->data_dir))
         return;
-    if (access("data/admin.sock", F_OK) != 0 &&
-        node_place_of_system(name, out->data_dir, sizeof out->data_dir))
+    if (find_other_user(name, out) && (!wants_local || is_local(out->data_dir)))
+        return;
+    out->other_user = 0;
+    if (!has_local && node_place_of_system(name, out->data_dir, sizeof out->data_dir))
         return;
     snprintf(out->data_dir, sizeof out->data_dir, "data");
     out->is_trusted = false;
 }
 
+int client_become_owner(const struct invocation *invocation)
+{
+    struct client_place place;
+    struct stat note;
+
+    client_find_place(invocation, &place);
+    if (place.other_user == 0)
+        return 0;
+    /* The user has made the note, so its group is one of his. */
+    if (lstat(place.data_dir, &note) != 0 || setgroups(0, NULL) != 0 || setgid(note.st_gid) != 0 ||
+        setuid(place.other_user) != 0)
+        return -errno;
+    return 0;
+}
+
 /* Whoever owns the directory may be who answers there, and would get passwords. */
-static bool is_trusted(const struct client_place *place, int directory)
+static bool is_owned_here(int directory)
 {
     struct stat status;
 
-    return place->is_trusted ||
-           (fstat(directory, &status) == 0 && (status.st_uid == geteuid() || status.st_uid == 0));
+    return fstat(directory, &status) == 0 && (status.st_uid == geteuid() || status.st_uid == 0);
 }
 
-/* By the directory's descriptor: a socket's path has 107 bytes at most. -1: there is none; `error` says so. */
-static int find_socket(const struct invocation *invocation, char *path, size_t cap, char *error,
-                       size_t error_cap)
+/* `cause` is the errno of the look at the socket. */
+static void tell_no_socket(const struct invocation *invocation, const struct client_place *place,
+                           int cause, char *error, size_t cap)
+{
+    bool is_named = invocation->data_dir || getenv("TOKKI_DATA_DIR");
+    char name[NODE_NAME_MAX];
+    uid_t user;
+
+    fill_name(invocation, name);
+    if (cause == EACCES || (!place->is_trusted && node_is_forbidden(name)))
+        snprintf(error, cap,
+                 "only root and the user that runs the broker may use '%s': run this command with "
+                 "sudo",
+                 cause == EACCES ? place->data_dir : name);
+    else if (cause == ENAMETOOLONG)
+        snprintf(error, cap, "the path '%s' is too long for a socket", place->data_dir);
+    else if (!is_named && geteuid() == 0 && node_note_count_users(name, &user) > 0)
+        snprintf(error, cap,
+                 "no broker runs with the data directory '%s'; one that another user runs, such as "
+                 "the user %u, must be named with --data-dir",
+                 place->data_dir, user);
+    else
+        snprintf(error, cap,
+                 "no broker runs with the data directory '%s'; name another with --data-dir or "
+                 "$TOKKI_DATA_DIR",
+                 place->data_dir);
+}
+
+/* Returns the descriptor of the directory, which `path` needs. -1: there is no socket; `error` says so. */
+static int find_socket(const struct invocation *invocation, char path[NODE_SOCKET_PATH_MAX],
+                       char *error, size_t error_cap)
 {
     struct client_place place;
     const char *name = place.data_dir;
@@ -55,23 +137,16 @@ static int find_socket(const struct invocation *invocation, char *path, size_t c
 
     client_find_place(invocation, &place);
     directory = open(name, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (directory >= 0 && !is_trusted(&place, directory)) {
+    if (directory < 0 || faccessat(directory, "admin.sock", R_OK | W_OK, 0) != 0 ||
+        !node_socket_path(directory, name, "admin.sock", path))
+        tell_no_socket(invocation, &place, errno, error, error_cap);
+    else if (!place.is_trusted && !is_owned_here(directory))
         snprintf(
             error, error_cap,
             "'%s' belongs to another user; pass it with --data-dir if it is the right directory",
             name);
-        close(directory);
-        return -1;
-    }
-    if (directory >= 0 && faccessat(directory, "admin.sock", R_OK | W_OK, 0) == 0) {
-        snprintf(path, cap, "/proc/self/fd/%d/admin.sock", directory);
+    else
         return directory;
-    }
-    snprintf(error, error_cap,
-             errno == EACCES ? "only root and the user that runs the broker may use '%s'"
-                             : "no broker runs with the data directory '%s'; name another with "
-                               "--data-dir or $TOKKI_DATA_DIR",
-             name);
     if (directory >= 0)
         close(directory);
     return -1;
@@ -137,9 +212,8 @@ static void perform(struct http_call *call, const json_t *body, bool must_be_new
 static void ask_here(const struct invocation *invocation, struct http_call *call,
                      const json_t *body, bool must_be_new, struct answer *out)
 {
-    char socket_path[64];
-    int directory =
-        find_socket(invocation, socket_path, sizeof socket_path, out->error, sizeof out->error);
+    char socket_path[NODE_SOCKET_PATH_MAX];
+    int directory = find_socket(invocation, socket_path, out->error, sizeof out->error);
 
     if (directory < 0)
         return;

@@ -6,6 +6,7 @@
 #include "tools/ctl/cli/invocation.h"
 
 #include <jansson.h>
+#include <sys/types.h>
 
 struct answer {
     long status;      /* of HTTP; 0: the node was not reached */
@@ -17,12 +18,18 @@ struct answer {
 
 struct client_place {
     char data_dir[4096];
-    bool is_trusted; /* whoever owns it: it was named */
+    bool is_trusted;  /* whoever owns it: it was named or found */
+    uid_t other_user; /* Root has found the node of this user without naming it; else 0. */
 };
 
 /* Where the node that is meant has its data, in this order: --data-dir, $TOKKI_DATA_DIR, RabbitMQ's variables; the note of
- * the node that --node names; ./data, if a node runs there; the note of the usual node. */
+ * the node that --node names; ./data, if a node runs there; the note of the usual node. For root then
+ * the node of the user who called sudo, or else that of the only user who runs one. */
 void client_find_place(const struct invocation *invocation, struct client_place *out);
+
+/* Root trusts a node that it has not named no further than that node's user. So a command that reads or writes a file that the
+ * node names calls this first, and goes on as that user. Errors: -errno. */
+MUST_CHECK int client_become_owner(const struct invocation *invocation);
 
 /* `body` may be NULL. `must_be_new`: refuse to replace what is there. */
 void client_request(const struct invocation *invocation, const char *method, const char *path,

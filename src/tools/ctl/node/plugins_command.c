@@ -9,6 +9,7 @@
 #include "tools/ctl/client/far_node.h"
 #include "tools/ctl/node/status.h"
 
+#include <errno.h>
 #include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,10 +57,16 @@ static void find_file(struct invocation *invocation, struct plugin_file *out)
 static int open_file(struct invocation *invocation, struct plugin_file *out)
 {
     struct config_error error;
+    int rc;
 
     *out = (struct plugin_file){0};
     if (!invocation_option(invocation, "offline") && far_node_refuses(invocation))
         return EXIT_UNAVAILABLE;
+    rc = client_become_owner(invocation);
+    if (rc != 0) {
+        fprintf(stderr, "Error:\ncannot become the user that runs the broker: %s\n", err_text(rc));
+        return EXIT_UNAVAILABLE;
+    }
     find_file(invocation, out);
     if (plugins_read_source(out->source, &out->explicitly, &error) == 0) {
         out->all = plugins_with_needs(out->explicitly);
@@ -276,7 +283,8 @@ static int store(const struct invocation *invocation, const struct plugin_file *
     int rc = explicitly == file->explicitly ? 0 : plugins_write(file->path, explicitly);
 
     if (rc != 0) {
-        fprintf(stderr, "Error:\n%s cannot be written: %s\n", file->path, err_text(rc));
+        fprintf(stderr, "Error:\n%s cannot be written: %s%s\n", file->path, err_text(rc),
+                rc == -EACCES ? "; run this command with sudo" : "");
         return EXIT_UNAVAILABLE;
     }
     if (!invocation->is_silent && invocation->format == FORMAT_TABLE)

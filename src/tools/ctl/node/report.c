@@ -2,6 +2,7 @@
 /* Each part is this program again, so that a part that fails does not end the report. */
 #include "tools/ctl/node/report.h"
 
+#include "base/programs.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/client/far_node.h"
 
@@ -43,7 +44,7 @@ static void run_part(const struct invocation *invocation, const char *name, cons
     client_find_place(invocation, &place);
     putchar('\n');
     fflush(stdout);
-    if (posix_spawn(&pid, "/proc/self/exe", NULL, NULL, argv, environ) == 0)
+    if (posix_spawn(&pid, program_self(), NULL, NULL, argv, environ) == 0)
         (void)waitpid(pid, NULL, 0);
 }
 

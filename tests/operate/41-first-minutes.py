@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+# What a newcomer meets: the banner says how to get the tools, root's tools find his broker, and others are sent to sudo.
+# timeout: 180
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+from broker import TokkiMQ
+from harness import PATIENCE, check, eq, main, until
+from hosts import isolate, run
+
+isolate()  # From here on the ports and the mounts are this test's own.
+os.umask(0o022)
+run("ip", "link", "set", "lo", "up")
+build = os.open(os.path.dirname(os.environ["TOKKI_BIN"]), os.O_PATH)  # It may be below /tmp.
+for folder, mode in ("/run", 755), ("/var/lib", 755), ("/usr/local/bin", 755), ("/tmp", 1777):
+    run("mount", "-t", "tmpfs", "-o", f"mode={mode}", "none", folder)
+os.environ["TMPDIR"] = "/tmp"
+os.environ.pop("SUDO_UID", None)
+PROGRAMS = pathlib.Path("/tmp/Anna's programs")
+PROGRAMS.mkdir()
+for entry in pathlib.Path(f"/proc/self/fd/{build}").iterdir():
+    if entry.name in ("tokkimq", "tokkictl") or entry.is_symlink() and entry.name.startswith("rabbitmq"):
+        shutil.copy(entry, PROGRAMS, follow_symlinks=False)
+ANNA, BEN, RABBITMQ = 1001, 1002, 999
+SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin"
+
+
+def as_user(user):
+    return ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
+
+
+def home(user):
+    path = pathlib.Path(f"/tmp/home-{user}")
+    path.mkdir(exist_ok=True)
+    os.chown(path, user, user)
+    return path
+
+
+class Started(TokkiMQ):
+    """As "make run" starts it, or with no options as the package does."""
+
+    def __init__(self, user, options=("--data-dir", "data"), path=SYSTEM_PATH):
+        self.user, self.path = user, path
+        super().__init__(binary=PROGRAMS / "tokkimq", options=options)
+        until(lambda: b"open files" in self.log(), "the banner")
+
+    def command(self):
+        variables = [f"PATH={self.path}", f"RABBITMQ_ENABLED_PLUGINS_FILE={home(self.user)}/plugins"]
+        start = [*as_user(self.user), "env", f"--chdir={home(self.user)}", *variables, self.binary]
+        return [*start, "--port", str(self.port), *self.options]
+
+
+def tool(*words, user=0, cwd="/", code=0, **variables):
+    command = [*as_user(user), PROGRAMS / words[0], *words[1:]]
+    environment = {**os.environ, **variables}
+    done = subprocess.run(command, cwd=cwd, env=environment, capture_output=True, text=True, timeout=4 * PATIENCE)
+    eq(done.returncode, code, f"{words} said {done.stdout}{done.stderr}:")
+    return done.stdout + done.stderr
+
+
+def found(**options):
+    """The process ID of the broker that the tools find."""
+    return int(re.search(r"OS PID: (\d+)", tool("rabbitmqctl", "status", **options))[1])
+
+
+@check
+def the_lines_of_the_banner_make_the_tools_work():
+    with Started(ANNA) as broker:
+        export, link = re.findall(r"^ +((?:export|for) .*)", broker.log().decode(), re.M)
+        shell = ["env", f"PATH={SYSTEM_PATH}", "sh", "-ec"]
+        where = run(*as_user(ANNA), *shell, f"{export}; rabbitmqctl -q ping >/dev/null; command -v rabbitmqctl")
+        eq(where, f"{PROGRAMS}/rabbitmqctl\n")
+        run(*shell, 'sudo() { "$@"; }; ' + link + "; rabbitmqctl list_queues; rabbitmq-diagnostics ping")
+    with Started(ANNA) as broker:
+        eq(broker.halt(), [])
+        assert b"export PATH" not in broker.log(), "the tools are on the PATH now"
+
+
+@check
+def root_finds_the_one_broker():
+    with Started(ANNA) as broker:
+        for cwd in "/", home(ANNA):
+            eq(found(cwd=cwd), broker.pid)
+            eq(found(cwd=cwd, SUDO_UID=str(ANNA)), broker.pid)
+        tool("rabbitmqctl", "status", user=BEN, code=69)
+    assert "no broker runs" in tool("rabbitmqctl", "status", cwd=home(ANNA), code=69)
+
+
+@check
+def root_writes_the_plugins_as_the_user_of_the_broker():
+    with Started(ANNA):
+        tool("rabbitmq-plugins", "enable", "rabbitmq_shovel")
+        eq((home(ANNA) / "plugins").stat().st_uid, ANNA)
+
+
+@check
+def of_two_brokers_root_takes_only_that_of_the_caller_of_sudo():
+    with Started(ANNA), Started(BEN) as bens:
+        assert "must be named with --data-dir" in tool("rabbitmqctl", "status", code=69)
+        eq(found(SUDO_UID=str(BEN)), bens.pid)
+        assert "another user" in tool("rabbitmqctl", "status", cwd=home(ANNA), SUDO_UID=str(BEN), code=69)
+
+
+@check
+def the_installed_broker_needs_sudo_and_nobody_takes_its_place():
+    for folder in "/var/lib/rabbitmq", "/run/tokkimq":
+        os.makedirs(folder, exist_ok=True)
+        os.chown(folder, RABBITMQ, RABBITMQ)
+    with Started(RABBITMQ, options=()) as installed:
+        eq(found(), installed.pid)
+        assert "run this command with sudo" in tool("rabbitmqctl", "list_queues", user=BEN, code=69)
+    with Started(ANNA) as annas:
+        assert "no broker runs" in tool("rabbitmqctl", "status", code=69)
+        eq(found(SUDO_UID=str(ANNA)), annas.pid)
+
+
+main()
