@@ -87,6 +87,28 @@ unit_tests = {}
 benches = {}
 fuzzers = {}
 
+# The oldest versions that are tested, which are Debian 12's, or known to have all that is used. docs/install.md lists them.
+minimum_versions = {
+  'jansson': '2.14',
+  'libcrypto': '3.0',
+  'libcurl': '7.87',
+  'libmicrohttpd': '0.9.75',
+  'libqpid-proton': '0.37',
+  'libssl': '3.0',
+  'libxxhash': '0.8',
+}
+too_old = []
+foreach name, minimum : minimum_versions
+  found = dependency(name).version()
+  if found.version_compare('<' + minimum)
+    too_old += '@0@ is @1@, and must be @2@ or later'.format(name, found, minimum)
+  endif
+endforeach
+if too_old.length() > 0
+  error('These libraries are too old: @0@. The archive of "make dist" on a newer system runs here, too: see docs/install.md'.format(
+    '; '.join(too_old)))
+endif
+
 threads = dependency('threads')
 # Used with XXH_INLINE_ALL: only its header, nothing to link.
 xxhash = dependency('libxxhash').partial_dependency(compile_args: true, includes: true)
