@@ -70,4 +70,48 @@ def the_broker_by_hand():
         debian.run("rabbitmqctl ping")
 
 
+def without_any_init(debian):
+    """As in a container: packages neither start nor stop services."""
+    debian.run("printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod 755 /usr/sbin/policy-rc.d")
+    debian.run(INSTALL)
+    debian.run("pidof tokkimq", code=1)
+
+
+@check
+def a_purge_without_an_init_system_stops_all_nodes_first():
+    with Debian(boots=False) as debian:
+        without_any_init(debian)
+        debian.run("rabbitmq-server -detached")
+        debian.run("RABBITMQ_NODENAME=hare RABBITMQ_NODE_PORT=5673 rabbitmq-server -detached")
+        debian.run("dpkg --purge tokkimq")
+        debian.run("pidof tokkimq", code=1)
+        debian.run("test -e /var/lib/rabbitmq", code=1)
+
+
+@check
+def a_purge_deletes_nothing_under_a_broker_that_is_not_the_package_s():
+    with Debian(boots=False) as debian:
+        without_any_init(debian)
+        debian.run("cp /usr/bin/tokkimq /usr/bin/tokkictl . && dpkg --remove tokkimq")
+        debian.run("./tokkimq --data-dir /var/lib/rabbitmq/mine -detached")
+        assert "still uses /var/lib/rabbitmq/mine" in debian.run("dpkg --purge tokkimq", code=1)
+        debian.run("./tokkictl --data-dir /var/lib/rabbitmq/mine stop && dpkg --purge tokkimq")
+        debian.run("test -e /var/lib/rabbitmq", code=1)
+
+
+@check
+def an_ordinary_user_and_the_service():
+    with Debian(boots=False) as debian:
+        debian.run("useradd -m anna && echo 'anna ALL=NOPASSWD: ALL' >/etc/sudoers.d/anna")
+        without_any_init(debian)
+        debian.run("su - anna -c 'tokkimq --data-dir data --port 5673 -detached'")
+        annas = debian.run("pidof tokkimq")
+        assert f"OS PID: {annas}" in debian.run("su - anna -c 'sudo rabbitmqctl status'")
+        debian.run("su - anna -c 'sudo /etc/init.d/rabbitmq-server restart'")
+        eq(len(debian.run(f"kill -0 {annas.strip()} && pidof tokkimq").split()), 2, "the service leaves her broker alone")
+        debian.run("useradd -m ben")
+        for command in "rabbitmqctl list_queues", "rabbitmq-plugins enable rabbitmq_mqtt":
+            assert "with sudo" in debian.run(f"su - ben -c '{command}'", code=69)
+
+
 main()
