@@ -25,7 +25,7 @@ metadata:
   name: rabbitmq
 spec:
   serviceName: rabbitmq
-  replicas: 1 # a cluster needs a version that has clustering
+  replicas: 1 # for a cluster, see docs/formation.md
   selector:
     matchLabels: {app: rabbitmq}
   template:

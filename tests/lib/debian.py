@@ -3,6 +3,7 @@
 import contextlib
 import glob
 import os
+import platform
 import resource
 import shutil
 import signal
@@ -17,9 +18,16 @@ FILES = min(500000, resource.getrlimit(resource.RLIMIT_NOFILE)[1])  # that the s
 
 def package(architecture=None):
     """The path of the package that "make deb" made last, for this machine unless told."""
-    architecture = architecture or run(["dpkg", "--print-architecture"]).strip()
-    found = sorted(glob.glob(os.path.join(PACKAGES, f"tokkimq_*_{architecture}.deb")), key=os.path.getmtime)
-    assert found, f"no package in {PACKAGES}: make deb"
+    return newest(f"tokkimq_*_{architecture or own_architecture()}.deb")
+
+
+def own_architecture():
+    return run(["dpkg", "--print-architecture"]).strip()
+
+
+def newest(pattern):
+    found = sorted(glob.glob(os.path.join(PACKAGES, pattern)), key=os.path.getmtime)
+    assert found, f"no {pattern} in {PACKAGES}: make deb dist rpm"
     return found[-1]
 
 
@@ -43,18 +51,17 @@ def add_packages(root, action, *names):
     run(["chroot", root, "apt-get", action, "-y", "--no-install-recommends", *names], env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
 
 
-def small():
+def small(suite=None):
     """What images of Debian have; as in those, no service starts while packages are installed."""
+    suite = suite or platform.freedesktop_os_release()["VERSION_CODENAME"]
 
     def make(root):
-        with open("/etc/os-release") as release:
-            suite = next(line.split("=")[1].strip() for line in release if line.startswith("VERSION_CODENAME"))
         run(["debootstrap", "--variant=minbase", suite, root])
         with open(os.path.join(root, "usr/sbin/policy-rc.d"), "w") as file:
             file.write("#!/bin/sh\nexit 101\n")
         os.chmod(file.name, 0o755)
 
-    return make_once(os.path.join(PACKAGES, "debian-small"), make)
+    return make_once(os.path.join(PACKAGES, f"debian-{suite}"), make)
 
 
 def whole():
@@ -62,7 +69,7 @@ def whole():
 
     def make(root):
         run(["cp", "-a", small(), root])
-        add_packages(root, "install", "systemd-sysv", "dbus", "sudo", "logrotate")
+        add_packages(root, "install", "systemd-sysv", "dbus", "sudo", "logrotate", "rpm")
         add_packages(root, "satisfy", run(["dpkg-deb", "-f", package(), "Depends"]).strip())
         os.remove(os.path.join(root, "usr/sbin/policy-rc.d"))
 
@@ -72,10 +79,10 @@ def whole():
 class Container:
     """A directory as a machine of its own, until the end of a `with`. It is there when its log has the `word`."""
 
-    def __init__(self, root, command, word):
+    def __init__(self, root, command, word, network="--private-network"):
         self.log = tempfile.NamedTemporaryFile("w+", prefix="tokkimq-container-")
         # Without --as-pid2 the command itself is the first process, which has to wait for those that lost their parents.
-        options = ["-qD", root, "--private-network", "--register=no", "--keep-unit", "--machine=debian"]
+        options = ["-qD", root, network, "--register=no", "--keep-unit", "--machine=debian"]
         self.process = subprocess.Popen(["systemd-nspawn", *options, *command], stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log)
         try:
             self.wait_for(word)
