@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install deb package-test test test-full test-steps test-upgrade torture torture-cluster torture-tsan asan tsan test-clients differ differ-api differ-cli bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-cluster torture-tsan asan tsan test-clients differ differ-api differ-cli bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -13,9 +13,11 @@ FUZZ_SECONDS ?= 60
 HISTORIES ?=
 TORTURE_SECONDS ?= 1800
 CONFIGURE := tools/configure
-# Of the package; a cross build, when this machine has another one.
+# Of packages and archives; a cross build, when this machine has another one.
 ARCHITECTURE ?=
 FOREIGN = $(filter-out $(shell dpkg --print-architecture),$(ARCHITECTURE))
+OTHER_ARCHITECTURE = $(filter-out $(shell dpkg --print-architecture),amd64 arm64)
+PACKAGE_ARGS = $(BUILD)/$(or $(FOREIGN),release) $(BUILD)/package $(FOREIGN)
 # tools/install-deps and tools/configure read it.
 export UI ?= yes
 COMPILE := JOBS=$(JOBS) tools/build
@@ -30,6 +32,7 @@ run: build ## install what is missing, build, start a broker with ./data
 	$(BUILD)/release/tokkimq --data-dir data $(ARGS)
 
 cluster: build ## three nodes on this machine as one cluster: AMQP on BASE_PORT=5672, +1, +2; data in DIR=cluster
+	@command -v etcd >/dev/null || tools/install-deps cluster
 	@BASE_PORT=$(BASE_PORT) DIR=$(DIR) tools/run-cluster $(abspath $(BUILD))/release $(ARGS)
 
 tls-try: build ## the same with TLS: makes certificates to throw away, in ./data-tls
@@ -45,14 +48,25 @@ install: build ## programs, manual pages and a systemd unit below prefix=/usr/lo
 	@$(COMPILE) $(BUILD)/release
 	@meson install -C $(BUILD)/release --no-rebuild --quiet --destdir "$(DESTDIR)"
 
-deb: ## build/package/tokkimq_VERSION_ARCHITECTURE.deb, which takes the place of rabbitmq-server; ARCHITECTURE=arm64
+# What deb, dist and rpm are made of.
+package-build:
 	@tools/install-deps build package
 	@$(CONFIGURE) $(BUILD)/release -Dtests=disabled -Dprefix=/usr
 	@$(COMPILE) $(BUILD)/release
 	@$(if $(FOREIGN),JOBS=$(JOBS) packaging/cross-build $(FOREIGN) $(BUILD))
-	@packaging/make-deb $(BUILD)/$(or $(FOREIGN),release) $(BUILD)/package $(FOREIGN)
 
-package-test: deb ## package and container image in a Debian of their own; as root, takes minutes
+deb: package-build ## build/package/tokkimq_VERSION_ARCHITECTURE.deb, which takes the place of rabbitmq-server; ARCHITECTURE=arm64
+	@packaging/make-deb $(PACKAGE_ARGS)
+
+dist: package-build ## build/package/tokkimq-VERSION-linux-ARCHITECTURE.tar.gz for any Linux: amd64 and arm64, or ARCHITECTURE=
+	@packaging/make-archive $(PACKAGE_ARGS)
+	@$(if $(ARCHITECTURE),,$(MAKE) --no-print-directory dist ARCHITECTURE=$(OTHER_ARCHITECTURE))
+
+rpm: package-build ## build/package/tokkimq-VERSION-1.ARCHITECTURE.rpm, with the files of the archive; ARCHITECTURE=arm64
+	@tools/install-deps rpm
+	@packaging/make-rpm $(PACKAGE_ARGS)
+
+package-test: deb dist rpm ## packages, archives and container image in Debians of their own; as root, takes minutes
 	@tools/install-deps package-test
 	TOKKI_PACKAGES=$(abspath $(BUILD))/package tests/run --bin $(BUILD)/release/tokkimq --suite package $(ARGS)
 
