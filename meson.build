@@ -229,7 +229,9 @@ if not fuzzing
   # Manual pages and completions come from the programs; in a cross build, from those of this machine (packaging/cross-build).
   runnable = programs
   if meson.is_cross_build()
-    runnable = {'tokkimq': find_program('tokkimq'), 'tokkictl': find_program('tokkictl')}
+    foreach program : programs.keys()
+      runnable += {program: find_program(program)}
+    endforeach
   endif
   # RabbitMQ's names for the same programs, beside them and where they are installed.
   names = {'rabbitmq-server': 'tokkimq', 'rabbitmqadmin': 'tokkictl'}

@@ -9,8 +9,15 @@ install_symlink('tokkimq.service', pointing_to: 'rabbitmq-server.service',
   install_dir: 'lib/systemd/system')
 install_data('sysusers.conf', rename: 'rabbitmq.conf', install_dir: 'lib/sysusers.d')
 
-custom_target('tokkimq.8', output: 'tokkimq.8', capture: true, install: true,
-  install_dir: man_dir, command: [files('manual'), runnable['tokkimq']])
+foreach name, page : {
+    'tokkimq': ['tokkimq', 'tokkimq, rabbitmq-server - message broker compatible with RabbitMQ'],
+    'tokki-perf': ['tokki-perf', 'tokki-perf - load tool for AMQP 0-9-1 brokers'],
+    'rabbitmqadmin': ['tokkictl', 'rabbitmqadmin - administer a broker through its HTTP API'],
+  }
+  custom_target(name + '.8', output: name + '.8', capture: true, install: true, install_dir: man_dir,
+    command: [files('manual'), runnable[page[0]], name, meson.project_version(), page[1]])
+endforeach
+install_symlink('tokkictl.8', pointing_to: 'rabbitmqctl.8', install_dir: man_dir)
 install_symlink('rabbitmq-server.8', pointing_to: 'tokkimq.8', install_dir: man_dir)
 
 doc_dir = share / 'doc/tokkimq'

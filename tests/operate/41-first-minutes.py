@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What a newcomer meets: the banner says how to get the tools, root's tools find his broker, and others are sent to sudo.
+# For a newcomer: the banner says how to get the tools, root's tools find his broker, and others are sent to sudo.
 # timeout: 180
 import os
 import pathlib
