@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The archive in bare Debians with an older glibc than its own, the same one, and a newer one.
 # timeout: 1200
+import functools
 import os
 import pathlib
 import shutil
@@ -23,7 +24,7 @@ def with_name_module(suite):
     return make_once(f"{small(suite)}-nss", make)
 
 
-ROOTS = {suite: (small(suite), with_name_module(suite)) for suite in SUITES}  # These need the machine's network.
+WITH_MODULE = {suite: with_name_module(suite) for suite in SUITES}  # These need the machine's network.
 isolate()
 os.umask(0o022)
 run(["ip", "link", "set", "lo", "up"])
@@ -40,17 +41,14 @@ def machine_of(original):
 
 def in_each_debian(function):
     for suite in SUITES:
-
-        def one(suite=suite):
-            function(*ROOTS[suite], suite)
-
+        one = functools.partial(function, suite)
         one.__name__ = f"{function.__name__}_{suite}"
         check(one)
 
 
 @in_each_debian
-def the_first_steps_and_other_servers(bare, _, suite):
-    machine = machine_of(bare)
+def the_first_steps_and_other_servers(suite):
+    machine = machine_of(small(suite))
     run(["mount", "-t", "proc", "none", f"{machine.root}/proc"])
     try:
         archive.try_the_first_steps(machine)
@@ -63,8 +61,8 @@ def the_first_steps_and_other_servers(bare, _, suite):
 
 
 @in_each_debian
-def the_machine_s_name_modules_work(_, with_module, suite):
-    machine = machine_of(with_module)
+def the_machine_s_name_modules_work(suite):
+    machine = machine_of(WITH_MODULE[suite])
     machine.put("/etc/nsswitch.conf", "hosts: missing myhostname\n")
     assert "127.0.0.1" in machine.run("rabbitmq-diagnostics", "resolve_hostname", "only.localhost", "--offline")
 
