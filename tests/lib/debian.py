@@ -69,7 +69,7 @@ def whole():
 
     def make(root):
         run(["cp", "-a", small(), root])
-        add_packages(root, "install", "systemd-sysv", "dbus", "sudo", "logrotate", "rpm")
+        add_packages(root, "install", "systemd-sysv", "dbus", "sudo", "ca-certificates", "logrotate", "rpm")
         add_packages(root, "satisfy", run(["dpkg-deb", "-f", package(), "Depends"]).strip())
         os.remove(os.path.join(root, "usr/sbin/policy-rc.d"))
 

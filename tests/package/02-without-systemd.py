@@ -104,7 +104,7 @@ def an_ordinary_user_and_the_service():
     with Debian(boots=False) as debian:
         debian.run("useradd -m anna && echo 'anna ALL=NOPASSWD: ALL' >/etc/sudoers.d/anna")
         without_any_init(debian)
-        debian.run("su - anna -c 'tokkimq --data-dir data --port 5673 -detached'")
+        debian.run("su - anna -c 'tokkimq --data-dir data --port 5673 --management-port 0 --metrics-port 0 -detached'")
         annas = debian.run("pidof tokkimq")
         assert f"OS PID: {annas}" in debian.run("su - anna -c 'sudo rabbitmqctl status'")
         debian.run("su - anna -c 'sudo /etc/init.d/rabbitmq-server restart'")

@@ -60,7 +60,7 @@ def start(root, *options, user=(), **more):
     """With the image's variables, entry point and command. `user` is a command that changes the user first."""
     image = json.loads(buildah("inspect", "--type", "image", "my-rabbitmq"))["Docker"]["config"]
     variables = [f"--setenv={variable}" for variable in image["Env"]]
-    command = [*variables, *options, *user, *image["Entrypoint"], *image["Cmd"]]
+    command = [*variables, *options, *user, "env", "--unset=NOTIFY_SOCKET", *image["Entrypoint"], *image["Cmd"]]
     return Container(root, command, "Server startup complete", **more)
 
 
