@@ -87,7 +87,8 @@ test-upgrade: build ## a rolling upgrade of a loaded cluster from the previous c
 torture: ## 10,000 seeded histories of replicated queues, then 30 minutes on a disk that forgets; HISTORIES=n, or ARGS='--seed N --verbose' repeats one
 	@tools/install-deps build
 	@$(CONFIGURE) $(BUILD)/release -Dtests=disabled
-	@$(COMPILE) $(BUILD)/release torture replication
+	@$(COMPILE) $(BUILD)/release torture promise replication
+	$(if $(ARGS),,$(BUILD)/release/promise --histories $(or $(HISTORIES),10000))
 	$(if $(ARGS),,$(BUILD)/release/replication --histories $(or $(HISTORIES),10000))
 	$(if $(ARGS),,$(BUILD)/release/replication --pairs)
 	$(BUILD)/release/torture $(or $(ARGS),$(if $(HISTORIES),--histories $(HISTORIES),--seconds $(TORTURE_SECONDS)))

@@ -172,7 +172,8 @@ endforeach
 subdir('ui')
 torture_sources = files()
 replication_sources = files()
-foreach folder : ['tests/fuzz', 'tests/torture', 'tests/simulator', 'tests/replication', 'bench']
+promise_sources = files()
+foreach folder : ['tests/fuzz', 'tests/torture', 'tests/promise', 'tests/simulator', 'tests/replication', 'bench']
   if fs.is_file(folder / 'meson.build')
     subdir(folder)
   endif
@@ -273,6 +274,8 @@ if not fuzzing
     link_args: simulator_link_args, build_by_default: false)
   executable('torture', torture_sources, include_directories: inc, dependencies: test_deps,
     build_by_default: false)
+  executable('promise', promise_sources, include_directories: inc, dependencies: test_deps,
+    link_args: ['-Wl,--wrap=clock_gettime', '-Wl,--wrap=getrandom'], build_by_default: false)
   executable('replication', replication_sources, include_directories: inc, dependencies: test_deps,
     build_by_default: false)
 

@@ -2,37 +2,16 @@
 # The disk of a leader hangs: its queues move, the node says so, and a drain that cannot move them fails.
 # timeout: 200
 import contextlib
-import glob
-import subprocess
 
 import streams
-from harness import check, eq, main, skip, until
+from harness import check, eq, main, until
 from management import Api
 from replicated import QUORUM, fill, listed, mirror, send, three_nodes, tool
+from slow_disk import hung_disk
 
 a, b, c = nodes = three_nodes("--management-port=0")
 mirror(a, "mirrored", sync_mode="automatic")
 QUEUES = {"quorum": QUORUM, "stream": streams.STREAM, "mirrored": {}, "idle": QUORUM}
-
-
-def is_log_writer(path):
-    with contextlib.suppress(OSError), open(path) as file:
-        return "log-writer" in file.read()
-    return False
-
-
-@contextlib.contextmanager
-def hung_disk(node):
-    """Each sync of its log waits until the block ends."""
-    thread = next(filter(is_log_writer, glob.glob(f"/proc/{node.pid}/task/*/comm"))).split("/")[4]
-    command = ["strace", "-o/dev/null", "-etrace=fdatasync", "-einject=fdatasync:delay_enter=600s", "-p", thread]
-    with subprocess.Popen(command, stderr=subprocess.PIPE) as tracer:
-        try:
-            if b"attached" not in tracer.stderr.readline():
-                skip("cannot trace a process")
-            yield
-        finally:
-            tracer.kill()
 
 
 def leader_of(name):

@@ -20,6 +20,7 @@
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/streams.h"
 #include "broker/ops/undo.h"
+#include "broker/session/ticket.h"
 #include "broker/state/drops.h"
 #include "broker/state/names.h"
 #include "broker/state/port.h"
@@ -114,6 +115,7 @@ static const struct queue_host_events host_events = {
     .dead_letter = dead_letter_publish,
     .poisoned = on_poisoned,
     .committed = durable_committed,
+    .confirmed = ticket_confirmed,
     .undo_window_ms = undo_window_ms,
     .traced = biography_in_queue,
 };

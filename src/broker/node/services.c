@@ -30,6 +30,7 @@
 #include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
+#include "broker/session/client_ack.h"
 #include "broker/session/deliver.h"
 #include "broker/session/far.h"
 #include "broker/session/mail.h"
@@ -40,6 +41,7 @@
 #include "broker/state/queue_names.h"
 #include "broker/stats/forecast.h"
 #include "broker/stats/sampler.h"
+#include "core/queue/lane/unconfirmed.h"
 #include "core/queue/paging/paging.h"
 #include "core/queue/paging/relocate.h"
 
@@ -64,6 +66,16 @@ struct service {
     void (*session_ending)(struct session *session);
     void (*consumer_ending)(const struct subscription *subscription);
 };
+
+static void confirm_durable(struct broker_shard *here)
+{
+    queue_host_confirm_durable(&here->queues);
+}
+
+static void return_tickets(struct broker_shard *here)
+{
+    queue_host_return_tickets(&here->queues);
+}
 
 static void take_fetched(struct broker_shard *here)
 {
@@ -91,6 +103,11 @@ static const struct service services[] = {
 
     /* What the disks and other nodes have finished comes first. */
     {.init = durable_init, .turn = durable_release, .free = durable_fini},
+    {.turn = confirm_durable, .stop = return_tickets},
+    {.init = client_acks_init,
+     .turn = client_acks_turn,
+     .has_work = client_acks_are_due,
+     .free = client_acks_free},
     {.turn = take_fetched},
     {.turn = streams_turn, .has_work = streams_have_work},
     {.turn = far_turn, .stop = far_stop, .release = far_free},
@@ -130,7 +147,7 @@ static const struct service services[] = {
     {.turn = spill_page_out},
 
     /* Publishers on other shards get their confirms, then those here. */
-    {.init = mail_init, .turn = mail_flush_confirms},
+    {.init = mail_init, .turn = mail_flush_confirms, .has_work = mail_has_confirms},
     {.turn = broker_send_confirms, .has_work = broker_has_confirms},
 
     /* The turn is measured, and blocked connections look at the result. */

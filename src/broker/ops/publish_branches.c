@@ -9,8 +9,6 @@
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
 #include "broker/session/deliver.h"
-#include "broker/session/mail.h"
-#include "broker/session/overflow.h"
 #include "broker/session/publish_internal.h"
 #include "broker/stats/sampler.h"
 #include "core/catalog/replicated.h"
@@ -56,40 +54,21 @@ bool publish_is_numbered(const struct session *session)
 
 /* The target answers for itself. Takes the reference of `message`. */
 static void publish_apart(struct session *session, const struct queue_ref *target,
-                          const struct message *message, uint64_t seq)
+                          const struct message *message, uint64_t seq, enum ticket_offer offer)
 {
     struct broker_shard *broker = session->broker;
     struct message copy = message_for(target, message);
-    struct enqueue_result one;
-    struct queue *queue;
 
     if (target->slot < LEADERLESS_SLOT && publish_is_numbered(session) &&
         senders_publish(broker, session->route->replicated_in, target->incarnation, &copy,
                         session->ref, seq))
         return;
-    if (target->shard != broker->shard->id) {
-        session->touched |= 1ULL << target->shard;
-        mail_publish(broker, &session->ref, *target, &copy, seq);
-        return;
-    }
-    queue = queue_find(&broker->queues, *target);
-    if (!queue && take_otherwise(broker, target, &copy, &session->ref, seq))
-        return;
-    one = enqueue_here(broker, queue, &copy);
-    if (UNLIKELY(one.is_full))
-        overflow_tell(broker, session->ref, seq, queue->name);
-    if (seq == 0)
-        return;
-    if (one.lsn != 0 && !one.is_refused)
-        confirm_when_safe(broker, queue, one.lsn, session->ref, seq);
-    else
-        session_answered(session, seq, 1, one.is_refused);
+    publish_to_target(session, target, &copy, seq, offer);
 }
 
-/* One of them is the memory of an exchange, or a replicated queue: each answers for itself. The far ones come first, as in
- * publish_many. */
+/* Each target answers for itself. The far ones come first, as in publish_many. */
 void publish_each(struct session *session, const struct route_cache *cache, struct message *message,
-                  bool shares_body)
+                  bool shares_body, enum ticket_offer offer)
 {
     struct broker_shard *broker = session->broker;
     uint64_t seq;
@@ -103,10 +82,10 @@ void publish_each(struct session *session, const struct route_cache *cache, stru
     }
     for (uint32_t i = 0; i < cache->count; i++)
         if (cache->targets[i].shard != broker->shard->id)
-            publish_apart(session, &cache->targets[i], message, seq);
+            publish_apart(session, &cache->targets[i], message, seq, offer);
     for (uint32_t i = 0; i < cache->count; i++)
         if (cache->targets[i].shard == broker->shard->id)
-            publish_apart(session, &cache->targets[i], message, seq);
+            publish_apart(session, &cache->targets[i], message, seq, offer);
 }
 
 void publish_each_with(struct session *session, struct message *message, struct unrouted *unrouted)
@@ -125,7 +104,7 @@ void publish_each_with(struct session *session, struct message *message, struct 
         if (target->slot == DELAY_SLOT)
             delayed_take(session, target->incarnation, &copy, unrouted->delay_ms, seq);
         else
-            publish_apart(session, target, &copy, seq);
+            publish_apart(session, target, &copy, seq, TICKET_NONE);
     }
     message_unref(broker->shard, &broker->queues.descriptors, &unrouted->message);
     message_unref(broker->shard, &broker->queues.descriptors, message);

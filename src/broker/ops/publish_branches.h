@@ -3,7 +3,7 @@
 #ifndef TOKKI_BROKER_PUBLISH_BRANCHES_H
 #define TOKKI_BROKER_PUBLISH_BRANCHES_H
 
-#include "broker/session/session.h"
+#include "broker/session/ticket.h"
 
 /* session/publish.c and session/session_route.c include this header although it stands above them. Some of these
  * branches are taken for each message, so they are direct calls and not a table of functions. A publish by a cached
@@ -23,7 +23,7 @@ void route_leave_exchange(struct session *session);
 bool publish_is_numbered(const struct session *session);
 /* Publish to the targets one by one. `shares_body`: the log gets the body once for all of them. */
 void publish_each(struct session *session, const struct route_cache *cache, struct message *message,
-                  bool shares_body);
+                  bool shares_body, enum ticket_offer offer);
 /* The same for session_publish_with. */
 void publish_each_with(struct session *session, struct message *message, struct unrouted *unrouted);
 /* The route has no target. */

@@ -5,13 +5,14 @@
 #include "base/bug.h"
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
-#include "broker/session/overflow.h"
 #include "broker/session/places.h"
 #include "broker/state/service.h"
 #include "core/queue/model/consumer.h"
 
 enum mail_kind {
-    MAIL_PUBLISH = MAIL_USER,
+    MAIL_PUBLISH = MAIL_USER, /* its entry is full, so the kind tells the enum ticket_offer */
+    MAIL_PUBLISH_OFFERED = MAIL_PUBLISH + TICKET_OFFERED,
+    MAIL_PUBLISH_DEFERRABLE = MAIL_PUBLISH + TICKET_DEFERRABLE,
     MAIL_DELIVER,
     MAIL_SETTLE,
     MAIL_CONFIRM,
@@ -26,6 +27,9 @@ enum mail_kind {
     MAIL_TRANSACTION,
     MAIL_HOME_CHANGED,
     MAIL_DECLINE,
+    MAIL_ACKNOWLEDGE,
+    MAIL_FENCE,
+    MAIL_FENCED,
 };
 
 struct publish_mail {
@@ -47,7 +51,7 @@ struct deliver_mail {
 
 struct settle_mail {
     struct mail_header header;
-    uint32_t how;
+    uint32_t how; /* enum queue_settle_how; of MAIL_ACKNOWLEDGE, enum ack_step */
     struct ledger_run run;
 };
 
@@ -198,13 +202,14 @@ static void transaction_leave(struct broker_shard *here)
 /* ---- publishes and confirms ---- */
 
 void mail_publish(struct broker_shard *broker, const struct session_ref *from,
-                  struct queue_ref queue, struct message *message, uint64_t seq)
+                  struct queue_ref queue, struct message *message, uint64_t seq,
+                  enum ticket_offer offer)
 {
     struct publish_mail *mail;
 
     message_export(broker->shard, &broker->queues.descriptors, message);
     transaction_reaches(broker, queue.shard);
-    mail = put(broker, queue.shard, MAIL_PUBLISH);
+    mail = put(broker, queue.shard, (enum mail_kind)(MAIL_PUBLISH + offer));
     mail->queue_slot = queue.slot;
     mail->incarnation = queue.incarnation;
     mail->message = *message;
@@ -217,23 +222,11 @@ static void on_publish(struct broker_shard *broker, uint16_t from, const struct 
 {
     struct queue_ref ref = {.incarnation = mail->incarnation, .slot = mail->queue_slot};
     struct session_ref session = {from, mail->session_slot, mail->session_generation};
-    struct queue *queue = queue_find(&broker->queues, ref);
     struct message message = mail->message;
-    struct enqueue_result result;
 
     message_import(&broker->queues.descriptors, &message);
-    if (UNLIKELY(!queue) && take_otherwise(broker, &ref, &message, &session, mail->seq))
-        return;
-    result = enqueue_here(broker, queue, &message);
-    if (mail->seq == 0)
-        return;
-    if (UNLIKELY(result.is_full))
-        overflow_tell(broker, session, mail->seq, queue->name);
-    /* A queue that is gone counts as confirmed (reference, section 8). */
-    if (result.lsn != 0 && !result.is_refused)
-        confirm_when_safe(broker, queue, result.lsn, session, mail->seq);
-    else
-        mail_confirm_later(broker, session, mail->seq, result.is_refused);
+    enqueue_and_answer(broker, ref, &message, session, mail->seq,
+                       (enum ticket_offer)(mail->header.kind - MAIL_PUBLISH));
 }
 
 void mail_confirm(struct broker_shard *from, const struct confirm_run *run)
@@ -255,6 +248,11 @@ void mail_flush_confirms(struct broker_shard *from)
         return;
     mail_confirm(from, run);
     run->count = 0;
+}
+
+bool mail_has_confirms(const struct broker_shard *from)
+{
+    return state_of(from)->confirm_run.count > 0;
 }
 
 void mail_confirm_later(struct broker_shard *from, struct session_ref to, uint64_t seq,
@@ -311,6 +309,19 @@ void mail_settle(struct broker_shard *from, const struct ledger_run *run, enum q
     mail = put(from, run->queue.shard, MAIL_SETTLE);
     mail->how = (uint32_t)how;
     mail->run = *run;
+}
+
+void mail_acknowledge(struct broker_shard *from, const struct ledger_run *run, enum ack_step step)
+{
+    struct settle_mail *mail = put(from, run->queue.shard, MAIL_ACKNOWLEDGE);
+
+    mail->how = (uint32_t)step;
+    mail->run = *run;
+}
+
+void mail_fence(struct broker_shard *from, uint16_t to)
+{
+    (void)put(from, to, MAIL_FENCE);
 }
 
 void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
@@ -447,6 +458,8 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
 
     switch ((enum mail_kind)header->kind) {
     case MAIL_PUBLISH:
+    case MAIL_PUBLISH_OFFERED:
+    case MAIL_PUBLISH_DEFERRABLE:
         transaction_enter(broker, from);
         on_publish(broker, from, entry);
         transaction_leave(broker);
@@ -464,6 +477,17 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
         transaction_leave(broker);
         return;
     }
+    case MAIL_ACKNOWLEDGE: {
+        const struct settle_mail *mail = entry;
+        acknowledge_here(broker, &mail->run, (enum ack_step)mail->how);
+        return;
+    }
+    case MAIL_FENCE:
+        (void)put(broker, from, MAIL_FENCED);
+        return;
+    case MAIL_FENCED:
+        client_acks_fenced(broker, from);
+        return;
     case MAIL_CONFIRM:
         on_confirm(broker, entry);
         return;

@@ -3,8 +3,9 @@
 #ifndef TOKKI_BROKER_MAIL_H
 #define TOKKI_BROKER_MAIL_H
 
+#include "broker/session/client_ack.h"
 #include "broker/session/far.h"
-#include "broker/session/session.h"
+#include "broker/session/ticket.h"
 
 /* Senders. Each fills one mailbox entry; none fails or blocks. */
 
@@ -13,12 +14,16 @@ void broker_move(struct broker_shard *from, uint16_t to, void *moving,
                  void (*run)(struct broker_shard *there, void *moving));
 /* A message for a queue of another shard; takes its reference. `seq` 0: no confirm asked. */
 void mail_publish(struct broker_shard *broker, const struct session_ref *from,
-                  struct queue_ref queue, struct message *message, uint64_t seq);
+                  struct queue_ref queue, struct message *message, uint64_t seq,
+                  enum ticket_offer offer);
 /* A delivery to a consumer of another shard. */
 void mail_deliver(struct broker_shard *from, const struct consumer_owner *owner,
                   struct message *message, uint64_t position);
 void mail_settle(struct broker_shard *from, const struct ledger_run *run,
                  enum queue_settle_how how);
+void mail_acknowledge(struct broker_shard *from, const struct ledger_run *run, enum ack_step step);
+/* The other shard answers when it has handed the log all that came before (client_ack.h). */
+void mail_fence(struct broker_shard *from, uint16_t to);
 /* A consumer of another shard: its session lends it `window` more places / wants back what it does not
  * need. */
 void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
@@ -38,6 +43,7 @@ void mail_reply(struct broker_shard *from, uint16_t shard, const struct reply_ad
 void mail_confirm_later(struct broker_shard *from, struct session_ref to, uint64_t seq,
                         bool is_refused);
 void mail_flush_confirms(struct broker_shard *from);
+bool mail_has_confirms(const struct broker_shard *from);
 /* One run at once. */
 void mail_confirm(struct broker_shard *from, const struct confirm_run *run);
 /* For the link shard: a queue of this node came, or is gone (far.h). */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Publishing: a message goes to the queues of its route, here and elsewhere, and is confirmed when all have it. */
 #include "broker/ops/publish_branches.h"
+#include "broker/session/client_ack.h"
 #include "broker/session/commit_waits.h"
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
@@ -8,6 +9,15 @@
 #include "broker/session/message_sizes.h"
 #include "broker/session/overflow.h"
 #include "broker/session/publish_internal.h"
+
+/* Up to so many queues answer for a message one by one, so that their consumers can make it safe. */
+#define TICKETS_MAX 8U
+
+/* The broker's own publishers and other nodes rely on the order of the log, and get their confirms from it alone. */
+static inline bool is_client(const struct session *session)
+{
+    return session->connection && session->connection->port;
+}
 
 void session_reply(struct session *session, const struct reply_address *to, struct message *message)
 {
@@ -109,7 +119,19 @@ static HOT void publish_one(struct session *session, struct queue_ref target,
     }
     count_confirm(session, 1, &seq);
     session->touched |= 1ULL << target.shard;
-    mail_publish(session->broker, &session->ref, target, message, seq);
+    mail_publish(session->broker, &session->ref, target, message, seq, TICKET_NONE);
+}
+
+/* A client publishes to one queue, which stores the message. */
+static HOT void publish_kept(struct session *session, const struct queue_ref *target,
+                             struct message *message)
+{
+    uint64_t seq;
+
+    message->flags |= MESSAGE_PERSISTENT;
+    count_confirm(session, 1, &seq);
+    publish_to_target(session, target, message, seq,
+                      session->connection->safety.consumes ? TICKET_OFFERED : TICKET_DEFERRABLE);
 }
 
 /* The targets of a route that lie here, and those that keep the message. */
@@ -141,7 +163,7 @@ static void publish_far(struct session *session, const struct route_cache *cache
         if (cache->targets[i].shard == session->broker->shard->id)
             continue;
         session->touched |= 1ULL << cache->targets[i].shard;
-        mail_publish(session->broker, &session->ref, cache->targets[i], &copy, seq);
+        mail_publish(session->broker, &session->ref, cache->targets[i], &copy, seq, TICKET_NONE);
     }
 }
 
@@ -193,11 +215,13 @@ static void publish_many(struct session *session, const struct route_cache *cach
     uint64_t seq;
 
     if (UNLIKELY(counts.memories > 0 || cache->is_leaderless)) {
-        publish_each(session, cache, message, false);
+        publish_each(session, cache, message, false, TICKET_NONE);
         return;
     }
-    if (cache->replicated_in && publish_is_numbered(session)) {
-        publish_each(session, cache, message, is_kept && counts.keeping > 1);
+    if ((cache->replicated_in && publish_is_numbered(session)) ||
+        (is_kept && is_client(session) && cache->count <= TICKETS_MAX)) {
+        publish_each(session, cache, message, is_kept && counts.keeping > 1,
+                     is_client(session) ? TICKET_OFFERED : TICKET_NONE);
         return;
     }
     count_confirm(session, cache->count - counts.here + (counts.here > 0), &seq);
@@ -217,27 +241,36 @@ static void publish_many(struct session *session, const struct route_cache *cach
         session_answered(session, seq, 1, result.is_refused);
 }
 
-static inline __attribute__((always_inline)) void count_publish(struct session *session,
+/* True: it is a client's message, and some queue stores it. */
+static inline __attribute__((always_inline)) bool count_publish(struct session *session,
                                                                 struct route_cache *cache,
                                                                 const struct message *message)
 {
+    uint64_t kept_on = cache->kept_on[(message->flags & MESSAGE_PERSISTENT) != 0];
+
     session->broker->work += cache->count;
     session_note_activity(session);
     if (UNLIKELY(message->body_bytes != cache->body_bytes))
         message_sizes_change(session, message->body_bytes);
     cache->published++;
+    if (kept_on == 0 || !is_client(session))
+        return false;
+    client_note_publish(session, kept_on);
+    return true;
 }
 
 HOT void session_publish(struct session *session, struct message *message)
 {
     struct route_cache *cache = session->route;
+    bool is_kept = count_publish(session, cache, message);
 
-    count_publish(session, cache, message);
     if (LIKELY(cache->count == 1)) {
-        if (LIKELY(!cache->replicated_in))
-            publish_one(session, cache->targets[0], message);
+        if (UNLIKELY(cache->replicated_in))
+            publish_each(session, cache, message, false, TICKET_NONE);
+        else if (is_kept && keeps(cache->targets, message))
+            publish_kept(session, cache->targets, message);
         else
-            publish_each(session, cache, message, false);
+            publish_one(session, cache->targets[0], message);
         return;
     }
     if (cache->count > 1) {
@@ -250,7 +283,7 @@ HOT void session_publish(struct session *session, struct message *message)
 void session_publish_with(struct session *session, struct message *message,
                           struct unrouted *unrouted)
 {
-    count_publish(session, session->route, message);
+    (void)count_publish(session, session->route, message);
     publish_each_with(session, message, unrouted);
 }
 
@@ -282,7 +315,7 @@ void session_publish_part(struct broker_shard *here, struct session_ref session,
     if (target.shard != here->shard->id) {
         if (found)
             found->touched |= 1ULL << target.shard;
-        mail_publish(here, &session, target, message, seq);
+        mail_publish(here, &session, target, message, seq, TICKET_NONE);
         return;
     }
     queue = queue_find(&here->queues, target);

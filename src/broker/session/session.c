@@ -3,6 +3,7 @@
 #include "broker/session/session.h"
 
 #include "base/mem.h"
+#include "broker/session/client_ack.h"
 #include "broker/session/places.h"
 #include "broker/session/published.h"
 #include "broker/session/subscriptions.h"
@@ -77,6 +78,7 @@ void session_open(struct session *session, struct broker_shard *broker,
     list_init(&session->confirming);
     list_init(&session->link);
     list_init(&session->active);
+    list_init(&session->unsafe);
     list_init(&session->places.waiting);
     list_init(&session->places.awaited);
     list_init(&session->places.to_lend);
@@ -112,6 +114,8 @@ struct subscription *session_add_subscription(struct session *session, struct st
     list_init(&subscription->awaited);
     list_init(&subscription->to_lend);
     subscriptions_add(subscription);
+    if (!no_ack && session->connection)
+        session->connection->safety.consumes = true;
     return subscription;
 }
 
@@ -135,6 +139,7 @@ void session_end(struct session *session)
 {
     count_channel(session, UINT32_MAX);
     session->broker->observer->ending(session);
+    client_note_session_end(session);
     session_detach(session);
     ledger_fini(&session->ledger);
     confirms_fini(&session->confirms);

@@ -136,6 +136,7 @@ struct route_cache {
     uint32_t capacity;
     struct queue_ref *targets; /* heap, or &single */
     struct queue_ref single;
+    uint64_t kept_on[2]; /* bit i: shard i stores a transient [0], or a persistent [1] message */
     char names[2 * 256];
     /* Counted here, as this is at hand; session_count_route and sampler_add_publishes take it further. */
     uint64_t published;    /* by this route */
@@ -181,6 +182,7 @@ struct session {
     uint64_t next_tag;  /* delivery tags given out so far */
     uint64_t touched;   /* bit i: this session has sent work to shard i */
     struct list active; /* on connection->active_sessions */
+    struct list unsafe; /* on connection->safety.sessions */
     struct places places;
     struct ledger ledger;
     struct confirms confirms;

@@ -9,5 +9,6 @@ void connection_init(struct connection *connection)
     list_init(&connection->exclusive_queues);
     list_init(&connection->sessions);
     list_init(&connection->active_sessions);
+    list_init(&connection->safety.sessions);
     list_init(&connection->changed);
 }

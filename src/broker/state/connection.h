@@ -25,6 +25,15 @@ struct connection_events {
     void (*describe)(const struct connection *connection, struct connection_description *out);
 };
 
+/* What a connection has published to durable queues, and may not be safe yet (session/client_ack.h). */
+struct connection_safety {
+    struct list sessions; /* those that may wait for the confirms of such messages */
+    uint64_t shards;      /* bit i: such a message went to shard i, and no fence has followed it */
+    uint64_t fence;       /* its acknowledgements wait until this one has passed */
+    bool is_unknown;      /* no confirm will say when some of them are safe */
+    bool consumes;        /* it has asked for deliveries that it must acknowledge */
+};
+
 /* A connection of any protocol, as the broker sees it. Owner: the protocol. Thread: its shard. */
 struct connection {
     struct list link;    /* on broker_shard->connections */
@@ -42,6 +51,7 @@ struct connection {
     struct port *port;           /* where it came in; NULL: it is no client */
     struct list sessions;
     struct list active_sessions; /* session_note_activity */
+    struct connection_safety safety;
     uint32_t session_count;
     uint32_t
         label; /* in node_settings.protocol_labels; the first until its protocol says otherwise */

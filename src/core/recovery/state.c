@@ -387,10 +387,12 @@ static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
 static uint64_t write_queue(struct log_gather *gather, const struct stage *stage,
                             const struct queue *queue, struct queue_walk *walk, uint64_t max_items)
 {
-    const struct lane *lane;
+    struct lane *lane;
     uint64_t written = 0;
 
     for (uint32_t i = lane_of_walk(walk, queue); (lane = queue_lane(queue, i)); i++) {
+        /* Replay adds no message below the end of a state. */
+        lane_write_deferred(lane, UINT64_MAX);
         /* A message that was delivered at once is marked, and never was in the log: its position is given again. */
         if (lane->sequence > 0 || lane->marked > 0)
             written +=

@@ -6,6 +6,7 @@
 #include "broker/exchange/divided.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/policy/arguments.h"
+#include "broker/session/client_ack.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
 #include "broker/state/names.h"
@@ -236,8 +237,10 @@ static void send_message(struct amqp_channel *channel, struct get *get)
         session->counts.got_no_ack++;
     else
         session->counts.got++;
-    if (!get->no_ack)
+    if (!get->no_ack) {
         ledger_add(&session->ledger, ok.delivery_tag, get->queue, nobody, get->position);
+        session->connection->safety.consumes = true;
+    }
     if (channel->state != CHANNEL_OPEN || channel->conn->stream.fd == -1)
         return; /* the message goes back to its queue when the session ends */
     if (UNLIKELY(session->trace != NULL))
@@ -285,8 +288,14 @@ void channel_basic_get(struct amqp_channel *channel, union amqp_args *args, uint
 static void settle(struct amqp_channel *channel, uint64_t tag, bool multiple,
                    enum queue_settle_how how, uint32_t id)
 {
-    int rc = channel->mode == CHANNEL_TX ? transaction_settle(channel, tag, multiple, how)
-                                         : session_settle(&channel->session, tag, multiple, how);
+    int rc;
+
+    if (channel->mode == CHANNEL_TX)
+        rc = transaction_settle(channel, tag, multiple, how);
+    else if (how == QUEUE_SETTLE_ACK)
+        rc = session_acknowledge(&channel->session, tag, multiple);
+    else
+        rc = session_settle(&channel->session, tag, multiple, how);
     if (rc != 0)
         channel_fail(channel, REFUSAL_PRECONDITION_FAILED, id, "unknown delivery tag %llu",
                      (unsigned long long)tag);

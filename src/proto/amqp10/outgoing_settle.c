@@ -3,6 +3,7 @@
 #include "proto/amqp10/link.h"
 
 #include "broker/ops/operation_barrier.h"
+#include "broker/session/client_ack.h"
 #include "core/amqp10/annotate.h"
 
 /* Each delivery gets its own copy of the annotations: up to 4 KiB and 10 us. One frame may name millions of them. */
@@ -15,13 +16,17 @@ struct settlement {
     struct str annotations;
     uint64_t first;
     uint32_t count;
+    bool is_from_client;
 };
 
 static void finish(struct settlement *run)
 {
     if (run->count == 0)
         return;
-    session_settle_range(run->core, run->first, run->count, run->how);
+    if (run->is_from_client && run->how == QUEUE_SETTLE_ACK)
+        session_acknowledge_range(run->core, run->first, run->count);
+    else
+        session_settle_range(run->core, run->first, run->count, run->how);
     run->core->counts.acked += run->how == QUEUE_SETTLE_ACK ? run->count : 0;
     run->count = 0;
 }
@@ -88,7 +93,7 @@ static bool settle_range(struct amqp10_session *session, struct settlement *run,
 enum handled outgoing_on_disposition(struct amqp10_session *session,
                                      const struct frame *disposition)
 {
-    struct settlement run = {.core = &session->core};
+    struct settlement run = {.core = &session->core, .is_from_client = true};
     uint32_t first = frame_number(disposition, DISPOSITION_FIRST);
     uint32_t span = frame_number_or(disposition, DISPOSITION_LAST, first) - first;
     struct fields outcome;

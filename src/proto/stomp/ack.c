@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/session/client_ack.h"
 
 /* An ACK that names another subscription leaves its tag here, so the ledger decides which tags stay. */
 static struct stomp_consumer *make_room(struct stomp_consumer *consumer,
@@ -38,6 +39,14 @@ static struct stomp_consumer *find_consumer(const struct session *session, uint3
     return subscription ? subscription->context : NULL;
 }
 
+static void settle_tag(struct session *session, uint64_t tag, enum queue_settle_how how)
+{
+    if (how == QUEUE_SETTLE_ACK)
+        session_acknowledge_range(session, tag, 1);
+    else
+        session_settle_range(session, tag, 1, how);
+}
+
 void stomp_settle(struct stomp_conn *conn, const struct stomp_settlement *settlement)
 {
     struct session *session = &conn->session;
@@ -46,8 +55,8 @@ void stomp_settle(struct stomp_conn *conn, const struct stomp_settlement *settle
 
     while (consumer && consumer->first < consumer->end &&
            consumer->tags[consumer->first] <= settlement->tag)
-        session_settle_range(session, consumer->tags[consumer->first++], 1, settlement->how);
-    session_settle_range(session, settlement->tag, 1, settlement->how);
+        settle_tag(session, consumer->tags[consumer->first++], settlement->how);
+    settle_tag(session, settlement->tag, settlement->how);
     if (settlement->how == QUEUE_SETTLE_ACK)
         session->counts.acked += before - session->ledger.total;
 }

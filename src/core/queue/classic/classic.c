@@ -10,23 +10,6 @@
 #include "core/queue/paging/load.h"
 #include "core/queue/paging/relocate.h"
 
-/* With so many deliveries since the last mark the next one runs ahead, at most so far. */
-#define MARK_BURST 64U
-#define MARK_AHEAD_MAX 65536U
-
-/* Tell the log how far deliveries went, so that messages which come back after a crash are marked
- * as redelivered. Under load the mark runs ahead of the deliveries: then it is seldom written and
- * seldom late. It may mark too many messages. No reply waits for it. */
-static COLD void mark_delivered(struct lane *lane)
-{
-    uint64_t burst = lane->queue->stats.delivered_ack - lane->delivered_before;
-    uint64_t ahead = burst < MARK_BURST ? 0 : MIN(4 * burst, (uint64_t)MARK_AHEAD_MAX);
-
-    lane->delivered_before = lane->queue->stats.delivered_ack;
-    lane->marked = lane->to_mark + ahead;
-    stage_delivered(lane->host->stage, lane->incarnation, lane->marked);
-}
-
 /* ---- hooks ---- */
 
 static bool policy_holds_back(struct queue *queue)
@@ -86,7 +69,7 @@ static inline __attribute__((always_inline)) void deliver_taken(struct lane *lan
         }
     } else {
         lane->queue->stats.delivered_ack++;
-        if (is_kept(lane, message))
+        if (is_kept(lane, message) && position < lane->deferred_from)
             lane->to_mark = MAX(lane->to_mark, position + 1);
         message->state = MESSAGE_UNACKED;
         lane->unacked++;
@@ -269,7 +252,7 @@ static COLD void set_expiry(struct lane *lane, struct message *message)
 /* The message is copied only once, straight into its entry. A second copy on the stack, changed
  * field by field, stalls the CPU: it cannot read with one wide load what small stores have just
  * written. There were four such stalls per publish, 15 to 20 ns in all. */
-static inline lsn_t append_message(struct lane *lane, const struct message *message)
+static inline uint64_t push_message(struct lane *lane, const struct message *message)
 {
     uint64_t position = entries_push(&lane->entries, &lane->host->store, message);
 
@@ -281,7 +264,25 @@ static inline lsn_t append_message(struct lane *lane, const struct message *mess
     if (message->flags & MESSAGE_IN_RECEIVE)
         lane_note_unmoved(lane, position);
     queue_mark_dirty(lane->queue);
+    return position;
+}
+
+static inline lsn_t append_message(struct lane *lane, const struct message *message)
+{
+    uint64_t position = push_message(lane, message);
+
     return is_kept(lane, message) ? log_message(lane, position, message) : 0;
+}
+
+/* The message is ready, and the queue needs nothing more of it than its record. */
+static inline lsn_t append_ready(struct lane *lane, const struct message *message)
+{
+    uint64_t position = push_message(lane, message);
+
+    if (!is_kept(lane, message) ||
+        (lane->queue->ticket && lane_take_ticket(lane, position, message)))
+        return 0;
+    return log_message(lane, position, message);
 }
 
 void lane_append_copied(struct lane *lane, const struct message *message)
@@ -320,7 +321,7 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
 
     set_expiry(lane, &message);
     if (!is_expired(lane, &message))
-        return append_message(lane, &message);
+        return append_ready(lane, &message);
     if (deliver_at_once(lane, &message))
         return 0;
     lane->queue->stats.expired++;
@@ -437,7 +438,7 @@ HOT struct enqueue_result classic_enqueue(struct queue *queue, const struct mess
     queue->stats.published++;
     if (UNLIKELY(!queue->is_plain || message->expires_ms != 0))
         return enqueue_by_rules(classic, message);
-    return (struct enqueue_result){.lsn = append_message(&classic->lanes[0], message)};
+    return (struct enqueue_result){.lsn = append_ready(&classic->lanes[0], message)};
 }
 
 /* ---- the other operations ---- */
@@ -453,7 +454,7 @@ void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct me
     if (!no_ack) {
         entry->state = MESSAGE_UNACKED;
         lane->unacked++;
-        if (is_kept(lane, entry) && position >= lane->marked) {
+        if (is_kept(lane, entry) && position >= lane->marked && position < lane->deferred_from) {
             lane->to_mark = position + 1;
             mark_delivered(lane);
         }
@@ -580,6 +581,10 @@ void classic_configure(struct queue *queue, const struct dispatch_policy *policy
                       !queue->is_hidden && now->ttl_ms == QUEUE_NO_TTL &&
                       now->max_length == QUEUE_NO_LIMIT && now->max_bytes == QUEUE_NO_LIMIT &&
                       !now->deduplicates && !now->is_paused && !policy && !observer;
+    queue->forgets_acknowledged = !queue->is_hidden && !now->deduplicates && !policy && !observer &&
+                                  !classic_of(queue)->has_weights;
+    if (!queue->forgets_acknowledged)
+        queue_return_tickets(queue);
 }
 
 struct queue *classic_new(struct queue_host *host, uint64_t incarnation,

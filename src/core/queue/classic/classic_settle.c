@@ -179,6 +179,8 @@ static lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
                                     was_delivered(how) && lane_retries_later(lane, how)};
     uint64_t end = first + count;
 
+    if (how != QUEUE_SETTLE_ACK)
+        lane_write_deferred(lane, end);
     for (uint64_t position = first; position < end;) {
         struct entry_page *page = entries_page(&lane->entries, position);
         if (UNLIKELY(page))
@@ -293,6 +295,7 @@ uint64_t lane_purge(struct lane *lane, lsn_t *lsn, lane_purge_fn keep)
     uint64_t purged;
     uint64_t position;
 
+    lane_write_deferred(lane, UINT64_MAX);
     lane_release_all(lane);
     expire_head(lane);
     purged = lane->ready + lane_purge_set_aside(lane, lsn);
@@ -316,6 +319,7 @@ void lane_clear(struct lane *lane)
 {
     struct entries *entries = &lane->entries;
 
+    lane_free_unconfirmed(lane);
     for (uint64_t p = entries_next_resident(entries, 0); p < entries->tail;
          p = entries_next_resident(entries, p + 1))
         drop_entry(lane, p, entries_at(entries, p));

@@ -7,6 +7,7 @@
 #include "core/queue/features/past.h"
 #include "core/queue/features/steering.h"
 #include "core/queue/features/stories.h"
+#include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/paging/load.h"
 #include "core/queue/paging/relocate.h"
@@ -40,6 +41,7 @@ const struct queue_ops classic_queue_ops = {
     .make = classic_new,
     .configure = configure,
     .attach = dead_restore,
+    .return_tickets = queue_return_tickets,
     .available = classic_available,
     .follow = consumer_cancel_all,
 };

@@ -55,6 +55,7 @@ lsn_t queue_share(struct queue *fork, const struct queue *source, struct queue_p
 
     if (!takes_references(fork) || !still_has(source, place, logged))
         return 0;
+    lane_write_deferred(lane, UINT64_MAX);
     identity = identity_of(lane);
     position = lane->entries.tail;
     lane_restore(lane, position, entry->body, &message);

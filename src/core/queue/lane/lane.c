@@ -4,6 +4,7 @@
 
 #include "core/queue/index/expiry.h"
 #include "core/queue/lane/ready.h"
+#include "core/queue/lane/unconfirmed.h"
 
 void lane_init(struct lane *lane, struct queue *queue, struct queue_host *host,
                uint64_t incarnation, uint32_t number)
@@ -12,6 +13,7 @@ void lane_init(struct lane *lane, struct queue *queue, struct queue_host *host,
     lane->host = host;
     lane->number = number;
     lane->incarnation = incarnation | (uint64_t)number << LANE_SHIFT;
+    lane->deferred_from = NOTHING_DEFERRED;
     list_init(&lane->unmoved);
 }
 

@@ -39,7 +39,9 @@ struct lane {
     uint64_t marked;           /* the log says: positions below may have been delivered */
     uint64_t to_mark;          /* persistent messages below this position were delivered */
     uint64_t delivered_before; /* queue->stats.delivered_ack when `marked` was last written */
-    struct list unmoved;       /* on host->unmoved */
+    uint64_t deferred_from;    /* persistent messages from here on have no record (unconfirmed.h) */
+    struct unconfirmed *unconfirmed; /* NULL: it keeps no tickets */
+    struct list unmoved;             /* on host->unmoved */
     uint64_t restored;         /* messages below this position were there at the node's start */
     struct arrivals *arrivals; /* when its messages came (arrivals.h); NULL: not sampled */
     /* Of a replicated queue (copy.h): */

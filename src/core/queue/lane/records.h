@@ -3,7 +3,7 @@
 #ifndef TOKKI_CORE_QUEUE_LANE_RECORDS_H
 #define TOKKI_CORE_QUEUE_LANE_RECORDS_H
 
-#include "core/queue/lane/lane.h"
+#include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/copy_events.h"
 
 /* ---- records ---- */
@@ -47,11 +47,17 @@ static inline lsn_t log_message(struct lane *lane, uint64_t position, const stru
     uint64_t body;
     lsn_t lsn;
 
+    lane_write_deferred(lane, position);
     reserve_log(lane, message, false);
     lsn = stage_enqueue(lane->host->stage, &identity, position, message, &body);
     entries_set_body(&lane->entries, &lane->host->store, position, body);
     return lsn;
 }
+
+/* Tell the log how far deliveries went, so that messages which come back after a crash are marked
+ * as redelivered. Under load the mark runs ahead of the deliveries: then it is seldom written and
+ * seldom late. It may mark too many messages. No reply waits for it. */
+void mark_delivered(struct lane *lane);
 
 /* Positions of persistent messages that are gone; in a replicated queue of all messages. A run of them becomes one record. */
 struct gone_run {
@@ -80,8 +86,10 @@ static inline void note_gone_run(struct lane *lane, struct gone_run *run, uint64
 static inline void note_gone(struct lane *lane, struct gone_run *run, uint64_t position,
                              const struct message *message)
 {
-    if (UNLIKELY(is_kept(lane, message) || lane->queue->copy))
+    if (UNLIKELY(is_kept(lane, message) || lane->queue->copy)) {
+        lane_write_deferred(lane, position + 1);
         note_gone_run(lane, run, position, 1);
+    }
 }
 
 /* Remove the entries `gone` from page `number`; lane->unacked and lane->ready are up to the

@@ -18,6 +18,8 @@ void queue_host_init(struct queue_host *host, struct shard *shard, struct stage 
     list_init(&host->changed);
     list_init(&host->dead);
     list_init(&host->unmoved);
+    list_init(&host->unconfirmed);
+    list_init(&host->on_disk);
 }
 
 void queue_host_fini(struct queue_host *host)

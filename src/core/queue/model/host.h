@@ -44,6 +44,16 @@ struct queue_table {
     struct shared_numbers consumers;  /* of the queues behind divided exchanges */
 };
 
+/* Who waits for the confirm of a persistent message. Queues keep it for the broker (lane/unconfirmed.h), and read only
+ * `seq` and `may_defer`. */
+struct confirm_ticket {
+    uint64_t seq; /* the number of the publish in its session; 0: nobody waits */
+    uint32_t slot;
+    uint32_t generation;
+    uint16_t shard;
+    bool may_defer; /* no record that is staged later relies on this message being in the log */
+};
+
 /* Calls to the broker, on the host's shard. */
 struct queue_host_events {
     /* The queue should be deleted: its last consumer left (auto-delete) or nobody used it
@@ -64,6 +74,8 @@ struct queue_host_events {
     /* The queue, which has a commit source of its own, has committed all changes up to `number`, or
      * those that it had not committed before have failed. */
     void (*committed)(struct queue *queue, uint64_t number, bool has_failed);
+    /* The message of this ticket is safe, or with an `lsn` it will be when the log has that. */
+    void (*confirmed)(struct queue_host *host, const struct confirm_ticket *ticket, lsn_t lsn);
     /* How long purged messages and deleted queues are kept now. NULL: not at all. */
     uint64_t (*undo_window_ms)(const struct queue_host *host);
     /* Something has happened to a marked message (stories.h). */
@@ -92,11 +104,14 @@ struct queue_host {
     struct pool descriptors; /* struct message_shared */
     struct pool consumers;   /* struct consumer */
     struct slot_table consumer_slots;
-    struct list dirty;      /* queues that may have something to dispatch */
-    struct list changed;    /* queues whose counters have changed since somebody sampled them */
-    struct list dead;       /* queues with dead letters to hand over (dead.h) */
-    uint32_t queues_behind; /* with these: publishers wait */
-    struct list unmoved;    /* queues with entries in receive blocks, longest waiting first */
+    struct list dirty;       /* queues that may have something to dispatch */
+    struct list changed;     /* queues whose counters have changed since somebody sampled them */
+    struct list dead;        /* queues with dead letters to hand over (dead.h) */
+    uint32_t queues_behind;  /* with these: publishers wait */
+    struct list unmoved;     /* queues with entries in receive blocks, longest waiting first */
+    struct list unconfirmed; /* lanes that keep tickets (lane/unconfirmed.h) ... */
+    struct list on_disk;     /* ... and those of them that wait for the log, ... */
+    lsn_t confirmed_lsn;     /* ... which was durable up to here when they last looked */
     struct timer relocate_timer;
     uint64_t expiry_turn;           /* the last turn that looked for expired messages ... */
     uint32_t expiry_work;           /* ... and how much work that was (classic_expire.c) */

@@ -117,8 +117,11 @@ struct queue *queue_new(struct queue_host *host, struct queue_ref ref, struct st
 
 void queue_commit_alone(struct queue *queue)
 {
-    if (queue->commits == queue->host->commits)
-        queue->commits = mem_alloc_zero(sizeof *queue->commits);
+    if (queue->commits != queue->host->commits)
+        return;
+    if (queue->type_ops->return_tickets)
+        queue->type_ops->return_tickets(queue);
+    queue->commits = mem_alloc_zero(sizeof *queue->commits);
 }
 
 static void free_commits(struct queue *queue)
@@ -206,6 +209,14 @@ static bool is_overtaken(const struct queue *queue, const struct consumer *giver
     return queue->consumer_count > 0 && giver != queue->leaving;
 }
 
+void consumer_finished(struct queue_host *host, struct consumer *consumer, uint64_t count,
+                       enum queue_settle_how how)
+{
+    consumer->finished += how == QUEUE_SETTLE_RETURN ? 0 : count;
+    consumer->acked += how == QUEUE_SETTLE_ACK ? count : 0;
+    consumer_settled(host, consumer, (uint32_t)count);
+}
+
 lsn_t queue_settle(struct queue *queue, uint64_t first, uint64_t count, enum queue_settle_how how,
                    struct consumer *consumer)
 {
@@ -223,8 +234,6 @@ lsn_t queue_settle(struct queue *queue, uint64_t first, uint64_t count, enum que
             queue_touch(queue);
         return lsn;
     }
-    consumer->finished += how == QUEUE_SETTLE_RETURN ? 0 : count;
-    consumer->acked += how == QUEUE_SETTLE_ACK ? count : 0;
-    consumer_settled(queue->host, consumer, (uint32_t)count);
+    consumer_finished(queue->host, consumer, count, how);
     return lsn;
 }

@@ -183,13 +183,15 @@ struct queue {
     struct lane *delayed; /* one more: messages that wait for their time; NULL: there were none */
     bool
         is_plain; /* no time to live, length limit, priorities, keys, delays: enqueueing only appends */
-    bool is_hidden;       /* its exchange routes what is ready (DEATH_DUE) */
-    bool is_retained;     /* its messages outlive its deletion, and can still be paged out */
-    bool tells_consumers; /* how many it has is in queue_table.consumers, too */
-    bool is_urgent;       /* a message must go now or never, so no consumer is awaited */
+    bool is_hidden;            /* its exchange routes what is ready (DEATH_DUE) */
+    bool is_retained;          /* its messages outlive its deletion, and can still be paged out */
+    bool tells_consumers;      /* how many it has is in queue_table.consumers, too */
+    bool is_urgent;            /* a message must go now or never, so no consumer is awaited */
+    bool forgets_acknowledged; /* nothing of a message has to outlive its acknowledgement */
     enum queue_state state;
-    struct str name;       /* heap */
-    struct str vhost;      /* heap */
+    const struct confirm_ticket *ticket; /* on offer during queue_enqueue_with_ticket; else NULL */
+    struct str name;                     /* heap */
+    struct str vhost;                    /* heap */
     struct list consumers; /* ready ones, highest priority first, next in turn first */
     struct list blocked;   /* consumers that cannot take a message now */
     uint32_t consumer_count;
@@ -262,6 +264,8 @@ struct queue_ops {
     void (*configure)(struct queue *queue, const struct queue_effective *old);
     /* The type's part of queue_attach. This function is optional. */
     void (*attach)(struct queue *queue);
+    /* The queue is about to get a commit source of its own. This function is optional. */
+    void (*return_tickets)(struct queue *queue);
     /* The type's answer to consumer_available. */
     uint64_t (*available)(const struct consumer *consumer);
     /* The consumer is about to leave the queue. This function is optional. */
@@ -311,6 +315,21 @@ static inline struct enqueue_result queue_enqueue(struct queue *queue,
     return queue->ops->enqueue(queue, message);
 }
 
+/* The same for a message whose consumer may make it safe (lane/unconfirmed.h). True: the queue has taken the ticket, and
+ * will answer by host->events->confirmed. False: `*result` is the answer. */
+static inline bool queue_enqueue_with_ticket(struct queue *queue, const struct message *message,
+                                             const struct confirm_ticket *ticket,
+                                             struct enqueue_result *result)
+{
+    bool is_taken;
+
+    queue->ticket = ticket;
+    *result = queue_enqueue(queue, message);
+    is_taken = queue->ticket == NULL;
+    queue->ticket = NULL;
+    return is_taken;
+}
+
 /* Its counters have changed, or soon will: they are sampled. */
 static inline void queue_note_change(struct queue *queue)
 {
@@ -322,6 +341,10 @@ static inline void queue_note_change(struct queue *queue)
  * had them; NULL for basic.get. */
 lsn_t queue_settle(struct queue *queue, uint64_t first, uint64_t count, enum queue_settle_how how,
                    struct consumer *consumer);
+
+/* The consumer's part of queue_settle: it has so many deliveries less. */
+void consumer_finished(struct queue_host *host, struct consumer *consumer, uint64_t count,
+                       enum queue_settle_how how);
 
 static inline enum queue_got queue_get(struct queue *queue, bool no_ack, struct message *message,
                                        uint64_t *position)

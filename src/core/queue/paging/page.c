@@ -6,6 +6,7 @@
 #include "base/bug.h"
 #include "core/queue/index/expiry.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/lane/unconfirmed.h"
 #include "core/queue/paging/load.h"
 
 /* The log has the bodies already: they were written when the messages were published. So leaving
@@ -221,6 +222,7 @@ static uint64_t page_out(struct queue_host *host, struct entry_chunk *chunk)
     struct needed needed;
     uint64_t freed;
 
+    lane_write_deferred(lane, (chunk->number + 1) * ENTRIES_PER_CHUNK);
     if ((!chunk->bodies && !host->spill) ||
         (lane->queue->state == QUEUE_DELETING && !lane->queue->is_retained) ||
         (lane->queue->copy && lane->queue->copy->events->reads(lane, chunk->number)))

@@ -3,6 +3,7 @@
 #include "proto/mqtt/conn/outbox.h"
 
 #include "base/mem.h"
+#include "broker/session/client_ack.h"
 #include "proto/mqtt/conn/conn.h"
 #include "proto/mqtt/conn/delivery.h"
 
@@ -36,6 +37,13 @@ static void settle(struct mqtt_conn *conn, uint64_t tag, enum queue_settle_how h
     int rc = session_settle(&conn->channel, tag, false, how);
 
     BUG_ON(rc != 0, "delivery %llu is settled twice", (unsigned long long)tag);
+}
+
+static void acknowledge(struct mqtt_conn *conn, uint64_t tag)
+{
+    int rc = session_acknowledge(&conn->channel, tag, false);
+
+    BUG_ON(rc != 0, "delivery %llu is acknowledged twice", (unsigned long long)tag);
 }
 
 /* ---- admitting ---- */
@@ -244,11 +252,12 @@ void mqtt_outbox_on_ack(struct mqtt_conn *conn, enum mqtt_type type, const struc
     if (!flight ||
         flight->state != (type == MQTT_PUBACK ? FLIGHT_AWAITS_PUBACK : FLIGHT_AWAITS_PUBCOMP))
         return;
-    if (type == MQTT_PUBACK)
-        settle(conn, flight->tag,
-               ack->reason < MQTT_UNSPECIFIED ? QUEUE_SETTLE_ACK : QUEUE_SETTLE_REJECT);
-    else
+    if (type != MQTT_PUBACK)
         mqtt_qos2_note_change(conn);
+    else if (ack->reason < MQTT_UNSPECIFIED)
+        acknowledge(conn, flight->tag);
+    else
+        settle(conn, flight->tag, QUEUE_SETTLE_REJECT);
     flights_remove(&conn->outbox.flights, flight);
 }
 

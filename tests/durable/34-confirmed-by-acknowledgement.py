@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+# While the disk hangs, a consumer's acknowledgement confirms a message, unless something must outlive it. timeout: 120
+import contextlib
+
+import amqp10_client
+import mqtt_wire
+import stomp_client
+from broker import free_port
+from durable import PERSISTENT, Node, Publisher, bodies
+from harness import TOKKI, check, eq, main, skip, unique
+from slow_disk import hung_disk
+
+if not TOKKI:
+    skip("RabbitMQ's syncs cannot be held up here")
+
+
+def durable(ch, **arguments):
+    return ch.queue(unique(), exclusive=False, durable=True, arguments=arguments)
+
+
+def consumer_of(node, queue, **options):
+    ch = node.channel()
+    ch.consume(queue, **options)
+    return ch
+
+
+def assert_unconfirmed(publisher, settler, queues):
+    """Round trips through the queues come behind the settle, and then behind any confirm that it has caused."""
+    for ch in (settler, publisher.ch):
+        for queue in queues:
+            ch.rpc("queue.declare", queue=queue, passive=True)
+    publisher.ch.quiet()
+
+
+@contextlib.contextmanager
+def two_shards():
+    with Node(["--shards", "2"], way="kill") as node:
+        yield node, Publisher(node)
+
+
+@check
+def an_acknowledgement_confirms():
+    kinds = [{}, {"x-queue-type": "quorum"}, {"x-max-priority": 3}, {"x-message-ttl": 3600_000, "x-max-length": 9}]
+    with two_shards() as (node, publisher):
+        queues = [durable(publisher.ch, **arguments) for arguments in kinds]
+        consumer = consumer_of(node, queues[0])
+        for queue in queues[1:]:
+            consumer.consume(queue)
+        with hung_disk(node.broker):
+            for queue in queues:
+                for body in (b"small", bytes(600_000)):
+                    publisher.send(queue, body)
+                    consumer.ack(consumer.delivery().delivery_tag)
+                    publisher.confirm()
+
+
+@check
+def only_the_acknowledged_message_is_confirmed():
+    with two_shards() as (node, publisher):
+        queue = durable(publisher.ch)
+        consumer = consumer_of(node, queue)
+        with hung_disk(node.broker):
+            publisher.send(queue, "kept", "done")
+            consumer.ack(consumer.deliveries(2)[1].delivery_tag)
+            confirm = publisher.ch.wait("basic.ack")
+            eq((confirm.delivery_tag, confirm.multiple), (2, False))
+            assert_unconfirmed(publisher, consumer, [queue])
+        publisher.ch.confirms(1)
+        assert bodies(node.again(), queue) in (["kept"], ["kept", "done"])
+
+
+@check
+def every_durable_queue_must_acknowledge():
+    with two_shards() as (node, publisher):
+        exchange, queues = publisher.ch.exchange(unique(), "fanout"), [durable(publisher.ch) for _ in range(2)]
+        for queue in queues:
+            publisher.ch.bind(queue, exchange)
+        first, second = (consumer_of(node, queue) for queue in queues)
+        with hung_disk(node.broker):
+            publisher.send("", "both", exchange=exchange)
+            first.ack(first.delivery().delivery_tag)
+            assert_unconfirmed(publisher, first, queues)
+            second.ack(second.delivery().delivery_tag)
+            publisher.confirm()
+
+
+def acknowledges(ch, delivery, results):
+    ch.ack(delivery.delivery_tag)
+
+
+def rejects(ch, delivery, results):
+    ch.send("basic.reject", delivery_tag=delivery.delivery_tag, requeue=False)
+
+
+def publishes_first(ch, delivery, results):
+    ch.publish("", results, "result", PERSISTENT)
+    ch.ack(delivery.delivery_tag)
+
+
+def publishes_first_on_another_channel(ch, delivery, results):
+    other = ch.c.channel(2)
+    other.rpc("confirm.select")
+    other.publish("", results, "result", PERSISTENT)
+    ch.ack(delivery.delivery_tag)
+
+
+def acknowledges_in_a_transaction(ch, delivery, results):
+    ch.rpc("tx.select")
+    ch.ack(delivery.delivery_tag)
+    ch.send("tx.commit")
+
+
+EXCLUDED = [
+    (rejects, {}, {}),
+    (publishes_first, {}, {}),
+    (publishes_first_on_another_channel, {}, {}),
+    (acknowledges_in_a_transaction, {}, {}),
+    (lambda *_: None, {}, {"no_ack": True}),
+    (acknowledges, {"x-history": "1h"}, {}),
+    (acknowledges, {"x-message-deduplication": True}, {}),
+]
+
+
+@check
+def everything_else_waits_for_the_disk():
+    with two_shards() as (node, publisher):
+        for settle, arguments, options in EXCLUDED:
+            queues = [durable(publisher.ch, **arguments), durable(publisher.ch)]
+            consumer = consumer_of(node, queues[0], **options)
+            with hung_disk(node.broker):
+                publisher.send(queues[0], "job", headers={"x-deduplication-header": unique()})
+                settle(consumer, consumer.delivery(), queues[1])
+                assert_unconfirmed(publisher, consumer.c.channel(3), queues)
+            publisher.confirm()
+
+
+@check
+def other_protocols_acknowledge_too():
+    mqtt_port = free_port()
+    with stomp_client.Server(f"mqtt.listeners.tcp.1 = {mqtt_port}", plugins="rabbitmq_mqtt,rabbitmq_stomp") as server:
+        node = Node(own=server.broker)
+        publisher = Publisher(node)
+        for_stomp, for_amqp10 = durable(publisher.ch), durable(publisher.ch)
+        stomp = server.client().subscribe(f"/amq/queue/{for_stomp}", ack="client-individual")
+        session = amqp10_client.session_at(server.broker)
+        receiver = session.receiver(f"/queues/{for_amqp10}")
+        mqtt = mqtt_wire.Client(mqtt_port, version=4).connect(id="lasting", clean=False, login=("guest", "guest"))
+        mqtt.subscribe("jobs")
+        with hung_disk(server.broker):
+            publisher.send(for_stomp, "job")
+            stomp.send("ACK", id=stomp.message()["ack"])
+            publisher.confirm()
+            publisher.send(for_amqp10, "job")
+            session.settle(receiver.get())
+            publisher.confirm()
+            publisher.send("jobs", "job", exchange="amq.topic")
+            mqtt.receive()
+            publisher.confirm()
+        for sock in (stomp.sock, session.peer.sock):
+            sock.close()
+        mqtt.drop()
+        node.forget()
+
+
+main()
