@@ -119,6 +119,21 @@ void tape_cursor_close(struct tape_cursor *cursor)
     cursor->now = cursor->ahead = NULL;
 }
 
+void tape_cursor_take_reads(struct tape_cursor *cursor, struct tape_cursor *from)
+{
+    if (!from->now && !from->ahead)
+        return;
+    tape_cursor_close(cursor);
+    cursor->now = from->now;
+    cursor->ahead = from->ahead;
+    cursor->read_bytes = from->read_bytes;
+    from->now = from->ahead = NULL;
+    if (cursor->now)
+        cursor->now->cursor = cursor;
+    if (cursor->ahead)
+        cursor->ahead->cursor = cursor;
+}
+
 void tape_cursor_answered(struct stream_host *host, struct archive_job *job)
 {
     struct cursor_read *read = CONTAINER_OF(job, struct cursor_read, read.job);

@@ -30,6 +30,8 @@ void tape_cursor_seek(struct tape_cursor *cursor, enum archive_seek seek, uint64
 /* The chunk at the cursor, if it begins before `limit`. Borrowed until the next call, the next turn, or a change of the tape. */
 enum tape_answer tape_cursor_peek(struct tape_cursor *cursor, uint64_t limit,
                                   const uint8_t **chunk);
+/* Both cursors stand at the same place. If `from` has read ahead, `cursor` goes on with that, and `from` has nothing. */
+void tape_cursor_take_reads(struct tape_cursor *cursor, struct tape_cursor *from);
 void tape_cursor_close(struct tape_cursor *cursor);
 
 #endif

@@ -2,7 +2,7 @@
 /* A reader gets the committed chunks that it wants: whole, or record by record as messages. */
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
-#include "core/stream/internal.h"
+#include "core/stream/sharing.h"
 #include "core/stream/unpack.h"
 
 /* The work of a dispatch is counted in bytes of the tape. One reader may do so much ... */
@@ -97,15 +97,31 @@ static enum tape_answer deliver_chunks(struct stream_reader *reader, struct foun
     struct queue_host *host = stream->queue.host;
     uint64_t ahead = MIN(stream->tape.committed.position - reader->cursor.position,
                          (uint64_t)STREAM_DELIVERY_BYTES);
-    uint64_t offset = chunk->header.offset;
-    struct message message;
-    struct writer w = image_open(
-        host->shard, sizeof(uint64_t) + MAX(chunk_bytes(&chunk->header), (size_t)ahead), &message);
+    uint64_t records_before = stream->queue.stats.delivered_ack;
+    struct shared_delivery delivery = {
+        .position = reader->cursor.position, .offset = chunk->header.offset, .reader = reader};
+    struct writer w =
+        image_open(host->shard, sizeof(uint64_t) + MAX(chunk_bytes(&chunk->header), (size_t)ahead),
+                   &delivery.message);
     enum tape_answer answer = write_chunks(reader, &w, chunk);
 
-    image_close(host->shard, &host->descriptors, &w, &message);
-    reader_deliver(reader, &message, offset);
+    image_close(host->shard, &host->descriptors, &w, &delivery.message);
+    delivery.end = reader->cursor.position;
+    delivery.records = stream->queue.stats.delivered_ack - records_before;
+    sharing_offer(&delivery);
+    reader_deliver(reader, &delivery.message, delivery.offset);
     return answer == TAPE_UNREADABLE ? answer : TAPE_CHUNK;
+}
+
+static void deliver_shared(struct stream_reader *reader, struct shared_delivery *delivery)
+{
+    struct queue *queue = &reader->cursor.stream->queue;
+    struct message message = message_reference(queue->host->shard, &delivery->message);
+
+    tape_cursor_close(&reader->cursor);
+    reader->cursor.position = delivery->end;
+    queue->stats.delivered_ack += delivery->records;
+    reader_deliver(reader, &message, delivery->offset);
 }
 
 /* ---- as messages ---- */
@@ -235,16 +251,20 @@ static void deliver_records(struct stream_reader *reader, const struct found_chu
 
 static enum tape_answer deliver_before(struct stream_reader *reader, uint64_t limit)
 {
-    struct found_chunk chunk;
-    enum tape_answer answer;
-
-    while ((answer = find_chunk(reader, limit, &chunk)) == TAPE_CHUNK && reader_is_ready(reader)) {
-        if (!reader->wants_chunks)
+    for (;;) {
+        struct shared_delivery *shared =
+            reader->cursor.position < limit ? sharing_find(reader) : NULL;
+        struct found_chunk chunk;
+        enum tape_answer answer = shared ? TAPE_CHUNK : find_chunk(reader, limit, &chunk);
+        if (answer != TAPE_CHUNK || !reader_is_ready(reader))
+            return answer;
+        if (shared)
+            deliver_shared(reader, shared);
+        else if (!reader->wants_chunks)
             deliver_records(reader, &chunk);
         else if (deliver_chunks(reader, &chunk) == TAPE_UNREADABLE)
             return TAPE_UNREADABLE;
     }
-    return answer;
 }
 
 /* Returns the work done. May cancel its consumer. */

@@ -7,6 +7,7 @@
 #include "core/stream/tape.h"
 
 struct copy_pass;
+struct shared_deliveries;
 
 /* Owner: the broker's per-shard state. Thread: its shard. Freed by: stream_host_free. */
 struct stream_host {
@@ -14,16 +15,17 @@ struct stream_host {
     struct archive *archive;
     struct archive_inbox inbox;
     struct tape_totals totals;
-    uint64_t memory_max;     /* above it streams refuse publishes; its owner may set it */
-    struct ring rounds;      /* of streams without other copies: they wait for the log */
-    struct ring removals;    /* they wait for the log, too */
-    struct list holds;       /* of open transactions (transaction.c) */
-    struct list unstored;    /* streams with committed chunks that no pass has taken */
-    struct copy_pass *pass;  /* NULL: the copier has nothing of this shard */
-    uint64_t pass_bytes;     /* a pass begins when so much waits ... */
-    struct timer pass_timer; /* ... or this has run out */
-    bool must_retry;         /* the last pass has failed: only the timer counts */
-    bool is_behind;          /* too much is not copied yet: publishers wait */
+    uint64_t memory_max;              /* above it streams refuse publishes; its owner may set it */
+    struct ring rounds;               /* of streams without other copies: they wait for the log */
+    struct ring removals;             /* they wait for the log, too */
+    struct list holds;                /* of open transactions (transaction.c) */
+    struct list unstored;             /* streams with committed chunks that no pass has taken */
+    struct copy_pass *pass;           /* NULL: the copier has nothing of this shard */
+    uint64_t pass_bytes;              /* a pass begins when so much waits ... */
+    struct timer pass_timer;          /* ... or this has run out */
+    bool must_retry;                  /* the last pass has failed: only the timer counts */
+    bool is_behind;                   /* too much is not copied yet: publishers wait */
+    struct shared_deliveries *shared; /* sharing.c; NULL: there are none */
     struct {
         struct list waiting; /* for the archive to finish others */
         struct list done;    /* the oldest first */

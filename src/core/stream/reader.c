@@ -2,7 +2,7 @@
 /* Makes a reader of a consumer's arguments. */
 #include "base/clock.h"
 #include "base/mem.h"
-#include "core/stream/internal.h"
+#include "core/stream/sharing.h"
 
 /* ---- where it begins ---- */
 
@@ -147,6 +147,7 @@ void stream_reader_end(struct consumer *consumer)
 {
     if (consumer->reader->group)
         stream_group_leave(consumer->reader);
+    sharing_forget(consumer->reader->cursor.stream);
     tape_cursor_close(&consumer->reader->cursor);
     mem_free(consumer->reader);
     consumer->reader = NULL;
