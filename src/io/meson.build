@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Files of io/: bytes in and out: loop, shards, mailboxes, sockets; the lists are explained in the root meson.build.
 
-sources += files('block.c', 'call.c', 'dial.c', 'http_client.c', 'input.c', 'listener.c', 'mailbox.c', 'proxy.c', 'shard.c', 'socket_options.c', 'stream.c', 'timer.c', 'tls.c', 'tls_context.c',
+sources += files('block.c', 'busy.c', 'call.c', 'dial.c', 'http_client.c', 'input.c', 'listener.c', 'mailbox.c', 'proxy.c', 'shard.c', 'socket_options.c', 'stream.c', 'timer.c', 'tls.c', 'tls_context.c',
   'tls_certificates.c', 'tls_client.c', 'tls_facts.c', 'tls_machine.c', 'tls_support.c', 'tls_trust_store.c', 'websocket.c', 'websocket_handshake.c', 'websocket_send.c')
 
 unit_tests += {
   'io-block': files('block_test.c'),
+  'io-busy': files('busy_test.c'),
   'io-call': files('call_test.c'),
   'io-input': files('input_test.c'),
   'io-mailbox': files('mailbox_test.c'),

@@ -242,6 +242,7 @@ static int spin(struct shard *shard, struct epoll_event *events)
 {
     uint64_t limit_ns = (uint64_t)shard->spin_us * 1000;
     uint64_t start_ns = clock_mono_ns();
+    uint64_t spun_ns = 0;
     int n;
     bool has_mail;
 
@@ -251,7 +252,8 @@ static int spin(struct shard *shard, struct epoll_event *events)
     do {
         n = epoll_wait(shard->epoll_fd, events, EVENTS_PER_TURN, 0);
         has_mail = mail_waits(shard);
-    } while (n == 0 && !has_mail && clock_mono_ns() - start_ns < limit_ns);
+    } while (n == 0 && !has_mail && (spun_ns = clock_mono_ns() - start_ns) < limit_ns);
+    shard->busy.spun_ns += spun_ns;
     spin_done(&shard->spin, n != 0 || has_mail);
     return n;
 }
@@ -342,6 +344,8 @@ static void *shard_main(void *arg)
         turn(shard, events, MAX(count, 0));
         if (stop_if_requested(shard))
             break;
+        if (UNLIKELY(shard->now_ns - shard->busy.since_ns >= BUSY_PERIOD_NS))
+            busy_measure(&shard->busy, shard->now_ns, clock_read_ns(CLOCK_THREAD_CPUTIME_ID));
         /* What sending and stopping made to post (block releases above all) must not sleep here. */
         congested = publish_mail(shard);
         count = wait_events(shard, events, was_busy, congested);

@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/pool.h"
 #include "io/block.h"
+#include "io/busy.h"
 #include "io/call.h"
 #include "io/handler.h"
 #include "io/mailbox.h"
@@ -83,6 +84,7 @@ struct shard {
     pthread_t thread;
     bool stopping;
     uint64_t turns;
+    CACHE_ALIGNED struct busy_meter busy;
     /* Shared. */
     CACHE_ALIGNED _Atomic bool sleeping;
     _Atomic bool poked;

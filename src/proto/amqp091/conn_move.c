@@ -33,13 +33,28 @@ static bool may_move(const struct amqp_conn *conn)
            channel->parked_len == 0 && !channel->assembly;
 }
 
+/* A queue with many clients, or with TLS, needs more than one core for their sockets. */
+static uint16_t avoid_busy(const struct amqp_conn *conn, uint16_t wanted)
+{
+    const struct shard *here = conn->stream.shard;
+    uint16_t count = conn->broker->node->settings.shards;
+    const struct busy_meter *meters[SHARDS_MAX];
+
+    for (uint16_t i = 0; i < count; i++)
+        meters[i] = &here->set->shards[i]->busy;
+    return busy_choose_shard(meters, count, here->id, wanted, here->now_ms, conn->base.id);
+}
+
 bool conn_move(struct amqp_conn *conn, uint16_t shard)
 {
     bool is_first = !conn->is_settled;
 
     conn->is_settled = true;
-    if (!is_first || shard == conn->stream.shard->id || !may_move(conn) ||
+    if (!is_first || !may_move(conn) ||
         shard == node_link_shard(conn->broker->node)) /* the queue is on another node */
+        return false;
+    shard = avoid_busy(conn, shard);
+    if (shard == conn->stream.shard->id)
         return false;
     conn->is_moving = true;
     conn->move_to = shard;
