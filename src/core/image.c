@@ -14,7 +14,7 @@
  * before it is a number of deaths then (FORMAT.md). */
 #define DEAD_LETTER_MARK 0xDE
 /* A longer body is chained, in parts of this size. */
-#define BODY_PART_BYTES (256U * 1024U)
+#define BODY_PART_BYTES IMAGE_AROUND_BODY_MAX
 
 /* The header frame of `old` with `props`. Its channel number means nothing: each delivery writes
  * its own. */
@@ -112,35 +112,82 @@ void image_set_own_deaths(struct message *message, uint32_t count)
     tail[1] = DEAD_LETTER_MARK;
 }
 
-/* The block has `room` more bytes. */
-static struct message begin(struct shard *shard, struct str exchange, struct str routing_key,
-                            struct str properties, uint64_t body_bytes, uint32_t room)
+/* An entry, without a block, for an image that ends with its header frame. */
+static struct message entry_for(const struct message_draft *draft, uint64_t body_bytes)
 {
-    size_t names_len = 2 + exchange.len + routing_key.len;
-    size_t payload_len = MESSAGE_HEADER_FIXED + properties.len;
-    struct message message = {.names_len = (uint16_t)names_len,
-                              .body_bytes = (uint32_t)MIN(body_bytes, (uint64_t)UINT32_MAX)};
-    struct writer w;
+    size_t names_len = 2 + draft->exchange.len + draft->routing_key.len;
 
-    message.length =
-        (uint32_t)(names_len + MESSAGE_NAMES_TAIL + payload_len + MESSAGE_FRAME_OVERHEAD);
-    message.block = block_new(shard, message.length + room);
-    w = writer_of(message.block->data, message.length);
-    writer_shortstr(&w, exchange);
-    writer_shortstr(&w, routing_key);
+    return (struct message){.names_len = (uint16_t)names_len,
+                            .length =
+                                (uint32_t)(names_len + MESSAGE_NAMES_TAIL + MESSAGE_HEADER_FIXED +
+                                           draft->properties.len + MESSAGE_FRAME_OVERHEAD),
+                            .body_bytes = (uint32_t)MIN(body_bytes, (uint64_t)UINT32_MAX)};
+}
+
+static void write_head(uint8_t *to, uint32_t length, const struct message_draft *draft,
+                       uint64_t body_bytes)
+{
+    struct writer w = writer_of(to, length);
+
+    writer_shortstr(&w, draft->exchange);
+    writer_shortstr(&w, draft->routing_key);
     writer_u8(&w, 0); /* flags */
     writer_u8(&w, FRAME_END);
     writer_u8(&w, FRAME_HEADER);
     writer_u16(&w, 0);
-    writer_u32(&w, (uint32_t)payload_len);
+    writer_u32(&w, (uint32_t)(MESSAGE_HEADER_FIXED + draft->properties.len));
     writer_u16(&w, CLASS_BASIC);
     writer_u16(&w, 0);
     writer_u64(&w, body_bytes);
-    writer_str(&w, properties);
+    writer_str(&w, draft->properties);
     writer_u8(&w, FRAME_END);
-    BUG_ON(w.failed, "an image of %u bytes has no room", message.length);
+    BUG_ON(w.failed, "an image of %u bytes has no room", length);
+}
+
+/* The block has `room` more bytes. */
+static struct message begin(struct shard *shard, struct str exchange, struct str routing_key,
+                            struct str properties, uint64_t body_bytes, uint32_t room)
+{
+    const struct message_draft draft = {exchange, routing_key, properties, {0}};
+    struct message message = entry_for(&draft, body_bytes);
+
+    message.block = block_new(shard, message.length + room);
+    write_head(message.block->data, message.length, &draft, body_bytes);
     message.block->used = message.length;
     return message;
+}
+
+/* The frame of a body that is in its place already. */
+static void frame_body(uint8_t *frame, uint32_t bytes)
+{
+    frame[0] = FRAME_BODY;
+    store_u16(frame + 1, 0);
+    store_u32(frame + 3, bytes);
+    frame[MESSAGE_FRAME_HEADER + bytes] = FRAME_END;
+}
+
+/* The names may lie where the head goes, so that is made aside. */
+bool image_around(struct block *block, const struct message_draft *draft, struct message *out)
+{
+    uint8_t head[IMAGE_AROUND_BEFORE - MESSAGE_FRAME_HEADER];
+    uint32_t body_at = (uint32_t)((const uint8_t *)draft->body.data - block->data);
+    struct message message = entry_for(draft, draft->body.len);
+
+    BUG_ON(body_at < IMAGE_AROUND_BEFORE || draft->body.len > IMAGE_AROUND_BODY_MAX ||
+               body_at + draft->body.len + IMAGE_AROUND_BEHIND > block->capacity,
+           "a body of %zu bytes at %u of a block of %u", draft->body.len, body_at, block->capacity);
+    if (message.length > sizeof head)
+        return false;
+    write_head(head, message.length, draft, draft->body.len);
+    message.offset = body_at - MESSAGE_FRAME_HEADER - message.length;
+    memcpy(block->data + message.offset, head, message.length);
+    frame_body(block->data + body_at - MESSAGE_FRAME_HEADER, message.body_bytes);
+    message.length += message.body_bytes + MESSAGE_FRAME_OVERHEAD;
+    message.flags = MESSAGE_ONE_FRAME;
+    message.block = block;
+    block_ref(block, 1);
+    *out = message;
+    return true;
 }
 
 struct message image_begin(struct shard *shard, struct str exchange, struct str routing_key,
@@ -217,10 +264,7 @@ void image_close(struct shard *shard, struct pool *descriptors, const struct wri
         return;
     }
     store_u64(frame - 1 - NO_PROPERTIES.len - sizeof(uint64_t), bytes); /* in the header frame */
-    frame[0] = FRAME_BODY;
-    store_u16(frame + 1, 0);
-    store_u32(frame + 3, bytes);
-    frame[MESSAGE_FRAME_HEADER + bytes] = FRAME_END;
+    frame_body(frame, bytes);
     block->used = message->length += bytes + MESSAGE_FRAME_OVERHEAD;
     message->body_bytes = bytes;
     message->flags |= MESSAGE_ONE_FRAME;

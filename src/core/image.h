@@ -44,6 +44,16 @@ struct message_draft {
 struct message image_new(struct shard *shard, struct pool *descriptors,
                          const struct message_draft *draft);
 
+#define IMAGE_AROUND_BEFORE 4096U
+#define IMAGE_AROUND_BEHIND 1U
+#define IMAGE_AROUND_BODY_MAX (256U * 1024U)
+
+/* The same without a copy of the body, which lies in `block` and is not empty. The image is written around it, over at
+ * most IMAGE_AROUND_BEFORE bytes before it and IMAGE_AROUND_BEHIND behind it, and takes a reference of its own. False:
+ * names and properties need more room, and nothing was changed. */
+MUST_CHECK bool image_around(struct block *block, const struct message_draft *draft,
+                             struct message *out);
+
 /* The flags of a message without properties. */
 #define NO_PROPERTIES STR("\0\0")
 

@@ -23,6 +23,12 @@ struct block *block_new(struct shard *shard, uint32_t capacity)
     return block_init(shard, mem_alloc(sizeof(struct block) + capacity), capacity);
 }
 
+struct block *block_adopt(struct shard *shard, void *memory, uint32_t capacity)
+{
+    assert_on_shard(shard);
+    return block_init(shard, memory, capacity);
+}
+
 struct block *block_new_receive(struct shard *shard)
 {
     struct block_store *store = &shard->blocks;

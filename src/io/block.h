@@ -41,6 +41,9 @@ MUST_CHECK __attribute__((returns_nonnull)) struct block *block_new(struct shard
                                                                     uint32_t capacity);
 MUST_CHECK __attribute__((returns_nonnull)) struct block *block_new_receive(struct shard *shard);
 
+/* `memory`, which is of the heap and has room for the header and `capacity` bytes, becomes a block with one reference. */
+struct block *block_adopt(struct shard *shard, void *memory, uint32_t capacity);
+
 /* Add `n` references. Thread: the block's owner. */
 static inline void block_ref(struct block *block, uint32_t n)
 {

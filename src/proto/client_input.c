@@ -11,6 +11,10 @@
 
 /* More unparsed bytes than this go to the backlog. */
 #define BACKLOG_FROM (32U * 1024U)
+/* A client that sends so much at once has a receive block of its own, where the rest of a frame lands behind its
+ * beginning. It may keep so much there. */
+#define FAST_READ_BYTES (64U * 1024U)
+#define FAST_BACKLOG_FROM (256U * 1024U)
 /* Of a socket that has failed; more than the kernel usually holds. */
 #define REST_MAX (8U << 20)
 /* What a frame counts towards CONN_WORK_MAX even if it enqueues nothing. */
@@ -48,7 +52,7 @@ static void keep(struct client *client, struct str left)
     struct input *input = &client->input;
 
     if (!client->backlog.data) {
-        if (left.len > BACKLOG_FROM)
+        if (left.len > (input->last_read >= FAST_READ_BYTES ? FAST_BACKLOG_FROM : BACKLOG_FROM))
             set_backlog(client, left);
         input->start = input->end - (client->backlog.data ? 0 : (uint32_t)left.len);
         input_settle(input, shard);

@@ -48,6 +48,7 @@ struct amqp10_incoming {
     struct str exchange;     /* stored sections: only when they name none. At most 255 bytes, ... */
     struct str routing_key;  /* ... like this */
     struct str more_headers; /* a few table entries; they replace headers of the same name */
+    struct block *block;     /* it holds the body, as image_around asks; NULL: the body is copied */
 };
 
 /* Make `*out` of an entry of a stream, as image_new does. ERR_CORRUPT: these are no sections.

@@ -324,7 +324,8 @@ static int make_message(struct shard *shard, struct pool *descriptors, struct co
     if (!w.failed) {
         struct message_draft draft = {c->incoming.exchange, c->incoming.routing_key,
                                       writer_text(&w), c->sections->body};
-        *out = image_new(shard, descriptors, &draft);
+        if (!c->incoming.block || !image_around(c->incoming.block, &draft, out))
+            *out = image_new(shard, descriptors, &draft);
     }
     mem_free(on_heap);
     return w.failed ? ERR_TOO_BIG : 0;

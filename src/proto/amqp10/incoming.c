@@ -3,7 +3,6 @@
 #include "proto/amqp10/link.h"
 
 #include "base/err.h"
-#include "base/mem.h"
 #include "broker/session/deliver.h"
 #include "core/amqp10/convert.h"
 #include "proto/amqp10/management.h"
@@ -14,34 +13,31 @@
 
 /* ---- messages of several frames ---- */
 
-static void set_partial_room(struct amqp10_link *link, size_t room)
+static void count_partial(struct amqp10_link *link, size_t room_before)
 {
-    struct writer *partial = &link->in.partial;
-    size_t change = room - (size_t)(partial->end - partial->start);
-    size_t len = MIN(writer_len(partial), room);
+    size_t change = partial_room(&link->in.partial) - room_before;
 
     link->conn->partial_bytes += change;
     link->conn->client.broker->other_bytes += change;
-    if (room == 0)
-        mem_free(partial->start);
-    *partial = writer_of(room > 0 ? mem_resize(partial->start, room) : NULL, room);
-    partial->pos += len;
 }
 
 void incoming_drop_partial(struct amqp10_link *link)
 {
-    if (link->in.partial.start)
-        set_partial_room(link, 0);
+    size_t room = partial_room(&link->in.partial);
+
+    if (!link->in.partial.memory)
+        return;
+    partial_drop(&link->in.partial, link->conn->client.broker->shard);
+    count_partial(link, room);
 }
 
 static void gather(struct amqp10_link *link, struct str payload)
 {
     struct amqp10_conn *conn = link->conn;
-    struct writer *partial = &link->in.partial;
+    size_t room = partial_room(&link->in.partial);
 
-    if (payload.len > (size_t)(partial->end - partial->pos))
-        set_partial_room(link, MIN(2 * (writer_len(partial) + payload.len), link->message_max));
-    writer_str(partial, payload);
+    partial_add(&link->in.partial, payload, link->message_max);
+    count_partial(link, room);
     if (conn->partial_bytes >
         2 * node_limits(conn->client.broker->node)->message_max_bytes + PARTIAL_MORE_BYTES)
         amqp10_fail(conn, "amqp:resource-limit-exceeded", "too many large messages are unfinished");
@@ -141,7 +137,7 @@ static int find_names(const struct amqp10_link *link, const struct amqp10_sectio
 
 /* Returns what client_publish does. */
 static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sections *sections,
-                               struct refusal *refusal)
+                               struct block *block, struct refusal *refusal)
 {
     struct session *core = &link->session->core;
     struct amqp10_incoming names;
@@ -150,12 +146,29 @@ static int convert_and_publish(struct amqp10_link *link, const struct amqp10_sec
 
     if (find_names(link, sections, &to, &names, refusal) != 0)
         return ERR_REFUSED;
+    names.block = block;
     if (amqp10_message_new(core->broker->shard, &core->broker->queues.descriptors, sections, &names,
                            &message) != 0)
         return refuse(refusal, REFUSAL_RESOURCE_ERROR,
                       "the properties and annotations are too large");
     core->is_confirming = !link->in.is_settled;
     return client_publish(&link->conn->client, core, &message, refusal);
+}
+
+/* The message is written over the sections before its body, which are needed once more if it has to wait. */
+static int publish_in_place(struct amqp10_link *link, const struct amqp10_sections *sections,
+                            struct block *block, struct refusal *refusal)
+{
+    uint8_t *before =
+        block->data + ((const uint8_t *)sections->body.data - block->data) - IMAGE_AROUND_BEFORE;
+    uint8_t saved[IMAGE_AROUND_BEFORE];
+    int rc;
+
+    memcpy(saved, before, sizeof saved);
+    rc = convert_and_publish(link, sections, block, refusal);
+    if (rc == ERR_AGAIN)
+        memcpy(before, saved, sizeof saved);
+    return rc;
 }
 
 static enum handled refuse_publish(struct amqp10_link *link, struct refusal *refusal)
@@ -173,7 +186,10 @@ static enum handled refuse_publish(struct amqp10_link *link, struct refusal *ref
 static enum handled publish(struct amqp10_link *link, const struct amqp10_sections *sections)
 {
     struct refusal refusal;
-    int queues = convert_and_publish(link, sections, &refusal);
+    struct block *block =
+        partial_block(&link->in.partial, link->conn->client.broker->shard, sections);
+    int queues = UNLIKELY(block != NULL) ? publish_in_place(link, sections, block, &refusal)
+                                         : convert_and_publish(link, sections, NULL, &refusal);
 
     if (queues < 0)
         return queues == ERR_AGAIN ? AGAIN : refuse_publish(link, &refusal);
@@ -252,12 +268,12 @@ static void take_frame(struct amqp10_link *link, const struct frame *transfer)
         amqp10_link_fail(link, "amqp:not-implemented", "link recovery is not supported");
     else if (frame_number(transfer, TRANSFER_FORMAT) != 0)
         amqp10_link_fail(link, "amqp:not-implemented", "only message-format 0 is supported");
-    else if (writer_len(&link->in.partial) + transfer->payload.len > link->message_max)
+    else if (writer_len(&link->in.partial.bytes) + transfer->payload.len > link->message_max)
         amqp10_link_fail(link, "amqp:link:message-size-exceeded",
                          "the message is larger than max-message-size");
     if (link->state != LINK_ATTACHED || link->in.is_declined)
         incoming_drop_partial(link);
-    else if (link->in.partial.start || frame_number(transfer, TRANSFER_MORE))
+    else if (link->in.partial.memory || frame_number(transfer, TRANSFER_MORE))
         gather(link, transfer->payload);
 }
 
@@ -290,7 +306,8 @@ static enum handled decline(struct amqp10_link *link)
 
 static enum handled take_message(struct amqp10_link *link, const struct frame *last)
 {
-    struct str encoded = link->in.partial.start ? writer_text(&link->in.partial) : last->payload;
+    struct str encoded =
+        link->in.partial.memory ? writer_text(&link->in.partial.bytes) : last->payload;
     struct amqp10_sections sections;
     struct refusal refusal;
 

@@ -7,6 +7,7 @@
 #include "proto/amqp10/address.h"
 #include "proto/amqp10/conn.h"
 #include "proto/amqp10/filter.h"
+#include "proto/amqp10/partial.h"
 
 /*                amqp10_on_attach            amqp10_link_fail            the client's detach
  *     ATTACHING ------------------> ATTACHED ----------------> DETACHED -------------------> freed */
@@ -19,8 +20,8 @@ struct incoming {
     bool is_arriving; /* a message has begun, with ... */
     uint32_t id;      /* ... this delivery-id */
     bool is_settled;
-    bool is_declined;      /* it met an alarm while unsettled, so its frames are not kept */
-    struct writer partial; /* heap: its frames so far, if it has several */
+    bool is_declined;       /* it met an alarm while unsettled, so its frames are not kept */
+    struct partial partial; /* its frames so far, if it has several */
     uint32_t unconfirmed;
 };
 
@@ -122,6 +123,8 @@ void amqp10_send_state(struct amqp10_session *session, const struct amqp10_link 
 void amqp10_send_activity(const struct amqp10_link *link, bool is_active);
 void amqp10_send_disposition(struct amqp10_session *session, const struct disposition *disposition);
 /* One frame of the delivery `link->out.id`. The caller minds credit, window and frame size. */
+/* Returns the socket, to which the caller writes the payload next; NULL: the client has gone. */
+struct stream *amqp10_begin_transfer(struct amqp10_link *link, size_t payload_bytes, bool has_more);
 void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has_more);
 
 /* ---- attach.c, attach_node.c ---- */

@@ -22,6 +22,7 @@ sources += files(
   'outgoing.c',
   'outgoing_flow.c',
   'outgoing_settle.c',
+  'partial.c',
   'progress.c',
   'send.c',
   'session.c',

@@ -7,6 +7,9 @@
 #include "core/amqp10/convert.h"
 
 #define REPLIES_HELD_MAX 256U
+/* A body from this size on is sent from where it lies. Shorter runs of it are copied: one send takes only 64 runs. */
+#define BY_REFERENCE_FROM (16U * 1024U)
+#define COPY_BELOW 2048U
 #define FILTER_NS_PER_TURN 4000000U
 
 /* The broker frees a subscription's context, so that cannot be the link itself. */
@@ -103,6 +106,12 @@ static void begin_delivery(struct amqp10_link *link, uint64_t tag)
                                               : unsettled_add(unsettled, link->handle, tag);
 }
 
+static void end_delivery(struct amqp10_link *link, uint64_t tag)
+{
+    if (link->mode == SEND_SETTLED && link->out.is_stream)
+        ack_later(link, tag);
+}
+
 /* From `sent_bytes` on. True: all is sent. */
 static bool send_frames(struct amqp10_link *link, struct str sections, uint64_t tag)
 {
@@ -117,8 +126,8 @@ static bool send_frames(struct amqp10_link *link, struct str sections, uint64_t 
         amqp10_send_transfer(link, str_of(sections.data + sent, len), has_more);
         link->out.sent_bytes = has_more ? sent + len : 0;
     }
-    if (!has_more && link->mode == SEND_SETTLED && link->out.is_stream)
-        ack_later(link, tag);
+    if (!has_more)
+        end_delivery(link, tag);
     return !has_more;
 }
 
@@ -128,6 +137,13 @@ static void update_gate(struct amqp10_session *session)
 
     if (is_closed != ((session->core.gate & GATE_FLOW_STOPPED) != 0))
         session_set_gate(&session->core, GATE_FLOW_STOPPED, is_closed);
+}
+
+static void follow_window(struct amqp10_link *link)
+{
+    if (link->session->window == 0 && link->out.subscription)
+        places_go_last(link->out.subscription);
+    update_gate(link->session);
 }
 
 void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag)
@@ -140,9 +156,7 @@ void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag)
         outgoing_pass_credit(link);
         amqp10_tidy_later(link->conn);
     }
-    if (link->session->window == 0 && link->out.subscription)
-        places_go_last(link->out.subscription);
-    update_gate(link->session);
+    follow_window(link);
 }
 
 static void send_held(struct amqp10_link *link)
@@ -166,6 +180,90 @@ void outgoing_resume(struct amqp10_session *session)
     while ((at = list_pop_front(&holders)))
         send_held(LINK_OF(at, out.holder));
     update_gate(session);
+}
+
+/* ---- large bodies ---- */
+
+/* Cuts runs of bytes into the transfers of one message. */
+struct cutter {
+    struct amqp10_link *link;
+    size_t left;     /* of the message */
+    size_t in_frame; /* of these, the open transfer takes so many */
+};
+
+static void cut(struct cutter *cutter, struct str bytes, bool may_borrow)
+{
+    struct stream *socket = &cutter->link->conn->client.stream;
+
+    while (bytes.len > 0) {
+        size_t n;
+        if (cutter->in_frame == 0) {
+            cutter->in_frame = MIN(cutter->left, (size_t)cutter->link->conn->piece_max);
+            (void)amqp10_begin_transfer(cutter->link, cutter->in_frame,
+                                        cutter->in_frame < cutter->left);
+        }
+        n = MIN(bytes.len, cutter->in_frame);
+        if (may_borrow && n >= COPY_BELOW)
+            stream_write_borrowed(socket, bytes.data, n);
+        else
+            stream_write(socket, bytes.data, n);
+        bytes = str_of(bytes.data + n, bytes.len - n);
+        cutter->in_frame -= n;
+        cutter->left -= n;
+    }
+}
+
+/* To take a reference may move the bytes, so that comes first. */
+static void cut_body(struct cutter *cutter, struct message *message)
+{
+    struct client *client = &cutter->link->conn->client;
+    struct body_reader reader = {.message = message};
+    struct block *block;
+    struct str part;
+
+    if (message->flags & MESSAGE_CHAINED) {
+        for (uint32_t i = 0; i < message->shared->chunk_count; i++) {
+            block = message_hold_chunk(client->broker->shard, message, i);
+            cut(cutter, str_of(block->data, message->shared->chunks[i].length), true);
+            stream_unref_when_sent(&client->stream, block);
+        }
+        return;
+    }
+    block = message_hold(client->broker->shard, message);
+    while (body_next(&reader, &part))
+        cut(cutter, part, true);
+    stream_unref_when_sent(&client->stream, block);
+}
+
+/* False: nothing was sent, since not all of it can go now. */
+static bool send_by_reference(struct amqp10_link *link, struct message *message, uint64_t tag)
+{
+    struct client *client = &link->conn->client;
+    uint8_t head[PIECE_MAX];
+    struct writer w = writer_of(head, sizeof head);
+    struct amqp10_outgoing outgoing;
+    struct cutter cutter = {.link = link};
+    struct str footer;
+
+    if (link->out.held.count > 0 || !may_send(link) || client->stream.fd == -1 ||
+        amqp10_sections_max(message) - message->body_bytes > sizeof head)
+        return false;
+    if (!(message->flags & MESSAGE_CHAINED))
+        message_prepare_hold(client->broker->shard, message, 1); /* the footer is borrowed */
+    outgoing = amqp10_outgoing_of(message, AMQP10_TO_DELIVER);
+    footer = amqp10_write_head(&w, &outgoing);
+    cutter.left = writer_len(&w) + message->body_bytes + footer.len;
+    if (cutter.left > link->message_max ||
+        cutter.left > (uint64_t)link->session->window * link->conn->piece_max)
+        return false;
+    begin_delivery(link, tag);
+    cut(&cutter, writer_text(&w), false);
+    cut_body(&cutter, message);
+    cut(&cutter, footer, false);
+    flow_note_output(&client->flow, &client->stream);
+    end_delivery(link, tag);
+    follow_window(link);
+    return true;
 }
 
 /* ---- from the queue ---- */
@@ -223,6 +321,9 @@ void outgoing_deliver(struct subscription *subscription, struct message *message
     if (link->node == NODE_REPLIES && drops_reply(link))
         return;
     places_use_credit(subscription);
+    if (UNLIKELY(message->body_bytes >= BY_REFERENCE_FROM) && !filter_is_set(&link->out.filter) &&
+        send_by_reference(link, message, tag))
+        return;
     w = writer_of(room > sizeof on_stack ? mem_alloc(room) : on_stack, room);
     amqp10_write_sections(&w, message, AMQP10_TO_DELIVER);
     BUG_ON(w.failed, "the sections of a message outgrew %zu bytes", room);

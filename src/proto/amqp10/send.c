@@ -86,14 +86,14 @@ void amqp10_send_disposition(struct amqp10_session *session, const struct dispos
         send_frame(session, frame_of_disposition(bytes, session->own_channel, disposition));
 }
 
-void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has_more)
+struct stream *amqp10_begin_transfer(struct amqp10_link *link, size_t payload_bytes, bool has_more)
 {
     struct client *client = &link->conn->client;
     const struct transfer transfer = {
         .channel = link->session->own_channel,
         .handle = link->own_handle,
         .id = link->out.id,
-        .payload_bytes = (uint32_t)payload.len,
+        .payload_bytes = (uint32_t)payload_bytes,
         .is_settled = link->mode == SEND_SETTLED,
         .has_more = has_more,
     };
@@ -101,9 +101,18 @@ void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has
     link->session->window--;
     link->session->next_outgoing++;
     if (client->stream.fd == -1) /* the client has gone, and its last input is being parsed */
-        return;
+        return NULL;
     frame_put_transfer(stream_reserve(&client->stream, TRANSFER_HEAD_BYTES), &transfer);
     stream_commit(&client->stream, TRANSFER_HEAD_BYTES);
-    stream_write(&client->stream, payload.data, payload.len);
-    flow_note_output(&client->flow, &client->stream);
+    return &client->stream;
+}
+
+void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has_more)
+{
+    struct stream *socket = amqp10_begin_transfer(link, payload.len, has_more);
+
+    if (!socket)
+        return;
+    stream_write(socket, payload.data, payload.len);
+    flow_note_output(&link->conn->client.flow, socket);
 }
