@@ -129,10 +129,12 @@ differ-cli: build ## random commands for the tools of RabbitMQ 4.2 and TokkiMQ, 
 	@tools/rabbitmq 4 install
 	tests/differ/cli/run --bin $(BUILD)/release/tokkimq $(ARGS)
 
-bench: build ## rates and CPU per message, next to RabbitMQ in the same run
+bench: build ## rates and CPU per message, next to RabbitMQ in the same run; PEERS='NAME=URI,PID ...' adds running brokers
 	@tools/install-deps bench
 	$(if $(ARGS),,@tools/rabbitmq 4 install || echo "Streams and AMQP 1.0 are measured without RabbitMQ.")
 	bench/run $(ARGS)
+	$(if $(ARGS),,@$(COMPILE) $(BUILD)/release bench-relay)
+	$(if $(ARGS),,bench/everyday $(foreach peer,$(PEERS),--peer $(peer)))
 	$(if $(ARGS),,bench/cluster)
 	$(if $(ARGS),,bench/streams)
 	$(if $(ARGS),,bench/amqp10)

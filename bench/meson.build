@@ -2,6 +2,7 @@
 # Micro benches: `ninja bench-NAME`, then run it; the lists are explained in the root meson.build.
 
 benches += {
+  'relay': files('relay.c'),
   'route': files('micro/route_bench.c', '../src/tools/perf/keys.c'),
 }
 
