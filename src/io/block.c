@@ -9,6 +9,10 @@
 /* Recycled blocks kept per shard; what is beyond goes back to the heap. Fresh pages cost as much
  * as the network path (physical-limits 8.10), so a busy shard keeps 16 MiB at hand. */
 #define FREE_RECEIVE_MAX 16
+/* The heap gets a block of this size from the kernel each time, and the page faults cost more than the message's way through
+ * the network. So the last ones that were freed are kept, too. */
+#define LARGE_FROM (192U * 1024U)
+#define FREE_LARGE_BYTES (4U * 1024U * 1024U)
 
 static struct block *block_init(struct shard *shard, struct block *block, uint32_t capacity)
 {
@@ -17,16 +21,52 @@ static struct block *block_init(struct shard *shard, struct block *block, uint32
     return block;
 }
 
-struct block *block_new(struct shard *shard, uint32_t capacity)
+static struct block *take_large(struct block_store *store, struct block **link)
 {
-    assert_on_shard(shard);
-    return block_init(shard, mem_alloc(sizeof(struct block) + capacity), capacity);
+    struct block *block = *link;
+
+    *link = block->next_free;
+    store->free_large_bytes -= block->capacity;
+    return block;
 }
 
-struct block *block_adopt(struct shard *shard, void *memory, uint32_t capacity)
+/* A block that is a little larger will do, and is the smaller one from then on. */
+static struct block *find_large(struct block_store *store, uint32_t capacity)
 {
+    for (struct block **link = &store->free_large; *link; link = &(*link)->next_free)
+        if ((*link)->capacity >= capacity && (*link)->capacity - capacity < capacity / 16)
+            return take_large(store, link);
+    return NULL;
+}
+
+/* The newest stands first, and the oldest ones make room. */
+static void keep_large(struct block_store *store, struct block *block)
+{
+    block->next_free = store->free_large;
+    store->free_large = block;
+    store->free_large_bytes += block->capacity;
+    while (store->free_large_bytes > FREE_LARGE_BYTES) {
+        struct block **link = &store->free_large;
+        while ((*link)->next_free)
+            link = &(*link)->next_free;
+        mem_free(take_large(store, link));
+    }
+}
+
+struct block *block_new(struct shard *shard, uint32_t capacity)
+{
+    struct block *block =
+        UNLIKELY(capacity >= LARGE_FROM) ? find_large(&shard->blocks, capacity) : NULL;
+
     assert_on_shard(shard);
-    return block_init(shard, memory, capacity);
+    return block_init(shard, block ? block : mem_alloc(sizeof *block + capacity), capacity);
+}
+
+struct block *block_resize(struct shard *shard, struct block *block, uint32_t capacity)
+{
+    BUG_ON(block->refs != 1 || block->is_receive, "a block with %u references moves", block->refs);
+    shard->blocks.bytes_in_use -= block->capacity;
+    return block_init(shard, mem_resize(block, sizeof *block + capacity), capacity);
 }
 
 struct block *block_new_receive(struct shard *shard)
@@ -60,6 +100,9 @@ static void block_free(struct shard *owner, struct block *block)
             store->free_receive_count++;
             return;
         }
+    } else if (UNLIKELY(block->capacity >= LARGE_FROM) && block->capacity <= FREE_LARGE_BYTES / 2) {
+        keep_large(store, block);
+        return;
     }
     mem_free(block);
 }
@@ -89,4 +132,6 @@ void block_store_fini(struct block_store *store)
         store->free_receive = next;
     }
     store->free_receive_count = 0;
+    while (store->free_large)
+        mem_free(take_large(store, &store->free_large));
 }

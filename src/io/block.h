@@ -31,8 +31,10 @@ struct block {
 struct block_store {
     struct block *free_receive;
     uint32_t free_receive_count;
-    uint32_t receive_in_use; /* receive blocks with references: what relocation keeps small */
-    uint64_t bytes_in_use;   /* all blocks with references */
+    uint32_t receive_in_use;  /* receive blocks with references: what relocation keeps small */
+    struct block *free_large; /* other large blocks, kept for messages of the same size */
+    uint64_t free_large_bytes;
+    uint64_t bytes_in_use; /* all blocks with references */
 };
 
 /* A block with one reference; `block_new` holds `capacity` bytes, the other 1 MiB. Thread: the
@@ -41,8 +43,8 @@ MUST_CHECK __attribute__((returns_nonnull)) struct block *block_new(struct shard
                                                                     uint32_t capacity);
 MUST_CHECK __attribute__((returns_nonnull)) struct block *block_new_receive(struct shard *shard);
 
-/* `memory`, which is of the heap and has room for the header and `capacity` bytes, becomes a block with one reference. */
-struct block *block_adopt(struct shard *shard, void *memory, uint32_t capacity);
+/* A block of `block_new` with one reference gets another capacity. Its bytes stay, and its address may change. */
+MUST_CHECK struct block *block_resize(struct shard *shard, struct block *block, uint32_t capacity);
 
 /* Add `n` references. Thread: the block's owner. */
 static inline void block_ref(struct block *block, uint32_t n)
