@@ -124,6 +124,18 @@ def large_messages_go_in_parts():
         assert got.payload.endswith(sent) and max(got.parts) <= 20000, size
 
 
+@check
+def large_messages_of_one_size_arrive_whole():
+    """From the second one on, TokkiMQ leaves the body where its frames were gathered, unless the properties are large."""
+    s = Session()
+    sender, receiver = s.sender(address := s.queue()), s.receiver(address)
+    for size in 40_000, 256 * 1024, 256 * 1024 + 1:
+        for note in "short", "short", "long" * 1500, "long" * 1500, "short":
+            sent = message(os.urandom(size), properties={"subject": "s"}, application={"note": note})
+            sender.put(sent, part=30_000)
+            assert receiver.get().payload.endswith(sent), (size, len(note))
+
+
 @only("tokkimq")
 def an_aborted_message_is_dropped():
     s = Session()

@@ -108,14 +108,16 @@ def a_long_range_is_annotated_over_many_turns():
 def publishers_of_a_paused_queue_wait_and_others_go_on():
     s, stomp = session_at(server.broker), server.client()
     link = s.sender(address := s.queue())
+    large = os.urandom(100_000)
+    link.put(large, part=30_000)  # The next message of this size is made in place, and again after the wait.
     server.ctl("pause_queue", name_of(address), "--publishing")
-    number = link.transfer(b"in parts", part=5)
+    number = link.transfer(large[::-1], part=30_000)
     stomp.send("SEND", b"stomp", destination="/amq/queue/" + name_of(address), receipt="r")
     until(lambda: server.ctl("list_connections", "state").split().count("flow") == 2)
     server.ctl("resume_queue", name_of(address), "--publishing")
     eq(s.wait("disposition", first=number).state.kind, "accepted")
     stomp.wait("RECEIPT")
-    eq(sorted(bodies(s.receiver(address, 0).drain())), [b"in parts", b"stomp"])
+    eq(sorted(bodies(s.receiver(address, 0).drain())), sorted([large, large[::-1], b"stomp"]))
     stomp.disconnect()
     s.peer.close()
 

@@ -27,6 +27,25 @@ def entries_of_all_sizes_come_back_in_order():
 
 
 @check
+def readers_that_overtake_each_other_get_all_entries():
+    """TokkiMQ gives readers at the same place one delivery, and hands its file reads to the one that is ahead."""
+    c, stream = filled()
+    sent = [os.urandom(20_000) for _ in range(600)]
+    for at in range(0, len(sent), 3):
+        c.publish(sent[at : at + 3])
+    readers = {server.client(): [] for _ in range(3)}
+    for reader in readers:
+        reader.subscribe(stream, credit=1)
+    late = server.client()
+    for turn, (reader, got) in enumerate(list(readers.items()) * 40):
+        got += reader.take(min(len(sent) - len(got), 1 + turn * 7 % 50))
+        if turn == 10:
+            late.subscribe(stream, where=301, credit=1)
+    assert all(got == sent for got in readers.values())
+    assert late.take(300)[-299:] == sent[301:]
+
+
+@check
 def ids_of_publishers_and_subscriptions():
     c, stream = filled()
     c.declare(stream, 0, code=PRECONDITION)

@@ -13,31 +13,21 @@
 
 /* ---- messages of several frames ---- */
 
-static void count_partial(struct amqp10_link *link, size_t room_before)
-{
-    size_t change = partial_room(&link->in.partial) - room_before;
-
-    link->conn->partial_bytes += change;
-    link->conn->client.broker->other_bytes += change;
-}
-
 void incoming_drop_partial(struct amqp10_link *link)
 {
-    size_t room = partial_room(&link->in.partial);
-
-    if (!link->in.partial.memory)
+    if (!link->in.partial.block)
         return;
+    link->conn->partial_bytes -= partial_room(&link->in.partial);
     partial_drop(&link->in.partial, link->conn->client.broker->shard);
-    count_partial(link, room);
 }
 
 static void gather(struct amqp10_link *link, struct str payload)
 {
     struct amqp10_conn *conn = link->conn;
-    size_t room = partial_room(&link->in.partial);
 
-    partial_add(&link->in.partial, payload, link->message_max);
-    count_partial(link, room);
+    conn->partial_bytes -= partial_room(&link->in.partial);
+    partial_add(&link->in.partial, conn->client.broker->shard, payload, link->message_max);
+    conn->partial_bytes += partial_room(&link->in.partial);
     if (conn->partial_bytes >
         2 * node_limits(conn->client.broker->node)->message_max_bytes + PARTIAL_MORE_BYTES)
         amqp10_fail(conn, "amqp:resource-limit-exceeded", "too many large messages are unfinished");
@@ -186,8 +176,7 @@ static enum handled refuse_publish(struct amqp10_link *link, struct refusal *ref
 static enum handled publish(struct amqp10_link *link, const struct amqp10_sections *sections)
 {
     struct refusal refusal;
-    struct block *block =
-        partial_block(&link->in.partial, link->conn->client.broker->shard, sections);
+    struct block *block = partial_block(&link->in.partial, sections);
     int queues = UNLIKELY(block != NULL) ? publish_in_place(link, sections, block, &refusal)
                                          : convert_and_publish(link, sections, NULL, &refusal);
 
@@ -273,7 +262,7 @@ static void take_frame(struct amqp10_link *link, const struct frame *transfer)
                          "the message is larger than max-message-size");
     if (link->state != LINK_ATTACHED || link->in.is_declined)
         incoming_drop_partial(link);
-    else if (link->in.partial.memory || frame_number(transfer, TRANSFER_MORE))
+    else if (link->in.partial.block || frame_number(transfer, TRANSFER_MORE))
         gather(link, transfer->payload);
 }
 
@@ -307,7 +296,7 @@ static enum handled decline(struct amqp10_link *link)
 static enum handled take_message(struct amqp10_link *link, const struct frame *last)
 {
     struct str encoded =
-        link->in.partial.memory ? writer_text(&link->in.partial.bytes) : last->payload;
+        link->in.partial.block ? writer_text(&link->in.partial.bytes) : last->payload;
     struct amqp10_sections sections;
     struct refusal refusal;
 

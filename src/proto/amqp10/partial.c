@@ -1,31 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One piece of the heap, which doubles. */
+/* One block, which doubles. */
 #include "proto/amqp10/partial.h"
 
-#include "base/mem.h"
 #include "core/image.h"
 
-#define BEFORE_BYTES (sizeof(struct block) + IMAGE_AROUND_BEFORE)
 /* Messages of one sender differ a little in their ids and properties. */
-#define SIZE_SLACK 256U
+#define SIZE_STEP 256U
 
 /* The guess is only made where the body may stay in place, so a small first frame never takes much memory. */
 static size_t next_room(const struct partial *partial, size_t needed, size_t max)
 {
-    size_t guess = partial->last_size + SIZE_SLACK;
+    size_t guess = (partial->last_size / SIZE_STEP + 2) * SIZE_STEP;
     bool is_likely = guess >= needed && guess <= IMAGE_AROUND_BODY_MAX + IMAGE_AROUND_BEFORE;
 
     return MIN(is_likely ? guess : 2 * needed, max);
 }
 
-void partial_add(struct partial *partial, struct str payload, size_t max)
+void partial_add(struct partial *partial, struct shard *shard, struct str payload, size_t max)
 {
     size_t len = writer_len(&partial->bytes);
 
-    if (!partial->memory || len + payload.len > partial_room(partial)) {
+    if (!partial->block || len + payload.len > partial_room(partial)) {
         size_t room = next_room(partial, len + payload.len, max);
-        partial->memory = mem_resize(partial->memory, BEFORE_BYTES + room + IMAGE_AROUND_BEHIND);
-        partial->bytes = writer_of(partial->memory + BEFORE_BYTES, room);
+        uint32_t capacity = (uint32_t)(IMAGE_AROUND_BEFORE + room + IMAGE_AROUND_BEHIND);
+        partial->block = partial->block ? block_resize(shard, partial->block, capacity)
+                                        : block_new(shard, capacity);
+        partial->bytes = writer_of(partial->block->data + IMAGE_AROUND_BEFORE, room);
         partial->bytes.pos += len;
     }
     writer_str(&partial->bytes, payload);
@@ -33,25 +33,18 @@ void partial_add(struct partial *partial, struct str payload, size_t max)
 
 void partial_drop(struct partial *partial, struct shard *shard)
 {
-    if (partial->is_block)
-        block_unref(shard, (struct block *)(void *)partial->memory, 1);
-    else
-        mem_free(partial->memory);
+    block_unref(shard, partial->block, 1);
     *partial = (struct partial){.last_size = writer_len(&partial->bytes)};
 }
 
-/* A queue would keep all of the memory, so most of it must be body. A footer would be in the way. */
-struct block *partial_block(struct partial *partial, struct shard *shard,
-                            const struct amqp10_sections *sections)
+/* A queue would keep the whole block, so most of it must be body. A footer would be in the way. */
+struct block *partial_block(const struct partial *partial, const struct amqp10_sections *sections)
 {
-    size_t capacity = IMAGE_AROUND_BEFORE + partial_room(partial) + IMAGE_AROUND_BEHIND;
+    struct str body = sections->body;
 
-    if (!partial->memory || sections->body.len > IMAGE_AROUND_BODY_MAX ||
-        capacity > sections->body.len + sections->body.len / 4 ||
-        sections->body.data + sections->body.len != (const char *)partial->bytes.pos)
+    if (!partial->block || body.len > IMAGE_AROUND_BODY_MAX ||
+        partial->block->capacity > body.len + body.len / 4 ||
+        body.data + body.len != (const char *)partial->bytes.pos)
         return NULL;
-    if (!partial->is_block)
-        (void)block_adopt(shard, partial->memory, (uint32_t)capacity);
-    partial->is_block = true;
-    return (struct block *)(void *)partial->memory;
+    return partial->block;
 }

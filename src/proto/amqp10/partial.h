@@ -8,9 +8,8 @@
 
 /* All 0: nothing has come. Owner: its link. Freed by: partial_drop. */
 struct partial {
-    struct writer bytes; /* in `memory` */
-    uint8_t *memory;     /* heap: room for a block's header and a message's head, then the bytes */
-    bool is_block;       /* `memory` is a block now, of which this has one reference */
+    struct writer bytes; /* in `block`, behind room for a message's head */
+    struct block *block; /* one reference */
     size_t last_size;    /* of the message before, which the next one probably has, too */
 };
 
@@ -20,12 +19,11 @@ static inline size_t partial_room(const struct partial *partial)
 }
 
 /* The whole message has at most `max` bytes. */
-void partial_add(struct partial *partial, struct str payload, size_t max);
+void partial_add(struct partial *partial, struct shard *shard, struct str payload, size_t max);
 void partial_drop(struct partial *partial, struct shard *shard);
 
 /* After the last frame: the block that holds the body of these sections, for image_around. NULL: the body had better be
  * copied. Borrowed. */
-struct block *partial_block(struct partial *partial, struct shard *shard,
-                            const struct amqp10_sections *sections);
+struct block *partial_block(const struct partial *partial, const struct amqp10_sections *sections);
 
 #endif
