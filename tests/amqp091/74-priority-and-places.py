@@ -54,6 +54,20 @@ def with_a_limit_for_the_channel():
 
 
 @check
+def a_later_consumer_of_the_channel_has_its_turns_at_once():
+    """The first one has been lent all places by then."""
+    for work in queues(3):
+        ch = limited(10)
+        ch.queue()  # Its connection stays on this shard from now on.
+        tags = [ch.consume(work), ch.consume(work)]
+        ch.quiet(work)
+        one = codec.method_frame(ch.number, "basic.publish", routing_key=work) + codec.content_frames(ch.number, b"x")
+        ch.c.write(one * 4)
+        eq([got.consumer_tag for got in ch.deliveries(4)], tags * 2)
+        ch.c.end()
+
+
+@check
 def with_a_limit_that_another_queue_has_used_up():
     for turn in range(3):
         busy = queues(3)

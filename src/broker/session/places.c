@@ -386,6 +386,16 @@ void places_set_credit(struct subscription *subscription, uint32_t credit)
     }
 }
 
+/* A new consumer has made the shares smaller. Else it would miss its turns until the others had used their places up. */
+static void recall_surplus(struct session *session)
+{
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        struct subscription *one = CONTAINER_OF(link, struct subscription, link);
+        if (one->lent > share_of_one(one))
+            recall(one);
+    }
+}
+
 void places_join(struct subscription *subscription)
 {
     struct session *session = subscription->session;
@@ -398,6 +408,8 @@ void places_join(struct subscription *subscription)
         places_set_credit(subscription, subscription->credit);
     lend_later(subscription);
     subscriptions_join_peers(subscription);
+    if (session->places.limit > 0 && session->places.lent > 0)
+        recall_surplus(session);
     places_look(session);
 }
 
