@@ -36,10 +36,8 @@ def is_level_4_2():
 
 
 def without_encoding(raw_props):
-    """RabbitMQ 4 encodes the properties of a message anew, with sorted headers and the expiration as a plain number."""
+    """RabbitMQ 4 encodes the properties of a message anew, with sorted headers."""
     props = codec.decode_properties(raw_props, typed=True)
-    if "expiration" in props:
-        props["expiration"] = int(props["expiration"])
     return sorted(props.pop("headers", {}).items()), sorted(props.items())
 
 
