@@ -29,6 +29,7 @@ sources += files(
   'log/log_stream.c',
   'log/log_write.c',
   'log/moved_part.c',
+  'log/pin.c',
   'log/segment.c',
   'log/segment_reader.c',
 )

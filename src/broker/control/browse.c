@@ -168,7 +168,11 @@ int browse_begin(struct browsing *browsing, struct node *node, const struct iden
     struct reclaim_pin pin;
     int rc;
 
-    *browsing = (struct browsing){.node = node, .next = QUEUE_PLACE_FIRST, .body_max = UINT64_MAX};
+    *browsing = (struct browsing){.node = node,
+                                  .log = node->log,
+                                  .spill = node->spill,
+                                  .next = QUEUE_PLACE_FIRST,
+                                  .body_max = UINT64_MAX};
     reclaim_pin(node->reclaim, &pin);
     rc = find_queue(browsing, by, vhost, queue, refusal);
     reclaim_unpin(node->reclaim, &pin);

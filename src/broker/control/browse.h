@@ -36,6 +36,8 @@ struct browsed_message {
 /* Owner: who browses, on its stack. Freed by: browse_end. */
 struct browsing {
     struct node *node;
+    struct log *log; /* the node's; browse_read.c needs only these two */
+    struct log *spill;
     struct queue_ref queue;
     struct queue_place next;  /* may be set to go on elsewhere */
     struct queue_scope scope; /* may be set before the first batch */

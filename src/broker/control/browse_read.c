@@ -10,16 +10,11 @@
 /* Parts of a chained body that are read at once. */
 #define PARTS_AT_ONCE 4U
 
-static struct log *log_of(const struct node *node, uint64_t id)
-{
-    return id & SPILLED ? node->spill : node->log;
-}
-
 /* Wait for `count` records, whose ids are in `records`. They end with log_fetch_release. */
-static void fetch(const struct node *node, struct log_fetch *request, struct log_fetched *records,
-                  uint32_t count)
+static void fetch(const struct browsing *browsing, struct log_fetch *request,
+                  struct log_fetched *records, uint32_t count)
 {
-    struct log *log = log_of(node, records[0].id);
+    struct log *log = records[0].id & SPILLED ? browsing->spill : browsing->log;
 
     for (uint32_t i = 0; i < count; i++)
         records[i].id &= ~SPILLED;
@@ -56,7 +51,7 @@ void browse_read_page(struct browsing *browsing, const struct browsed_page *page
                                                                            << LANE_SHIFT;
     int rc;
 
-    fetch(browsing->node, &request, &record, 1);
+    fetch(browsing, &request, &record, 1);
     rc = record.rc;
     if (rc == 0)
         rc = record_page_read(record.payload, record.header.bytes, incarnation, page->first,
@@ -79,7 +74,7 @@ static uint32_t read_parts(const struct browsing *browsing, uint64_t home,
 
     for (uint32_t k = 0; k < count; k++)
         records[k].id = load_u64(body->chunk_ids + 8 * (size_t)(i + k)) | home;
-    fetch(browsing->node, &request, records, count);
+    fetch(browsing, &request, records, count);
     for (; done < count && records[done].rc == 0; done++) {
         struct str bytes;
         if (records[done].header.kind != RECORD_CHUNK ||
@@ -137,7 +132,7 @@ static uint32_t read_run(struct browsing *browsing, uint32_t first, uint64_t *by
         count++;
     } while (first + count < browsing->count && is_missing(&batch[first + count]) &&
              (batch[first + count].body & SPILLED) == home && *bytes < BROWSE_BYTES);
-    fetch(browsing->node, &request, records, count);
+    fetch(browsing, &request, records, count);
     for (uint32_t i = 0; i < count; i++)
         if (copy_record(browsing, &records[i], &batch[first + i]) == ERR_NOT_FOUND)
             batch[first + i].place.lane = PLACE_FIRST_LANE; /* it was settled meanwhile */

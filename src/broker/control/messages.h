@@ -90,6 +90,7 @@ enum message_change_kind {
     MESSAGES_COPY,
     MESSAGES_MOVE,
     MESSAGES_RESTORE, /* move purged ones (core/queue/features/past.h) */
+    MESSAGES_ADD,     /* copy some that are in no queue; of `queue` only the shard counts */
 };
 
 /* Owner: who asks, on its stack. Strings are borrowed. */

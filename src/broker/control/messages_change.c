@@ -62,7 +62,10 @@ static void on_watch(struct timer *timer)
 
 static struct queue *queue_of(const struct change_call *ask)
 {
-    struct queue *queue = queue_find(&ask->session.broker->queues, ask->change->queue);
+    struct queue *queue = ask->change->kind == MESSAGES_ADD
+                              ? NULL
+                              : queue_find(&ask->session.broker->queues, ask->change->queue);
+
     return queue && (queue->state != QUEUE_DELETING || queue_is_remains(queue)) ? queue : NULL;
 }
 
@@ -207,7 +210,7 @@ static void go_on(struct call *call, struct shard *shard)
         catalog_find_vhost(ask->session.broker->node->catalog, ask->change->vhost);
     struct queue *queue = queue_of(ask);
 
-    if (!vhost || !queue) {
+    if (!vhost || (!queue && ask->change->kind != MESSAGES_ADD)) {
         draft_drop(&ask->parts, shard);
         end(ask, ERR_NOT_FOUND);
         return;

@@ -30,7 +30,7 @@ struct stream_replay {
 
 /* One stream, while it is restored. */
 struct restoring {
-    struct stream_queue *stream;
+    struct replayed_tape *stream;
     struct tape *tape;
     struct log *log;
     struct log_error *error;
@@ -309,7 +309,7 @@ static bool apply(struct restoring *r, const struct tape_change *change, uint64_
         tape_inherit(r->tape, change->bytes);
         return true;
     case CHANGE_NAMED:
-        r->stream->queue.copy_id = n[0];
+        r->stream->copy_id = n[0];
         return true;
     case CHANGE_TERM:
         *RING_PUSH(&r->tape->terms, struct tape_term) = (struct tape_term){n[0], n[1]};
@@ -328,12 +328,10 @@ static bool apply(struct restoring *r, const struct tape_change *change, uint64_
 
 static int complain(struct restoring *r, const struct kept_record *record, const char *what)
 {
-    const struct queue *queue = &r->stream->queue;
-
     log_locate(r->log, record->id, r->error);
     snprintf(r->error->reason, sizeof r->error->reason,
-             "stream '%.*s' in vhost '%.*s': %s near offset %llu", STR_ARG(queue->name),
-             STR_ARG(queue->vhost), what, (unsigned long long)r->tape->end.offset);
+             "stream '%.*s' in vhost '%.*s': %s near offset %llu", STR_ARG(r->stream->name),
+             STR_ARG(r->stream->vhost), what, (unsigned long long)r->tape->end.offset);
     if (!log_recovers(r->log))
         return ERR_CORRUPT;
     log_report(r->log, r->error);
@@ -365,17 +363,16 @@ static int take(struct restoring *r, const struct kept_record *record)
     return rc;
 }
 
-int stream_replay_restore(struct stream_replay *replay, struct stream_queue *stream,
-                          struct log *log, struct log_error *error)
+int stream_replay_tape(struct stream_replay *replay, struct replayed_tape *stream, struct log *log,
+                       struct log_error *error)
 {
-    struct restoring r = {.stream = stream, .tape = &stream->tape, .log = log, .error = error};
+    struct restoring r = {.stream = stream, .tape = stream->tape, .log = log, .error = error};
     int rc = 0;
 
     if (!replay)
         return 0;
     if (!replay->is_sorted)
         sort(replay, log);
-    r.tape->stage = NULL;
     for (uint32_t i = find_first(replay, r.tape->incarnation); rc == 0 && i < replay->records.count;
          i++) {
         struct kept_record *record = record_at(replay, i);
@@ -386,7 +383,22 @@ int stream_replay_restore(struct stream_replay *replay, struct stream_queue *str
         record->payload = (struct str){0};
     }
     drop_unfinished(&r);
-    r.tape->stage = stream->queue.host->stage;
+    return rc;
+}
+
+int stream_replay_restore(struct stream_replay *replay, struct stream_queue *stream,
+                          struct log *log, struct log_error *error)
+{
+    struct queue *queue = &stream->queue;
+    struct replayed_tape replayed = {&stream->tape, queue->vhost, queue->name, queue->copy_id};
+    int rc;
+
+    if (!replay)
+        return 0;
+    stream->tape.stage = NULL;
+    rc = stream_replay_tape(replay, &replayed, log, error);
+    queue->copy_id = replayed.copy_id;
+    stream->tape.stage = queue->host->stage;
     stream->needs_round = true;
     return rc;
 }

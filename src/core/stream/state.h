@@ -26,6 +26,17 @@ void stream_replay_undo(struct stream_replay *replay);
  * ERR_CORRUPT: records are damaged or missing; with --recover they are reported and left out. */
 MUST_CHECK int stream_replay_restore(struct stream_replay *replay, struct stream_queue *stream,
                                      struct log *log, struct log_error *error);
+
+/* A tape without a stage, and what it is called in errors. */
+struct replayed_tape {
+    struct tape *tape;
+    struct str vhost;
+    struct str name;
+    uint64_t copy_id; /* a result */
+};
+/* The same for a tape that belongs to no queue. */
+MUST_CHECK int stream_replay_tape(struct stream_replay *replay, struct replayed_tape *stream,
+                                  struct log *log, struct log_error *error);
 void stream_replay_free(struct stream_replay *replay);
 
 #endif

@@ -31,6 +31,8 @@ enum disk_open_flag {
      * offsets of reads and writes are multiples of DISK_ALIGN. Where it does not allow
      * it, plain, without an error. */
     DISK_DIRECT = 1 << 1,
+    DISK_READ_ONLY = 1 << 2, /* it may lie on a medium that cannot be written */
+    DISK_PRIVATE = 1 << 3,   /* only its owner may read a new file, and no link is followed */
 };
 
 /* Buffers and extents of DISK_DIRECT files. 4096 is the largest block in common use. */

@@ -18,6 +18,7 @@
 
 /* Zeros are written in pieces of this size where fallocate is unknown. */
 #define ZERO_BYTES ((size_t)64 * 1024)
+#define FILE_MODE 0640
 
 struct posix_disk {
     struct disk disk;
@@ -48,12 +49,12 @@ static struct posix_file *posix_file(struct disk_file *file)
 }
 
 /* openat that a signal does not end. */
-static int open_retrying(int dir_fd, const char *name, int flags)
+static int open_retrying(int dir_fd, const char *name, int flags, mode_t mode)
 {
     int fd;
 
     do
-        fd = openat(dir_fd, name, flags | O_CLOEXEC, 0640);
+        fd = openat(dir_fd, name, flags | O_CLOEXEC, mode);
     while (fd == -1 && errno == EINTR);
     return fd == -1 ? -errno : fd;
 }
@@ -61,16 +62,19 @@ static int open_retrying(int dir_fd, const char *name, int flags)
 static int posix_open(struct disk *disk, const char *name, unsigned flags, struct disk_file **out)
 {
     const int dir_fd = posix_disk(disk)->dir_fd;
-    const int os_flags = O_RDWR | ((flags & DISK_CREATE) ? O_CREAT : 0);
+    const int os_flags = ((flags & DISK_READ_ONLY) ? O_RDONLY : O_RDWR) |
+                         ((flags & DISK_CREATE) ? O_CREAT : 0) |
+                         ((flags & DISK_PRIVATE) ? O_NOFOLLOW : 0);
+    const mode_t mode = (flags & DISK_PRIVATE) ? 0600 : FILE_MODE;
     bool is_direct = flags & DISK_DIRECT;
     int fd;
 
     BUG_ON(strlen(name) >= DISK_NAME_MAX, "file name too long: %s", name);
     *out = NULL;
-    fd = open_retrying(dir_fd, name, os_flags | (is_direct ? O_DIRECT : 0));
+    fd = open_retrying(dir_fd, name, os_flags | (is_direct ? O_DIRECT : 0), mode);
     if (fd == -EINVAL && is_direct) {
         is_direct = false;
-        fd = open_retrying(dir_fd, name, os_flags);
+        fd = open_retrying(dir_fd, name, os_flags, mode);
     }
     if (fd < 0)
         return fd;
@@ -256,7 +260,7 @@ static int posix_list(struct disk *disk, void (*each)(void *context, const char 
                       void *context)
 {
     /* A descriptor of its own: each has one reading position, and lists may run side by side. */
-    const int fd = open_retrying(posix_disk(disk)->dir_fd, ".", O_RDONLY | O_DIRECTORY);
+    const int fd = open_retrying(posix_disk(disk)->dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = fd < 0 ? NULL : fdopendir(fd);
     int rc = 0;
 
@@ -295,7 +299,7 @@ static int write_pid(int fd)
 static int posix_lock(struct disk *disk, const char *name)
 {
     struct posix_disk *d = posix_disk(disk);
-    const int fd = open_retrying(d->dir_fd, name, O_RDWR | O_CREAT);
+    const int fd = open_retrying(d->dir_fd, name, O_RDWR | O_CREAT, FILE_MODE);
     int rc;
 
     if (fd < 0)
@@ -348,7 +352,7 @@ static const struct disk_ops posix_ops = {
 
 int disk_open_directory(const char *path, struct disk **out)
 {
-    const int fd = open_retrying(AT_FDCWD, path, O_RDONLY | O_DIRECTORY);
+    const int fd = open_retrying(AT_FDCWD, path, O_RDONLY | O_DIRECTORY, 0);
 
     *out = NULL;
     if (fd < 0)

@@ -323,6 +323,12 @@ int log_start(struct log *log, struct log_error *error)
     return rc == 0 ? 0 : log_error_set(error, rc, "", 0, "cannot start threads: %s", err_text(rc));
 }
 
+int log_start_reading(struct log *log)
+{
+    segment_reader_close(&log->reader);
+    return fetch_start(log);
+}
+
 static int write_submitted(struct log *log)
 {
     int rc = 0;

@@ -298,11 +298,22 @@ static int write_file(const struct log_checkpoint *checkpoint, uint64_t number)
     return rc;
 }
 
+void checkpoint_remove(struct log *log, uint64_t number)
+{
+    char name[DISK_NAME_MAX];
+
+    checkpoint_name(number, name);
+    if (disk_unlink(log->disk, name) != 0)
+        log_warn("cannot remove the previous checkpoint; the next start tries again", "file=%s",
+                 name);
+}
+
 /* With its name the new checkpoint counts. Then the old one, and the segments that
  * only that needed, can go. */
 static int name_file(struct log *log, uint64_t number)
 {
     char name[DISK_NAME_MAX];
+    uint64_t old;
     int rc;
 
     checkpoint_name(number, name);
@@ -311,13 +322,12 @@ static int name_file(struct log *log, uint64_t number)
         rc = disk_sync_dir(log->disk);
     if (rc != 0)
         return rc;
-    if (log->checkpoint != 0) {
-        checkpoint_name(log->checkpoint, name);
-        if (disk_unlink(log->disk, name) != 0)
-            log_warn("cannot remove the previous checkpoint; the next start tries again", "file=%s",
-                     name);
-    }
+    pthread_mutex_lock(&log->mutex);
+    old = log->checkpoint == log->pinned_checkpoint ? 0 : log->checkpoint;
     log->checkpoint = number;
+    pthread_mutex_unlock(&log->mutex);
+    if (old != 0)
+        checkpoint_remove(log, old);
     return 0;
 }
 

@@ -19,6 +19,9 @@ struct log_fetch;
  * that stream's log_durable. */
 typedef uint64_t lsn_t;
 
+/* It says what a directory is. Without it no log opens there. */
+#define FORMAT_FILE "tokkimq.format"
+
 /* The most bytes of records in a part; less where segments are small. */
 #define LOG_PART_BYTES (1024U * 1024U)
 /* The smallest segment, for tests; a record fits one. */
@@ -171,6 +174,9 @@ bool log_is_new(const struct log *log);
 
 /* Begin to write behind what was replayed. */
 MUST_CHECK int log_start(struct log *log, struct log_error *error);
+
+/* In place of log_start: fetches are answered, and nothing is ever written. */
+MUST_CHECK int log_start_reading(struct log *log);
 
 /* The error that ended it, or 0. Any thread. */
 int log_failure(struct log *log);

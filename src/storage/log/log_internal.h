@@ -11,7 +11,6 @@
 /* A batch is cut at this, so that the confirms of a burst do not wait for all of it. */
 #define BATCH_BYTES (4U * 1024U * 1024U)
 
-#define FORMAT_FILE "tokkimq.format"
 #define LOCK_FILE "tokkimq.lock"
 
 /* Records under way to the disk, or of a checkpoint. Owner: the stream, then the log, then
@@ -42,6 +41,7 @@ struct segment {
     uint64_t listed_in;     /* number of the newest checkpoint whose PARTS name it */
     bool is_cached;         /* it was written through the page cache, and is read so */
     bool is_stuck;          /* something in it could not be moved: the cleaner passes it over */
+    bool is_pinned;         /* a backup has still to copy it (pin.h) */
     uint64_t read_in;       /* the newest round of fetches that reads it: not recycled meanwhile */
     struct disk_file *file; /* the reader's; NULL: not open */
 };
@@ -169,6 +169,8 @@ struct log {
     uint32_t spare_count;
     uint64_t last_spare; /* number given out */
     uint64_t checkpoint; /* number of the newest file, 0 when there is none */
+    /* Its file stays for a backup, also when there is a newer one (pin.h); or 0. */
+    uint64_t pinned_checkpoint;
     bool is_checkpointing;
     bool does_checkpoint_wait;      /* another one was wanted meanwhile */
     struct log_checkpoint *pending; /* for the helper */
@@ -300,6 +302,7 @@ int checkpoint_write(struct log_checkpoint *checkpoint);
 /* It was written: let go of what neither it needs nor who marks by an older one (or NULL). */
 void checkpoint_recycle(const struct log_checkpoint *checkpoint,
                         const struct log_checkpoint *marked);
+void checkpoint_remove(struct log *log, uint64_t number);
 void checkpoint_free(struct log_checkpoint *checkpoint);
 bool checkpoint_is_durable(const struct log_checkpoint *checkpoint);
 /* checkpoint_read.c: fills log->replay, next_part and places, and calls fn with each record. */

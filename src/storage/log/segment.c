@@ -395,7 +395,7 @@ static bool is_crowded(const struct log *log)
     if (log->weighed_in == 0)
         return false;
     for (const struct segment *segment = log->segments; segment; segment = segment->next)
-        use += segment->header.bytes;
+        use += segment->is_pinned ? 0 : segment->header.bytes; /* no cleaner frees a pinned one */
     return use > 2 * log->weight + MIN(since, 2 * log->settings.checkpoint_bytes) +
                      (RESERVE_SEGMENTS - 2) * each;
 }
@@ -509,7 +509,8 @@ static struct segment *take_empty(struct log *log, uint64_t keep_from)
     while (*at) {
         struct segment *segment = *at;
         if (!segment_is_before(log, segment, keep_from) || segment->parts > 0 ||
-            is_listed(log, segment) || !log->hooks->release_segment(log, segment)) {
+            segment->is_pinned || is_listed(log, segment) ||
+            !log->hooks->release_segment(log, segment)) {
             at = &segment->next;
             continue;
         }

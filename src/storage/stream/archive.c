@@ -34,6 +34,11 @@ static void finish(struct archive *archive, struct archive_job *job, int rc)
     archive->settings.done(archive->settings.context, inbox->shard);
 }
 
+static struct list *next_job(struct archive_worker *worker)
+{
+    return worker->is_held && !worker->archive->is_stopping ? NULL : list_pop_front(&worker->jobs);
+}
+
 static bool work_once(struct archive_worker *worker)
 {
     struct archive *archive = worker->archive;
@@ -41,7 +46,7 @@ static bool work_once(struct archive_worker *worker)
     struct list *link;
 
     pthread_mutex_lock(&archive->mutex);
-    while (!(link = list_pop_front(&worker->jobs)) && worker->is_started && !archive->is_stopping)
+    while (!(link = next_job(worker)) && worker->is_started && !archive->is_stopping)
         pthread_cond_wait(&worker->has_work, &archive->mutex);
     pthread_mutex_unlock(&archive->mutex);
     if (!link)
@@ -99,6 +104,21 @@ struct archive_job *archive_take(struct archive *archive, struct archive_inbox *
 bool archive_step(struct archive *archive, enum archive_job_kind kind)
 {
     return work_once(&archive->workers[kind]);
+}
+
+void archive_hold_removals(struct archive *archive, bool holds)
+{
+    struct archive_worker *worker = &archive->workers[ARCHIVE_REMOVAL];
+
+    pthread_mutex_lock(&archive->mutex);
+    worker->is_held = holds;
+    pthread_mutex_unlock(&archive->mutex);
+    pthread_cond_signal(&worker->has_work);
+}
+
+struct disk *archive_disk(const struct archive *archive)
+{
+    return archive->settings.disk;
 }
 
 /* ---- life ---- */

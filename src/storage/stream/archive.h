@@ -86,6 +86,9 @@ struct archive_read {
     bool has_skipped;  /* result: `chunks` stand for damage */
 };
 
+/* Does that job at once, without an archive, and returns its rc. */
+MUST_CHECK int archive_read_from(struct disk *disk, struct archive_read *read);
+
 /* The files [first, end) of a stream. */
 struct archive_range {
     uint64_t stream;
@@ -118,6 +121,9 @@ void archive_submit(struct archive *archive, struct archive_job *job);
 struct archive_job *archive_take(struct archive *archive, struct archive_inbox *inbox);
 /* Do the oldest job of this kind. False: there is none. */
 bool archive_step(struct archive *archive, enum archive_job_kind kind);
+/* While this holds, no removal begins. One that is under way goes on: the log has forgotten its files. Any thread. */
+void archive_hold_removals(struct archive *archive, bool holds);
+struct disk *archive_disk(const struct archive *archive);
 /* End the threads. All jobs are in their inboxes then. Returns the error of a failed sync, or 0. */
 int archive_stop(struct archive *archive);
 void archive_free(struct archive *archive);

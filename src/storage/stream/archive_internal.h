@@ -19,6 +19,7 @@ struct archive_worker {
     pthread_cond_t has_work;
     pthread_t thread;
     bool is_started;
+    bool is_held; /* it begins no job */
 };
 
 struct archive {

@@ -102,15 +102,14 @@ static int read_chunks(struct archive_read *read, struct disk_file *file)
     return rc == 0 ? check_chunks(read, window) : rc;
 }
 
-int archive_do_read(struct archive *archive, struct archive_job *job)
+int archive_read_from(struct disk *disk, struct archive_read *read)
 {
-    struct archive_read *read = CONTAINER_OF(job, struct archive_read, job);
     struct disk_file *file = NULL;
     char name[DISK_NAME_MAX];
     int rc;
 
     archive_file_name(&read->file, name);
-    rc = disk_open(archive->settings.disk, name, read->is_shared ? 0 : DISK_DIRECT, &file);
+    rc = disk_open(disk, name, read->is_shared ? 0 : DISK_DIRECT, &file);
     if (rc == -ENOENT && read->skips_damage)
         rc = 0;
     if (rc == 0 && read->seek != SEEK_POSITION)
@@ -119,4 +118,9 @@ int archive_do_read(struct archive *archive, struct archive_job *job)
         rc = read_chunks(read, file);
     disk_close(file);
     return rc;
+}
+
+int archive_do_read(struct archive *archive, struct archive_job *job)
+{
+    return archive_read_from(archive->settings.disk, CONTAINER_OF(job, struct archive_read, job));
 }
