@@ -158,6 +158,7 @@ foreach folder : [
     'proto/stomp',
     'proto/stream',
     'links',
+    'backup',
     'admin',
     'server',
     'tools',

@@ -2,8 +2,8 @@
 """The order of the folders of src/, which tools/check-layers checks. The README of each folder says what is in it."""
 
 # A layer may include those before it. The layers of one group never include each other.
-LAYERS = [["base"], ["io"], ["storage"], ["core"], ["auth", "cluster"], ["broker"], ["proto"], ["links"], ["admin"],
-          ["server", "tools"]]
+LAYERS = [["base"], ["io"], ["storage"], ["core"], ["auth", "cluster"], ["broker"], ["proto"], ["links"], ["backup"],
+          ["admin"], ["server", "tools"]]
 
 # A sub-folder may include those before it, and the files that lie in the folder itself. Those files may include no
 # sub-folder. Sub-folders that have no order here, such as the protocols, never include each other.

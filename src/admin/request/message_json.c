@@ -2,6 +2,7 @@
 /* One table has all properties, for both directions. */
 #include "admin/request/message_json.h"
 
+#include "admin/json/json_base64.h"
 #include "base/mem.h"
 #include "core/table.h"
 
@@ -69,16 +70,6 @@ static json_t *json_of_properties(struct str flags_and_values)
     for (size_t i = 0; i < ARRAY_LEN(properties); i++)
         if (props.flags & properties[i].flag)
             json_object_set_new(json, properties[i].name, json_of_property(&props, &properties[i]));
-    return json;
-}
-
-static json_t *base64_json(struct str bytes)
-{
-    char *text = mem_alloc((bytes.len + 2) / 3 * 4 + 1);
-    int len = EVP_EncodeBlock((uint8_t *)text, (const uint8_t *)bytes.data, (int)bytes.len);
-    json_t *json = json_stringn_nocheck(text, (size_t)len);
-
-    mem_free(text);
     return json;
 }
 

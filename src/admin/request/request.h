@@ -47,6 +47,7 @@ struct request {
     const struct http_policy *policy; /* of the port that it came to; NULL for the tools */
     struct jobs *jobs;                /* jobs.h */
     struct traces *traces;            /* traces.h */
+    struct backups *backups;          /* backups.h */
     enum node_state state;
     struct http_numbers management;
     struct http_numbers metrics;

@@ -4,6 +4,7 @@
 
 #include "admin/http/open_ports.h"
 #include "admin/http/statistics_switch.h"
+#include "admin/jobs/backups.h"
 #include "admin/jobs/jobs.h"
 #include "admin/jobs/traces.h"
 #include "admin/request/node_gate.h"
@@ -28,6 +29,7 @@ struct admin_server {
     struct node_gate gate;
     struct jobs jobs;
     struct traces traces;
+    struct backups *backups;
     struct http_events events;
     struct open_ports ports;
     struct shared_answers *answers;
@@ -177,6 +179,7 @@ static void serve(void *context, const struct admin_operation *operation, struct
     request->far_tools = admin_server_numbers(server, HTTP_TOOLS);
     request->jobs = &server->jobs;
     request->traces = &server->traces;
+    request->backups = server->backups;
     if (!statistics_switch_apply(operation, request))
         return;
     if (operation->is_of_node && !is_for_this_node(operation, request))
@@ -228,6 +231,7 @@ int admin_server_start(const struct program_access *program, const char *data_di
     server->answers = shared_answers_new();
     node_gate_init(&server->gate);
     jobs_init(&server->jobs);
+    server->backups = backups_new(&server->program, data_dir);
     traces_init(&server->traces, program->traces_dir, data_dir);
     pthread_mutex_init(&server->changes, NULL);
     open_ports_init(&server->ports);
@@ -291,11 +295,13 @@ void admin_server_set_node(struct admin_server *server, struct node *node, enum 
         return;
     if (!node) {
         jobs_close(&server->jobs);
+        backups_close(server->backups);
         traces_close(&server->traces);
     }
     node_gate_set(&server->gate, node, state);
     if (node) {
         jobs_open(&server->jobs);
+        backups_open(server->backups);
         traces_open(&server->traces);
     }
 }
@@ -305,6 +311,7 @@ void admin_server_stop(struct admin_server *server)
     if (!server)
         return;
     jobs_close(&server->jobs);
+    backups_close(server->backups);
     traces_close(&server->traces);
     node_gate_set(&server->gate, NULL, NODE_IS_STOPPED); /* nobody waits for a start any more */
     open_ports_fini(&server->ports);
@@ -312,6 +319,7 @@ void admin_server_stop(struct admin_server *server)
     mem_free(server->metrics_path);
     node_gate_fini(&server->gate);
     jobs_fini(&server->jobs);
+    backups_free(server->backups);
     traces_fini(&server->traces);
     shared_answers_free(server->answers);
     mem_free(server);

@@ -62,6 +62,7 @@ extern const struct command_table message_commands;
 extern const struct command_table beyond_commands;
 extern const struct command_table live_commands;
 extern const struct command_table definitions_commands;
+extern const struct command_table backup_commands;
 extern const struct command_table link_commands;
 extern const struct command_table node_commands;
 extern const struct command_table check_commands;

@@ -364,6 +364,7 @@ const struct command_table *const command_tables[] = {
     &message_commands,
 &beyond_commands,
     &definitions_commands,
+    &backup_commands,
     &link_commands,
     &node_commands,
     &check_commands,

@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Backups of the node or the cluster, and the messages that a tool brings back from one. */
+#include "admin/api/routes.h"
+#include "admin/jobs/backups.h"
+#include "admin/request/message_json.h"
+#include "backup/reading.h"
+#include "base/err.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "broker/control/messages.h"
+#include "broker/limits/alarm.h"
+#include "core/stream/requests.h"
+
+#define PATH_BYTES_MAX 1000U
+
+/* ---- backups ---- */
+
+/* The caller's. NULL: the request is refused. */
+static json_t *read_order(struct request *request)
+{
+    json_t *path = json_object_get(request->body, "path");
+    const json_t *rate = json_object_get(request->body, "rate");
+    struct str text = json_text(path);
+
+    if (!str_starts_with(text, STR("/")) || text.len > PATH_BYTES_MAX || escape_is_needed(text)) {
+        request_refuse(request, REQUEST_BAD,
+                       "'path' must be the absolute path of a directory on the broker's machine");
+        return NULL;
+    }
+    if (rate && (!json_is_integer(rate) || json_integer_value(rate) < 0)) {
+        request_refuse(request, REQUEST_BAD,
+                       "'rate' must be a number of bytes per second, or 0 for no limit");
+        return NULL;
+    }
+    return json_pack("{s:O, s:I}", "path", path, "rate", json_integer_value(rate));
+}
+
+/* Takes `order`. */
+static void start(struct request *request, enum backup_scope scope, json_t *order)
+{
+    json_t *description = backups_start(request->backups, request->node, scope, order);
+
+    if (description)
+        request_answer(request, description);
+    else
+        request_refuse(request, REQUEST_UNAVAILABLE, "Another backup is still running");
+    json_decref(order);
+}
+
+static void start_backup(struct request *request)
+{
+    const json_t *local = json_object_get(request->body, "local");
+    json_t *order;
+
+    if (local && !json_is_boolean(local)) {
+        request_refuse(request, REQUEST_BAD, "'local' must be true or false");
+        return;
+    }
+    order = read_order(request);
+    if (order)
+        start(request,
+              request->node->agreed && !json_is_true(local) ? BACKUP_OF_CLUSTER : BACKUP_OF_NODE,
+              order);
+}
+
+static void get_backup(struct request *request)
+{
+    request_answer(request, backups_describe(request->backups, false));
+}
+
+static void stop_backup(struct request *request)
+{
+    backups_stop(request->backups, request_argument(request, "id"));
+    request_end(request, 0);
+}
+
+/* ---- parts, which other nodes ask for ---- */
+
+static void start_part(struct request *request)
+{
+    json_t *nodes = json_object_get(request->body, "nodes");
+    json_t *order;
+    struct str id;
+
+    if (!request_text(request, "id", &id) || !(order = read_order(request)))
+        return;
+    json_object_set_new(order, "id", json_of_text(id));
+    json_object_set(order, "nodes", nodes);
+    start(request, BACKUP_OF_PART, order);
+}
+
+static void get_part(struct request *request)
+{
+    json_t *description = backups_describe(request->backups, true);
+
+    if (!request_has_flag(request, "left-out"))
+        json_object_del(description, "left_out");
+    request_answer(request, description);
+}
+
+static void settle_part(struct request *request)
+{
+    struct backup_order order = {.node_name = request->program->node_name.data};
+    struct backup_failure failure;
+    struct str path;
+    struct str id;
+
+    if (!request_text(request, "id", &id) || !request_text(request, "path", &path))
+        return;
+    order.path = path.data;
+    order.set = id.data;
+    if (backup_settle(&order, json_is_true(json_object_get(request->body, "keep")), &failure) == 0)
+        request_answer(request, json_object());
+    else
+        request_refuse(request, REQUEST_UNAVAILABLE, "%s", failure.text);
+}
+
+/* ---- messages of a backup ---- */
+
+/* An array of four texts in base64. The strings of `out` are the caller's, also when it is malformed. */
+static bool read_draft(const json_t *message, struct message_draft *out)
+{
+    struct str *fields[] = {&out->exchange, &out->routing_key, &out->properties, &out->body};
+
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+        struct str bytes;
+
+        if (!json_is_string(json_array_get(message, i)) ||
+            !base64_read(json_text(json_array_get(message, i)), &bytes))
+            return false;
+        *fields[i] = bytes;
+    }
+    return out->exchange.len <= UINT8_MAX && out->routing_key.len <= UINT8_MAX &&
+           out->properties.len >= NO_PROPERTIES.len;
+}
+
+static void free_draft(const struct message_draft *draft)
+{
+    str_free(draft->exchange);
+    str_free(draft->routing_key);
+    str_free(draft->properties);
+    str_free(draft->body);
+}
+
+static void answer_added(struct request *request, int rc, uint32_t count,
+                         const struct refusal *refusal)
+{
+    if (rc != 0 && rc != ERR_REFUSED)
+        request_end(request, rc);
+    else
+        request_answer(request, json_pack("{s:i, s:o}", "count", count, "reason",
+                                          json_of_text(str_from_c(refusal->text))));
+}
+
+static void add_messages(struct request *request, const json_t *messages)
+{
+    struct chosen_message list[RESTORE_BATCH_MAX] = {0};
+    struct message_change change = {.kind = MESSAGES_ADD,
+                                    .vhost = request->names[0],
+                                    .queue.shard = CATALOG_SHARD,
+                                    .list = list};
+    bool is_right = json_array_size(messages) > 0 && json_array_size(messages) <= ARRAY_LEN(list);
+    uint32_t done = 0;
+    int rc;
+
+    for (; is_right && change.count < json_array_size(messages); change.count++) {
+        list[change.count].queue = request->names[1];
+        is_right = read_draft(json_array_get(messages, change.count), &list[change.count].draft);
+    }
+    rc = is_right ? messages_change(request->node, &change) : 0;
+    for (uint32_t i = 0; i < change.count; i++) {
+        done += list[i].result == CHOSEN_IS_DONE;
+        free_draft(&list[i].draft);
+    }
+    if (is_right)
+        answer_added(request, rc, done, &change.refusal);
+    else
+        request_refuse(request, REQUEST_BAD, "The messages are malformed");
+}
+
+static void add_entries(struct request *request, struct str batch)
+{
+    struct message_draft draft = {.exchange = STR(STREAM_BATCH), .properties = NO_PROPERTIES};
+    enum publish_outcome outcome = PUBLISH_UNROUTED;
+    struct refusal refusal = {0};
+    int rc;
+
+    if (!base64_read(batch, &draft.body)) {
+        request_refuse(request, REQUEST_BAD, "The entries are malformed");
+        return;
+    }
+    rc = messages_tell_stream(request->node, request->names[0], request->names[1], &draft, &outcome,
+                              &refusal);
+    str_free(draft.body);
+    answer_added(request, rc, outcome == PUBLISH_SAFE, &refusal);
+}
+
+/* The body has `messages` for a queue, or the `entries` of one batch for a stream. The answer counts those that are safe. */
+static void restore_messages(struct request *request)
+{
+    const json_t *entries = json_object_get(request->body, "entries");
+
+    if (node_alarms(request->node) != 0)
+        request_answer(request, json_pack("{s:b}", "is_blocked", true));
+    else if (entries)
+        add_entries(request, json_text(entries));
+    else
+        add_messages(request, json_object_get(request->body, "messages"));
+}
+
+/* ---- routes ---- */
+
+static const struct admin_operation backup_operations[] = {
+    ROUTE("POST", "/api/backup", start_backup, FOR_ADMINISTRATORS,
+          .help = "start a backup with messages, into a directory of the broker's machine: "
+                  "{\"path\": \"/var/backups/tokkimq\", \"rate\": 50000000, \"local\": false}",
+          .is_parallel = true),
+    ROUTE("GET", "/api/backup", get_backup, FOR_ADMINISTRATORS,
+          .help = "the progress of the running backup, or the result of the last"),
+    ROUTE("DELETE", "/api/backup", stop_backup, FOR_ADMINISTRATORS,
+          .help = "interrupt the running backup; the previous one is kept", .is_parallel = true),
+    ROUTE("POST", "/api/backup/part", start_part, FOR_TOOLS, .is_parallel = true),
+    ROUTE("GET", "/api/backup/part", get_part, FOR_TOOLS),
+    ROUTE("PUT", "/api/backup/part", settle_part, FOR_TOOLS, .is_parallel = true),
+    ROUTE("DELETE", "/api/backup/part", stop_backup, FOR_TOOLS, .is_parallel = true),
+    ROUTE("POST", "/api/backup/messages/*/*", restore_messages, FOR_TOOLS, .vhost = 1,
+          .is_parallel = true),
+};
+const struct route_table backup_routes = ROUTE_TABLE(backup_operations);

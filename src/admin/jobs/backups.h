@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The node's backup, as work in the background: one at a time, and the last one is remembered. */
+#ifndef TOKKI_ADMIN_BACKUPS_H
+#define TOKKI_ADMIN_BACKUPS_H
+
+#include "admin/request/program.h"
+#include "backup/take.h"
+
+/* Owner: the server. Thread: any. Freed by: backups_free. */
+struct backups;
+
+/* Both arguments are borrowed. */
+MUST_CHECK struct backups *backups_new(const struct program_access *program, const char *data_dir);
+void backups_free(struct backups *backups);
+/* Interrupts the backup and waits for its end. None begins until backups_open. */
+void backups_close(struct backups *backups);
+void backups_open(struct backups *backups);
+
+enum backup_scope {
+    BACKUP_OF_NODE,
+    BACKUP_OF_CLUSTER, /* this node asks the others, and takes its own part */
+    BACKUP_OF_PART,    /* another node has asked */
+};
+
+/* `order` is an object with `path` and `rate`, and for a part with the `id` and the `nodes` of the whole. Its values were
+ * checked. Returns what backups_describe would, the caller's; NULL: one runs already, or the node stops. */
+json_t *backups_start(struct backups *backups, struct node *node, enum backup_scope scope,
+                      const json_t *order);
+/* The running or last backup, with the figures of all nodes that it has asked; the caller's. `is_for_node`: with only this
+ * node's figures, and with the `left_out` of a finished part. */
+json_t *backups_describe(struct backups *backups, bool is_for_node);
+/* It ends soon. `id` NULL: whichever runs. */
+void backups_stop(struct backups *backups, const char *id);
+
+/* ---- backup_cluster.c ---- */
+
+/* Returns the names of the nodes that run, this one first; the caller's. NULL: `failure` says why not. */
+json_t *backup_cluster_nodes(const struct program_access *program, struct backup_failure *failure);
+/* As backup_take, on all of order->nodes. It counts when all have finished and no queue is missing. */
+MUST_CHECK int backup_cluster_take(const struct program_access *program, struct node *node,
+                                   const struct backup_order *order,
+                                   struct backup_progress *progress,
+                                   struct backup_failure *failure);
+/* Adds the figures of the other `nodes` to a description. */
+void backup_cluster_add_figures(const struct program_access *program, const json_t *nodes,
+                                json_t *description);
+
+#endif

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A cluster's backup counts when each of its nodes has a manifest of it, and some node has each queue. Until then all
+ * nodes keep the manifests of the one before. */
+#include "backup/backup.h"
+
+#include "backup/leaders.h"
+#include "backup/view.h"
+#include "base/err.h"
+#include "base/mem.h"
+
+/* ---- directories ---- */
+
+static int add_directory(struct backup *backup, const char *path, struct backup_failure *failure)
+{
+    struct backup_directory directory;
+    int rc = directory_open(path, false, &directory, failure);
+
+    if (rc != 0)
+        return rc;
+    backup->directories =
+        mem_resize(backup->directories, (backup->directory_count + 1) * sizeof directory);
+    backup->directories[backup->directory_count++] = directory;
+    return 0;
+}
+
+struct listing {
+    struct backup *backup;
+    const char *path;
+    struct backup_failure *failure;
+    int rc;
+};
+
+static void add_if_of_node(void *context, const char *name)
+{
+    struct listing *listing = context;
+    struct arena arena = {0};
+    const char *path = arena_print(&arena, "%s/%s", listing->path, name).data;
+
+    if (listing->rc == 0 && directory_has(path, NODE_MARKER))
+        listing->rc = add_directory(listing->backup, path, listing->failure);
+    arena_fini(&arena);
+}
+
+static int add_directories(struct backup *backup, const char *path, struct backup_failure *failure)
+{
+    struct listing listing = {backup, path, failure, 0};
+    int rc = directory_each(path, add_if_of_node, &listing);
+
+    return rc == 0 ? listing.rc
+                   : backup_fail(failure, rc, "cannot open '%s': %s", path, err_text(rc));
+}
+
+/* ---- which backup counts ---- */
+
+static void add_part(struct backup *backup, struct backup_part part)
+{
+    backup->parts = mem_resize(backup->parts, (backup->count + 1) * sizeof part);
+    backup->parts[backup->count++] = part;
+}
+
+static bool add_part_of(struct backup *backup, const char *set, const char *node)
+{
+    for (size_t i = 0; i < backup->directory_count; i++) {
+        const struct manifest *manifest = directory_find_set(&backup->directories[i], set);
+
+        if (manifest && strcmp(manifest_text(manifest, "node"), node) == 0) {
+            add_part(backup, (struct backup_part){&backup->directories[i], manifest});
+            return true;
+        }
+    }
+    return false;
+}
+
+static int check_all_queues(const struct backup *backup, struct backup_failure *failure)
+{
+    json_t *left_outs = json_array();
+    const char *missing;
+
+    for (size_t i = 0; i < backup->count; i++)
+        json_array_append(left_outs, json_object_get(backup->parts[i].manifest->about, "left_out"));
+    missing = leaders_find_missing(left_outs);
+    json_decref(left_outs);
+    return missing ? backup_fail(failure, ERR_CORRUPT, "no part has %s", missing) : 0;
+}
+
+/* Takes the parts that belong together with `one`. */
+static int take_set(struct backup *backup, const struct manifest *one,
+                    struct backup_failure *failure)
+{
+    const json_t *nodes = json_object_get(one->about, "nodes");
+
+    backup->count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const char *node = json_string_value(json_array_get(nodes, i));
+
+        if (!node || !add_part_of(backup, manifest_text(one, "set"), node))
+            return backup_fail(
+                failure, ERR_CORRUPT,
+                "the part of node %s is missing, or is of another time. Each node "
+                "writes its part on its own machine: copy them all into this directory",
+                node ? node : "?");
+    }
+    if (backup->count == 0)
+        return backup_fail(failure, ERR_CORRUPT, "a manifest names no nodes");
+    return check_all_queues(backup, failure);
+}
+
+/* Any directory with a part of the newest complete backup has no later complete one, and one of the backups that are
+ * complete was made after all others. */
+static const struct manifest *find_newest_set(struct backup *backup, struct backup_failure *failure)
+{
+    const struct manifest *newest = NULL;
+
+    for (size_t i = 0; i < backup->directory_count; i++) {
+        const struct backup_directory *directory = &backup->directories[i];
+        size_t k = 0;
+
+        while (k < directory->count && take_set(backup, &directory->manifests[k], failure) != 0)
+            k++;
+        if (k < directory->count &&
+            (!newest ||
+             json_integer_value(json_object_get(newest->about, "time_ms")) <
+                 json_integer_value(json_object_get(directory->manifests[k].about, "time_ms"))))
+            newest = &directory->manifests[k];
+    }
+    return newest;
+}
+
+static int choose(struct backup *backup, const char *path, struct backup_failure *failure)
+{
+    const struct manifest *newest;
+
+    /* An older backup is not passed off as the last one. */
+    for (size_t i = 0; i < backup->directory_count; i++) {
+        const struct backup_directory *directory = &backup->directories[i];
+
+        if (directory->damage_rc != 0 && !directory_newest(directory))
+            return backup_fail(failure, directory->damage_rc, "%s", directory->damage.text);
+    }
+    (void)backup_fail(failure, 0, "it has no manifest, so no backup was finished there");
+    newest = backup->is_of_cluster ? find_newest_set(backup, failure)
+                                   : directory_newest(&backup->directories[0]);
+    if (!newest)
+        return backup_fail_within(failure, ERR_CORRUPT, "backup '%s' is incomplete", path);
+    if (backup->is_of_cluster)
+        return take_set(backup, newest, failure);
+    add_part(backup, (struct backup_part){&backup->directories[0], newest});
+    return 0;
+}
+
+int backup_open(const char *path, struct backup *out, struct backup_failure *failure)
+{
+    int rc;
+
+    *out = (struct backup){.is_of_cluster = directory_has(path, CLUSTER_MARKER)};
+    rc = out->is_of_cluster ? add_directories(out, path, failure)
+                            : add_directory(out, path, failure);
+    if (rc == 0)
+        rc = choose(out, path, failure);
+    if (rc != 0)
+        backup_close(out);
+    return rc;
+}
+
+void backup_close(struct backup *backup)
+{
+    for (size_t i = 0; i < backup->directory_count; i++)
+        directory_close(&backup->directories[i]);
+    mem_free(backup->directories);
+    mem_free(backup->parts);
+    *backup = (struct backup){0};
+}
+
+/* ---- parts ---- */
+
+/* Below 0: it has left the queue out. 0: it has no epoch for it, or does not know it. */
+static json_int_t claim_of(const struct backup_part *part, uint64_t incarnation)
+{
+    const json_t *epoch = manifest_of_queue(part->manifest, "epochs", incarnation);
+
+    if (manifest_of_queue(part->manifest, "left_out", incarnation))
+        return -1;
+    return epoch ? (json_int_t)(uint32_t)json_integer_value(epoch) + 1 : 0;
+}
+
+/* When the leader changed between two pins, both nodes have the queue. The later one has all that the earlier had. */
+bool backup_holds(const struct backup *backup, const struct backup_part *part, uint64_t incarnation)
+{
+    json_int_t own = claim_of(part, incarnation);
+
+    for (size_t i = 0; i < backup->count; i++)
+        if (claim_of(&backup->parts[i], incarnation) > own)
+            return false;
+    return own >= 0;
+}
+
+int backup_check_files(const struct backup_part *part, struct backup_failure *failure)
+{
+    struct backup_progress progress = {0};
+    struct copier copier;
+    int rc = 0;
+
+    copier_init(&copier, 0, &progress);
+    for (size_t i = 0; i < part->manifest->count && rc == 0; i++) {
+        const struct backup_piece *piece = &part->manifest->pieces[i];
+        struct copy_end from = {NULL, part->directory->path, piece->file};
+
+        rc = copy_open(&from, part->directory->disk, DISK_READ_ONLY, failure);
+        if (rc == 0)
+            rc = copy_checked(&copier, &from, NULL, &piece->ranges, failure);
+        disk_close(from.file);
+    }
+    copier_fini(&copier);
+    return rc;
+}
+
+int backup_contents(const struct backup_part *part, struct contents **out,
+                    struct backup_failure *failure)
+{
+    int rc = contents_open(view_new(part->directory->disk, DISK_READ_ONLY, part->manifest), out,
+                           failure);
+
+    return rc == 0 ? 0 : backup_fail_within(failure, rc, "backup '%s'", part->directory->path);
+}

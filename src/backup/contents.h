@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The contents of a data directory: what a start would find there, without a node. */
+#ifndef TOKKI_BACKUP_CONTENTS_H
+#define TOKKI_BACKUP_CONTENTS_H
+
+#include "backup/failure.h"
+#include "base/arena.h"
+#include "core/recovery/recovery.h"
+#include "core/stream/tape.h"
+
+/* A durable queue of the catalog. */
+struct stored_queue {
+    struct str vhost;
+    struct str name;
+    struct str arguments;
+    uint64_t incarnation;
+    enum queue_type type;
+    bool auto_delete;
+    struct tape *tape; /* of a stream; else NULL */
+};
+
+/* Owner: who opened it. Thread: one. Freed by: contents_free. */
+struct contents {
+    struct log *log;
+    struct recovery recovery;
+    struct stored_queue *queues; /* by vhost and name */
+    size_t count;
+    size_t capacity;
+    struct log_gather stream_parts; /* those that a start reads for streams */
+    struct tape_totals totals;
+    struct arena texts;
+};
+
+/* Replays the directory, and writes nothing. Takes `disk`, also on an error. Errors: those of log_open. */
+MUST_CHECK int contents_open(struct disk *disk, struct contents **out,
+                             struct backup_failure *failure);
+/* NULL is fine. */
+void contents_free(struct contents *contents);
+
+/* Settings for a log that is only replayed, or gets a few records. */
+struct log_settings contents_log_settings(uint64_t segment_bytes);
+
+/* A start would give it so many, if none had expired. */
+uint64_t contents_messages(const struct contents *contents, const struct stored_queue *queue);
+
+/* Which messages of a chunk were purged or acknowledged, and are only kept for an undo or a rewind? */
+struct entry_bits lane_model_retired(const struct recovered_queue *lane, uint64_t position);
+
+#endif

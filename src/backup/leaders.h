@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which queues belong into a node's part of a cluster's backup: those that it leads while its state is pinned. */
+#ifndef TOKKI_BACKUP_LEADERS_H
+#define TOKKI_BACKUP_LEADERS_H
+
+#include "backup/contents.h"
+#include "backup/manifest.h"
+#include "broker/state/node.h"
+
+/* Who leads each durable queue now, as this node sees it. The caller's. Thread: any that is no shard. */
+json_t *leaders_sample(const struct node *node);
+
+/* Adds `left_out` and `epochs` to what the manifest is about. The samples are from before and after the pin. */
+void leaders_choose(const json_t *before, const json_t *after, const struct contents *contents,
+                    struct manifest *manifest);
+
+/* `left_outs` is an array with the `left_out` of each part. Returns what people call a queue that all have left out;
+ * NULL: there is none. A queue that a part does not know was declared or deleted while the backup ran. */
+const char *leaders_find_missing(const json_t *left_outs);
+
+#endif

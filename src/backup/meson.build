@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+# Files of backup/: backups of a running node, and what is made of them; the lists are explained in the root meson.build.
+
+sources += files(
+  'backup.c',
+  'contents.c',
+  'copy.c',
+  'directory.c',
+  'failure.c',
+  'leaders.c',
+  'manifest.c',
+  'plan.c',
+  'reading.c',
+  'restore.c',
+  'take.c',
+  'view.c',
+)

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The replay of the pinned state says what is needed, so a backup holds what a start reads, and little else. */
+#include "backup/plan.h"
+
+#include "backup/reading.h"
+#include "base/bug.h"
+#include "base/mem.h"
+#include "storage/log/pin.h"
+
+#include <stdlib.h>
+
+/* Ranges with less between them become one. That bounds their number, and so the size of a manifest. */
+#define GAP_BYTES (32U * 1024U)
+
+/* ---- ranges ---- */
+
+static int compare_ranges(const void *left, const void *right)
+{
+    const struct backup_range *a = left;
+    const struct backup_range *b = right;
+
+    return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+static void join_ranges(struct backup_ranges *ranges)
+{
+    size_t kept = 1;
+
+    if (ranges->count == 0)
+        return;
+    qsort(ranges->all, ranges->count, sizeof *ranges->all, compare_ranges);
+    for (size_t i = 1; i < ranges->count; i++) {
+        struct backup_range *last = &ranges->all[kept - 1];
+
+        if (ranges->all[i].offset <= range_end(last) + GAP_BYTES)
+            last->bytes = MAX(range_end(last), range_end(&ranges->all[i])) - last->offset;
+        else
+            ranges->all[kept++] = ranges->all[i];
+    }
+    ranges->count = kept;
+}
+
+void ranges_subtract(const struct backup_ranges *wanted, const struct backup_ranges *held,
+                     struct backup_ranges *out)
+{
+    size_t next = 0;
+
+    *out = (struct backup_ranges){0};
+    for (size_t i = 0; i < wanted->count; i++) {
+        uint64_t from = wanted->all[i].offset;
+        uint64_t end = range_end(&wanted->all[i]);
+
+        while (from < end) {
+            uint64_t to;
+
+            while (next < held->count && range_end(&held->all[next]) <= from)
+                next++;
+            to = next < held->count ? MIN(end, held->all[next].offset) : end;
+            if (from < to)
+                ranges_push(out, (struct backup_range){from, to - from, RANGE_CRC_SEED});
+            from = to < end ? range_end(&held->all[next]) : end;
+        }
+    }
+}
+
+/* ---- the log ---- */
+
+static int note_entry(void *parts, uint64_t position, const struct record_page_entry *entry)
+{
+    (void)position;
+    log_gather_live(parts, record_first_part(entry->body, entry->span),
+                    record_id_part(entry->body));
+    return 0;
+}
+
+static void note_lane(struct contents *contents, const struct recovered_queue *lane,
+                      struct log_gather *parts)
+{
+    struct backup_failure failure;
+    bool is_known = read_entries(contents, lane, note_entry, parts, &failure) == 0;
+
+    for (size_t i = 0; i < lane->page_count; i++) {
+        const struct entry_page *page = &lane->pages[i].page;
+
+        log_gather_live(parts, record_id_part(page->id), record_id_part(page->id));
+        if (!is_known)
+            log_gather_live(parts, page->kept_in.first, page->kept_in.last);
+    }
+    /* A damaged page has ended the walk. The backup holds the damage as the node does, and all around it. */
+    for (size_t i = 0; i < lane->count && !is_known; i++)
+        log_gather_live(parts, record_first_part(lane->entries[i].body, lane->entries[i].span),
+                        record_id_part(lane->entries[i].body));
+}
+
+/* NULL: all parts are needed. */
+static struct log_gather *find_parts(struct contents *contents, const struct manifest *plan)
+{
+    const struct recovery *recovery = &contents->recovery;
+
+    if (json_object_size(json_object_get(plan->about, "left_out")) == 0)
+        return NULL;
+    for (size_t i = 0; i < recovery->queue_capacity; i++) {
+        const struct recovered_queue *lane = recovery->queues[i];
+
+        if (lane && !manifest_of_queue(plan, "left_out", lane->incarnation & LANE_REST))
+            note_lane(contents, lane, &contents->stream_parts);
+    }
+    return &contents->stream_parts;
+}
+
+/* Ranges of the log are whole blocks, as its batches are. */
+static void note_extent(void *context, const struct log_extent *extent)
+{
+    struct backup_piece *piece = manifest_find(context, extent->name, false);
+    uint64_t from = extent->offset / FORMAT_BLOCK * FORMAT_BLOCK;
+    uint64_t to = (extent->offset + extent->bytes + FORMAT_BLOCK - 1) / FORMAT_BLOCK * FORMAT_BLOCK;
+
+    BUG_ON(!piece, "%s was replayed and is not pinned", extent->name);
+    ranges_push(&piece->ranges,
+                (struct backup_range){from, (extent->bytes > 0 ? to : piece->size) - from, 0});
+}
+
+static void plan_log(const struct manifest *pinned, struct contents *contents,
+                     struct manifest *plan)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < pinned->count; i++)
+        (void)manifest_add(plan, pinned->pieces[i].name, pinned->pieces[i].size);
+    log_each_extent(contents->log, find_parts(contents, plan), note_extent, plan);
+    for (size_t i = 0; i < plan->count; i++) {
+        join_ranges(&plan->pieces[i].ranges);
+        if (plan->pieces[i].ranges.count > 0)
+            plan->pieces[kept++] = plan->pieces[i];
+    }
+    plan->count = kept;
+    manifest_find(plan, FORMAT_FILE, false)->version = plan->generation; /* it may be replaced */
+}
+
+/* ---- streams ---- */
+
+bool piece_is_of_stream(const struct backup_piece *piece)
+{
+    return str_starts_with(str_from_c(piece->name), STR("stream-"));
+}
+
+/* Chunks are only appended. The index in the head grows with them, so the head has a file of its own. */
+static void plan_stream_file(const struct archive_file *file, struct manifest *plan)
+{
+    uint64_t size = archive_file_offset(file, file->end);
+    char name[DISK_NAME_MAX];
+    struct backup_piece *piece;
+
+    archive_file_name(file, name);
+    piece = manifest_add(plan, name, size);
+    ranges_push(&piece->ranges,
+                (struct backup_range){file->head_bytes, size - file->head_bytes, 0});
+    piece = manifest_add(plan, name, size);
+    piece->is_head = true;
+    piece->version = size;
+    ranges_push(&piece->ranges, (struct backup_range){0, file->head_bytes, 0});
+}
+
+static void plan_stream(const struct tape *tape, struct manifest *plan)
+{
+    for (uint32_t i = 0; i < tape->segments.count; i++) {
+        struct archive_file file = tape_file(tape, tape_segment(tape, i));
+
+        plan_stream_file(&file, plan);
+    }
+}
+
+void plan_make(const struct manifest *pinned, struct contents *contents, struct manifest *plan)
+{
+    plan_log(pinned, contents, plan);
+    for (size_t i = 0; i < contents->count; i++) {
+        const struct stored_queue *queue = &contents->queues[i];
+
+        if (queue->tape && !manifest_of_queue(plan, "left_out", queue->incarnation))
+            plan_stream(queue->tape, plan);
+    }
+    manifest_sort(plan);
+}

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Browsing passes over what is gone, since a queue may have settled it. Here nothing changes, so that is damage. */
+#include "backup/reading.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "broker/control/browse.h"
+
+#define CHUNK_READ_BYTES (1024U * 1024U)
+
+static int complain(const struct contents *contents, uint64_t id, const char *what,
+                    struct backup_failure *failure)
+{
+    struct log_error error = {0};
+
+    log_locate(contents->log, id, &error);
+    if (error.file[0] == '\0')
+        return backup_fail(failure, ERR_CORRUPT, "%s is missing", what);
+    return backup_fail(failure, ERR_CORRUPT, "%s is damaged (file %s, offset %llu)", what,
+                       error.file, (unsigned long long)error.offset);
+}
+
+/* ---- entries ---- */
+
+static int read_page(struct contents *contents, const struct recovered_queue *lane,
+                     const struct recovered_page *page, reading_entry_fn *each, void *context,
+                     struct backup_failure *failure)
+{
+    struct browsed_message batch[BROWSE_BATCH];
+    struct browsing browsing = {.log = contents->log,
+                                .queue.incarnation = lane->incarnation,
+                                .skips_logged = true,
+                                .batch = batch};
+    const struct browsed_page wanted = {.id = page->page.id,
+                                        .lane = (uint32_t)(lane->incarnation >> LANE_SHIFT),
+                                        .first = page->first,
+                                        .live = page->page.live};
+    bool is_whole;
+    int rc = 0;
+
+    if (bits_count(&wanted.live) == 0 || page->first >= lane->tail)
+        return 0;
+    if (!(wanted.id & SPILLED))
+        browse_read_page(&browsing, &wanted, page->first);
+    is_whole = browsing.count == bits_count(&wanted.live);
+    for (uint32_t i = 0; i < browsing.count; i++)
+        is_whole &= batch[i].logged.entry.body != 0;
+    if (!is_whole)
+        return complain(contents, wanted.id, "the index of some messages", failure);
+    for (uint32_t i = 0; i < browsing.count && rc == 0; i++)
+        rc = each(context, batch[i].place.position, &batch[i].logged.entry);
+    return rc;
+}
+
+int read_entries(struct contents *contents, const struct recovered_queue *lane,
+                 reading_entry_fn *each, void *context, struct backup_failure *failure)
+{
+    size_t page = 0;
+    int rc = 0;
+
+    for (size_t i = 0; i <= lane->count && rc == 0; i++) {
+        const struct recovered_entry *entry = i < lane->count ? &lane->entries[i] : NULL;
+
+        while (rc == 0 && page < lane->page_count &&
+               (!entry || lane->pages[page].first < entry->position))
+            rc = read_page(contents, lane, &lane->pages[page++], each, context, failure);
+        if (rc == 0 && entry && !entry->is_gone && entry->position < lane->tail)
+            rc = each(context, entry->position,
+                      &(struct record_page_entry){entry->body, entry->expires_ms, entry->image_len,
+                                                  entry->body_bytes, entry->span});
+    }
+    return rc;
+}
+
+/* ---- messages ---- */
+
+struct message_reader {
+    struct contents *contents;
+    const struct recovered_queue *lane;
+    struct browsed_message batch[BROWSE_BATCH];
+    uint64_t ids[BROWSE_BATCH]; /* of the batch as it was before it was read */
+    uint32_t count;
+    uint64_t bytes;
+    reading_message_fn *each;
+    void *context;
+    struct backup_failure *failure;
+};
+
+static int read_batch(struct message_reader *reader)
+{
+    struct browsing browsing = {.log = reader->contents->log,
+                                .body_max = UINT64_MAX,
+                                .batch = reader->batch,
+                                .count = reader->count};
+    int rc = 0;
+
+    browse_read_bodies(&browsing);
+    for (uint32_t i = 0; i < reader->count && rc == 0; i++) {
+        const struct browsed_message *message = &reader->batch[i];
+
+        if (i >= browsing.count || message->body != reader->ids[i] || !message->copy)
+            rc = complain(reader->contents, reader->ids[i], "a message", reader->failure);
+        else if (reader->each)
+            rc = reader->each(reader->context, message->copy);
+    }
+    for (uint32_t i = 0; i < browsing.count; i++)
+        mem_free(reader->batch[i].copy);
+    reader->count = 0;
+    reader->bytes = 0;
+    return rc;
+}
+
+/* A batch ends with the message that fills it, so browse_read_bodies leaves nothing out. */
+static int add_entry(void *context, uint64_t position, const struct record_page_entry *entry)
+{
+    struct message_reader *reader = context;
+    struct entry_bits retired = lane_model_retired(reader->lane, position);
+
+    if (bits_has(&retired, (uint32_t)(position % ENTRIES_PER_CHUNK)))
+        return 0;
+    if (entry->body & SPILLED)
+        return complain(reader->contents, entry->body, "a message", reader->failure);
+    reader->ids[reader->count] = entry->body;
+    reader->batch[reader->count++] = (struct browsed_message){
+        .place.position = position, .body = entry->body, .body_bytes = entry->body_bytes};
+    reader->bytes += entry->body_bytes;
+    return reader->count < BROWSE_BATCH && reader->bytes < BROWSE_BYTES ? 0 : read_batch(reader);
+}
+
+int read_messages(struct contents *contents, const struct stored_queue *queue,
+                  reading_message_fn *each, void *context, struct backup_failure *failure)
+{
+    const struct recovered_queue *first = recovery_find(&contents->recovery, queue->incarnation);
+    struct message_reader reader = {
+        .contents = contents, .each = each, .context = context, .failure = failure};
+    int rc = 0;
+
+    for (uint64_t i = 0; first && i <= first->last_lane && rc == 0; i++) {
+        reader.lane = recovery_find(&contents->recovery, queue->incarnation | i << LANE_SHIFT);
+        if (reader.lane)
+            rc = read_entries(contents, reader.lane, add_entry, &reader, failure);
+    }
+    return rc == 0 ? read_batch(&reader) : rc;
+}
+
+/* ---- streams ---- */
+
+static int read_file(struct disk *disk, struct archive_read *read, reading_chunk_fn *each,
+                     void *context, struct backup_failure *failure)
+{
+    char name[DISK_NAME_MAX];
+    int rc = 0;
+
+    archive_file_name(&read->file, name);
+    for (read->position = read->file.start; read->position < read->file.end && rc == 0;
+         read->position += read->chunks.len) {
+        rc = archive_read_from(disk, read);
+        if (rc != 0)
+            return backup_fail(failure, rc, "a chunk cannot be read (file %s, offset %llu): %s",
+                               name,
+                               (unsigned long long)archive_file_offset(&read->file, read->position),
+                               rc == ERR_CORRUPT ? "it is damaged" : err_text(rc));
+        for (size_t at = 0; each && at < read->chunks.len && rc == 0;) {
+            struct str rest = str_of(read->chunks.data + at, read->chunks.len - at);
+
+            rc = each(context, (const uint8_t *)rest.data);
+            at += chunk_claimed_bytes(rest);
+        }
+    }
+    return rc;
+}
+
+int read_chunks(struct contents *contents, const struct stored_queue *queue, reading_chunk_fn *each,
+                void *context, struct backup_failure *failure)
+{
+    struct archive_read read = {.seek = SEEK_POSITION, .wanted_bytes = CHUNK_READ_BYTES};
+    const struct tape *tape = queue->tape;
+    int rc = 0;
+
+    for (uint32_t i = 0; i < tape->segments.count && rc == 0; i++) {
+        read.file = tape_file(tape, tape_segment(tape, i));
+        rc = read_file(log_disk(contents->log), &read, each, context, failure);
+    }
+    mem_free(read.buffer);
+    for (uint32_t i = 0; each && i < tape->fresh.count && rc == 0; i++)
+        rc = each(context, tape_fresh(tape, i)->data);
+    return rc;
+}
+
+int read_queue(struct contents *contents, const struct stored_queue *queue,
+               struct backup_failure *failure)
+{
+    int rc = queue->tape ? read_chunks(contents, queue, NULL, NULL, failure)
+                         : read_messages(contents, queue, NULL, NULL, failure);
+
+    return rc == 0 ? 0
+                   : backup_fail_within(failure, rc, "queue '%.*s' in vhost '%.*s'",
+                                        STR_ARG(queue->name), STR_ARG(queue->vhost));
+}

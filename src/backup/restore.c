@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The files are made in a folder inside the new directory, since that may be a mount point, and moved up when all are
+ * whole. Until the last move the directory has a format file that no broker accepts. */
+#include "backup/restore.h"
+
+#include "backup/plan.h"
+#include "base/err.h"
+#include "base/file_replace.h"
+#include "core/catalog/stage_catalog.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define WORK_FOLDER "restoring"
+#define UNFINISHED "A restore into this directory has not finished. Empty it, and restore again.\n"
+
+struct restoring {
+    const struct backup *backup;
+    const struct backup_part *part;
+    const char *path;
+    const char *work; /* the folder in it */
+    struct stat owner;
+    struct arena texts;
+    struct backup_failure *failure;
+    int rc; /* of directory_each's functions */
+};
+
+static const char *path_in(struct restoring *restoring, const char *directory, const char *name)
+{
+    return arena_print(&restoring->texts, "%s/%s", directory, name).data;
+}
+
+/* ---- the files ---- */
+
+static int copy_piece(struct restoring *restoring, struct copier *copier, struct disk *work,
+                      const struct backup_piece *piece)
+{
+    const struct backup_directory *directory = restoring->part->directory;
+    struct copy_end from = {NULL, directory->path, piece->file};
+    struct copy_end to = {NULL, restoring->path, piece->name};
+    int rc = copy_open(&from, directory->disk, DISK_READ_ONLY, restoring->failure);
+
+    if (rc == 0)
+        rc = copy_open(&to, work, DISK_CREATE, restoring->failure);
+    /* The log counts on room behind all of a segment. */
+    if (rc == 0 && (rc = disk_reserve(to.file, piece->size)) != 0)
+        (void)backup_fail(restoring->failure, rc, "cannot write '%s/%s': %s", to.directory, to.name,
+                          err_text(rc));
+    if (rc == 0)
+        rc = copy_checked(copier, &from, &to, &piece->ranges, restoring->failure);
+    disk_close(from.file);
+    return copy_finish(&to, rc, restoring->failure);
+}
+
+static int copy_pieces(struct restoring *restoring, struct disk *work,
+                       struct backup_progress *progress)
+{
+    const struct manifest *manifest = restoring->part->manifest;
+    struct copier copier;
+    int rc = 0;
+
+    copier_init(&copier, 0, progress);
+    for (size_t i = 0; i < manifest->count && rc == 0; i++)
+        if (strcmp(manifest->pieces[i].name, BACKUP_DEFINITIONS) != 0)
+            rc = copy_piece(restoring, &copier, work, &manifest->pieces[i]);
+    copier_fini(&copier);
+    return rc;
+}
+
+/* ---- queues that other parts hold ---- */
+
+static int pass_over(void *context, uint64_t id, const struct record_header *header,
+                     const uint8_t *payload)
+{
+    (void)context;
+    (void)id;
+    (void)header;
+    (void)payload;
+    return 0;
+}
+
+/* The size of the segment that the log goes on in. */
+static uint64_t segment_bytes(const struct manifest *manifest)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < manifest->count; i++)
+        if (str_starts_with(str_from_c(manifest->pieces[i].name), STR("segment-")))
+            bytes = manifest->pieces[i].size;
+    return bytes;
+}
+
+static void stage_deletions(const struct restoring *restoring, const struct contents *contents,
+                            struct log *log)
+{
+    struct stage stage = {.stream = log_stream(log, 0)};
+
+    for (size_t i = 0; i < contents->count; i++) {
+        const struct stored_queue *queue = &contents->queues[i];
+        const struct catalog_queue_id id = {queue->name, queue->incarnation};
+        const struct catalog_command command = {.version = CATALOG_COMMAND_VERSION,
+                                                .kind = CATALOG_QUEUES_DELETE,
+                                                .vhost = queue->vhost,
+                                                .queues_delete = {&id, 1}};
+
+        if (!backup_holds(restoring->backup, restoring->part, queue->incarnation))
+            (void)stage_catalog(&stage, &command);
+    }
+    log_submit(stage.stream);
+}
+
+/* The checkpoint still names their messages, which were not copied. So the log goes on with their deletion. Takes `work`. */
+static int delete_other_queues(struct restoring *restoring, const struct contents *contents,
+                               struct disk *work)
+{
+    struct log_settings settings = contents_log_settings(segment_bytes(restoring->part->manifest));
+    struct log_error error = {0};
+    struct log *log = NULL;
+    int rc;
+
+    if (settings.segment_bytes < LOG_SEGMENT_MIN || settings.segment_bytes % FORMAT_BLOCK != 0) {
+        disk_free(work);
+        return backup_fail(restoring->failure, ERR_CORRUPT, "the manifest has no proper segment");
+    }
+    rc = getrandom(&settings.seed, sizeof settings.seed, 0) < 0 ? -errno : 0;
+    if (rc == 0)
+        rc = log_open(work, &settings, &log, &error);
+    else
+        disk_free(work);
+    if (rc == 0)
+        rc = log_replay(log, pass_over, NULL, &error);
+    if (rc == 0)
+        rc = log_start(log, &error);
+    if (rc == 0) {
+        stage_deletions(restoring, contents, log);
+        rc = log_step(log);
+    }
+    if (log)
+        log_stop(log);
+    log_free(log);
+    return rc == 0 ? 0 : backup_fail_in_log(restoring->failure, rc, &error);
+}
+
+/* ---- the directory ---- */
+
+/* Root restores for the user who has the directory, or the one above it. */
+static int give_to_owner(const struct restoring *restoring, const char *path)
+{
+    if (geteuid() != 0 || lchown(path, restoring->owner.st_uid, restoring->owner.st_gid) == 0)
+        return 0;
+    return -errno;
+}
+
+static void move_file(struct restoring *restoring, const char *name)
+{
+    const char *from = path_in(restoring, restoring->work, name);
+
+    if (restoring->rc == 0)
+        restoring->rc = give_to_owner(restoring, from);
+    if (restoring->rc == 0 && rename(from, path_in(restoring, restoring->path, name)) != 0)
+        restoring->rc = -errno;
+}
+
+static void move_unless_last(void *restoring, const char *name)
+{
+    if (strcmp(name, FORMAT_FILE) != 0)
+        move_file(restoring, name);
+}
+
+static int move_up(struct restoring *restoring)
+{
+    int rc = directory_each(restoring->work, move_unless_last, restoring);
+
+    if (rc == 0)
+        rc = restoring->rc != 0 ? restoring->rc : file_sync_parent(restoring->work);
+    if (rc == 0) {
+        move_file(restoring, FORMAT_FILE);
+        rc = restoring->rc;
+    }
+    if (rc == 0)
+        rc = rmdir(restoring->work) == 0 ? file_sync_parent(restoring->work) : -errno;
+    return rc;
+}
+
+static int complain(struct restoring *restoring, int rc)
+{
+    return backup_fail(restoring->failure, rc, "cannot make the data directory '%s': %s",
+                       restoring->path, err_text(rc));
+}
+
+static int fill(struct restoring *restoring, const struct contents *contents,
+                struct backup_progress *progress)
+{
+    struct disk *work = NULL;
+    int rc = file_replace(path_in(restoring, restoring->path, FORMAT_FILE), STR(UNFINISHED), 0640);
+
+    if (rc == 0)
+        rc = disk_open_directory(restoring->work, &work);
+    if (rc != 0)
+        return complain(restoring, rc);
+    rc = copy_pieces(restoring, work, progress);
+    if (rc == 0 && manifest_text(restoring->part->manifest, "set")[0] != '\0')
+        rc = delete_other_queues(restoring, contents, work);
+    else
+        disk_free(work);
+    if (rc == 0 && (rc = move_up(restoring)) != 0)
+        (void)complain(restoring, rc);
+    return rc;
+}
+
+static void remove_from_work(void *context, const char *name)
+{
+    struct restoring *restoring = context;
+
+    (void)unlink(path_in(restoring, restoring->work, name));
+}
+
+/* The directory was empty, and the format file has kept brokers out. */
+static void take_back(struct restoring *restoring)
+{
+    const struct manifest *manifest = restoring->part->manifest;
+
+    (void)!directory_each(restoring->work, remove_from_work, restoring);
+    (void)rmdir(restoring->work);
+    for (size_t i = 0; i < manifest->count; i++)
+        (void)unlink(path_in(restoring, restoring->path, manifest->pieces[i].name));
+}
+
+/* The folder is made first, so that of two restores at once only one goes on. */
+static int prepare(struct restoring *restoring, bool *is_new)
+{
+    const char *path = restoring->path;
+    int rc = 0;
+
+    *is_new = mkdir(path, 0750) == 0;
+    if ((!*is_new && errno != EEXIST) ||
+        stat(*is_new ? path_in(restoring, path, "..") : path, &restoring->owner) != 0)
+        rc = -errno;
+    if (rc == 0)
+        rc = *is_new ? give_to_owner(restoring, path) : directory_check_empty(path);
+    if (rc == 0 && *is_new)
+        rc = file_sync_parent(path);
+    if (rc == 0 && mkdir(restoring->work, 0700) != 0)
+        rc = -errno;
+    if (rc == ERR_NOT_EMPTY)
+        return backup_fail(restoring->failure, rc,
+                           "the data directory '%s' is not empty. Move it away, or name a new one "
+                           "with --data-dir; --queue restores into a running broker",
+                           path);
+    return rc == 0 ? 0 : complain(restoring, rc);
+}
+
+int backup_restore(const struct backup *backup, const struct backup_part *part,
+                   const struct contents *contents, const char *path,
+                   struct backup_progress *progress, struct backup_failure *failure)
+{
+    struct restoring restoring = {.backup = backup, .part = part, .path = path, .failure = failure};
+    bool is_new;
+    int rc;
+
+    restoring.work = path_in(&restoring, path, WORK_FOLDER);
+    rc = prepare(&restoring, &is_new);
+    if (rc == 0 && (rc = fill(&restoring, contents, progress)) != 0)
+        take_back(&restoring);
+    if (rc != 0 && is_new)
+        (void)rmdir(path);
+    arena_fini(&restoring.texts);
+    return rc;
+}

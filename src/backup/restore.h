@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A new data directory is made of a backup. */
+#ifndef TOKKI_BACKUP_RESTORE_H
+#define TOKKI_BACKUP_RESTORE_H
+
+#include "backup/backup.h"
+
+/* `path` is missing or empty, and is so again after an error. The node that starts there is in no cluster, and has the
+ * queues that `part` holds. `contents` are those of the part. */
+MUST_CHECK int backup_restore(const struct backup *backup, const struct backup_part *part,
+                              const struct contents *contents, const char *path,
+                              struct backup_progress *progress, struct backup_failure *failure);
+
+#endif

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A view: the pieces of a manifest as a data directory that cannot be written. The log's own code reads it. */
+#ifndef TOKKI_BACKUP_VIEW_H
+#define TOKKI_BACKUP_VIEW_H
+
+#include "backup/manifest.h"
+
+/* The pieces lie on `below`, and are opened with those of `flags` (DISK_DIRECT, DISK_READ_ONLY) that fit. With
+ * DISK_DIRECT all ranges of files that are opened so must be whole blocks. Both arguments are borrowed. Freed by:
+ * disk_free. */
+MUST_CHECK struct disk *view_new(struct disk *below, unsigned flags,
+                                 const struct manifest *manifest);
+
+#endif

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* restore --queue: the tool reads messages from a backup, and a running node adds them to the queues of the same names.
+ * All that can be checked is checked before the first change: the files, every chosen message, and the queues of the node. */
+#include "tools/ctl/queues/backup.h"
+
+#include "admin/json/json.h"
+#include "admin/json/json_base64.h"
+#include "auth/user/pattern.h"
+#include "backup/reading.h"
+#include "base/array.h"
+#include "base/err.h"
+#include "base/escape.h"
+#include "base/percent.h"
+#include "tools/ctl/client/ask.h"
+#include "tools/ctl/format/rows.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+/* A request is sent when it has so many bytes of messages. */
+#define BATCH_BYTES (1024U * 1024U)
+/* Two names of 255 bytes fit, with every byte encoded. */
+#define QUEUE_PATH_MAX 1700U
+
+struct chosen_queue {
+    struct contents *contents;
+    const struct stored_queue *stored;
+    bool is_missing; /* on the node */
+};
+
+struct transfer {
+    const struct invocation *invocation;
+    struct pattern pattern;
+    struct contents **contents; /* one for each part; NULL: it is not open */
+    struct chosen_queue *queues;
+    size_t count;
+    size_t capacity;
+    struct backup_failure failure;
+};
+
+/* One queue's messages on their way. */
+struct sending {
+    struct transfer *transfer;
+    const struct stored_queue *queue;
+    json_t *messages; /* of a queue */
+    uint8_t *entries; /* of a stream: the body of a STREAM_BATCH; heap */
+    size_t capacity;
+    size_t bytes;
+    uint64_t waiting; /* messages in either */
+    uint64_t sent;
+    bool has_told_of_alarm;
+};
+
+/* ---- requests ---- */
+
+/* Returns the status, and the body in `*out`, which is the caller's. Any failure is noted. */
+static long ask_about(struct transfer *transfer, const char *method, const char *prefix,
+                      struct str vhost, const struct str *name, const json_t *body, json_t **out)
+{
+    char path[QUEUE_PATH_MAX];
+    struct writer w = writer_of(path, sizeof path);
+    struct answer answer;
+
+    writer_str(&w, str_from_c(prefix));
+    percent_encode(&w, vhost);
+    if (name) {
+        writer_u8(&w, '/');
+        percent_encode(&w, *name);
+    }
+    writer_u8(&w, 0);
+    client_request(transfer->invocation, method, path, body, false, &answer);
+    (void)backup_fail(&transfer->failure, 0, "%s",
+                      answer.error[0] ? answer.error : json_string_in(answer.body, "reason"));
+    mem_free(answer.rows);
+    *out = answer.body;
+    return answer.error[0] ? 0 : answer.status;
+}
+
+static int fail_at(struct transfer *transfer, int rc, const struct stored_queue *queue)
+{
+    return backup_fail_within(&transfer->failure, rc, "queue '%.*s' in vhost '%.*s'",
+                              STR_ARG(queue->name), STR_ARG(queue->vhost));
+}
+
+/* ---- checks ---- */
+
+static bool is_chosen(const struct transfer *transfer, const struct stored_queue *queue)
+{
+    const struct invocation *invocation = transfer->invocation;
+
+    return !queue_name_is_hidden(queue->name) && pattern_matches(&transfer->pattern, queue->name) &&
+           (!invocation->has_vhost || str_equals(queue->vhost, str_from_c(invocation->vhost)));
+}
+
+static int choose_in(struct transfer *transfer, const struct backup *backup, size_t part)
+{
+    struct contents *contents;
+    int rc = backup_check_files(&backup->parts[part], &transfer->failure);
+
+    if (rc == 0)
+        rc = backup_contents(&backup->parts[part], &transfer->contents[part], &transfer->failure);
+    contents = transfer->contents[part];
+    for (size_t i = 0; rc == 0 && i < contents->count; i++) {
+        const struct stored_queue *queue = &contents->queues[i];
+
+        if (!is_chosen(transfer, queue) ||
+            !backup_holds(backup, &backup->parts[part], queue->incarnation))
+            continue;
+        rc = read_queue(contents, queue, &transfer->failure);
+        ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
+        transfer->queues[transfer->count++] = (struct chosen_queue){contents, queue, false};
+    }
+    return rc;
+}
+
+static int check_can_be_declared(struct transfer *transfer, const struct stored_queue *queue)
+{
+    json_t *answer;
+    long status = ask_about(transfer, "GET", "/api/vhosts/", queue->vhost, NULL, NULL, &answer);
+
+    json_decref(answer);
+    if (status == 404)
+        return backup_fail(&transfer->failure, ERR_STOPPED,
+                           "the broker has no such virtual host; add it, or import the backup's "
+                           "definitions first");
+    if (status == 200 && str_starts_with(queue->name, STR("amq.")))
+        return backup_fail(&transfer->failure, ERR_STOPPED,
+                           "only the broker gives such names, so it cannot be declared; choose a "
+                           "pattern without it, such as '^(?!amq\\.)'");
+    return status == 200 ? 0 : ERR_STOPPED;
+}
+
+static int check_target(struct transfer *transfer, struct chosen_queue *chosen)
+{
+    const struct stored_queue *queue = chosen->stored;
+    json_t *answer;
+    long status =
+        ask_about(transfer, "GET", "/api/queues/", queue->vhost, &queue->name, NULL, &answer);
+    bool is_stream = strcmp(json_string_in(answer, "type"), "stream") == 0;
+
+    json_decref(answer);
+    chosen->is_missing = status == 404;
+    if (chosen->is_missing)
+        return check_can_be_declared(transfer, queue);
+    if (status == 200 && is_stream != (queue->tape != NULL))
+        return backup_fail(&transfer->failure, ERR_STOPPED,
+                           "it is a stream in the %s, and not in the %s",
+                           is_stream ? "broker" : "backup", is_stream ? "backup" : "broker");
+    return status == 200 ? 0 : ERR_STOPPED;
+}
+
+static int check_all(struct transfer *transfer, const struct backup *backup,
+                     const struct backup_part *only)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < backup->count && rc == 0; i++)
+        if (!only || only == &backup->parts[i])
+            rc = choose_in(transfer, backup, i);
+    if (rc == 0 && transfer->count == 0)
+        return backup_fail(&transfer->failure, ERR_NOT_FOUND,
+                           "no queue of the backup matches; verify-backup lists them");
+    for (size_t i = 0; i < transfer->count && rc == 0; i++)
+        if ((rc = check_target(transfer, &transfer->queues[i])) != 0)
+            (void)fail_at(transfer, rc, transfer->queues[i].stored);
+    return rc;
+}
+
+/* ---- sending ---- */
+
+/* While an alarm blocks publishers, it waits as they do. Returns the answer; NULL: there is none. */
+static json_t *post(struct sending *sending, const json_t *body)
+{
+    for (;;) {
+        json_t *answer;
+        long status = ask_about(sending->transfer, "POST", "/api/backup/messages/",
+                                sending->queue->vhost, &sending->queue->name, body, &answer);
+
+        if (status == 200 && !json_is_true(json_object_get(answer, "is_blocked")))
+            return answer;
+        json_decref(answer);
+        if (status != 200)
+            return NULL;
+        if (!sending->has_told_of_alarm)
+            fputs("Warning: a memory or disk alarm blocks publishers; waiting for its end\n",
+                  stderr);
+        sending->has_told_of_alarm = true;
+        (void)sleep(1);
+    }
+}
+
+static int flush(struct sending *sending)
+{
+    struct backup_failure *failure = &sending->transfer->failure;
+    bool is_stream = sending->queue->tape != NULL;
+    json_t *body;
+    json_t *answer;
+    uint64_t taken;
+
+    if (sending->waiting == 0)
+        return 0;
+    body = is_stream ? json_pack("{s:o}", "entries",
+                                 base64_json(str_of(sending->entries, sending->bytes)))
+                     : json_pack("{s:O}", "messages", sending->messages);
+    answer = post(sending, body);
+    taken = json_count(answer, "count") * (is_stream ? sending->waiting : 1);
+    if (answer && failure->text[0] == '\0')
+        (void)backup_fail(failure, 0,
+                          "the queue refuses messages: it may be full, or have no leader");
+    json_decref(answer);
+    json_decref(body);
+    json_array_clear(sending->messages);
+    sending->sent += taken;
+    sending->bytes = 0;
+    if (taken != sending->waiting)
+        return ERR_STOPPED;
+    sending->waiting = 0;
+    return 0;
+}
+
+static int add_message(void *context, const struct message_copy *message)
+{
+    struct sending *sending = context;
+
+    json_array_append_new(sending->messages,
+                          json_pack("[o, o, o, o]", base64_json(message->exchange),
+                                    base64_json(message->routing_key),
+                                    base64_json(message->properties), base64_json(message->body)));
+    sending->bytes += message->properties.len + message->body.len;
+    return ++sending->waiting < RESTORE_BATCH_MAX && sending->bytes < BATCH_BYTES ? 0
+                                                                                  : flush(sending);
+}
+
+static int add_chunk(void *context, const uint8_t *chunk)
+{
+    struct sending *sending = context;
+    struct chunk_header header = chunk_header_read(chunk);
+    struct str entries = chunk_entries(chunk, &header);
+    struct cursor in = cursor_of(entries.data, entries.len);
+
+    for (uint32_t i = 0; header.type == CHUNK_ENTRIES && i < header.entries; i++) {
+        const uint8_t *start = in.pos;
+        struct chunk_entry entry = chunk_entry_read(&in);
+        size_t bytes = (size_t)(in.pos - start);
+        int rc;
+
+        if (in.failed)
+            return backup_fail(&sending->transfer->failure, ERR_CORRUPT, "an entry is malformed");
+        ARRAY_RESERVE(sending->entries, sending->capacity, sending->bytes + 8 + bytes, BATCH_BYTES);
+        store_u64(sending->entries + sending->bytes,
+                  0); /* a publisher without a name needs no ids */
+        memcpy(sending->entries + sending->bytes + 8, start, bytes);
+        sending->bytes += 8 + bytes;
+        sending->waiting += entry.records;
+        if (sending->bytes >= BATCH_BYTES && (rc = flush(sending)) != 0)
+            return rc;
+    }
+    return 0;
+}
+
+static int declare(struct transfer *transfer, const struct stored_queue *queue)
+{
+    json_t *body = json_pack("{s:b, s:b, s:o}", "durable", true, "auto_delete", queue->auto_delete,
+                             "arguments", json_of_table(queue->arguments));
+    json_t *answer;
+    long status =
+        ask_about(transfer, "PUT", "/api/queues/", queue->vhost, &queue->name, body, &answer);
+
+    json_decref(answer);
+    json_decref(body);
+    return status >= 200 && status <= 299 ? 0 : ERR_STOPPED;
+}
+
+static int send_queue(struct transfer *transfer, const struct chosen_queue *chosen, json_t *rows)
+{
+    const struct stored_queue *queue = chosen->stored;
+    struct sending sending = {.transfer = transfer, .queue = queue, .messages = json_array()};
+    int rc = chosen->is_missing ? declare(transfer, queue) : 0;
+
+    if (rc == 0 && queue->tape)
+        rc = read_chunks(chosen->contents, queue, add_chunk, &sending, &transfer->failure);
+    else if (rc == 0)
+        rc = read_messages(chosen->contents, queue, add_message, &sending, &transfer->failure);
+    if (rc == 0)
+        rc = flush(&sending);
+    json_array_append_new(rows, json_pack("{s:o, s:o, s:I}", "vhost", json_of_text(queue->vhost),
+                                          "name", json_of_text(queue->name), "messages_restored",
+                                          (json_int_t)sending.sent));
+    json_decref(sending.messages);
+    mem_free(sending.entries);
+    return rc == 0 ? 0 : fail_at(transfer, rc, queue);
+}
+
+/* The table says how far it has come, also after an error. */
+static int send_all(struct transfer *transfer)
+{
+    struct columns columns = {0};
+    json_t *rows = json_array();
+    int rc = 0;
+
+    for (size_t i = 0; i < transfer->count && rc == 0; i++)
+        rc = send_queue(transfer, &transfer->queues[i], rows);
+    columns_read("vhost name messages_restored", &columns);
+    rows_print(rows, &columns, transfer->invocation, !transfer->invocation->is_silent);
+    (void)fflush(stdout);
+    json_decref(rows);
+    return rc;
+}
+
+int restore_queues(struct invocation *invocation, const struct command *command,
+                   const struct backup *backup, const struct backup_part *only)
+{
+    struct transfer transfer = {.invocation = invocation};
+    char reason[200];
+    int code = begin_command(invocation, command);
+    int rc;
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    transfer.contents = mem_alloc_zero(backup->count * sizeof(struct contents *));
+    rc = pattern_init(&transfer.pattern, str_from_c(invocation_option(invocation, "queue")), reason,
+                      sizeof reason);
+    if (rc != 0)
+        (void)backup_fail(&transfer.failure, rc, "--queue is no regular expression: %s", reason);
+    if (rc == 0 && (rc = check_all(&transfer, backup, only)) != 0)
+        (void)backup_fail_within(&transfer.failure, rc, "nothing was restored");
+    if (rc == 0)
+        rc = send_all(&transfer);
+    for (size_t i = 0; i < backup->count; i++)
+        contents_free(transfer.contents[i]);
+    mem_free(transfer.contents);
+    mem_free(transfer.queues);
+    pattern_fini(&transfer.pattern);
+    return rc == 0 ? EXIT_SUCCESS : backup_complain(rc, &transfer.failure);
+}

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+# One command backs up each queue of a cluster once, from its leader, and what is restored is in no cluster.
+# timeout: 240
+import json
+import shutil
+from pathlib import Path
+
+import durable
+import streams
+from backups import back_up, counts, ctl, listing, restored
+from harness import check, eq, main
+from replicated import QUORUM, bodies, empty, fill, mirror, send, shows, three_nodes, tool
+
+a, b, c = nodes = three_nodes("--log-segment-size=4MiB")
+PATH = f"{a.directory}/backup"
+BODIES = streams.entries(0, 300, 10_000)
+HOMES = {"plain-a": a, "plain-c": c, "quorum-a": a, "quorum-b": b, "mirrored": c, "log": b}
+
+mirror(a, "mirrored")
+for name, home in HOMES.items():
+    home.declare(name, QUORUM if "quorum" in name else streams.STREAM if name == "log" else None)
+    if "plain" not in name:
+        shows(a, name, **({"synchronised_slave_nodes": "ab"} if name == "mirrored" else {"online": "abc"}))
+    fill(home, name, BODIES if name != "log" else BODIES[:10])
+LENGTHS = {name: 10 if name == "log" else len(BODIES) for name in HOMES}
+
+
+def holders():
+    rows = listing(PATH)
+    eq(sorted((row["name"], row["messages"]) for row in rows), sorted(LENGTHS.items()))
+    return {row["name"]: row["node"] for row in rows}
+
+
+@check
+def each_queue_once_from_its_leader():
+    figures = back_up(b, PATH)
+    eq(holders(), {name: home.name for name, home in HOMES.items()})
+    payload = 10_000 * sum(LENGTHS.values())
+    assert payload < figures["bytes"] < 1.3 * payload, f"{figures['bytes']} bytes for {payload}: replicas were copied"
+    tool(a, "queues", "transfer_leadership", "quorum-b", c.name)
+    shows(a, "quorum-b", on="c")
+    assert back_up(a, PATH)["bytes_copied"] < 0.4 * payload
+    eq(holders()["quorum-b"], c.name)
+    eq(len(list(Path(PATH).glob("*/manifest.*"))), 3)
+
+
+@check
+def a_restored_node_is_alone_and_has_the_queues_that_it_led():
+    assert "--from-node" in ctl(f"{a.directory}/new", "restore", PATH, code=64)
+    with restored(PATH, "--from-node", c.name) as copy:
+        for _ in range(2):
+            rows = json.loads(ctl(copy.broker.data, "list_queues", "--formatter", "json", "name", "messages"))
+            eq({row["name"]: row["messages"] for row in rows}, dict.fromkeys(["plain-c", "quorum-b", "mirrored"], 300))
+            copy.again()
+        for name in "plain-c", "quorum-b", "mirrored":
+            durable.Publisher(copy).put(name, "new")
+            assert bodies(durable.take(copy.channel(), name)) == [*BODIES, b"new"]
+
+
+@check
+def a_node_that_is_down_and_one_that_comes_back_from_its_backup():
+    local = f"{a.directory}/local"
+    back_up(c, local, "--local")
+    eq(counts(local), {**LENGTHS, "plain-a": 0})
+    assert "the backup of one node" in a.ctl("backup", local, code=69)
+    before = set(Path(PATH).glob("*/manifest.*"))
+    c.wipe()
+    for name in "quorum-b", "mirrored":
+        send(a, name, [b"while c is down"])
+    assert "queue 'plain-c' in vhost '/' had no leader" in a.ctl("backup", PATH, code=69)
+    eq(set(Path(PATH).glob("*/manifest.*")), before)
+    eq(holders()["plain-c"], c.name)
+
+    # It has its old name, ports and cookie, and the others still look for it.
+    ctl(c.data, "restore", local)
+    c.start()
+    eq(c.nodes(), ("c", "c"))
+    fill(c, "quorum-a", [b"only here"])
+    assert bodies(empty(c, "quorum-a")) == [*BODIES, b"only here"]
+    assert bodies(empty(a, "quorum-a")) == BODIES
+    eq(a.nodes(), ("abc", "ab"))
+    assert "queue 'plain-c' in vhost '/' had no leader" in a.ctl("backup", PATH, code=69)
+    eq(c.halt(), [])
+
+
+@check
+def a_backup_counts_only_with_all_its_parts():
+    a.ctl("forget_cluster_node", c.name)
+    mixed = f"{a.directory}/mixed"
+    shutil.copytree(PATH, mixed)
+    shutil.copytree(PATH, f"{a.directory}/old")
+    back_up(a, mixed)
+    eq(counts(mixed)["quorum-a"], 0)
+
+    # The coordinator has died when only one node had written its part: both backups are there, and the old one counts.
+    shutil.rmtree(f"{mixed}/{b.name}")
+    assert f"the part of node {b.name} is missing" in ctl("nowhere", "verify-backup", mixed, code=65)
+    shutil.copytree(f"{a.directory}/old", mixed, dirs_exist_ok=True)
+    eq(counts(mixed), LENGTHS)
+
+
+@check
+def queues_come_back_into_the_cluster():
+    b.ctl("restore", PATH, "--queue", "plain-c|quorum-a|log")
+    for name in "plain-c", "quorum-a":
+        assert bodies(empty(a, name)) == BODIES
+    with a.visit() as channel:
+        assert [body for _, body in streams.read(channel, "log", "first", 20)] == 2 * BODIES[:10]
+
+
+main()

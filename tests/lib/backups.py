@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Backups with messages: the tool's commands, and brokers that start from what is restored."""
+import hashlib
+import json
+import os
+import subprocess
+from pathlib import Path
+
+from broker import SLOW, TokkiMQ
+from durable import Node
+from harness import eq
+
+TOOL = os.path.join(os.path.dirname(os.environ["TOKKI_BIN"]), "tokkictl")
+SMALL_FILES = ["--log-segment-size=1MiB", "--shards=2"]
+
+
+def begin(data, *words, wrapper=()):
+    command = [*wrapper, TOOL, "--data-dir", str(data), *map(str, words)]
+    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+
+def finish(tool, code=0):
+    """What it says: on stdout, or when it fails, as it has to with a `code`, on stderr."""
+    out, error = tool.communicate(timeout=8 * SLOW)
+    eq(tool.returncode, code, f"{tool.args[3:]}: {out}{error}")
+    return error if code else out
+
+
+def ctl(data, *words, code=0, **options):
+    return finish(begin(data, *words, **options), code)
+
+
+def back_up(broker, path, *words):
+    """Returns the figures of the finished backup."""
+    return json.loads(ctl(broker.data, "backup", path, "--formatter", "json", *words))
+
+
+def listing(path):
+    """The rows of verify-backup."""
+    return json.loads(ctl("nowhere", "verify-backup", path, "--formatter", "json"))
+
+
+def counts(path):
+    return {row["name"]: row["messages"] for row in listing(path)}
+
+
+def restored(path, *words, options=SMALL_FILES):
+    """A durable.Node that runs on a new data directory."""
+    broker = TokkiMQ(options=options, starts=False)
+    ctl(broker.data, "restore", path, *words)
+    broker.start()
+    return Node(own=broker)
+
+
+def fingerprint(path):
+    """The names and bytes of all files below."""
+    files = (file for file in Path(path).rglob("*") if file.is_file())
+    return {str(file.relative_to(path)): hashlib.sha256(file.read_bytes()).hexdigest() for file in files}
+
+
+def largest(path, pattern):
+    return max(Path(path).glob(pattern), key=lambda file: file.stat().st_size)
