@@ -14,6 +14,7 @@ export const adminPages = [
   { path: "federation", title: "Federation", may: seesLinks },
   { path: "parameters", title: "Parameters", may: may.makePolicies },
   { path: "definitions", title: "Definitions", may: may.administer },
+  { path: "backup", title: "Backup", may: may.administer },
   { path: "feature-flags", title: "Feature flags", may: everybody },
   { path: "plugins", title: "Plugins", may: may.monitor },
   { path: "traces", title: "Tracing", may: may.administer },

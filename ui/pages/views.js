@@ -37,6 +37,7 @@ export const views = [
   { path: "federation-upstreams", View: admin.Federation, tab: "admin", title: "Federation" },
   { path: "parameters", View: admin.Parameters, tab: "admin", title: "Parameters" },
   { path: "definitions", View: admin.Definitions, tab: "admin", title: "Definitions" },
+  { path: "backup", View: admin.Backup, tab: "admin", title: "Backup" },
   { path: "feature-flags", View: admin.FeatureFlags, tab: "admin", title: "Feature flags" },
   { path: "plugins", View: admin.Plugins, tab: "admin", title: "Plugins" },
   { path: "traces", View: admin.Traces, tab: "admin", title: "Tracing" },

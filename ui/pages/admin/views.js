@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The views of the Admin tab, each in its frame.
+import { Backup } from "./backup.jsx";
 import { Cluster } from "./cluster.jsx";
 import { Definitions } from "./definitions.jsx";
 import { FeatureFlags } from "./feature_flags.jsx";
@@ -29,6 +30,7 @@ export const admin = {
   Federation: framed("federation", Federation),
   Parameters: framed("parameters", Parameters),
   Definitions: framed("definitions", Definitions),
+  Backup: framed("backup", Backup),
   FeatureFlags: framed("feature-flags", FeatureFlags),
   Plugins: framed("plugins", Plugins),
   Traces: framed("traces", Traces),

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// A backup with messages: the broker writes it to its own machine, and this view shows how far it has come.
+import { h } from "preact";
+import { post, remove } from "../../lib/api.js";
+import { bytes, time } from "../../lib/format.js";
+import { live } from "../../lib/live.jsx";
+import { t } from "../../lib/text.js";
+import { Facts, Section } from "../../parts/basics.jsx";
+import { Entry, RequestForm } from "../../parts/request_form.jsx";
+import { act } from "../../parts/tray.jsx";
+
+const MB = 1e6;
+
+const checkRate = ({ rate }) => (Number(rate) >= 0 && Number.isFinite(Number(rate)) ? {} : { rate: t("Type a number, or nothing for no limit") });
+
+const Start = ({ backup, refresh }) => (
+  <Section title={t("New backup")}>
+    <p class="quiet lead">{t("Definitions and persistent messages, while clients go on. A second backup to the same directory copies only what is new.")}</p>
+    <RequestForm start={{ path: backup.path || "", rate: backup.rate ? String(backup.rate / MB) : "" }} needs={{ path: t("Type a directory") }}
+      check={checkRate} blamed="path" button={t("Back up now")} onDone={refresh}
+      send={({ path, rate }) => post("backup", { path: path.trim(), rate: Math.ceil(Number(rate) * MB) })}>
+      <Entry name="path" title={t("Directory")} hint={t("On the broker's machine. In a cluster each node writes its part on its own.")} />
+      <Entry name="rate" title={t("Rate limit in MB/s")} inputmode="decimal" />
+    </RequestForm>
+  </Section>
+);
+
+function outcome({ state, reason }) {
+  if (state === "running") return t("The backup is running.");
+  if (state === "done") return t("The backup is complete.");
+  return t("No backup was made, and a previous one is unchanged: {reason}", { reason });
+}
+
+const Last = ({ backup, refresh }) => (
+  <Section title={t("Last backup")}>
+    <p class={backup.state === "failed" ? "hint bad" : "hint"} role="status">{outcome(backup)}</p>
+    <Facts rows={[
+      [t("Directory"), backup.path],
+      [t("Begun at"), time(backup.started_at * 1000)],
+      [t("Backed up"), `${bytes(backup.bytes_done)} / ${bytes(backup.bytes)}`],
+      [t("Copied this time"), bytes(backup.bytes_copied)],
+    ]} />
+    {backup.state === "running" && <button class="btn" onClick={() => act(() => remove("backup")).then(refresh)}>{t("Stop")}</button>}
+  </Section>
+);
+
+export const Backup = live(() => ({ backup: "backup" }), (props) => (
+  <div>
+    <h1 class="sr">{t("Backup")}</h1>
+    <div class="two"><Start {...props} />{props.backup.state !== "none" && <Last {...props} />}</div>
+  </div>
+), { period: 1000 });
