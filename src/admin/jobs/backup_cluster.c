@@ -47,16 +47,26 @@ static json_t *ask(const struct program_access *program, const char *node, const
     return result;
 }
 
-json_t *backup_cluster_nodes(const struct program_access *program, struct backup_failure *failure)
+json_t *backup_cluster_id(const struct node *node)
+{
+    if (!node->agreed)
+        return json_string("");
+    return json_sprintf("%016llx", (unsigned long long)atomic_load(&node->peers.history));
+}
+
+json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
+                             struct backup_failure *failure)
 {
     json_t *answers = program->send_on(program->program, NULL, "GET", PART_PATH, NULL);
     json_t *nodes = json_pack("[o]", json_of_text(program->node_name));
+    json_t *id = backup_cluster_id(node);
 
     for (size_t i = 0; i < json_array_size(answers) && nodes; i++) {
         const json_t *answer = json_array_get(answers, i);
-        json_t *name = json_object_get(json_object_get(answer, "body"), "node");
+        const json_t *body = json_object_get(answer, "body");
+        json_t *name = json_object_get(body, "node");
 
-        if (json_count(answer, "status") == 200 && json_is_string(name))
+        if (json_is_string(name) && json_equal(id, json_object_get(body, "cluster")))
             json_array_append(nodes, name);
         if (json_count(answer, "status") != 404)
             continue;
@@ -67,6 +77,7 @@ json_t *backup_cluster_nodes(const struct program_access *program, struct backup
         json_decref(nodes);
         nodes = NULL;
     }
+    json_decref(id);
     json_decref(answers);
     return nodes;
 }
@@ -214,8 +225,9 @@ int backup_cluster_take(const struct program_access *program, struct node *node,
         .program = program,
         .order = order,
         .progress = progress,
-        .request = json_pack("{s:s, s:s, s:I, s:O}", "id", order->set, "path", order->path, "rate",
-                             (json_int_t)order->rate, "nodes", order->nodes),
+        .request = json_pack("{s:o, s:s, s:s, s:I, s:O}", "cluster", backup_cluster_id(node), "id",
+                             order->set, "path", order->path, "rate", (json_int_t)order->rate,
+                             "nodes", order->nodes),
         .started = 1,
         .left_outs = json_array(),
         .failure = failure,

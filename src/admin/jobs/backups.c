@@ -77,7 +77,7 @@ static int take_of_cluster(struct backups *backups, struct backup_order *order,
 {
     int rc;
 
-    order->nodes = backup_cluster_nodes(backups->program, failure);
+    order->nodes = backup_cluster_nodes(backups->program, backups->node, failure);
     if (!order->nodes)
         return ERR_REFUSED;
     pthread_mutex_lock(&backups->mutex);

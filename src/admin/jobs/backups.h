@@ -34,8 +34,12 @@ void backups_stop(struct backups *backups, const char *id);
 
 /* ---- backup_cluster.c ---- */
 
-/* Returns the names of the nodes that run, this one first; the caller's. NULL: `failure` says why not. */
-json_t *backup_cluster_nodes(const struct program_access *program, struct backup_failure *failure);
+/* A text that only the members of this cluster have, and not a node that was restored or reset under the name of one. The
+ * caller's. */
+json_t *backup_cluster_id(const struct node *node);
+/* Returns the names of the members that run, this one first; the caller's. NULL: `failure` says why not. */
+json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
+                             struct backup_failure *failure);
 /* As backup_take, on all of order->nodes. It counts when all have finished and no queue is missing. */
 MUST_CHECK int backup_cluster_take(const struct program_access *program, struct node *node,
                                    const struct backup_order *order,

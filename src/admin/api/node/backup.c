@@ -76,13 +76,26 @@ static void stop_backup(struct request *request)
 
 /* ---- parts, which other nodes ask for ---- */
 
+static bool is_from_own_cluster(struct request *request)
+{
+    json_t *id = backup_cluster_id(request->node);
+    bool is_own =
+        request->node->agreed && json_equal(id, json_object_get(request->body, "cluster"));
+
+    json_decref(id);
+    if (!is_own)
+        request_refuse(request, REQUEST_NOT_ALLOWED, "This node is not in that cluster");
+    return is_own;
+}
+
 static void start_part(struct request *request)
 {
     json_t *nodes = json_object_get(request->body, "nodes");
     json_t *order;
     struct str id;
 
-    if (!request_text(request, "id", &id) || !(order = read_order(request)))
+    if (!is_from_own_cluster(request) || !request_text(request, "id", &id) ||
+        !(order = read_order(request)))
         return;
     json_object_set_new(order, "id", json_of_text(id));
     json_object_set(order, "nodes", nodes);
@@ -93,6 +106,7 @@ static void get_part(struct request *request)
 {
     json_t *description = backups_describe(request->backups, true);
 
+    json_object_set_new(description, "cluster", backup_cluster_id(request->node));
     if (!request_has_flag(request, "left-out"))
         json_object_del(description, "left_out");
     request_answer(request, description);
