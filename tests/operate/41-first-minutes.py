@@ -17,6 +17,8 @@ run("ip", "link", "set", "lo", "up")
 build = os.open(os.path.dirname(os.environ["TOKKI_BIN"]), os.O_PATH)  # It may be below /tmp.
 for folder, mode in ("/run", 755), ("/var/lib", 755), ("/usr/local/bin", 755), ("/tmp", 1777):
     run("mount", "-t", "tmpfs", "-o", f"mode={mode}", "none", folder)
+if os.path.isdir("/etc/rabbitmq"):
+    run("mount", "-t", "tmpfs", "-o", "mode=755", "none", "/etc/rabbitmq")
 os.environ["TMPDIR"] = "/tmp"
 os.environ.pop("SUDO_UID", None)
 PROGRAMS = pathlib.Path("/tmp/Anna's programs")
@@ -111,7 +113,8 @@ def the_installed_broker_needs_sudo_and_nobody_takes_its_place():
         os.chown(folder, RABBITMQ, RABBITMQ)
     with Started(RABBITMQ, options=()) as installed:
         eq(found(), installed.pid)
-        assert "run this command with sudo" in tool("rabbitmqctl", "list_queues", user=BEN, code=69)
+        for words in ["rabbitmqctl", "list_queues"], ["rabbitmq-plugins", "enable", "rabbitmq_mqtt"]:
+            assert "run this command with sudo" in tool(*words, user=BEN, code=69)
     with Started(ANNA) as annas:
         assert "no broker runs" in tool("rabbitmqctl", "status", code=69)
         eq(found(SUDO_UID=str(ANNA)), annas.pid)

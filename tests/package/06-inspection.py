@@ -40,7 +40,7 @@ def the_rpm_under_systemd():
         debian.run("systemctl reload rabbitmq-server")
         debian.run("rpm --erase --force-debian tokkimq")
         debian.run("pidof tokkimq || ls /usr/sbin/rabbitmq*", code=2)
-        debian.run("test -e /var/lib/rabbitmq/mnesia/rabbit@debian/tokkimq.format")
+        debian.run("test -e /var/lib/rabbitmq/mnesia/rabbit@$(hostname)/tokkimq.format")
 
 
 main()

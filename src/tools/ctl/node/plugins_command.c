@@ -2,6 +2,7 @@
 /* The tool changes the file itself, so that it works without a node, too; a node that runs is told. */
 #include "tools/ctl/node/plugins_command.h"
 
+#include "base/config/node_place.h"
 #include "base/config/plugins.h"
 #include "base/err.h"
 #include "tools/ctl/cli/help.h"
@@ -283,8 +284,10 @@ static int store(const struct invocation *invocation, const struct plugin_file *
     int rc = explicitly == file->explicitly ? 0 : plugins_write(file->path, explicitly);
 
     if (rc != 0) {
+        bool needs_sudo = rc == -EACCES || node_is_forbidden(invocation->node_name);
+
         fprintf(stderr, "Error:\n%s cannot be written: %s%s\n", file->path, err_text(rc),
-                rc == -EACCES ? "; run this command with sudo" : "");
+                needs_sudo ? "; run this command with sudo" : "");
         return EXIT_UNAVAILABLE;
     }
     if (!invocation->is_silent && invocation->format == FORMAT_TABLE)
