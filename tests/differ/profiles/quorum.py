@@ -20,9 +20,11 @@ class Quorum(QueueProfile):
         ]
 
     def rules(self):
-        """3.10 exceeds a consumer's prefetch after a message has reached the delivery limit."""
+        """3.10 exceeds a consumer's prefetch after a message has reached the delivery limit, and reverses the dead
+        letters that one publish pushes out."""
         rules = {"x-queue-type": "quorum", "x-delivery-limit": self.one_of([0, 1, 2, 20]) if is_level_4_2() else 100}
-        return rules | self.one_of([{}, {"x-max-length": 2}, {"x-max-length": 5}, {"x-max-length-bytes": 12}])
+        by_bytes = {"x-max-length-bytes": 12} if is_level_4_2() else {}
+        return rules | self.one_of([{}, {"x-max-length": 2}, {"x-max-length": 5}, by_bytes])
 
     def quorum_queue(self):
         return self.one_of(["q0~", "q0~", "q1~"])
