@@ -160,6 +160,21 @@ def an_export_comes_back_from_a_fresh_broker():
 
 
 @check
+def arguments_as_large_as_a_frame_come_back():
+    with Configured("frame_max = 524288\n") as first, Configured() as second:
+        ch = connect(port=first.port, frame_max=524288).channel()
+        ch.queue("q", exclusive=False, durable=True, arguments={"note": "q" * 140000})
+        for size in 1, 262000, 500000:
+            ch.bind("q", "amq.headers", long=random.Random(size).randbytes(size // 2).hex())
+        exported = Api(first.http_port()).get("/definitions")
+        eq(len(exported["bindings"]), 3)
+        Api(second.http_port()).post("/definitions", exported, 204)
+        assert Api(second.http_port()).get("/definitions") == exported
+        exported["queues"][0]["arguments"]["note"] *= 4
+        assert "too large" in Api(second.http_port()).post("/definitions", exported, 400)["reason"]
+
+
+@check
 def a_binding_for_a_header_with_any_value_keeps_its_meaning():
     with Configured() as first, Configured() as second:
         ch = connect(port=first.port).channel()

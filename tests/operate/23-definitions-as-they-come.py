@@ -110,6 +110,17 @@ def the_forms_of_other_versions_and_of_people():
 
 
 @check
+def a_flag_in_quotes_counts():
+    with Configured() as broker:
+        api = Api(broker.http_port())
+        flags = {"durable": "false", "internal": "true", "auto_delete": 1}
+        exchange = {"name": "x", "vhost": "/", "type": "topic", **flags}
+        assert "'auto_delete' is neither" in api.post("/definitions", {"exchanges": [exchange]}, 200)["notes"]
+        made = api.get("/exchanges/%2F/x")
+        eq((made["durable"], made["internal"], made["auto_delete"]), (False, True, False))
+
+
+@check
 def the_check_of_the_configuration_foresees_the_start():
     with Configured(starts=False) as broker:
         path = broker.write("d.json", '{"queues": [{"name": "a", "vhost": "shop"}, {"name": "b", "vhost": "/"}]}')

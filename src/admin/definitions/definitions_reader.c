@@ -79,7 +79,18 @@ bool reader_take_vhost(const struct reader *reader, struct str *out)
 bool reader_flag(const struct reader *reader, const char *key, bool usual)
 {
     const json_t *value = json_object_get(reader->entry, key);
-    return json_is_boolean(value) ? json_is_true(value) : usual;
+    char note[100];
+
+    if (json_is_boolean(value))
+        return json_is_true(value);
+    if (str_has_word(STR("true false"), json_text(value))) /* Templates quote every value. */
+        return str_equals(json_text(value), STR("true"));
+    if (value && !json_is_null(value)) {
+        (void)snprintf(note, sizeof note, "'%s' is neither true nor false, and counts as %s", key,
+                       usual ? "true" : "false");
+        reader_note(reader, note);
+    }
+    return usual;
 }
 
 /* ---- tables ---- */

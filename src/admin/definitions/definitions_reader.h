@@ -6,7 +6,7 @@
 #include "admin/definitions/definitions.h"
 
 /* Room for the tables of one entry. */
-#define READER_TABLE_BYTES (2 * SETTING_VALUE_MAX)
+#define READER_TABLE_BYTES IMPORT_ARGUMENTS_MAX
 
 /* The texts and tables that it hands out last until the next entry. Owner: definitions_read. */
 struct reader {

@@ -28,6 +28,8 @@ struct import_call {
     struct import import;  /* what is to be written down */
     struct lines left_out; /* what could not be made */
     uint32_t next;         /* piece to be written down, then to be applied */
+    uint32_t part;         /* of that piece, while it is written down */
+    uint32_t written;      /* settings so far; each has this count as its number */
     bool waits;            /* the next piece is applied when all requests have ended */
     bool drops;            /* pieces are only deleted */
     uint32_t under_way;    /* requests that have not ended, and 1 while there are pieces */
@@ -226,11 +228,36 @@ static bool find_pieces(const struct node *node, const struct setting_set *setti
     return *first != UINT32_MAX;
 }
 
+static const struct setting *find_piece(const struct node *node, uint32_t number)
+{
+    struct piece_name name;
+
+    return settings_find(catalog_working_settings(node->catalog), SETTING_IMPORT,
+                         name_piece(&name, node, number), STR(""));
+}
+
+/* The bytes of the `count` parts from the setting `first` on. The caller frees them. */
+static struct writer join_parts(const struct node *node, uint32_t first, uint32_t count)
+{
+    size_t size = (size_t)count * SETTING_VALUE_MAX;
+    struct writer joined = writer_of(mem_alloc(size), size);
+    const struct setting *part;
+
+    for (uint32_t i = 0; i < count && (part = find_piece(node, first + i)); i++) {
+        struct str bytes = import_part_read(part->value);
+        writer_bytes(&joined, bytes.data, bytes.len);
+    }
+    return joined;
+}
+
 /* Apply a piece and delete it, in this turn. */
 static void apply_piece(struct import_call *self, struct broker_shard *here,
-                        const struct setting *piece)
+                        const struct setting *piece, uint32_t number)
 {
-    struct cursor commands = import_piece_read(piece->value, NULL);
+    uint32_t parts = import_part_read_count(piece->value);
+    struct writer joined = parts > 0 ? join_parts(here->node, number, parts) : (struct writer){0};
+    struct cursor commands = parts > 0 ? cursor_of(joined.start, writer_len(&joined))
+                                       : import_piece_read(piece->value, NULL);
     struct catalog_command deletion = {.kind = CATALOG_SETTING_DELETE,
                                        .setting = {.kind = SETTING_IMPORT, .name = piece->name}};
     struct catalog_command_scratch scratch;
@@ -241,16 +268,15 @@ static void apply_piece(struct import_call *self, struct broker_shard *here,
     if (commands.failed)
         lines_add(&self->left_out, "piece %.*s of the import cannot be read", STR_ARG(piece->name));
     change_setting(self, here, &deletion);
+    mem_free(joined.start);
 }
 
 static void apply_step(struct call *call, struct shard *shard)
 {
     struct import_call *self = CONTAINER_OF(call, struct import_call, call);
     struct broker_shard *here = broker_of(shard);
-    struct piece_name name;
-    const struct setting *piece =
-        settings_find(catalog_working_settings(here->node->catalog), SETTING_IMPORT,
-                      name_piece(&name, here->node, self->next++), STR(""));
+    uint32_t number = self->next++;
+    const struct setting *piece = find_piece(here->node, number);
 
     if (shard->stopping)
         self->status = ERR_STOPPED;
@@ -258,21 +284,27 @@ static void apply_step(struct call *call, struct shard *shard)
         end_one(self);
         return;
     }
-    apply_piece(self, here, piece);
+    apply_piece(self, here, piece, number);
     apply_next(self, here);
 }
 
-static void write_piece(struct import_call *self, struct broker_shard *here, uint32_t number)
+static void write_part(struct import_call *self, struct broker_shard *here)
 {
-    const struct import_piece *piece = &self->import.pieces[number];
-    size_t size = (size_t)piece->bytes + 64;
+    const struct import_piece *piece = &self->import.pieces[self->next];
+    size_t size = MIN((size_t)piece->bytes + 64, SETTING_VALUE_MAX);
+    uint32_t part = self->part++;
     struct writer w = writer_of(mem_alloc(size), size);
     struct piece_name name;
     struct catalog_command put = {
         .kind = CATALOG_SETTING_PUT,
-        .setting = {.kind = SETTING_IMPORT, .name = name_piece(&name, here->node, number)}};
+        .setting = {.kind = SETTING_IMPORT,
+                    .name = name_piece(&name, here->node, self->written++)}};
 
-    import_piece_write(piece, number + 1 == self->import.count, &w);
+    if (self->part >= import_piece_count_parts(piece)) {
+        self->part = 0;
+        self->next++;
+    }
+    import_piece_write(piece, part, self->next == self->import.count, &w);
     put.setting.value = str_of(w.start, writer_len(&w));
     change_setting(self, here, &put);
     mem_free(w.start);
@@ -289,7 +321,7 @@ static void write_step(struct call *call, struct shard *shard)
         return;
     }
     do {
-        write_piece(self, broker_of(shard), self->next++);
+        write_part(self, broker_of(shard));
     } while (self->next < self->import.count && call_has_time(shard));
     if (self->next < self->import.count) {
         call_go_on(call, shard, write_step);

@@ -19,6 +19,9 @@
  * anything that a client did about it. So to apply a piece again, when its deletion was lost, makes
  * nothing that was deleted since. */
 
+/* Arguments that a client sends in the largest frame are no longer. */
+#define IMPORT_ARGUMENTS_MAX (512U * 1024)
+
 /* What is to be made. Owner: who gathers it, on any thread. Freed by: import_free. All 0:
  * nothing. */
 struct import {
@@ -28,7 +31,7 @@ struct import {
 };
 
 /* Add the making of something (borrowed); version and incarnation need not be set. They are applied
- * in this order. ERR_TOO_BIG: a name above 255 bytes, or more than about 128 KiB in all. */
+ * in this order. ERR_TOO_BIG: a name above 255 bytes, a setting above about 128 KiB, or arguments above IMPORT_ARGUMENTS_MAX. */
 MUST_CHECK int import_add(struct import *import, struct catalog_command *command);
 /* What follows is applied in a later turn, when all before it is in the catalog: a queue needs its vhost and policies. */
 void import_end_turn(struct import *import);
@@ -53,8 +56,15 @@ struct import_piece {
     uint32_t capacity;
 };
 
-/* Fill `table` with what is written down. */
-void import_piece_write(const struct import_piece *piece, bool is_last, struct writer *table);
+/* A piece that is too large for one setting is written down in several, its parts. The first says how many there are.
+ * It is applied with the bytes of all, and deleted first; the others alone hold no commands. */
+uint32_t import_piece_count_parts(const struct import_piece *piece);
+/* Fill `table`, which has room for SETTING_VALUE_MAX bytes, with what is written down. */
+void import_piece_write(const struct import_piece *piece, uint32_t part, bool is_last,
+                        struct writer *table);
+/* The number of parts that begin with this setting, or 0; and the bytes of one part. */
+uint32_t import_part_read_count(struct str table);
+struct str import_part_read(struct str table);
 /* The commands in it, for import_next_command; `*is_last` may be NULL. */
 struct cursor import_piece_read(struct str table, bool *is_last);
 struct catalog_command_scratch;

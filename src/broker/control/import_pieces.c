@@ -9,8 +9,10 @@
 
 /* Commands of one turn: 100 to 300 queues. */
 #define PIECE_BYTES (8U * 1024)
-/* A larger command has a piece for itself. The rest is for the table around it. */
-#define COMMAND_MAX (SETTING_VALUE_MAX - 64)
+/* A larger command has a piece for itself. So much of it fits into a setting; the rest is for the table around it. */
+#define PART_MAX (SETTING_VALUE_MAX - 64)
+/* The names take the rest. */
+#define COMMAND_MAX (IMPORT_ARGUMENTS_MAX + 2048)
 
 static struct import_piece *begin_piece(struct import *import, uint32_t capacity)
 {
@@ -40,7 +42,7 @@ int import_add(struct import *import, struct catalog_command *command)
     size_t size = 4 + catalog_command_size(command);
     struct writer w;
 
-    if (size > COMMAND_MAX)
+    if (size > (command->kind == CATALOG_SETTING_PUT ? PART_MAX : COMMAND_MAX))
         return ERR_TOO_BIG;
     prepare(command);
     if (!piece || piece->capacity - piece->bytes < size)
@@ -70,11 +72,40 @@ void import_free(struct import *import)
 
 /* ---- as a table ---- */
 
-void import_piece_write(const struct import_piece *piece, bool is_last, struct writer *table)
+uint32_t import_piece_count_parts(const struct import_piece *piece)
 {
-    table_put_longstr(table, STR("commands"), str_of(piece->commands, piece->bytes));
+    return (piece->bytes + PART_MAX - 1) / PART_MAX;
+}
+
+void import_piece_write(const struct import_piece *piece, uint32_t part, bool is_last,
+                        struct writer *table)
+{
+    uint32_t parts = import_piece_count_parts(piece);
+    uint32_t begin = part * PART_MAX;
+
+    table_put_longstr(table, parts > 1 ? STR("part") : STR("commands"),
+                      str_of(piece->commands + begin, MIN(piece->bytes - begin, PART_MAX)));
+    if (parts > 1 && part == 0)
+        table_put(table, STR("parts"), &(struct table_value){.tag = 'l', .integer = parts});
     if (is_last)
         table_put_bool(table, STR("is_last"), true);
+}
+
+uint32_t import_part_read_count(struct str table)
+{
+    struct table_value parts;
+
+    if (!table_find(table, STR("parts"), &parts) || parts.tag != 'l' || parts.integer < 0)
+        return 0;
+    return (uint32_t)MIN(parts.integer, COMMAND_MAX / PART_MAX + 1);
+}
+
+struct str import_part_read(struct str table)
+{
+    struct str bytes = STR("");
+
+    (void)table_find_longstr(table, STR("part"), &bytes);
+    return bytes;
 }
 
 struct cursor import_piece_read(struct str table, bool *is_last)

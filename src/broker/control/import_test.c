@@ -152,18 +152,22 @@ static void what_differs_stays_and_is_told(void **state)
 static void write_pieces(struct node *node, const struct import *import, uint32_t first,
                          uint32_t end)
 {
+    uint32_t number = first;
+
     for (uint32_t i = first; i < end; i++) {
-        const struct import_piece *piece = &import->pieces[i];
-        size_t size = (size_t)piece->bytes + 64;
-        struct writer w = writer_of(mem_alloc(size), size);
-        char name[16];
-        struct catalog_setting setting = {.kind = SETTING_IMPORT};
-        (void)snprintf(name, sizeof name, "%u", i);
-        import_piece_write(piece, i + 1 == import->count, &w);
-        setting.name = str_from_c(name);
-        setting.value = str_of(w.start, writer_len(&w));
-        assert_int_equal(setting_put(node, NULL, STR(""), &setting, NULL), 0);
-        mem_free(w.start);
+        uint32_t parts = import_piece_count_parts(&import->pieces[i]);
+        for (uint32_t part = 0; part < parts; part++) {
+            struct writer w = writer_of(mem_alloc(SETTING_VALUE_MAX), SETTING_VALUE_MAX);
+            char name[16];
+            struct catalog_setting setting = {.kind = SETTING_IMPORT};
+            (void)snprintf(name, sizeof name, "%u", number++);
+            import_piece_write(&import->pieces[i], part,
+                               i + 1 == import->count && part + 1 == parts, &w);
+            setting.name = str_from_c(name);
+            setting.value = str_of(w.start, writer_len(&w));
+            assert_int_equal(setting_put(node, NULL, STR(""), &setting, NULL), 0);
+            mem_free(w.start);
+        }
     }
     /* Without a log a change is told before its turn ends, and seen after that. */
     assert_int_equal(vhosts_add(node, NULL, STR("/")), ERR_EXISTS);
@@ -206,17 +210,45 @@ static void a_start_drops_what_had_not_begun(void **state)
     stop_node(node);
 }
 
+static void a_start_joins_the_parts_of_a_large_command(void **state)
+{
+    struct node *node = start_node();
+    struct import import = {0};
+    char *text = mem_alloc_zero(3 * SETTING_VALUE_MAX);
+    struct writer table = writer_of(mem_alloc(IMPORT_ARGUMENTS_MAX), IMPORT_ARGUMENTS_MAX);
+    struct catalog_command command = {.kind = CATALOG_QUEUE_DECLARE, .vhost = STR("/")};
+    struct reclaim_pin pin;
+
+    (void)state;
+    table_put_longstr(&table, STR("note"), str_of(text, 3 * SETTING_VALUE_MAX));
+    command.queue_declare.name = STR("large");
+    command.queue_declare.arguments = str_of(table.start, writer_len(&table));
+    assert_int_equal(import_add(&import, &command), 0);
+    assert_int_equal(import_piece_count_parts(&import.pieces[0]), 4);
+    write_pieces(node, &import, 0, import.count);
+    assert_int_equal(import_resume(node), 0);
+    assert_int_equal(vhosts_add(node, NULL, STR("/")), ERR_EXISTS);
+    reclaim_pin(node->reclaim, &pin);
+    assert_non_null(
+        view_find_queue(catalog_view(catalog_find_vhost(node->catalog, STR("/"))), STR("large")));
+    reclaim_unpin(node->reclaim, &pin);
+    import_free(&import);
+    mem_free(table.start);
+    mem_free(text);
+    stop_node(node);
+}
+
 static void what_is_too_large_is_refused(void **state)
 {
     struct import import = {0};
-    char *name = mem_alloc_zero(SETTING_VALUE_MAX);
+    char *name = mem_alloc_zero(2 * IMPORT_ARGUMENTS_MAX);
     struct catalog_command command = {.kind = CATALOG_VHOST_ADD, .vhost = str_of(name, 256)};
 
     (void)state;
     assert_int_equal(import_add(&import, &command), ERR_TOO_BIG);
-    command =
-        (struct catalog_command){.kind = CATALOG_QUEUE_DECLARE,
-                                 .queue_declare = {.arguments = str_of(name, SETTING_VALUE_MAX)}};
+    command = (struct catalog_command){
+        .kind = CATALOG_QUEUE_DECLARE,
+        .queue_declare = {.arguments = str_of(name, 2 * IMPORT_ARGUMENTS_MAX)}};
     assert_int_equal(import_add(&import, &command), ERR_TOO_BIG);
     import_free(&import);
     mem_free(name);
@@ -229,6 +261,7 @@ int main(void)
         cmocka_unit_test(what_differs_stays_and_is_told),
         cmocka_unit_test(a_start_finishes_what_was_interrupted),
         cmocka_unit_test(a_start_drops_what_had_not_begun),
+        cmocka_unit_test(a_start_joins_the_parts_of_a_large_command),
         cmocka_unit_test(what_is_too_large_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
