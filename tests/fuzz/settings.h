@@ -6,6 +6,8 @@
 #include "base/bug.h"
 #include "base/config/config_internal.h"
 #include "base/lines.h"
+#include "base/mem.h"
+#include "base/saved_text.h"
 #include "server/config/settings_list.h"
 
 #include <stdlib.h>
@@ -20,8 +22,8 @@ static inline void check_row(void *context, const struct setting_row *row)
     BUG_ON(!row->name[0], "a setting without a name");
 }
 
-/* `data` is a file that `read` reads. A file ends at its last byte, so it is copied: ASan sees who reads on. */
-static inline void check_configuration(config_reader *read, const uint8_t *data, size_t size)
+/* A file ends at its last byte, so it is copied: ASan sees who reads on. */
+static inline void check_text(config_reader *read, const char *data, size_t size)
 {
     struct settings settings = {0};
     struct lines errors = {0};
@@ -38,6 +40,18 @@ static inline void check_configuration(config_reader *read, const uint8_t *data,
     lines_fini(&errors);
     settings_fini(&settings);
     free(text);
+}
+
+/* `data` is a file as it was saved, in any encoding, that `read` reads. */
+static inline void check_configuration(config_reader *read, const uint8_t *data, size_t size)
+{
+    struct saved_text text = {mem_alloc(size + (size == 0)), size};
+
+    if (size > 0)
+        memcpy(text.data, data, size);
+    if (!saved_text_normalize(&text))
+        check_text(read, text.data, text.len);
+    saved_text_fini(&text);
 }
 
 #endif

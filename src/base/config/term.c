@@ -237,6 +237,35 @@ static int take_tail(struct reader *reader, struct term *list)
     return rc != 0 || take(reader, "]") ? rc : fail(reader, "a closing bracket is missing");
 }
 
+/* An integer in a binary may have a size in bits, and a byte order: <<5000:32/native>>. It becomes a string of its bytes. */
+static int take_segment_size(struct reader *reader, struct term *segment)
+{
+    struct term bits = {0};
+    bool is_little = false;
+    char *bytes;
+
+    skip_space(reader);
+    if (take_number(reader, &bits) != 0 || segment->kind != TERM_INTEGER ||
+        bits.kind != TERM_INTEGER || bits.integer <= 0 || bits.integer > 64 ||
+        bits.integer % 8 != 0)
+        return fail(reader, "only an integer in a binary may have a size, of 8 to 64 bits");
+    for (bool more = take(reader, "/"); more; more = take(reader, "-")) {
+        if (take(reader, "little"))
+            is_little = true;
+        else if (take(reader, "native"))
+            is_little = __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__;
+        else if (!take(reader, "big") && !take(reader, "integer") && !take(reader, "signed") &&
+                 !take(reader, "unsigned"))
+            return fail(reader, "this is no type of an integer in a binary");
+    }
+    bytes = arena_take(reader->arena, 8 + 1);
+    for (int64_t i = 0, count = bits.integer / 8; i < count; i++)
+        bytes[is_little ? i : count - 1 - i] = (char)((uint64_t)segment->integer >> (8 * i));
+    segment->kind = TERM_STRING;
+    segment->text = str_of(bytes, (size_t)bits.integer / 8);
+    return 0;
+}
+
 /* Members up to `close`, with `between` behind every other one in a map. */
 static int take_members(struct reader *reader, struct term *term, const char *close)
 {
@@ -246,6 +275,8 @@ static int take_members(struct reader *reader, struct term *term, const char *cl
         return 0;
     for (;;) {
         int rc = take_term(reader, end);
+        if (rc == 0 && term->kind == TERM_BINARY && take(reader, ":"))
+            rc = take_segment_size(reader, *end);
         if (rc != 0)
             return rc;
         end = &(*end)->next;
@@ -368,11 +399,32 @@ static int take_character(struct reader *reader, struct term *term)
     return 0;
 }
 
+/* "fun module:name/1" becomes a string with that text, which the table of keys refuses or ignores. RabbitMQ reads no other
+ * form of a function. */
+static int take_function(struct reader *reader, struct term *term)
+{
+    struct term parts[3] = {0};
+    bool is_good = true;
+
+    for (size_t i = 0; i < ARRAY_LEN(parts) && is_good; i++) {
+        skip_space(reader);
+        take_atom(reader, &parts[i]);
+        is_good = parts[i].text.len > 0 && (i == 2 || take(reader, i == 0 ? ":" : "/"));
+    }
+    if (!is_good)
+        return fail(reader,
+                    "this is an Erlang function, which cannot run here; remove the setting");
+    term->kind = TERM_STRING;
+    term->text = arena_print(reader->arena, "fun %s:%s/%s", parts[0].text.data, parts[1].text.data,
+                             parts[2].text.data);
+    return 0;
+}
+
 static int take_plain(struct reader *reader, struct term *term)
 {
     if (take(reader, "\""))
         return take_string(reader, term);
-    if (take(reader, "~\"")) {
+    if (take(reader, "~\"") || take(reader, "~b\"")) {
         term->kind = TERM_BINARY;
         return take_quoted(reader, '"', &term->text);
     }
@@ -388,10 +440,7 @@ static int take_plain(struct reader *reader, struct term *term)
         return fail(reader, reader->at == reader->end ? "the file ends within a term"
                                                       : "this is not a valid Erlang term");
     take_atom(reader, term);
-    if (term_is_atom(term, STR("fun")))
-        return fail(reader,
-                    "this is an Erlang function, which cannot run here; remove the setting");
-    return 0;
+    return term_is_atom(term, STR("fun")) ? take_function(reader, term) : 0;
 }
 
 static int take_operand(struct reader *reader, struct term **out)

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 
+#include <ctype.h>
 #include <fnmatch.h>
 
 static struct str below(const struct flattener *to, struct str path, const char *name)
@@ -109,6 +110,62 @@ static bool take_syslog_protocol(const struct flattener *to, struct str path,
     if (!is_tuple(term, 2) && !is_tuple(term, 3))
         return false;
     spread(to, STR("syslog"), term, STR("protocol transport ssl_options"));
+    return true;
+}
+
+/* {"0.0.0.0", 5672, inet}: the address tells the family. */
+static bool take_listener(const struct flattener *to, struct str path, const struct term *term)
+{
+    struct term pair = *term;
+    struct term address;
+    struct term port;
+
+    if (!is_tuple(term, 3) || !str_has_word(STR("inet inet6"), term->first->next->next->text))
+        return false;
+    address = *term->first;
+    port = *term->first->next;
+    port.next = NULL;
+    address.next = &port;
+    pair.first = &address;
+    pair.count = 2;
+    term_flatten(to, path, &pair);
+    return true;
+}
+
+/* {ecdhe_rsa, aes_256_gcm, aead, sha384}, without the last member, or as a map, gets its name of the TLS standard. */
+static bool take_cipher(const struct flattener *to, struct str path, const struct term *term)
+{
+    static const char *const names[] = {"key_exchange", "cipher", "mac", "prf"};
+    const struct term *member = term->first;
+    struct str parts[ARRAY_LEN(names)];
+    struct str hash;
+    struct str text;
+    char *upper;
+
+    if (!is_tuple(term, 3) && !is_tuple(term, 4) && term->kind != TERM_MAP)
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(names); i++, member = member ? member->next : NULL) {
+        const struct term *part = term->kind == TERM_MAP ? map_value(term, names[i]) : member;
+        parts[i] = part && part->kind == TERM_ATOM ? part->text : STR("");
+    }
+    hash = str_has_word(STR("aead null"), parts[2]) ? parts[3] : parts[2];
+    text =
+        str_equals(parts[0], STR("any"))
+            ? arena_print(to->arena, "tls_%s_%s", parts[1].data, hash.data)
+            : arena_print(to->arena, "tls_%s_with_%s_%s", parts[0].data, parts[1].data, hash.data);
+    upper = arena_take(to->arena, text.len + 1);
+    for (size_t i = 0; i < text.len; i++)
+        upper[i] = (char)toupper((unsigned char)text.data[i]);
+    term_add_item(to, path, str_of(upper, text.len), term);
+    return true;
+}
+
+/* Before the type of the node was added, cluster_nodes was the list of nodes alone. */
+static bool take_nodes(const struct flattener *to, struct str path, const struct term *term)
+{
+    if (term->kind != TERM_LIST || term->count == 0)
+        return false;
+    term_flatten(to, below(to, path, "1"), term);
     return true;
 }
 
@@ -271,6 +328,9 @@ bool term_take_form(const struct flattener *to, struct str path, const struct te
         {"*.message_interceptors.*", take_interceptor},
         {"*.tcp_listen_options.linger", take_linger},
         {"*ssl_*.key", take_private_key},
+        {"*.ciphers.*", take_cipher},
+        {"*_listeners.*", take_listener},
+        {"rabbit.cluster_nodes", take_nodes},
     };
     const char *name = arena_copy(to->arena, path).data;
 

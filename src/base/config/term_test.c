@@ -100,7 +100,7 @@ static void expressions_are_computed(void **state)
     refuses("4611686018427387904 * 2.", 1, "this cannot be computed; write the result");
     refuses("a + 1.", 1, "only integers are computed; write the result");
     refuses("[a | b].", 1, "only two lists or two strings can be joined");
-    refuses("fun a:b/1.", 1,
+    refuses("fun(A) -> A end.", 1,
             "this is an Erlang function, which cannot run here; remove the setting");
 }
 
