@@ -46,7 +46,10 @@ struct limits {
     uint64_t policies_max; /* likewise */
     uint64_t operator_policies_max;
     uint64_t vhost_limits_max; /* vhosts that have limits */
-    uint32_t partitions_max;   /* of a super stream */
+    uint64_t shovels_max;      /* dynamic ones, in all vhosts */
+    uint64_t upstreams_max;
+    uint64_t upstream_sets_max;
+    uint32_t partitions_max; /* of a super stream */
     bool takes_queues[QUEUE_TYPES];
 
     /* Resources. */
@@ -81,6 +84,7 @@ static inline void limits_set_level(struct limits *limits, enum compatibility_le
         .connections_max = NO_LIMIT, .channels_max = NO_LIMIT, .consumers_max = NO_LIMIT,          \
         .vhosts_max = NO_LIMIT, .queues_max = NO_LIMIT, .exchanges_max = NO_LIMIT,                 \
         .policies_max = NO_LIMIT, .operator_policies_max = NO_LIMIT, .vhost_limits_max = NO_LIMIT, \
+        .shovels_max = NO_LIMIT, .upstreams_max = NO_LIMIT, .upstream_sets_max = NO_LIMIT,         \
         .partitions_max = 1000, .takes_queues = {                                                  \
             true,                                                                                  \
             true,                                                                                  \

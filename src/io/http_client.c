@@ -185,7 +185,10 @@ static CURL *new_handle(struct http_client *client)
     curl->set(handle, CURLOPT_FOLLOWLOCATION, settings->follows_redirects ? 1L : 0L);
     curl->set(handle, CURLOPT_REDIR_PROTOCOLS_STR, "https");
     curl->set(handle, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
-    curl->set(handle, CURLOPT_NOPROXY, "*"); /* whatever the environment says */
+    /* These two keep libcurl from looking at the environment. */
+    curl->set(handle, CURLOPT_PROXY, settings->proxy ? settings->proxy : "");
+    curl->set(handle, CURLOPT_NOPROXY,
+              settings->proxy_exclusions ? settings->proxy_exclusions : "");
     curl->set(handle, CURLOPT_CONNECTTIMEOUT_MS, connect_ms);
     curl->set(handle, CURLOPT_WRITEFUNCTION, on_body);
     curl->set(handle, CURLOPT_NOPROGRESS, 0L);

@@ -8,6 +8,16 @@
 
 #define SOCKET_ADDRESS "addresses among the options of sockets (name the address with the listener)"
 
+#define TLS_LOG "the levels of the log decide what is logged about TLS"
+#define CRL_DOWNLOADS "downloads of revocation lists (keep them in a directory, or in 'crl_file')"
+
+/* A directory of revocation lists, as rabbitmq.conf and as terms name it. value_features has the kind "http". */
+#define REVOCATION_SOURCES(begin)                                                                  \
+    ITEM(begin ".crl_sources.$", rule_crl_source), ITEM(begin ".crl_sources.$.path", rule_text),   \
+        DETAIL(begin ".crl_sources.$.timeout", "a source of the kind http"),                       \
+        ITEM(begin ".crl_cache.$.internal.dir", rule_text),                                        \
+        GUARD(begin ".crl_cache*", CRL_DOWNLOADS)
+
 /* Every port with TLS has these options. server/settings/tls_options.c reads them. */
 #define TLS_OPTIONS(begin)                                                                         \
     ITEM(begin, rule_nothing), ITEM(begin ".cacertfile", rule_text),                               \
@@ -20,12 +30,19 @@
         ITEM(begin ".reuse_sessions", rule_flag), ITEM(begin ".crl_check", rule_crl_check),        \
         ITEM(begin ".crl_file", rule_text), GUARD(begin ".cert", "certificates in this file"),     \
         GUARD(begin ".key*", "keys in this file"), GUARD(begin ".dh", "parameters in this file"),  \
-        GUARD(begin ".crl_sources.*", "other lists of revoked certificates than 'crl_file'"),      \
-        GUARD(begin ".crl_cache*", "other lists of revoked certificates than 'crl_file'"),         \
-        ITEM(begin ".eccs.$", rule_text), TUNING(begin ".psk_identity"),                           \
-        TUNING(begin ".hibernate_after"), TUNING(begin ".honor_ecc_order"),                        \
-        TUNING(begin ".client_renegotiation"), TUNING(begin ".secure_renegotiate"),                \
-        TUNING(begin ".bypass_pem_cache"), TUNING(begin ".log_alert"), TUNING(begin ".log_level")
+        GUARD(begin ".cacerts*", "certificates in this file"), REVOCATION_SOURCES(begin),          \
+        ITEM(begin ".eccs.$", rule_text), ITEM(begin ".supported_groups.$", rule_text),            \
+        WARNED(begin ".handshake_timeout", "'ssl_handshake_timeout' is the time for TLS"),         \
+        WARNED(begin ".session_tickets", "'reuse_sessions' turns tickets on and off",              \
+               .agrees = "stateless stateful"),                                                    \
+        TUNING(begin ".middlebox_comp_mode"), TUNING(begin ".padding_check"),                      \
+        TUNING(begin ".beast_mitigation"), TUNING(begin ".max_handshake_size"),                    \
+        TUNING(begin ".psk_identity"), TUNING(begin ".hibernate_after"),                           \
+        TUNING(begin ".honor_ecc_order"),                                                          \
+        WARNED(begin ".client_renegotiation", "clients may never renegotiate"),                    \
+        TUNING(begin ".secure_renegotiate"), TUNING(begin ".bypass_pem_cache"),                    \
+        WARNED(begin ".log_alert", TLS_LOG, .agrees = "true"),                                     \
+        WARNED(begin ".log_level", TLS_LOG, .agrees = "notice")
 
 #define SOCKET_OPTIONS(begin)                                                                      \
     GUARD(begin ".ip", SOCKET_ADDRESS), GUARD(begin ".ifaddr*", SOCKET_ADDRESS),                   \
@@ -63,6 +80,8 @@
         WORKS(begin ".ssl_listeners*", SETTING_LISTENER, field.tls, 0, 0),                         \
         LISTEN_OPTIONS(begin ".tcp_listen_options", field.socket), PORT_RULES(begin, field)
 
+#define WEB_TIMEOUTS                                                                               \
+    "the time for the login includes the HTTP request, and ws_opts.idle_timeout counts after it"
 #define WEB_REQUEST_LIMIT(begin, last, field)                                                      \
     WORKS(begin ".cowboy_opts." last, SETTING_NUMBER32, field, 0, UINT32_MAX)
 
@@ -86,8 +105,11 @@
         WEB_REQUEST_LIMIT(begin, "max_header_name_length", field.websocket.request.header_name),   \
         WEB_REQUEST_LIMIT(begin, "max_header_value_length", field.websocket.request.header_value), \
         WARNED(begin ".ws_opts.compress", "messages are never compressed"),                        \
-        TUNING(begin ".cowboy_opts.*"), TUNING(begin ".tcp.backlog"),                              \
-        TUNING(begin ".ssl.backlog"), TLS_OPTIONS(begin ".ssl"), PORT_RULES(begin, field.tcp),     \
+        WARNED(begin ".cowboy_opts.timeout", WEB_TIMEOUTS),                                        \
+        WARNED(begin ".cowboy_opts.idle_timeout", WEB_TIMEOUTS), TUNING(begin ".cowboy_opts.*"),   \
+        WORKS(begin ".tcp.backlog", SETTING_NUMBER32, field.tcp.socket.backlog, 0, INT32_MAX),     \
+        WORKS(begin ".ssl.backlog", SETTING_NUMBER32, field.tcp.socket.backlog, 0, INT32_MAX),     \
+        TLS_OPTIONS(begin ".ssl"), PORT_RULES(begin, field.tcp),                                   \
         TERMS(begin ".tcp.*", "rabbitmq_" begin ".tcp_config.*"),                                  \
         TERMS(begin ".ssl.*", "rabbitmq_" begin ".ssl_config.*"),                                  \
         TERMS(begin ".tcp.listener", "rabbitmq_" begin ".tcp_config"),                             \

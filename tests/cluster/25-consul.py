@@ -69,6 +69,17 @@ for node in a, b:
     node.configure("\n".join(["cluster_formation.peer_discovery_backend = consul", *lines]))
 
 
+class Proxy(StandIn):
+    """A request to a proxy has the whole URL as its path."""
+
+    services, paths = {}, []
+
+    def do_PUT(self):
+        self.paths.append(self.path)
+        self.path = self.path.removeprefix("http://127.0.0.1:1")
+        super().do_PUT()
+
+
 @check
 def dead_nodes_and_other_clusters_do_not_count():
     for name, cluster, status in ("0dead", "shop", "critical"), ("0other", "bank", "passing"):
@@ -91,6 +102,20 @@ def a_node_that_stops_deregisters():
     eq(b.halt(), [])
     until(lambda: a.discovered() == [a.name], "one name")
     eq(a.halt(), [])
+
+
+@check
+def a_proxy_and_the_address_of_an_interface():
+    proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+    threading.Thread(target=proxy.serve_forever, daemon=True).start()
+    lines = ["peer_discovery_backend = consul", "consul.host = 127.0.0.1", "consul.port = 1", "consul.svc_addr_nic = lo"]
+    lines += [f"consul.acl_token = {TOKEN}", f"proxy.http_proxy = 127.0.0.1:{proxy.server_port}"]
+    node = Node("c", starts=False)
+    node.configure("".join(f"cluster_formation.{line}\n" for line in [*lines, "proxy.proxy_exclusions.1 = 127.0.0.2"]))
+    form([node])
+    eq([service["Address"] for service in Proxy.services.values()], ["127.0.0.1"])
+    assert "http://127.0.0.1:1/v1/agent/service/register" in Proxy.paths, Proxy.paths
+    eq(node.halt(), [])
 
 
 main()

@@ -4,6 +4,7 @@
 %%
 %%   schema.escript PLUGINS keys            prints a line for each key: its name and its types
 %%   schema.escript PLUGINS defaults        prints a line for each default of each application, as a term
+%%   schema.escript PLUGINS edges           prints a line for each key that takes 0, -1 or nothing: its name and that value
 %%   schema.escript PLUGINS terms FILE...   writes FILE.config, the Erlang terms that RabbitMQ makes of each rabbitmq.conf;
 %%                                          a file that RabbitMQ refuses gets none
 
@@ -21,8 +22,18 @@ run("defaults", _, [], Plugins) ->
      || File <- filelib:wildcard(Plugins ++ "/{rabbit,amqp}*/ebin/*.app"),
         {ok, [{application, Name, Facts}]} <- [file:consult(File)],
         Default <- proplists:get_value(env, Facts, [])];
+run("edges", {_, Mappings, Validators}, [], _) ->
+    [io:format("~s ~s~n", [lists:join(".", cuttlefish_mapping:variable(M)), Text])
+     || M <- Mappings, {Kinds, Text} <- [{[integer, bytesize], "0"}, {[integer], "-1"}, {[string, binary], ""}],
+        lists:any(fun(Type) -> lists:member(Type, Kinds) andalso takes(M, Type, Text, Validators) end,
+                  cuttlefish_mapping:datatype(M))];
 run("terms", Schema, Files, _) ->
     [translate(Schema, File) || File <- Files].
+
+takes(Mapping, Type, Text, Validators) ->
+    Value = cuttlefish_datatypes:from_string(Text, Type),
+    lists:all(fun(V) -> (catch (cuttlefish_validator:func(V))(Value)) =:= true end,
+              cuttlefish_mapping:validators(Mapping, Validators)).
 
 %% Only the mappings of the file's own terms are applied, so the defaults of other keys stay out of the result.
 translate({Translations, Mappings, Validators}, File) ->

@@ -49,6 +49,17 @@ class Authority:
                 "-extfile", more, "-out", certificate, *validity(days))
         return certificate, self.path(f"{name}.key")
 
+    def revocation_list(self, *certificates):
+        index, conf, crl = (self.path(f"{len(certificates)}.{ending}") for ending in ("txt", "cnf", "crl"))
+        open(index, "w").close()
+        with open(conf, "w") as file:
+            file.write(f"[ca]\ndefault_ca = a\n[a]\ndatabase = {index}\ndefault_md = sha256\ndefault_crl_days = 9\n")
+        ca = ["ca", "-config", conf, "-cert", self.file, "-keyfile", self.key]
+        for certificate in certificates:
+            openssl(*ca, "-revoke", certificate)
+        openssl(*ca, "-gencrl", "-out", crl)
+        return crl
+
     def client(self, certificate=None, key=None):
         """What a client trusts and, if it has one, shows."""
         context = ssl.create_default_context(cafile=self.file)

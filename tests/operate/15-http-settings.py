@@ -68,14 +68,13 @@ def each_listener_has_its_own_timeouts():
 @check
 def what_is_not_followed_is_named():
     terms = "[{rabbitmq_management, [{colour, blue}]}, {rabbitmq_auth_backend_oauth2, [{size, 1}]}]."
-    conf = f"management.listener.port = {free_port()}\nmanagement.tcp.port = 0\nmanagement.tcp.compress = true\n"
+    conf = "management.tcp.port = 0\nmanagement.tcp.compress = true\n"
     with Configured(conf, terms, environment={"TOKKI_MANAGEMENT_PORT": None}, starts=False) as broker:
         code, said = broker.check()
         eq(code, 0, said)
         for name in "rabbitmq_management.colour", "rabbitmq_auth_backend_oauth2.size":
             assert f"there is no setting '{name}', so the term is ignored" in said, said
-        for name in "management.listener.port", "management.tcp.compress":
-            assert f"'{name}' has no effect" in said, said
+        assert "'management.tcp.compress' has no effect" in said, said
         assert "'management.tcp.port' has no effect" not in said, said
     for options in "{listener, [{ifaddr, loopback}]}", "{ssl_config, [{verify_fun, mine}]}":
         assert_refused("--lenient does not pass over it", terms=f"[{{rabbitmq_management, [{options}]}}].")

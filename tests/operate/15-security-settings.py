@@ -69,7 +69,6 @@ def every_way_to_ask_for_https_closes_plain_http():
             eq(status_of(http.client.HTTPConnection("127.0.0.1", port)), None)
             eq(sorted(listeners(broker)), ["amqp", "clustering", "https"])
     assert_refused("no certificate", "management.listener.ssl = true\n", options=["--lenient"])
-    assert_refused("keep only one of them", f"{legacy}management.ssl.port = {free_port()}\n")
 
 
 @check

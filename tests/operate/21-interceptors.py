@@ -82,8 +82,11 @@ def each_works_alone_and_as_a_term():
 @check
 def what_is_not_there_is_refused():
     assert_refused("false or true", KEY % ("timestamp", "1"))
-    assert_refused("interceptor", "message_interceptors.outgoing.timestamp.enabled = true")
-    assert_refused("interceptor", terms=TIMESTAMP_TERM % "incoming => true, overwrite => true, outgoing => true")
+    assert_refused("interceptor", "message_interceptors.incoming.other.enabled = true")
+    terms = TIMESTAMP_TERM % "incoming => true, overwrite => true, outgoing => true"
+    with Configured(terms=terms, starts=False) as broker:
+        code, said = broker.check()
+        assert code == 0 and "no annotation with the time of sending" in said, said
 
 
 main()

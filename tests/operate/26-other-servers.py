@@ -10,7 +10,7 @@ import struct
 import subprocess
 import threading
 
-from certificates import Authority, openssl
+from certificates import Authority
 from configured import Configured
 from harness import PATIENCE, TOKKI, check, eq, lacks, main, skip
 
@@ -54,24 +54,12 @@ def downloading(server, path, *options):
     return Configured("".join(f"definitions.{line}\n" for line in lines), starts=False)
 
 
-def revocation_list(*certificates):
-    index, conf, crl = (authority.path(f"{len(certificates)}.{ending}") for ending in ("txt", "cnf", "crl"))
-    open(index, "w").close()
-    with open(conf, "w") as file:
-        file.write(f"[ca]\ndefault_ca = a\n[a]\ndatabase = {index}\ndefault_md = sha256\ndefault_crl_days = 9\n")
-    ca = ["ca", "-config", conf, "-cert", authority.file, "-keyfile", authority.key]
-    for certificate in certificates:
-        openssl(*ca, "-revoke", certificate)
-    openssl(*ca, "-gencrl", "-out", crl)
-    return crl
-
-
 @check
 def definitions_come_over_https():
     server = serve({"/old?token=sesame": ("/new",), "/new": '{"vhosts": [{"name": "shop"}]}', "/page": "<html>"})
     trust = f"tls.cacertfile = {authority.file}"
     checking = trust, "tls.crl_check = peer"
-    with downloading(server, "/old?token=sesame", *checking, f"tls.crl_file = {revocation_list()}") as broker:
+    with downloading(server, "/old?token=sesame", *checking, f"tls.crl_file = {authority.revocation_list()}") as broker:
         code, said = broker.check()
         eq((code, server.asked), (0, []), said)
         broker.start()
@@ -81,7 +69,7 @@ def definitions_come_over_https():
         ("/absent?token=sesame", [trust], "the status 404"),
         ("/page", [trust], "is not a JSON object"),
         ("/new", [], "cannot download"),
-        ("/new", [*checking, f"tls.crl_file = {revocation_list(CERTIFICATE)}"], "cannot download"),
+        ("/new", [*checking, f"tls.crl_file = {authority.revocation_list(CERTIFICATE)}"], "cannot download"),
         ("/new", [trust, "tls.versions.1 = tlsv1.2", "tls.ciphers.1 = AES128-SHA"], "cannot download"),
     ):
         with downloading(server, path, *options) as broker:

@@ -29,13 +29,11 @@ int open_ports_open_tools(struct open_ports *self, const struct http_events *eve
 }
 
 /* The caller holds the mutex. */
-static void note_numbers(struct open_ports *self, enum http_role role, const char *address,
-                         const char *tls_address)
+static void note_numbers(struct http_numbers *numbers, const struct http_port *port,
+                         const char *address, const char *tls_address)
 {
-    struct http_numbers *numbers = &self->numbers[role];
-
-    numbers->plain = http_port_number(self->by_role[role]);
-    numbers->tls = http_port_tls_number(self->by_role[role]);
+    numbers->plain = http_port_number(port);
+    numbers->tls = http_port_tls_number(port);
     (void)snprintf(numbers->address, sizeof numbers->address, "%s", address ? address : "");
     (void)snprintf(numbers->tls_address, sizeof numbers->tls_address, "%s",
                    tls_address ? tls_address : "");
@@ -46,20 +44,22 @@ void open_ports_open_remote(struct open_ports *self, const char *address, uint16
 {
     pthread_mutex_lock(&self->mutex);
     http_port_open_far_tools(self->by_role[HTTP_TOOLS], port, tls);
-    note_numbers(self, HTTP_TOOLS, NULL, address);
+    note_numbers(&self->numbers[HTTP_TOOLS], self->by_role[HTTP_TOOLS], NULL, address);
     pthread_mutex_unlock(&self->mutex);
 }
 
 int open_ports_open(struct open_ports *self, const struct http_events *events, enum http_role role,
                     const struct http_place *place, const struct http_policy *policy)
 {
+    bool is_second = role == HTTP_MANAGEMENT && self->by_role[role];
     struct http_port *port = NULL;
     int rc = http_port_open(events, role, place, policy, &port);
 
     pthread_mutex_lock(&self->mutex);
-    self->by_role[role] = port;
+    *(is_second ? &self->second : &self->by_role[role]) = port;
     if (port)
-        note_numbers(self, role, place->address, place->tls_address);
+        note_numbers(is_second ? &self->second_numbers : &self->numbers[role], port, place->address,
+                     place->tls_address);
     pthread_mutex_unlock(&self->mutex);
     return rc;
 }
@@ -71,6 +71,17 @@ struct http_numbers open_ports_numbers(struct open_ports *self, enum http_role r
     pthread_mutex_lock(&self->mutex);
     if (self->by_role[role])
         numbers = self->numbers[role];
+    pthread_mutex_unlock(&self->mutex);
+    return numbers;
+}
+
+struct http_numbers open_ports_second_numbers(struct open_ports *self)
+{
+    struct http_numbers numbers = {0};
+
+    pthread_mutex_lock(&self->mutex);
+    if (self->second)
+        numbers = self->second_numbers;
     pthread_mutex_unlock(&self->mutex);
     return numbers;
 }
@@ -94,16 +105,24 @@ void open_ports_refresh(struct open_ports *self)
     for (uint32_t i = 0; i < HTTP_ROLES; i++)
         if (self->by_role[i])
             http_port_refresh(self->by_role[i]);
+    if (self->second)
+        http_port_refresh(self->second);
     pthread_mutex_unlock(&self->mutex);
 }
 
 void open_ports_close(struct open_ports *self, enum http_role role)
 {
+    struct http_port *second = NULL;
     struct http_port *port;
 
     pthread_mutex_lock(&self->mutex);
     port = self->by_role[role];
     self->by_role[role] = NULL;
+    if (role == HTTP_MANAGEMENT) {
+        second = self->second;
+        self->second = NULL;
+    }
     pthread_mutex_unlock(&self->mutex);
     http_port_close(port);
+    http_port_close(second);
 }

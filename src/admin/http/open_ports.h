@@ -14,13 +14,16 @@ struct open_ports {
     pthread_mutex_t mutex;
     struct http_port *by_role[HTTP_ROLES]; /* NULL: closed */
     struct http_numbers numbers[HTTP_ROLES];
+    /* The management API may have a second port of the same kind. It closes with the first. */
+    struct http_port *second;
+    struct http_numbers second_numbers;
 };
 
 void open_ports_init(struct open_ports *self);
 /* Closes all ports. */
 void open_ports_fini(struct open_ports *self);
 
-/* These two return 0 or -errno. */
+/* These two return 0 or -errno. To open HTTP_MANAGEMENT while it is open adds its second port. */
 MUST_CHECK int open_ports_open_tools(struct open_ports *self, const struct http_events *events,
                                      const char *data_dir, const char *name);
 MUST_CHECK int open_ports_open(struct open_ports *self, const struct http_events *events,
@@ -34,6 +37,7 @@ void open_ports_close(struct open_ports *self, enum http_role role);
 
 /* The numbers of a closed port are 0. */
 struct http_numbers open_ports_numbers(struct open_ports *self, enum http_role role);
+struct http_numbers open_ports_second_numbers(struct open_ports *self);
 /* Reads the certificates of the role's TLS port. False means that it has no such port. */
 bool open_ports_certificates(struct open_ports *self, enum http_role role, struct arena *arena,
                              struct tls_certificates *out);

@@ -279,6 +279,11 @@ struct http_numbers admin_server_numbers(struct admin_server *server, enum http_
     return open_ports_numbers(&server->ports, role);
 }
 
+struct http_numbers admin_server_second_numbers(struct admin_server *server)
+{
+    return open_ports_second_numbers(&server->ports);
+}
+
 void admin_server_refresh(struct admin_server *server)
 {
     open_ports_refresh(&server->ports);

@@ -35,6 +35,8 @@ bool admin_server_is_open(const struct admin_server *server, enum http_role role
 void admin_server_close_port(struct admin_server *server, enum http_role role);
 /* 0: it is closed. Any thread. */
 struct http_numbers admin_server_numbers(struct admin_server *server, enum http_role role);
+/* Those of the port that a second admin_server_listen for HTTP_MANAGEMENT has opened. */
+struct http_numbers admin_server_second_numbers(struct admin_server *server);
 /* Read certificates again whose files have changed. Any thread. */
 void admin_server_refresh(struct admin_server *server);
 /* Calls `change` as the one change that may be under way. It is not called while a request makes another. */

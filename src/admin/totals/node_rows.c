@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Words are those of "rabbitmq-diagnostics listeners" and "rabbitmqctl status". */
+#include "admin/http/open_ports.h"
 #include "admin/totals/node_rows.h"
 
 #include "base/mem.h"
@@ -51,6 +52,8 @@ json_t *node_listener_rows(const struct request *request)
 
     add_http(request, rows, request->far_tools, tools, tools_purposes);
     add_http(request, rows, request->management, management, management_purposes);
+    add_http(request, rows, open_ports_second_numbers(request->ports), management,
+             management_purposes);
     add_http(request, rows, request->metrics, metrics, metrics_purposes);
     for (uint32_t i = 0; i < request->node->port_count && !node_is_paused(request->node); i++) {
         const struct port *port = &request->node->ports[i];

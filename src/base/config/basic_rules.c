@@ -17,6 +17,7 @@ WORDS_RULE(verify, "verify_peer or verify_none", "verify_peer", "verify_none");
 WORDS_RULE(tls_version, "tlsv1.3, tlsv1.2, tlsv1.1 or tlsv1", "tlsv1.3", "tlsv1.2", "tlsv1.1",
            "tlsv1", "sslv3" /* which is never offered; tls_options.c demands another one */);
 WORDS_RULE(crl_check, "true, false, peer or best_effort", "true", "false", "peer", "best_effort");
+WORDS_RULE(crl_source, "dir or http", "dir", "http");
 
 static bool is_count(const char *text)
 {

@@ -29,6 +29,7 @@ bool value_is_one_of(const char *text, const char *const *words);
 
 extern const struct value_rule rule_any, rule_text, rule_flag, rule_count;
 /* These are for the options of TLS. */
-extern const struct value_rule rule_nothing, rule_verify, rule_tls_version, rule_crl_check;
+extern const struct value_rule rule_nothing, rule_verify, rule_tls_version, rule_crl_check,
+    rule_crl_source;
 
 #endif

@@ -56,6 +56,8 @@ struct setting_key {
     enum key_effect effect;
     const char *feature; /* KEY_LATER and KEY_GUARD wait for it. */
     const char *instead; /* For KEY_WARNED, a sentence about what the broker does instead. */
+    /* For KEY_WARNED, the values that ask for what the broker does anyway, with spaces between. NULL: those that mean "off". */
+    const char *agrees;
     enum setting_type type;
     const struct key_group *group; /* NULL: the field is in struct settings */
     size_t field;                  /* its offset */

@@ -51,6 +51,10 @@ MUST_CHECK int policies_put(struct node *node, const struct identity *by, struct
  * Policies are looked at by policies_put. */
 MUST_CHECK int parameters_check_room(struct node *node, struct str vhost, enum setting_kind kind,
                                      struct str name, struct refusal *refusal);
+/* The same with a given limit, which for the parameter of a shovel or of federation counts those of its component. */
+MUST_CHECK int parameters_check_count(struct node *node, struct str vhost,
+                                      const struct catalog_setting *wanted, uint64_t limit,
+                                      struct refusal *refusal);
 
 /* A parameter of a component: "vhost-limits", or "operator_policy"; `value` is a table. ERR_REFUSED: `refusal` says why, as
  * above.

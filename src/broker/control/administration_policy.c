@@ -10,8 +10,23 @@
 
 /* ---- how many ---- */
 
-static bool has_room(const struct node *node, struct str vhost, enum setting_kind kind,
-                     struct str name, uint64_t limit)
+/* The parameters of all components are of one kind, and have their component as the name. */
+static uint64_t count_alike(const struct setting_set *settings, const struct catalog_setting *like)
+{
+    const struct setting *each;
+    struct hamt_iter iter;
+    uint64_t count = 0;
+
+    if (like->kind != SETTING_PARAMETER)
+        return settings->kinds[like->kind].entries.count;
+    settings_iter_init(&iter, settings, SETTING_PARAMETER);
+    while ((each = setting_next(&iter)))
+        count += str_equals(each->name, like->name);
+    return count;
+}
+
+static bool has_room(const struct node *node, struct str vhost,
+                     const struct catalog_setting *wanted, uint64_t limit)
 {
     const struct vhost *each;
     struct hamt_iter iter;
@@ -20,36 +35,47 @@ static bool has_room(const struct node *node, struct str vhost, enum setting_kin
     hamt_iter_init(&iter, catalog_vhosts(node->catalog));
     while ((each = catalog_next_vhost(&iter))) {
         const struct setting_set *settings = catalog_view(each)->settings;
-        count += settings->kinds[kind].entries.count;
-        if (str_equals(each->name, vhost) && settings_find(settings, kind, name, STR("")))
+        count += count_alike(settings, wanted);
+        if (str_equals(each->name, vhost) &&
+            settings_find(settings, wanted->kind, wanted->name, wanted->second))
             return true;
     }
     return count < limit;
 }
 
-int parameters_check_room(struct node *node, struct str vhost, enum setting_kind kind,
-                          struct str name, struct refusal *refusal)
+int parameters_check_count(struct node *node, struct str vhost,
+                           const struct catalog_setting *wanted, uint64_t limit,
+                           struct refusal *refusal)
 {
-    const struct limits *limits = node_limits(node);
-    uint64_t limit = kind == SETTING_POLICY            ? limits->policies_max
-                     : kind == SETTING_OPERATOR_POLICY ? limits->operator_policies_max
-                                                       : limits->vhost_limits_max;
-    const char *component = kind == SETTING_POLICY            ? "policy"
-                            : kind == SETTING_OPERATOR_POLICY ? "operator_policy"
-                                                              : "vhost-limits";
+    struct str component = wanted->kind == SETTING_PARAMETER         ? wanted->name
+                           : wanted->kind == SETTING_POLICY          ? STR("policy")
+                           : wanted->kind == SETTING_OPERATOR_POLICY ? STR("operator_policy")
+                                                                     : STR("vhost-limits");
     struct reclaim_pin pin;
     bool fits;
 
     if (limit == NO_LIMIT)
         return 0;
     reclaim_pin(node->reclaim, &pin);
-    fits = has_room(node, vhost, kind, name, limit);
+    fits = has_room(node, vhost, wanted, limit);
     reclaim_unpin(node->reclaim, &pin);
     if (fits)
         return 0;
     return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                  "Validation failed\n\ncomponent %s is limited to %llu\n", component,
+                  "Validation failed\n\ncomponent %.*s is limited to %llu\n", STR_ARG(component),
                   (unsigned long long)limit);
+}
+
+int parameters_check_room(struct node *node, struct str vhost, enum setting_kind kind,
+                          struct str name, struct refusal *refusal)
+{
+    const struct limits *limits = node_limits(node);
+    const struct catalog_setting wanted = {.kind = kind, .name = name, .second = STR("")};
+    uint64_t limit = kind == SETTING_POLICY            ? limits->policies_max
+                     : kind == SETTING_OPERATOR_POLICY ? limits->operator_policies_max
+                                                       : limits->vhost_limits_max;
+
+    return parameters_check_count(node, vhost, &wanted, limit, refusal);
 }
 
 /* ---- policies ---- */

@@ -4,6 +4,8 @@
 
 #include "base/config/node_place.h"
 
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,11 +84,32 @@ static const char *service_id(struct discovery_call *call)
     return arena_print(&call->texts, "%s:%s", consul->service, call->own_name).data;
 }
 
+/* Returns the first IPv4 address of a network interface, or NULL. */
+static const char *address_of_interface(struct arena *texts, const char *name)
+{
+    char *text = arena_take(texts, INET_ADDRSTRLEN);
+    const char *found = NULL;
+    struct ifaddrs *all;
+
+    if (getifaddrs(&all) != 0)
+        return NULL;
+    for (const struct ifaddrs *one = all; one && !found; one = one->ifa_next)
+        if (one->ifa_addr && one->ifa_addr->sa_family == AF_INET &&
+            strcmp(one->ifa_name, name) == 0)
+            found =
+                inet_ntop(AF_INET, &((const struct sockaddr_in *)(void *)one->ifa_addr)->sin_addr,
+                          text, INET_ADDRSTRLEN);
+    freeifaddrs(all);
+    return found;
+}
+
 static const char *service_address(struct discovery_call *call)
 {
     const struct consul_settings *consul = &call->settings->consul;
     char *host = arena_take(&call->texts, HOST_NAME_MAX + 1);
 
+    if (consul->interface)
+        return address_of_interface(&call->texts, consul->interface);
     if (!consul->has_auto_address)
         return consul->address;
     if (consul->uses_node_name || gethostname(host, HOST_NAME_MAX) != 0)
@@ -122,11 +145,18 @@ static json_t *describe_service(struct discovery_call *call)
 /* It registers each time: the agent may have restarted and forgotten the service. */
 static int announce(struct discovery_call *call, uint32_t *ttl_s)
 {
-    json_t *service = describe_service(call);
-    char *body = json_dumps(service, JSON_COMPACT);
-    int rc = ask(call, STR("agent/service/register"), body, NULL);
+    const char *interface = call->settings->consul.interface;
+    json_t *service;
+    char *body;
+    int rc;
 
     *ttl_s = call->settings->consul.ttl_s;
+    if (interface && !service_address(call))
+        return discovery_fail(
+            call, "the network interface '%s' of svc_addr_nic has no IPv4 address", interface);
+    service = describe_service(call);
+    body = json_dumps(service, JSON_COMPACT);
+    rc = ask(call, STR("agent/service/register"), body, NULL);
     free(body);
     json_decref(service);
     if (rc != 0)

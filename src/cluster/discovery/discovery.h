@@ -27,6 +27,7 @@ struct consul_settings {
     const char *service;
     const char *service_id; /* NULL: made of the names of service and node */
     const char *address;    /* of the service; NULL: see the next two, then the agent's */
+    const char *interface;  /* its first IPv4 address comes before all of these; or NULL */
     bool has_auto_address;  /* the machine's name ... */
     bool uses_node_name;    /* ... or the host in the node's name */
     uint32_t service_port;

@@ -37,9 +37,9 @@ static const struct setting_key keys[] = {
     CHOICE("amqp1_0.default_user", settings.default_user, rule_amqp10_user),
     WORKS("deprecated_features.permit.amqp_address_v1", SETTING_BOOL, settings.permits_address_v1,
           0, 0),
-    TUNING("amqp1_0.protocol_strict_mode"),
-    TUNING("amqp1_0.convert_amqp091_headers_to_app_props"), /* both are always converted */
-    TUNING("amqp1_0.convert_app_props_to_amqp091_headers"),
+    WARNED("amqp1_0.protocol_strict_mode", "the checks of the protocol cannot be changed"),
+    WARNED("amqp1_0.convert_*", "headers and application properties are always converted",
+           .agrees = "true"),
     WEB_PORTS("web_amqp", web),
 };
 

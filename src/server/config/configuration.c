@@ -11,6 +11,7 @@
 #include "server/config/encrypted_values.h"
 #include "server/config/environment.h"
 #include "server/config/erlang_arguments.h"
+#include "server/config/host_names.h"
 #include "server/config/start_check.h"
 #include "server/settings/log_settings.h"
 
@@ -107,6 +108,7 @@ static int load(struct configuration *configuration, struct settings *out, struc
     read_all(&out->items, options, errors);
     encrypted_values_decrypt(&out->items, &configuration->typed_passphrase, errors);
     config_items_append(&out->items, configuration->command_line);
+    host_names_resolve(&out->items);
     find_data_dir(&out->items);
     take_system_places(&out->items);
     if (options->is_detached)
@@ -269,10 +271,7 @@ int configuration_reload(struct configuration *configuration, struct lines *reas
     change_log(configuration, &settings);
     log_exchange_set_node(&configuration->log_exchange, configuration->node,
                           configuration->settings.node.defaults.vhost);
-    for (struct str rest = settings.items.warnings; rest.len > 0;) {
-        struct str warning = lines_take(&rest);
-        log_warn("a setting needs attention", "reason=\"%.*s\"", STR_ARG(warning));
-    }
+    start_check_log(&settings);
     log_info("configuration reloaded", "settings=%zu", settings.items.count);
     name_fixed_changes(&configuration->settings, &settings, reasons);
     replace(configuration, &configuration->reloaded, &settings);

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "broker/state/memory_use.h"
 #include "links/run/static_shovels.h"
+#include "server/config/odd_values.h"
 #include "server/settings/cluster_settings.h"
 #include "server/settings/http_listeners.h"
 #include "server/settings/oauth2_settings.h"
@@ -23,6 +24,10 @@
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#define OTHER_BACKENDS                                                                             \
+    "; Erlang plugins do not run here, so move its checks to a service for the backend http, "     \
+    "or limit addresses with a user's source ranges"
 
 /* ---- values ---- */
 
@@ -44,7 +49,8 @@ static bool read_number(const char *text, const struct setting_key *key, uint64_
 static bool is_capped(const struct setting_key *key)
 {
     return key->name && strcmp(key->name, "max_message_size") != 0 &&
-           fnmatch("*@(timeout|_ttl|interval|_after|_max|max_|limit|prefetch|credits|batch_size)*",
+           fnmatch("*@(heartbeat|timeout|_ttl|interval|_after|_max|max_|limit|prefetch|credits|"
+                   "batch_size)*",
                    key->name, FNM_EXTMATCH) == 0 &&
            !strstr(key->name, "port");
 }
@@ -408,13 +414,23 @@ bool setting_is_usable(const struct config_item *item)
 
 /* ---- all of it ---- */
 
+/* Names a mistake that is hard to see in a key or a value, as the end of a complaint. */
+static const char *hidden_mistake(struct str text)
+{
+    if (memmem(text.data, text.len, "\xc2\xa0", 2))
+        return "; it has a no-break space, as text from a web page may";
+    if (str_starts_with(text, STR("\"")))
+        return "; double quotes are part of the text, so remove them";
+    return "";
+}
+
 static int refuse_unknown(const struct config_item *item, struct lines *errors)
 {
     const char *guess = setting_key_guess(item->key);
 
-    config_complain(errors, item->file, item->line, "there is no setting '%.*s'%s%s%s",
-                    STR_ARG(item->key), guess ? "; did you mean '" : "", guess ? guess : "",
-                    guess ? "'?" : "");
+    config_complain(errors, item->file, item->line, "there is no setting '%.*s'%s%s%s%s",
+                    STR_ARG(item->key), hidden_mistake(item->key), guess ? "; did you mean '" : "",
+                    guess ? guess : "", guess ? "'?" : "");
     return ERR_USAGE;
 }
 
@@ -436,8 +452,9 @@ static int refuse_value(const struct config_item *item, const struct setting_key
     struct str shown = setting_is_secret(item) ? STR("(hidden)") : item->value;
     char text[160];
 
-    config_complain(errors, item->file, item->line, "'%.*s' must be %s, not '%.*s'",
-                    STR_ARG(item->key), expected(key, text, sizeof text), STR_ARG(shown));
+    config_complain(errors, item->file, item->line, "'%.*s' must be %s, not '%.*s'%s",
+                    STR_ARG(item->key), expected(key, text, sizeof text), STR_ARG(shown),
+                    key->rule == &rule_backend ? OTHER_BACKENDS : hidden_mistake(shown));
     return ERR_USAGE;
 }
 
@@ -504,6 +521,36 @@ static bool says_nothing(const struct config_item *item)
     return item->is_undefined && !key->initial && !take_word(item->value.data, key, &number);
 }
 
+static bool warn_if_odd(struct config_items *items, const struct config_item *item)
+{
+    const struct setting_key *key = setting_key_find(item->key);
+
+    if (!key || !odd_value_is_ignored(item, key))
+        return false;
+    config_warn(items, "%s:%u: '%s' is ignored, because it cannot be %s", item->file, item->line,
+                item->key.data,
+                item->value.len == 0         ? "empty"
+                : item->value.data[0] == '-' ? "negative"
+                                             : "0");
+    return true;
+}
+
+/* Only the schema of rabbitmq.conf refuses a larger max_message_size. As a term, RabbitMQ caps it. */
+static void cap_message_size(struct config_items *items, struct config_item *item)
+{
+    const struct setting_key *key;
+    uint64_t number;
+
+    if (!str_equals(item->key, STR("rabbit.max_message_size")))
+        return;
+    key = setting_key_find(item->key);
+    if (!read_number(item->value.data, key, &number) || number <= key->most)
+        return;
+    item->value = arena_print(&items->arena, "%llu", (unsigned long long)key->most);
+    config_warn(items, "%s: '%s' counts as %s, the most that this version takes", item->file,
+                item->key.data, item->value.data);
+}
+
 /* Afterwards each item that is a term has a row, so no later reader has to ask. */
 static void drop_idle_terms(struct settings *settings)
 {
@@ -512,7 +559,8 @@ static void drop_idle_terms(struct settings *settings)
 
     settings->unknown_terms = arena_take(&items->arena, (items->count + 1) * sizeof *items->all);
     for (size_t i = 0; i < items->count; i++) {
-        if (says_nothing(&items->all[i]))
+        cap_message_size(items, &items->all[i]);
+        if (says_nothing(&items->all[i]) || warn_if_odd(items, &items->all[i]))
             continue;
         if (setting_is_unknown_term(&items->all[i]))
             settings->unknown_terms[settings->unknown_term_count++] = items->all[i];
@@ -572,8 +620,7 @@ int settings_take_items(struct settings *settings, uint64_t machine_bytes, bool 
         rc = ERR_USAGE;
     if (sign_on_settings_take(settings, is_lenient, errors) != 0)
         rc = ERR_USAGE;
-    if (http_listeners_take(settings, errors) != 0)
-        rc = ERR_USAGE;
+    http_listeners_take(settings);
     if (partition_rules_check(&settings->items, errors) != 0)
         rc = ERR_USAGE;
     if (vhost_defaults_take(settings, errors) != 0)

@@ -3,7 +3,6 @@
 #include "server/config/start_check.h"
 
 #include "base/err.h"
-#include "base/text.h"
 #include "cluster/discovery/backend.h"
 #include "server/config/environment.h"
 #include "server/config/erlang_arguments.h"
@@ -139,19 +138,19 @@ static bool is_pattern_key(struct str name)
             memmem(name.data, name.len, "_pattern", strlen("_pattern")));
 }
 
-/* RabbitMQ would open both ports. An option or a variable that overrides them is meant to. */
-static bool is_second_plain_port(const struct settings *settings, struct str name, struct str value)
+/* OpenSSL has one switch for the order of ciphers and of curves. */
+static bool orders_only_curves(const struct settings *settings, struct str name, struct str value)
 {
-    const struct config_item *usual =
-        setting_item_find(&settings->items, STR("management.tcp.port"));
-    const struct config_item *legacy =
-        setting_item_find(&settings->items, STR("management.listener.port"));
-    uint64_t port;
+    struct str last = STR("honor_ecc_order");
+    const struct config_item *ciphers;
+    char key[SETTING_NAME_MAX];
 
-    return str_has_word(STR("management.tcp.port management.listener.port"), name) && usual &&
-           legacy && usual->line > 0 && text_to_number(value, UINT16_MAX, &port) &&
-           port != settings->management.port &&
-           !(settings->management.has_tls && port == settings->management.tls_port);
+    if (name.len < last.len || strcmp(name.data + name.len - last.len, last.data) != 0)
+        return false;
+    (void)snprintf(key, sizeof key, "%.*shonor_cipher_order", (int)(name.len - last.len),
+                   name.data);
+    ciphers = setting_item_find(&settings->items, str_from_c(key));
+    return str_equals(value, STR("true")) && !(ciphers && str_equals(ciphers->value, value));
 }
 
 /* Returns what is wrong with an item that cannot be refused, because version 0.7 started with it; or NULL. */
@@ -165,26 +164,25 @@ static const char *flaw_of(const struct settings *settings, const struct config_
         !str_has_word(STR("classic quorum stream"), settings->node.default_queue_type))
         return "is not classic, quorum or stream, so declaring a durable queue without a type "
                "fails";
-    if (is_second_plain_port(settings, name, item->value))
-        return "has no effect: the management API has one port without TLS, and of "
-               "management.tcp.port and management.listener.port the later one counts";
+    if (!strstr(key->name, "honor_*") && orders_only_curves(settings, name, item->value))
+        return "has no effect: 'honor_cipher_order = true' turns on the server's order for ciphers "
+               "and for curves";
+    if (key->effect == KEY_TUNING && str_starts_with(item->value, STR("raw:")))
+        return "has no effect: raw options are not set on sockets";
     if (is_pattern_key(name) && !rule_pattern.is_good(item->value.data))
         return "is not a valid regular expression, so it matches nothing";
     if (key->effect == KEY_WORKS && strstr(key->name, "versions.$") &&
         !rule_tls_version.is_good(item->value.data))
         return "is not a TLS version, and has no effect";
-    if (key->effect == KEY_TUNING && str_starts_with(name, STR("deprecated_features.permit.")) &&
-        str_has_word(STR("false off"), item->value))
-        return "has no effect: clients can still use the feature if this version has it";
     return NULL;
 }
 
-/* A value that turns its feature off asks for nothing. */
 static const char *replacement_of(const struct config_item *item)
 {
-    return str_has_word(STR("false off none []"), item->value)
-               ? NULL
-               : setting_key_find(item->key)->instead;
+    const struct setting_key *key = setting_key_find(item->key);
+    const char *agrees = key->agrees ? key->agrees : "false off none []";
+
+    return str_has_word(str_from_c(agrees), item->value) ? NULL : key->instead;
 }
 
 static void add_lines(struct lines *out, struct str text)
@@ -236,4 +234,16 @@ void start_check_warn(const struct settings *settings, struct lines *warnings)
     warn_of_unknown_terms(settings, warnings);
     environment_warn(&settings->items, warnings);
     erlang_arguments_warn(warnings);
+}
+
+void start_check_log(const struct settings *settings)
+{
+    struct lines warnings = {0};
+
+    start_check_warn(settings, &warnings);
+    for (struct str rest = lines_end(&warnings); rest.len > 0;) {
+        struct str warning = lines_take(&rest);
+        log_to(LOG_DEFAULT, LOG_WARN, "configuration: %.*s", STR_ARG(warning));
+    }
+    lines_fini(&warnings);
 }

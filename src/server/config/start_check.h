@@ -11,5 +11,7 @@ MUST_CHECK int start_check_backends(const struct settings *settings, struct line
 
 /* Adds a line for each setting that is followed but unsafe, or that makes something fail later. */
 void start_check_warn(const struct settings *settings, struct lines *warnings);
+/* Logs the same lines. */
+void start_check_log(const struct settings *settings);
 
 #endif

@@ -40,9 +40,12 @@ const struct http_setting *http_setting_of(const struct settings *settings, enum
 static struct http_place place_of(const struct settings *settings,
                                   const struct http_setting *setting)
 {
-    const struct http_keep_alive *keep_alive = setting == &settings->metrics
-                                                   ? &settings->metrics_keep_alive
-                                                   : &settings->management_keep_alive;
+    const struct http_keep_alive legacy = {settings->legacy_keep_alive,
+                                           settings->legacy_keep_alive};
+    const struct http_keep_alive *keep_alive =
+        setting == &settings->metrics      ? &settings->metrics_keep_alive
+        : setting == &settings->management ? &settings->management_keep_alive
+                                           : &legacy;
 
     return (struct http_place){
         .keep_alive = keep_alive->plain,
@@ -57,10 +60,13 @@ static struct http_place place_of(const struct settings *settings,
     };
 }
 
-static void tell_started(struct admin_server *server, size_t i, const struct http_place *place)
+static bool has_second(const struct settings *settings, size_t i)
 {
-    struct http_numbers numbers = admin_server_numbers(server, ports[i].role);
+    return ports[i].role == HTTP_MANAGEMENT && settings->has_second_management;
+}
 
+static void tell_started(struct http_numbers numbers, size_t i, const struct http_place *place)
+{
     if (numbers.plain != 0)
         log_info("HTTP listener started", "for=%s address=%s port=%u", ports[i].what,
                  place->address ? place->address : "*", numbers.plain);
@@ -70,9 +76,9 @@ static void tell_started(struct admin_server *server, size_t i, const struct htt
 }
 
 static int open_port(struct admin_server *server, const struct settings *settings, size_t i,
-                     struct lines *errors)
+                     const struct http_setting *setting, struct lines *errors)
 {
-    const struct http_setting *setting = http_setting_of(settings, ports[i].role);
+    bool is_second = admin_server_is_open(server, ports[i].role);
     char error[TLS_ERROR_MAX];
     struct http_place place = place_of(settings, setting);
     int rc = setting->has_tls ? tls_context_new(&setting->tls, &place.tls, error) : 0;
@@ -105,7 +111,21 @@ static int open_port(struct admin_server *server, const struct settings *setting
         lines_add(errors, "cannot listen for %s on %s:%u: %s", ports[i].what,
                   place.address ? place.address : "*", place.port, err_text(rc));
     else
-        tell_started(server, i, &place);
+        tell_started(is_second ? admin_server_second_numbers(server)
+                               : admin_server_numbers(server, ports[i].role),
+                     i, &place);
+    return rc;
+}
+
+static int open_all_of(struct admin_server *server, const struct settings *settings, size_t i,
+                       struct lines *errors)
+{
+    int rc = open_port(server, settings, i, http_setting_of(settings, ports[i].role), errors);
+
+    if (rc == 0 && has_second(settings, i))
+        rc = open_port(server, settings, i, &settings->second_management, errors);
+    if (rc != 0)
+        admin_server_close_port(server, ports[i].role);
     return rc;
 }
 
@@ -119,7 +139,7 @@ int http_ports_follow(struct admin_server *server, const struct settings *settin
         bool is_open = admin_server_is_open(server, ports[i].role);
         bool is_wanted = (enabled & plugin_of(str_from_c(ports[i].plugin))) != 0;
         if (is_wanted && !is_open)
-            rc = open_port(server, settings, i, errors);
+            rc = open_all_of(server, settings, i, errors);
         else if (is_open && !is_wanted)
             admin_server_close_port(server, ports[i].role);
     }
@@ -132,18 +152,26 @@ void http_ports_close(struct admin_server *server)
         admin_server_close_port(server, ports[i].role);
 }
 
+static void check_port(const struct settings *settings, size_t i,
+                       const struct http_setting *setting, struct listener_check *check)
+{
+    struct http_place place = place_of(settings, setting);
+
+    if (!place.is_only_tls)
+        listener_check_add(check, ports[i].what, place.address, place.port, NULL, NULL);
+    if (setting->has_tls)
+        listener_check_add(check, ports[i].what, place.tls_address, place.tls_port, &setting->tls,
+                           NULL);
+}
+
 void http_ports_check(const struct settings *settings, plugin_set enabled,
                       struct listener_check *check)
 {
     for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
-        const struct http_setting *setting = http_setting_of(settings, ports[i].role);
-        struct http_place place = place_of(settings, setting);
         if (!(enabled & plugin_of(str_from_c(ports[i].plugin))))
             continue;
-        if (!place.is_only_tls)
-            listener_check_add(check, ports[i].what, place.address, place.port, NULL, NULL);
-        if (setting->has_tls)
-            listener_check_add(check, ports[i].what, place.tls_address, place.tls_port,
-                               &setting->tls, NULL);
+        check_port(settings, i, http_setting_of(settings, ports[i].role), check);
+        if (has_second(settings, i))
+            check_port(settings, i, &settings->second_management, check);
     }
 }

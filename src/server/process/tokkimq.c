@@ -34,24 +34,16 @@ static void raise_descriptor_limit(void)
     }
 }
 
-static void tell_warnings(const struct settings *settings, void (*tell)(struct str warning))
+static void print_warnings(const struct settings *settings)
 {
     struct lines warnings = {0};
 
     start_check_warn(settings, &warnings);
-    for (struct str rest = lines_end(&warnings); rest.len > 0;)
-        tell(lines_take(&rest));
+    for (struct str rest = lines_end(&warnings); rest.len > 0;) {
+        struct str warning = lines_take(&rest);
+        printf("Warning: %.*s\n", STR_ARG(warning));
+    }
     lines_fini(&warnings);
-}
-
-static void log_warning(struct str warning)
-{
-    log_warn("a setting needs attention", "reason=\"%.*s\"", STR_ARG(warning));
-}
-
-static void print_warning(struct str warning)
-{
-    printf("Warning: %.*s\n", STR_ARG(warning));
 }
 
 /* The broker's life, with settings that are good. */
@@ -63,7 +55,7 @@ static int serve(struct configuration *configuration, int detached, struct lines
         return rc;
     environment_report();
     settings_report(&configuration->settings);
-    tell_warnings(&configuration->settings, log_warning);
+    start_check_log(&configuration->settings);
     raise_descriptor_limit();
     return program_run(configuration, detached, complaints);
 }
@@ -89,7 +81,7 @@ static int check(struct configuration *configuration, struct lines *complaints)
                        complaints) != 0)
         rc = ERR_USAGE;
     configuration_list(configuration, NULL, print_setting, NULL);
-    tell_warnings(&configuration->settings, print_warning);
+    print_warnings(&configuration->settings);
     if (cookie_check(environment_value("ERLANG_COOKIE"), error) != 0)
         printf("Warning: %s; other nodes and remote tools cannot reach this node\n", error);
     settings_name_missing(&configuration->settings, &missing);

@@ -14,12 +14,16 @@
         ITEM(begin ".password", rule_any), ITEM(begin ".verify", rule_verify),                     \
         ITEM(begin ".versions.$", rule_any), ITEM(begin ".depth", rule_count),                     \
         ITEM(begin ".server_name_indication", rule_text), ITEM(begin ".sni", rule_text),           \
-        TUNING(begin ".fail_if_no_peer_cert"), TUNING(begin ".hostname_verification"),             \
-        TUNING(begin ".honor_*"), TUNING(begin ".client_renegotiation"),                           \
-        TUNING(begin ".secure_renegotiate"), TUNING(begin ".reuse_sessions"),                      \
-        ITEM(begin ".ciphers.$", rule_text), ITEM(begin ".crl_check", rule_crl_check),             \
-        ITEM(begin ".crl_file", rule_text), TUNING(begin ".reuse_session"), TUNING(begin ".dh"),   \
-        TUNING(begin ".dhfile"), TUNING(begin ".psk_identity"), TUNING(begin ".key.$"),            \
-        TUNING(begin ".log_*"), GUARD(begin ".*", "this option of TLS for clients")
+        TUNING(begin ".fail_if_no_peer_cert"),                                                     \
+        WARNED(begin ".hostname_verification",                                                     \
+               "the server's name is checked with its certificate, and wildcards match",           \
+               .agrees = "wildcard"),                                                              \
+        ITEM(begin ".crl_cache.$.internal.dir", rule_text), TUNING(begin ".honor_*"),              \
+        TUNING(begin ".client_renegotiation"), TUNING(begin ".secure_renegotiate"),                \
+        TUNING(begin ".reuse_sessions"), ITEM(begin ".ciphers.$", rule_text),                      \
+        ITEM(begin ".crl_check", rule_crl_check), ITEM(begin ".crl_file", rule_text),              \
+        TUNING(begin ".reuse_session"), TUNING(begin ".dh"), TUNING(begin ".dhfile"),              \
+        TUNING(begin ".psk_identity"), TUNING(begin ".key.$"), TUNING(begin ".log_*"),             \
+        GUARD(begin ".*", "this option of TLS for clients")
 
 #endif

@@ -141,6 +141,23 @@ static void take_etcd(struct config_items *items, struct external_etcd *etcd, st
         lines_add(errors, FORMATION "etcd.key_prefix and cluster_name are too long together");
 }
 
+/* RabbitMQ writes "*.example.org" where libcurl has ".example.org". */
+static void take_proxy(struct config_items *items, const char *scheme,
+                       struct http_client_settings *client)
+{
+    struct text_list hosts = take_list(items, FORMATION "proxy.proxy_exclusions.", VALUES);
+    const char *plain = text_or(items, FORMATION "proxy.http_proxy", NULL);
+    struct str exclusions = STR("");
+
+    /* Without a proxy of its own, HTTPS goes through that for HTTP. */
+    client->proxy =
+        strcmp(scheme, "https") == 0 ? text_or(items, FORMATION "proxy.https_proxy", plain) : plain;
+    for (uint32_t i = 0; i < hosts.count; i++)
+        exclusions = arena_print(&items->arena, "%s%s%s", exclusions.data, i > 0 ? "," : "",
+                                 hosts.all[i] + (strncmp(hosts.all[i], "*.", 2) == 0));
+    client->proxy_exclusions = exclusions.data;
+}
+
 static void take_backend(const struct config_items *items, struct discovery_settings *formation,
                          struct lines *errors)
 {
@@ -174,6 +191,8 @@ static void take_formation(struct config_items *items, struct discovery_settings
     formation->consul.tags = take_list(items, FORMATION "consul.svc_tags.", VALUES);
     formation->consul.meta_names = take_list(items, FORMATION "consul.svc_meta.", NAMES);
     formation->consul.meta_values = take_list(items, FORMATION "consul.svc_meta.", VALUES);
+    take_proxy(items, formation->consul.scheme, &formation->consul.client);
+    take_proxy(items, formation->k8s_api.scheme, &formation->k8s_api.client);
     take_etcd(items, &formation->etcd, errors);
     take_backend(items, formation, errors);
 }

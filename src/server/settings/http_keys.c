@@ -7,6 +7,7 @@
 #define KEYS_GROUP NULL
 
 #define HEAD_LIMIT "the request line and all headers together may take about 30 KiB"
+#define UAA "RabbitMQ 3.11 replaced these keys with management.oauth_*"
 #define LISTENER_OPTION "this option of an HTTP listener"
 #define SIGN_ON_SERVER "management.oauth_resource_servers.$"
 
@@ -17,7 +18,8 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
 #define HTTP_TUNING(begin) \
     WARNED(begin ".compress", "answers are never compressed"), \
     WARNED(begin ".max_header*", HEAD_LIMIT), WARNED(begin ".max_request_line_length", HEAD_LIMIT), \
-    TUNING(begin ".shutdown_timeout"), TUNING(begin ".backlog"), TUNING(begin ".num_*"), \
+    TUNING(begin ".shutdown_timeout"), WARNED(begin ".backlog", "the port has the longest backlog that the kernel allows"), \
+    TUNING(begin ".num_*"), \
     TUNING(begin ".sendfile"), TUNING(begin ".cowboy_opts*"), TUNING(begin ".max_empty_lines"), \
     TUNING(begin ".nodelay"), TUNING(begin ".keepalive"), TUNING(begin ".linger*"), \
     TUNING(begin ".sndbuf"), TUNING(begin ".recbuf"), TUNING(begin ".protocol")
@@ -51,7 +53,7 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
 #define HTTP_PORTS(begin, field)                                                                   \
     WORKS(begin ".tcp.port", SETTING_NUMBER32, field.port, 0, 65535),                              \
         WORKS(begin ".tcp.ip", SETTING_TEXT, field.address, 0, 0),                                 \
-        WORKS(begin ".ssl.port", SETTING_NUMBER32, field.tls_port, 1, 65535),                      \
+        WORKS(begin ".ssl.port", SETTING_NUMBER32, field.tls_port, 0, 65535),                      \
         WORKS(begin ".ssl.ip", SETTING_TEXT, field.tls_address, 0, 0),                             \
         WORKS(begin ".tcp.max_connections", SETTING_LIMIT, field.clients_max, 1, SIZE_MAX_BYTES),  \
         WORKS(begin ".ssl.max_connections", SETTING_LIMIT, field.tls_clients_max, 1,               \
@@ -125,6 +127,8 @@ static const struct setting_key rows[] = {
     ITEM(SIGN_ON_SERVER ".index", rule_count), /* the order of the servers in Erlang terms */
     SIGN_ON_KEYS(SIGN_ON_SERVER),
     WARNED("management.oauth_*", "single sign-on has no such option"),
+    WARNED("management.enable_uaa", UAA),
+    WARNED("management.uaa_*", UAA),
     WORKS("management.http_log_dir", SETTING_TEXT, http_log_dir, 0, 0),
     WORKS("http_dispatch.access_log_dir", SETTING_TEXT, http_log_dir, 0, 0),
     WORKS("management.disable_stats", SETTING_BOOL, http_policy.hides_statistics, 0, 0),
@@ -137,7 +141,8 @@ static const struct setting_key rows[] = {
     TUNING("management.delegate_count"),
     TUNING("management.process_stats_gc_timeout"),
     TUNING("management.stats_event_max_backlog"),
-    WARNED("management.rates_mode", "the API always has rates, and says that the mode is basic"),
+    WARNED("management.rates_mode", "the API always has rates, and says that the mode is basic",
+           .agrees = "basic"),
     WARNED("management.sample_retention_policies.*",
            "/api/overview says how long samples are kept"),
     WARNED("management_agent.filter_aggregated_queue_metrics_pattern",

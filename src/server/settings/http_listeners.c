@@ -2,7 +2,6 @@
 /* As in RabbitMQ, a plugin with TLS has a plain port only if the configuration names one. */
 #include "server/settings/http_listeners.h"
 
-#include "base/err.h"
 #include "server/settings/tls_options.h"
 
 #include <stdlib.h>
@@ -20,39 +19,102 @@ static uint32_t port_of(const char *text)
     return text ? (uint32_t)strtoul(text, NULL, 10) : MANAGEMENT_PORT;
 }
 
-/* With management.listener.ssl, the port and the address of management.listener are those for TLS. */
-static int take_legacy_tls(struct settings *settings, struct lines *errors)
+static bool has(const struct settings *settings, struct str name)
 {
-    struct http_setting *management = &settings->management;
-    const char *plain_port = text_of(settings, STR("management.tcp.port"));
-    const char *address = text_of(settings, STR("management.listener.ip"));
-
-    if (text_of(settings, STR("management.ssl.port")) ||
-        text_of(settings, STR("management.ssl.certfile"))) {
-        lines_add(errors,
-                  "management.listener.ssl and management.ssl.* both set up the HTTPS port of the "
-                  "management API: keep only one of them");
-        return ERR_USAGE;
-    }
-    management->has_tls = true;
-    management->tls_port = port_of(text_of(settings, STR("management.listener.port")));
-    management->tls_address =
-        address ? address : text_of(settings, STR("management.listener.ssl_opts.ip"));
-    management->is_only_tls = !plain_port;
-    management->port = port_of(plain_port);
-    management->address = text_of(settings, STR("management.tcp.ip"));
-    return 0;
+    return text_of(settings, name) != NULL;
 }
 
-static void take_management(struct settings *settings)
+static bool has_modern_tls(const struct settings *settings)
+{
+    return has(settings, STR("management.ssl.port")) ||
+           has(settings, STR("management.ssl.certfile"));
+}
+
+/* An option or a variable is meant to replace the plain port, whichever key a file has for it. */
+static bool has_modern_plain_in_file(const struct settings *settings)
+{
+    const struct config_item *port =
+        setting_item_find(&settings->items, STR("management.tcp.port"));
+
+    return port && port->line > 0;
+}
+
+/* The listener that management.listener.* describes. With `ssl`, its port and address are those for TLS. */
+static void describe_legacy(struct settings *settings, bool has_tls)
+{
+    struct http_setting *legacy = &settings->second_management;
+    const char *address = text_of(settings, STR("management.listener.ip"));
+
+    legacy->has_tls = legacy->is_only_tls = has_tls;
+    legacy->port = legacy->tls_port = port_of(text_of(settings, STR("management.listener.port")));
+    legacy->address = address;
+    legacy->tls_address =
+        address ? address : text_of(settings, STR("management.listener.ssl_opts.ip"));
+    legacy->clients_max = legacy->tls_clients_max = NO_LIMIT;
+}
+
+/* The keys of both families have written the same fields. */
+static void keep_modern_plain(struct settings *settings)
+{
+    settings->management.port = port_of(text_of(settings, STR("management.tcp.port")));
+    settings->management.address = text_of(settings, STR("management.tcp.ip"));
+}
+
+static void take_legacy_as_tls(struct settings *settings)
 {
     struct http_setting *management = &settings->management;
+    const struct http_setting *legacy = &settings->second_management;
 
-    management->has_tls =
-        management->tls.certificate_file || text_of(settings, STR("management.ssl.port"));
-    management->is_only_tls = management->has_tls &&
-                              !text_of(settings, STR("management.tcp.port")) &&
-                              !text_of(settings, STR("management.listener.port"));
+    keep_modern_plain(settings);
+    management->has_tls = true;
+    management->tls = legacy->tls;
+    management->tls_port = legacy->tls_port;
+    management->tls_address = legacy->tls_address;
+    management->is_only_tls = !has(settings, STR("management.tcp.port"));
+}
+
+/* RabbitMQ opens the legacy listener beside one other listener, but not beside two. Returns why it stays closed, or NULL. */
+static const char *take_legacy_as_second(struct settings *settings)
+{
+    const struct http_setting *management = &settings->management;
+    const struct http_setting *legacy = &settings->second_management;
+    uint32_t taken;
+
+    keep_modern_plain(settings);
+    if (management->has_tls && has_modern_plain_in_file(settings))
+        return "management.tcp.* and management.ssl.* are both set";
+    taken = legacy->has_tls ? management->tls_port : management->port;
+    if (legacy->port != 0 && legacy->port == taken)
+        return "another listener of the management API has its port";
+    settings->has_second_management = true;
+    return NULL;
+}
+
+/* Returns whether the legacy listener, if there is one, is a port of `management` itself. */
+static bool take_management(struct settings *settings, bool has_legacy_tls)
+{
+    struct http_setting *management = &settings->management;
+    bool has_legacy_plain = !has_legacy_tls && has(settings, STR("management.listener.port"));
+    const char *reason;
+
+    management->has_tls = has_modern_tls(settings);
+    management->is_only_tls =
+        management->has_tls && !has_legacy_plain && !has(settings, STR("management.tcp.port"));
+    describe_legacy(settings, has_legacy_tls);
+    if (has_legacy_tls && !management->has_tls) {
+        take_legacy_as_tls(settings);
+        return true;
+    }
+    if (!has_legacy_tls && !(has_legacy_plain && has_modern_plain_in_file(settings)))
+        return true;
+    /* Two families that name one plain port describe one listener. */
+    if (has_legacy_plain && settings->second_management.port != 0 &&
+        settings->second_management.port == port_of(text_of(settings, STR("management.tcp.port"))))
+        return true;
+    reason = take_legacy_as_second(settings);
+    if (reason)
+        config_warn(&settings->items, "'management.listener.*' has no effect, because %s", reason);
+    return false;
 }
 
 static void take_metrics(struct settings *settings)
@@ -85,18 +147,15 @@ static void take_legacy_keep_alive(const struct keep_alive_rules *legacy,
         rules->requests_max = legacy->requests_max;
 }
 
-int http_listeners_take(struct settings *settings, struct lines *errors)
+void http_listeners_take(struct settings *settings)
 {
     struct http_keep_alive *keep_alive = &settings->management_keep_alive;
     bool has_legacy_tls = tls_options_are_legacy(settings);
 
     if (str_has_word(STR("none undefined"), str_from_c(settings->http_log_dir)))
         settings->http_log_dir = NULL;
-    take_legacy_keep_alive(&settings->legacy_keep_alive,
-                           has_legacy_tls ? &keep_alive->tls : &keep_alive->plain);
     take_metrics(settings);
-    if (has_legacy_tls)
-        return take_legacy_tls(settings, errors);
-    take_management(settings);
-    return 0;
+    if (take_management(settings, has_legacy_tls))
+        take_legacy_keep_alive(&settings->legacy_keep_alive,
+                               has_legacy_tls ? &keep_alive->tls : &keep_alive->plain);
 }

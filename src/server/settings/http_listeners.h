@@ -5,7 +5,7 @@
 
 #include "server/settings/settings.h"
 
-/* Completes settings->management and settings->metrics, after tls_options_take. ERR_USAGE: `errors` says why not. */
-MUST_CHECK int http_listeners_take(struct settings *settings, struct lines *errors);
+/* Completes settings->management, settings->second_management and settings->metrics, after tls_options_take. */
+void http_listeners_take(struct settings *settings);
 
 #endif

@@ -67,10 +67,13 @@ struct settings {
     void **of_protocols;
 
     struct http_setting management;
+    /* management.listener.*, where it is a second port of the same kind as that of `management`. */
+    struct http_setting second_management;
+    bool has_second_management;
     struct http_setting metrics; /* for Prometheus */
     struct http_keep_alive management_keep_alive;
     struct http_keep_alive metrics_keep_alive;
-    struct keep_alive_rules legacy_keep_alive; /* of management.listener, which is one of the two */
+    struct keep_alive_rules legacy_keep_alive; /* of management.listener */
     const char *http_log_dir;                  /* NULL: requests are not logged */
     struct {
         uint32_t first; /* 0: by the port for AMQP */

@@ -5,6 +5,8 @@
 #include "base/err.h"
 #include "server/settings/value_rules.h"
 
+#include <fnmatch.h>
+#include <openssl/ssl.h>
 #include <stdlib.h>
 
 /* The options of one port or client, as they are read. */
@@ -34,7 +36,20 @@ static bool is_true(const struct reading *reading, const char *name, bool usual)
     return text ? strcmp(text, "true") == 0 || strcmp(text, "on") == 0 : usual;
 }
 
-/* All of "NAME.1", "NAME.x" ..., with ':' between; only those that begin with TLS_, or only the others. NULL: none. */
+/* Erlang also takes a cipher of TLS 1.2 by its name in the standard, for which OpenSSL has one of its own. */
+static struct str openssl_name(struct str name)
+{
+    return strstr(name.data, "_WITH_") && strcmp(OPENSSL_cipher_name(name.data), "(NONE)") != 0
+               ? str_from_c(OPENSSL_cipher_name(name.data))
+               : name;
+}
+
+static bool is_suite_of_1_3(struct str name)
+{
+    return str_starts_with(name, STR("TLS_")) && !strstr(name.data, "_WITH_");
+}
+
+/* All of "NAME.1", "NAME.x" ..., with ':' between; only the suites of TLS 1.3, or only the others. NULL: none. */
 static const char *join(const struct reading *reading, const char *name, bool is_suite)
 {
     const struct config_items *items = &reading->settings->items;
@@ -48,9 +63,9 @@ static const char *join(const struct reading *reading, const char *name, bool is
         const struct config_item *item = &items->all[i];
         if (str_starts_with(setting_name(item->key, found), str_from_c(begin)) &&
             config_items_find(items, item->key) == item &&
-            str_starts_with(item->value, STR("TLS_")) == is_suite && len < sizeof text)
+            is_suite_of_1_3(item->value) == is_suite && len < sizeof text)
             len += (size_t)snprintf(text + len, sizeof text - len, "%s%.*s", len ? ":" : "",
-                                    STR_ARG(item->value));
+                                    STR_ARG(openssl_name(item->value)));
     }
     return len ? arena_copy(&reading->settings->items.arena, str_from_c(text)).data : NULL;
 }
@@ -106,13 +121,41 @@ static int complain(const struct reading *reading, const char *name, const char 
     return ERR_USAGE;
 }
 
+/* Our own key names a file. RabbitMQ's keys name a directory, in rabbitmq.conf as a source with any index. */
+static int find_revocations(const struct reading *reading, const char **path, struct lines *errors)
+{
+    const struct config_items *items = &reading->settings->items;
+    char pattern[SETTING_NAME_MAX];
+    char name[SETTING_NAME_MAX];
+
+    (void)snprintf(pattern, sizeof pattern, "%.*s.@(crl_file|crl_sources.*.path|crl_cache.*.dir)",
+                   STR_ARG(reading->begin));
+    for (size_t i = items->count; i-- > 0;) {
+        const struct config_item *item = &items->all[i];
+        if (fnmatch(pattern, setting_name(item->key, name).data, FNM_EXTMATCH) != 0 ||
+            item != setting_item_find(items, setting_name(item->key, name)))
+            continue;
+        if (*path && strcmp(*path, item->value.data) != 0) {
+            config_complain(errors, item->file, item->line,
+                            "'%s' is a second place for lists of revoked certificates; put them "
+                            "all in one directory",
+                            item->key.data);
+            return ERR_USAGE;
+        }
+        *path = item->value.data;
+    }
+    return 0;
+}
+
 /* Without a list, "best_effort" has nothing to check. Any other check would turn every certificate away. */
 static int take_revocation(const struct reading *reading, bool verifies, const char **file,
                            struct lines *errors)
 {
     const char *check = text_of(reading, "crl_check");
 
-    *file = check && strcmp(check, "false") != 0 ? text_of(reading, "crl_file") : NULL;
+    *file = NULL;
+    if (check && strcmp(check, "false") != 0 && find_revocations(reading, file, errors) != 0)
+        return ERR_USAGE;
     if (*file || !verifies || !str_has_word(STR("true peer"), str_from_c(check)))
         return 0;
     return complain(reading, "crl_check", "needs the list of revoked certificates in 'crl_file'",
@@ -125,6 +168,8 @@ static int take(const struct reading *reading, struct tls_settings *out, struct 
     const char *curves = join(reading, "curves", false);
     const char *depth = text_of(reading, "depth");
 
+    if (!curves)
+        curves = join(reading, "supported_groups", false);
     *out = (struct tls_settings){
         .certificate_file = text_of(reading, "certfile"),
         .key_file = text_of(reading, "keyfile"),
@@ -290,9 +335,7 @@ int tls_options_take(struct settings *settings, struct lines *errors)
         struct tls_settings *out;
     } ports[] = {
         {STR("ssl_options"), &settings->tls},
-        {tls_options_are_legacy(settings) ? STR("management.listener.ssl_opts")
-                                          : STR("management.ssl"),
-         &settings->management.tls},
+        {STR("management.ssl"), &settings->management.tls},
         {STR("prometheus.ssl"), &settings->metrics.tls},
     };
     int rc = take_name_source(settings, errors);
@@ -304,6 +347,10 @@ int tls_options_take(struct settings *settings, struct lines *errors)
     for (size_t i = 0; i < ARRAY_LEN(ports); i++)
         if (take(&(struct reading){settings, ports[i].begin}, ports[i].out, errors) != 0)
             rc = ERR_USAGE;
+    if (tls_options_are_legacy(settings) &&
+        take(&(struct reading){settings, STR("management.listener.ssl_opts")},
+             &settings->second_management.tls, errors) != 0)
+        rc = ERR_USAGE;
     for (size_t i = 0; protocol_modules[i]; i++)
         if (take_of_protocol(settings, protocol_modules[i], errors) != 0)
             rc = ERR_USAGE;

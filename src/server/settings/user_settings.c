@@ -277,6 +277,42 @@ static int take_rule_list(const struct settings *settings, struct str key, struc
     return 0;
 }
 
+/* Returns the key without which the backend accepts nobody, if that key is missing; else NULL. */
+static const char *missing_key(const struct settings *settings, const char *backend)
+{
+    struct str name = str_from_c(backend);
+    struct str part;
+    size_t i = 0;
+
+    if (str_equals(name, STR("ldap")) && settings->backends.ldap.client.servers.count == 0)
+        return "auth_ldap.servers.1";
+    if (str_equals(name, STR("oauth2")) && !settings->oauth2.server.id &&
+        !settings_list_next(settings, STR("auth_oauth2.resource_servers"), &i, &part))
+        return "auth_oauth2.resource_server_id";
+    return NULL;
+}
+
+/* RabbitMQ asks such a backend in vain, and goes on to the next rule. If no rule is left, all stay and the start fails,
+ * because an empty list would stand for the internal backend. */
+static void drop_idle_rules(struct settings *settings, struct rule_list *list)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < list->rule_count; i++) {
+        const struct auth_rule_setting *rule = &list->rules[i];
+        const char *key = missing_key(settings, rule->authn);
+        if (!key)
+            key = missing_key(settings, rule->authz);
+        if (key)
+            config_warn(&settings->items,
+                        "an entry of auth_backends accepts nobody, because '%s' is not set", key);
+        else
+            list->rules[kept++] = *rule;
+    }
+    if (kept > 0)
+        list->rule_count = kept;
+}
+
 static int take_backends(struct settings *settings, struct lines *errors)
 {
     struct auth_settings *backends = &settings->backends;
@@ -289,6 +325,8 @@ static int take_backends(struct settings *settings, struct lines *errors)
     if (take_rule_list(settings, STR("auth_backends"), &of_protocols, errors) != 0 ||
         take_rule_list(settings, STR("http_dispatch.auth_backends"), &of_http, errors) != 0)
         return ERR_USAGE;
+    drop_idle_rules(settings, &of_protocols);
+    drop_idle_rules(settings, &of_http);
     backends->rule_count = of_protocols.rule_count;
     backends->http_rule_count = of_http.rule_count;
     while ((item = settings_list_next(settings, STR("auth_cache.cached_backend"), &i, &part)))

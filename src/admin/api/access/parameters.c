@@ -196,6 +196,16 @@ static bool may_use_uri(void *context, struct str uri)
     return may;
 }
 
+static uint64_t limit_of(const struct node *node, struct str component)
+{
+    const struct limits *limits = node_limits(node);
+
+    return str_equals(component, STR(COMPONENT_SHOVEL))         ? limits->shovels_max
+           : str_equals(component, STR(COMPONENT_UPSTREAM))     ? limits->upstreams_max
+           : str_equals(component, STR(COMPONENT_UPSTREAM_SET)) ? limits->upstream_sets_max
+                                                                : NO_LIMIT;
+}
+
 static int put_of_component(struct request *request, const struct component *component,
                             struct str setting, bool *was_there, struct refusal *refusal)
 {
@@ -203,7 +213,9 @@ static int put_of_component(struct request *request, const struct component *com
     const struct catalog_setting parameter = {
         .kind = SETTING_PARAMETER, .name = names[0], .second = names[2], .value = setting};
 
-    if (component_check(component, names[2], setting, refusal) != 0)
+    if (component_check(component, names[2], setting, refusal) != 0 ||
+        parameters_check_count(request->node, names[1], &parameter,
+                               limit_of(request->node, names[0]), refusal) != 0)
         return ERR_REFUSED;
     if (!component_uris_pass(setting, may_use_uri, request))
         return refuse(refusal, REFUSAL_ACCESS_REFUSED,
