@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/control/administration.h"
 #include "broker/node/life.h"
+#include "core/table.h"
 #include "io/shard_fixture.h"
 
 #include <stdio.h>
