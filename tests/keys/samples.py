@@ -100,7 +100,7 @@ ODD_TRANSLATIONS = "|".join([
     r"^default_user_tags", r"verbosity_map", r"\.listener = 127", r"scope_aliases\.\$index", r"\.signing_keys\."])
 # An empty value of these keys is refused, because their defaults would let more clients in.
 NEVER_EMPTY = (r"^auth_|^anonymous|default_(user|pass)|vhost|ssl|tls|^credential_|^trust_store|definitions|"
-               r"time_format|\.scheme$|predeclared|override_value|max_throughput")  # RabbitMQ cannot use these.
+               r"time_format|\.scheme$|predeclared|absolute|override_value|max_throughput")  # RabbitMQ cannot use them.
 # RabbitMQ cannot listen on a negative port.
 NEVER_NEGATIVE = r"listeners\.|^(management|prometheus|web_).*\.port$"
 # Only guest and none are taken: an anonymous client here is a user with a password.
