@@ -148,6 +148,7 @@ void stream_reader_end(struct consumer *consumer)
     if (consumer->reader->group)
         stream_group_leave(consumer->reader);
     sharing_forget(consumer->reader->cursor.stream);
+    queue_mark_dirty(&consumer->reader->cursor.stream->queue); /* others may wait for its reads */
     tape_cursor_close(&consumer->reader->cursor);
     mem_free(consumer->reader);
     consumer->reader = NULL;
