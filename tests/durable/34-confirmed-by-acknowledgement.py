@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # While the disk hangs, a consumer's acknowledgement confirms a message, unless something must outlive it. timeout: 120
 import contextlib
+import os
+import subprocess
 
 import amqp10_client
 import mqtt_wire
@@ -132,6 +134,20 @@ def everything_else_waits_for_the_disk():
                 settle(consumer, consumer.delivery(), queues[1])
                 assert_unconfirmed(publisher, consumer.c.channel(3), queues)
             publisher.confirm()
+
+
+@check
+def a_result_that_waits_for_a_paused_queue_is_not_safe():
+    with two_shards() as (node, publisher):
+        queues = [durable(publisher.ch), durable(publisher.ch)]
+        consumer = consumer_of(node, queues[0])
+        tool = [os.path.join(os.path.dirname(node.broker.binary), "rabbitmqctl"), "--data-dir", node.broker.data]
+        subprocess.run([*tool, "pause_queue", queues[1], "--publishing"], check=True, capture_output=True)
+        with hung_disk(node.broker):
+            publisher.send(queues[0], "job")
+            publishes_first_on_another_channel(consumer, consumer.delivery(), queues[1])
+            assert_unconfirmed(publisher, consumer, queues)
+        publisher.confirm()
 
 
 @check

@@ -117,11 +117,20 @@ static uint32_t publish(struct client *client, uint8_t queues, bool is_persisten
     return index;
 }
 
+static uint32_t publish_result(struct client *client)
+{
+    uint32_t queue = JOB_QUEUES + roll(client->sim, QUEUES - JOB_QUEUES);
+
+    return publish(client, (uint8_t)(1U << queue), true);
+}
+
 static void publish_some(struct client *client)
 {
     struct sim *sim = client->sim;
     uint32_t queues = 1U << roll(sim, JOB_QUEUES);
 
+    if (roll(sim, 8) == 0)
+        queues = 1U << roll(sim, QUEUES);
     if (roll(sim, 10) == 0)
         queues |= 1U << roll(sim, QUEUES);
     for (uint32_t n = 1 + roll(sim, 3); n > 0 && client_unconfirmed(client) < 12; n--)
@@ -160,8 +169,7 @@ static void acknowledge(struct client *client, const struct delivery *delivery)
 
     /* One result may stand for several jobs. */
     if (client->role == ROLE_WORKER && (client->result == 0 || roll(sim, 2) == 0))
-        client->result =
-            publish(client, (uint8_t)(1U << (JOB_QUEUES + roll(sim, QUEUES - JOB_QUEUES))), true);
+        client->result = publish_result(client);
     known->results[delivery->queue] = client->result;
     say(sim, "message %u of queue %u is acknowledged", delivery->index, delivery->queue);
     known->released |= bit;
@@ -199,14 +207,53 @@ static void settle_one(struct client *client)
           "unknown tag");
 }
 
+/* ---- consuming ---- */
+
+/* Clients cannot tell which messages a purge, or a consumer without acknowledgements, is about to take. */
+static void add_remover(struct sim *sim, uint32_t queue)
+{
+    for (uint32_t index = 1; index <= sim->count; index++)
+        sim->known[index].released |= (uint8_t)(1U << queue);
+    sim->removers[queue]++;
+}
+
+static void consume(struct machine *machine, struct client *client, uint32_t queue)
+{
+    const char tag = (char)('0' + queue);
+    const struct consume request = {
+        .operation = {.done = machine_operation_done, .context = machine},
+        .session = &client->session,
+        .queue_name = queue_name_of(queue),
+        .tag = str_of(&tag, 1),
+        .no_ack = client->no_ack,
+        .prefetch = client->no_ack ? 0 : 1 + roll(client->sim, 30)};
+
+    if (client->no_ack && client->role != ROLE_AUDITOR)
+        add_remover(client->sim, queue);
+    machine->operations++;
+    consume_start(client->session.broker, &request);
+}
+
+/* A worker that has connected again publishes the result of a job before it gets that job once more. */
+static void start_late(struct client *client)
+{
+    client->result = publish_result(client);
+    client->starts_late = false;
+    for (uint32_t queue = 0; queue < JOB_QUEUES; queue++)
+        consume(&client->sim->machine, client, queue);
+}
+
 void client_act(struct client *client)
 {
     struct sim *sim = client->sim;
 
-    if (client->is_busy || sim->count + 16 >= MESSAGES_MAX ||
-        (client->role != ROLE_PUBLISHER && client->deliveries.count == 0))
+    if (client->is_busy || sim->count + 16 >= MESSAGES_MAX)
         return;
     (void)machine_enter(&sim->machine, client->session.ref.shard);
+    if (client->starts_late && roll(sim, 40) == 0)
+        start_late(client);
+    if (client->role != ROLE_PUBLISHER && client->deliveries.count == 0)
+        return;
     if (client->uses_transactions)
         transaction_begin(&client->session);
     if (client->role == ROLE_PUBLISHER)
@@ -215,14 +262,6 @@ void client_act(struct client *client)
         settle_one(client);
     if (client->uses_transactions)
         commit(client);
-}
-
-/* Clients cannot tell which messages a purge, or a consumer without acknowledgements, is about to take. */
-static void add_remover(struct sim *sim, uint32_t queue)
-{
-    for (uint32_t index = 1; index <= sim->count; index++)
-        sim->known[index].released |= (uint8_t)(1U << queue);
-    sim->removers[queue]++;
 }
 
 static void on_purged(struct operation *operation, struct broker_shard *here)
@@ -250,23 +289,6 @@ void purge_queue(struct sim *sim, uint8_t queue)
 
 /* ---- life ---- */
 
-static void consume(struct machine *machine, struct client *client, uint32_t queue)
-{
-    const char tag = (char)('0' + queue);
-    const struct consume request = {
-        .operation = {.done = machine_operation_done, .context = machine},
-        .session = &client->session,
-        .queue_name = queue_name_of(queue),
-        .tag = str_of(&tag, 1),
-        .no_ack = client->no_ack,
-        .prefetch = client->no_ack ? 0 : 1 + roll(client->sim, 30)};
-
-    if (client->no_ack && client->role != ROLE_AUDITOR)
-        add_remover(client->sim, queue);
-    machine->operations++;
-    consume_start(client->session.broker, &request);
-}
-
 void client_open(struct sim *sim, struct machine *machine, struct client *client, enum role role)
 {
     static const struct session_events events = {.deliver = on_deliver, .confirm = on_confirm};
@@ -281,7 +303,9 @@ void client_open(struct sim *sim, struct machine *machine, struct client *client
     session_open(&client->session, here, &client->connection, machine_vhost(machine), NULL,
                  &events);
     client->session.is_confirming = !client->uses_transactions && roll(sim, 4) != 0;
-    for (uint32_t queue = 0; queue < QUEUES && role != ROLE_PUBLISHER; queue++)
+    client->starts_late = role == ROLE_WORKER && roll(sim, 2) == 0;
+    for (uint32_t queue = 0; queue < QUEUES && role != ROLE_PUBLISHER && !client->starts_late;
+         queue++)
         if (role == ROLE_AUDITOR ||
             ((role == ROLE_CONSUMER || queue < JOB_QUEUES) && roll(sim, 3) != 0))
             consume(machine, client, queue);

@@ -51,6 +51,7 @@ struct client {
     enum role role;
     bool uses_transactions;
     bool no_ack;
+    bool starts_late;
     uint32_t result;         /* the last one of a worker */
     bool is_busy;            /* it waits for a commit */
     struct ring deliveries;  /* of struct delivery */

@@ -19,6 +19,7 @@ struct fences {
     uint64_t sent;    /* fences are numbered from 1 */
     uint64_t passed;  /* `sent`, or one less while that one is under way */
     uint64_t awaited; /* the shards that have not answered it, as bits */
+    bool writes;      /* the next one has deferred messages written */
     uint64_t wanted;  /* the shards that the next one goes to */
 };
 
@@ -68,7 +69,7 @@ void client_note_session_end(struct session *session)
 
 static bool publishes_are_safe(struct connection_safety *safety)
 {
-    if (safety->is_unknown)
+    if (safety->is_unknown || safety->held_back > 0)
         return false;
     LIST_FOR_EACH_SAFE (link, &safety->sessions) {
         if (CONTAINER_OF(link, struct session, unsafe)->confirms.pending > 0)
@@ -76,6 +77,7 @@ static bool publishes_are_safe(struct connection_safety *safety)
         list_remove(link);
     }
     safety->shards = 0;
+    safety->has_deferred = false;
     return true;
 }
 
@@ -101,7 +103,9 @@ static void hold(struct session *session, const struct ledger_run *run)
     *held = *run;
     held->consumer = (struct consumer_ref){0};
     fences->wanted |= safety->shards;
+    fences->writes |= safety->has_deferred;
     safety->shards = 0;
+    safety->has_deferred = false;
     safety->fence = fences->sent + 1;
     take_step(session, run, ACK_CREDIT);
 }
@@ -112,7 +116,8 @@ static bool needs_fence(const struct session *session, const struct ledger_run *
     const struct connection_safety *safety = &session->connection->safety;
     uint64_t in_order = 1ULL << session->broker->shard->id | 1ULL << run->queue.shard;
 
-    return (safety->shards & ~in_order) != 0 || safety->fence > fences_of(session->broker)->passed;
+    return (safety->shards & ~in_order) != 0 || safety->has_deferred ||
+           safety->fence > fences_of(session->broker)->passed;
 }
 
 static void acknowledge_run(const struct ledger_run *run, void *context)
@@ -166,7 +171,10 @@ static void send_fence(struct broker_shard *here, struct fences *fences)
     fences->awaited = fences->wanted & all & ~(1ULL << here->shard->id);
     fences->wanted = 0;
     for (uint64_t rest = fences->awaited; rest != 0; rest &= rest - 1)
-        mail_fence(here, (uint16_t)__builtin_ctzll(rest));
+        mail_fence(here, (uint16_t)__builtin_ctzll(rest), fences->writes);
+    if (fences->writes)
+        queue_host_write_deferred(&here->queues);
+    fences->writes = false;
 }
 
 void client_acks_fenced(struct broker_shard *here, uint16_t from)

@@ -16,8 +16,9 @@
  *   has come back from that shard. The fence follows the result through the same mailbox, and its answer leaves when the
  *   result is in the log's hands.
  *
- * The last two rely on the order of the log, so a connection that consumes never has its publishes deferred. They do not
- * cover a result that another node must store; only its confirm does. */
+ * The last two rely on the order of the log, so a connection that consumes never has its publishes deferred; what it has
+ * published before is written by its first fence. They do not cover other nodes, exchanges that route later, or a publish
+ * that the protocol still holds back. Only the result's confirm does. */
 
 /* How far a queue's shard goes with a run of deliveries. */
 enum ack_step {
@@ -35,6 +36,15 @@ static inline void client_note_publish(struct session *session, uint64_t shards)
         safety->is_unknown = true;
     else if (!list_is_linked(&session->unsafe))
         list_push_back(&safety->sessions, &session->unsafe);
+}
+
+/* The connection asks for deliveries that it must acknowledge. */
+static inline void client_note_consuming(struct connection *connection)
+{
+    struct connection_safety *safety = &connection->safety;
+
+    safety->has_deferred |= !safety->consumes && safety->shards != 0;
+    safety->consumes = true;
 }
 
 /* Its publishes get no answers from now on. */

@@ -7,6 +7,7 @@
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
 #include "broker/state/service.h"
+#include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
 
 enum mail_kind {
@@ -53,6 +54,11 @@ struct settle_mail {
     struct mail_header header;
     uint32_t how; /* enum queue_settle_how; of MAIL_ACKNOWLEDGE, enum ack_step */
     struct ledger_run run;
+};
+
+struct fence_mail {
+    struct mail_header header;
+    bool writes_deferred;
 };
 
 struct confirm_mail {
@@ -319,9 +325,17 @@ void mail_acknowledge(struct broker_shard *from, const struct ledger_run *run, e
     mail->run = *run;
 }
 
-void mail_fence(struct broker_shard *from, uint16_t to)
+void mail_fence(struct broker_shard *from, uint16_t to, bool writes_deferred)
 {
-    (void)put(from, to, MAIL_FENCE);
+    struct fence_mail *mail = put(from, to, MAIL_FENCE);
+    mail->writes_deferred = writes_deferred;
+}
+
+static void on_fence(struct broker_shard *broker, uint16_t from, const struct fence_mail *mail)
+{
+    if (mail->writes_deferred)
+        queue_host_write_deferred(&broker->queues);
+    (void)put(broker, from, MAIL_FENCED);
 }
 
 void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
@@ -483,7 +497,7 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
         return;
     }
     case MAIL_FENCE:
-        (void)put(broker, from, MAIL_FENCED);
+        on_fence(broker, from, entry);
         return;
     case MAIL_FENCED:
         client_acks_fenced(broker, from);

@@ -23,7 +23,7 @@ void mail_settle(struct broker_shard *from, const struct ledger_run *run,
                  enum queue_settle_how how);
 void mail_acknowledge(struct broker_shard *from, const struct ledger_run *run, enum ack_step step);
 /* The other shard answers when it has handed the log all that came before (client_ack.h). */
-void mail_fence(struct broker_shard *from, uint16_t to);
+void mail_fence(struct broker_shard *from, uint16_t to, bool writes_deferred);
 /* A consumer of another shard: its session lends it `window` more places / wants back what it does not
  * need. */
 void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,

@@ -19,6 +19,11 @@ static inline bool is_client(const struct session *session)
     return session->connection && session->connection->port;
 }
 
+static inline bool offers_tickets(const struct session *session)
+{
+    return is_client(session) && !session->needs_disk;
+}
+
 void session_reply(struct session *session, const struct reply_address *to, struct message *message)
 {
     struct broker_shard *broker = session->broker;
@@ -219,9 +224,9 @@ static void publish_many(struct session *session, const struct route_cache *cach
         return;
     }
     if ((cache->replicated_in && publish_is_numbered(session)) ||
-        (is_kept && is_client(session) && cache->count <= TICKETS_MAX)) {
+        (is_kept && offers_tickets(session) && cache->count <= TICKETS_MAX)) {
         publish_each(session, cache, message, is_kept && counts.keeping > 1,
-                     is_client(session) ? TICKET_OFFERED : TICKET_NONE);
+                     offers_tickets(session) ? TICKET_OFFERED : TICKET_NONE);
         return;
     }
     count_confirm(session, cache->count - counts.here + (counts.here > 0), &seq);
@@ -267,7 +272,7 @@ HOT void session_publish(struct session *session, struct message *message)
     if (LIKELY(cache->count == 1)) {
         if (UNLIKELY(cache->replicated_in))
             publish_each(session, cache, message, false, TICKET_NONE);
-        else if (is_kept && keeps(cache->targets, message))
+        else if (is_kept && !session->needs_disk && keeps(cache->targets, message))
             publish_kept(session, cache->targets, message);
         else
             publish_one(session, cache->targets[0], message);

@@ -115,7 +115,7 @@ struct subscription *session_add_subscription(struct session *session, struct st
     list_init(&subscription->to_lend);
     subscriptions_add(subscription);
     if (!no_ack && session->connection)
-        session->connection->safety.consumes = true;
+        client_note_consuming(session->connection);
     return subscription;
 }
 

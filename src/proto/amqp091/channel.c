@@ -113,6 +113,7 @@ static void channel_maybe_free(struct amqp_channel *channel)
     if (channel->has_session || channel->awaits_close_ok)
         return;
     conn->broker->other_bytes -= channel->parked_capacity;
+    conn->base.safety.held_back -= channel->parked_capacity > 0;
     if (channel->owed_close_oks > 0)
         conn->close_ok_received = conn->stream.received_total;
     for (; channel->owed_close_oks > 0; channel->owed_close_oks--)

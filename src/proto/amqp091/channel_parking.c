@@ -22,6 +22,7 @@ void channel_park(struct amqp_channel *channel, const struct amqp_frame *frame)
     if (channel->parked_len + size > channel->parked_capacity) {
         size_t capacity = MAX(channel->parked_capacity * 2, channel->parked_len + size);
         channel->session.broker->other_bytes += capacity - channel->parked_capacity;
+        channel->conn->base.safety.held_back += channel->parked_capacity == 0;
         channel->parked = mem_resize(channel->parked, capacity);
         channel->parked_capacity = capacity;
     }
@@ -43,6 +44,7 @@ void channel_drop_parked(struct amqp_channel *channel)
     }
     list_remove(&channel->crowded);
     channel->session.broker->other_bytes -= channel->parked_capacity;
+    channel->conn->base.safety.held_back -= channel->parked_capacity > 0;
     mem_free(channel->parked);
     channel->parked = NULL;
     channel->parked_start = 0;

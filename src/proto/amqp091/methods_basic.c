@@ -239,7 +239,7 @@ static void send_message(struct amqp_channel *channel, struct get *get)
         session->counts.got++;
     if (!get->no_ack) {
         ledger_add(&session->ledger, ok.delivery_tag, get->queue, nobody, get->position);
-        session->connection->safety.consumes = true;
+        client_note_consuming(session->connection);
     }
     if (channel->state != CHANNEL_OPEN || channel->conn->stream.fd == -1)
         return; /* the message goes back to its queue when the session ends */

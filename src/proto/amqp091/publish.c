@@ -35,6 +35,7 @@ struct postponed {
 static void keep(struct amqp_channel *channel, const struct message *message,
                  const struct intake *intake)
 {
+    channel->conn->base.safety.held_back++;
     channel->postponed = mem_alloc(sizeof *channel->postponed);
     *channel->postponed = (struct postponed){*message, intake->mandatory};
 }
@@ -45,6 +46,7 @@ void publish_postponed(struct amqp_channel *channel)
 
     if (!postponed)
         return;
+    channel->conn->base.safety.held_back--;
     channel->postponed = NULL; /* it may have to wait once more */
     publish_message(channel, &postponed->message, postponed->mandatory, PUBLISH_FROM_ASSEMBLY);
     mem_free(postponed);
@@ -52,8 +54,10 @@ void publish_postponed(struct amqp_channel *channel)
 
 void publish_postponed_drop(struct amqp_channel *channel)
 {
-    if (channel->postponed)
-        drop_message(channel, &channel->postponed->message);
+    if (!channel->postponed)
+        return;
+    channel->conn->base.safety.held_back--;
+    drop_message(channel, &channel->postponed->message);
     mem_free(channel->postponed);
     channel->postponed = NULL;
 }

@@ -11,6 +11,8 @@
 #define BACKLOG_MAX 4096U
 /* Deferred bodies of one lane. They are written in one turn when the time is up. */
 #define DEFERRED_BYTES_MAX (16U * 1024U * 1024U)
+/* Items pile up behind one that waits for a hung disk. Beyond so many, messages are written, which stops publishers. */
+#define ITEMS_MAX 65536U
 /* A lane that took no ticket for so long frees what it has here. */
 #define IDLE_MS 2000U
 
@@ -191,7 +193,7 @@ bool lane_take_ticket(struct lane *lane, uint64_t position, const struct message
     all->was_used = true;
     lane->queue->ticket = NULL;
     if (deferral_arrives(&all->deferral, position, now_ns) && ticket->may_defer &&
-        all->deferred_bytes < DEFERRED_BYTES_MAX) {
+        all->deferred_bytes < DEFERRED_BYTES_MAX && all->items.count < ITEMS_MAX) {
         *RING_PUSH(&all->items, struct awaited) = (struct awaited){*ticket, position, 0, now_ns};
         all->deferred_bytes += message->body_bytes;
         if (lane->deferred_from == NOTHING_DEFERRED)
@@ -266,6 +268,12 @@ void queue_write_deferred(struct queue *queue, uint64_t first, uint64_t count)
 
     if (lane)
         lane_write_deferred(lane, (first & LANE_REST) + count);
+}
+
+void queue_host_write_deferred(struct queue_host *host)
+{
+    LIST_FOR_EACH (link, &host->unconfirmed)
+        lane_write_deferred(CONTAINER_OF(link, struct unconfirmed, link)->lane, UINT64_MAX);
 }
 
 /* ---- it is durable ---- */

@@ -44,6 +44,9 @@ static inline void lane_write_deferred(struct lane *lane, uint64_t end)
 /* The same for deliveries of a queue, whose positions name their lane. */
 void queue_write_deferred(struct queue *queue, uint64_t first, uint64_t count);
 
+/* All deferred messages of a shard are written. */
+void queue_host_write_deferred(struct queue_host *host);
+
 /* From now on only the log makes the queue's messages safe: all are written, and their tickets are given back. */
 void queue_return_tickets(struct queue *queue);
 /* The same for all queues of a shard that stops. */

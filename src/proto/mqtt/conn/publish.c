@@ -101,6 +101,7 @@ static int route_message(struct mqtt_conn *conn, const struct mqtt_publish *publ
         marks.publisher = conn->client_id;
     image = mqtt_message_image(conn->shard, message, key, &marks);
     conn->channel.is_confirming = message->qos > 0;
+    conn->channel.needs_disk = message->qos == 2;
     return client_publish(&conn->client, &conn->channel, &image, refusal);
 }
 
