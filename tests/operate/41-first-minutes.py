@@ -99,6 +99,19 @@ def root_writes_the_plugins_as_the_user_of_the_broker():
 
 
 @check
+def root_follows_no_link_of_that_user_with_its_own_rights():
+    roots = pathlib.Path("/tmp/roots")
+    roots.write_text("mine")
+    with Started(ANNA):
+        tool("rabbitmqctl", "stop_app")
+        link = home(ANNA) / "data/force_load"
+        link.symlink_to(roots)
+        assert "Permission denied" in tool("rabbitmqctl", "force_boot", code=69)
+        eq(roots.read_text(), "mine")
+        link.unlink()
+
+
+@check
 def of_two_brokers_root_takes_only_that_of_the_caller_of_sudo():
     with Started(ANNA), Started(BEN) as bens:
         assert "must be named with --data-dir" in tool("rabbitmqctl", "status", code=69)
@@ -115,9 +128,9 @@ def the_installed_broker_needs_sudo_and_nobody_takes_its_place():
         eq(found(), installed.pid)
         for words in ["rabbitmqctl", "list_queues"], ["rabbitmq-plugins", "enable", "rabbitmq_mqtt"]:
             assert "run this command with sudo" in tool(*words, user=BEN, code=69)
-    with Started(ANNA) as annas:
-        assert "no broker runs" in tool("rabbitmqctl", "status", code=69)
-        eq(found(SUDO_UID=str(ANNA)), annas.pid)
+    with Started(ANNA):
+        for caller in {}, {"SUDO_UID": str(ANNA)}:
+            assert "no broker runs" in tool("rabbitmqctl", "status", code=69, **caller)
 
 
 main()

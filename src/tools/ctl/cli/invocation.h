@@ -59,6 +59,7 @@ struct invocation {
     long delay_ms;        /* behind each */
     long queue_timeout_ms;
     bool is_offline;
+    bool ignores_other_users; /* after client_become_owner */
     const char *only; /* which queues are listed: "online", "offline" or "local"; NULL: all */
     struct own_option own[OWN_OPTIONS_MAX];
     size_t own_count;

@@ -23,18 +23,18 @@ static void fill_name(const struct invocation *invocation, char name[NODE_NAME_M
     node_name_fill(invocation->node ? invocation->node : getenv("RABBITMQ_NODENAME"), name);
 }
 
-/* Who called sudo vouches for his own node. Any other user could pose as an installed node that is down, and be told
- * passwords, so he counts only on a machine without one. */
+/* No other node stands in for an installed one that is down: it would get the commands and passwords that were meant for
+ * that one. Among several users, the one who called sudo decides. */
 static bool find_other_user(const char *name, struct client_place *out)
 {
     const char *caller = getenv("SUDO_UID");
     uid_t user = caller ? (uid_t)strtoul(caller, NULL, 10) : 0;
     char *path = out->data_dir;
 
-    if (geteuid() != 0)
+    if (geteuid() != 0 || node_is_installed(name))
         return false;
     if (user == 0 || !node_note_find_of(user, name, path, sizeof out->data_dir)) {
-        if (node_is_installed(name) || node_note_count_users(name, &user) != 1 ||
+        if (node_note_count_users(name, &user) != 1 ||
             !node_note_find_of(user, name, path, sizeof out->data_dir))
             return false;
     }
@@ -67,7 +67,8 @@ void client_find_place(const struct invocation *invocation, struct client_place 
         return;
     if (!wants_local && node_note_find(name, out->data_dir, sizeof out->data_dir))
         return;
-    if (find_other_user(name, out) && (!wants_local || is_local(out->data_dir)))
+    if (!invocation->ignores_other_users && find_other_user(name, out) &&
+        (!wants_local || is_local(out->data_dir)))
         return;
     out->other_user = 0;
     if (!has_local && node_place_of_system(name, out->data_dir, sizeof out->data_dir))
@@ -76,19 +77,23 @@ void client_find_place(const struct invocation *invocation, struct client_place 
     out->is_trusted = false;
 }
 
-int client_become_owner(const struct invocation *invocation)
+bool client_become_owner(struct invocation *invocation)
 {
     struct client_place place;
     struct stat note;
 
     client_find_place(invocation, &place);
+    invocation->ignores_other_users = true; /* one may start a node before the next request */
     if (place.other_user == 0)
-        return 0;
+        return true;
     /* The user has made the note, so its group is one of his. */
     if (lstat(place.data_dir, &note) != 0 || setgroups(0, NULL) != 0 || setgid(note.st_gid) != 0 ||
-        setuid(place.other_user) != 0)
-        return -errno;
-    return 0;
+        setuid(place.other_user) != 0) {
+        fprintf(stderr, "Error:\ncannot become the user that runs the broker: %s\n",
+                strerror(errno));
+        return false;
+    }
+    return true;
 }
 
 /* Whoever owns the directory may be who answers there, and would get passwords. */

@@ -28,8 +28,8 @@ struct client_place {
 void client_find_place(const struct invocation *invocation, struct client_place *out);
 
 /* Root trusts a node that it has not named no further than that node's user. So a command that reads or writes a file that the
- * node names calls this first, and goes on as that user. Errors: -errno. */
-MUST_CHECK int client_become_owner(const struct invocation *invocation);
+ * node names, or one in its directory, calls this first, and goes on as that user. False: it has printed why it cannot. */
+MUST_CHECK bool client_become_owner(struct invocation *invocation);
 
 /* `body` may be NULL. `must_be_new`: refuse to replace what is there. */
 void client_request(const struct invocation *invocation, const char *method, const char *path,

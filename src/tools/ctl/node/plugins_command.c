@@ -58,16 +58,12 @@ static void find_file(struct invocation *invocation, struct plugin_file *out)
 static int open_file(struct invocation *invocation, struct plugin_file *out)
 {
     struct config_error error;
-    int rc;
 
     *out = (struct plugin_file){0};
     if (!invocation_option(invocation, "offline") && far_node_refuses(invocation))
         return EXIT_UNAVAILABLE;
-    rc = client_become_owner(invocation);
-    if (rc != 0) {
-        fprintf(stderr, "Error:\ncannot become the user that runs the broker: %s\n", err_text(rc));
+    if (!client_become_owner(invocation))
         return EXIT_UNAVAILABLE;
-    }
     find_file(invocation, out);
     if (plugins_read_source(out->source, &out->explicitly, &error) == 0) {
         out->all = plugins_with_needs(out->explicitly);

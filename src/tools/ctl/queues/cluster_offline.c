@@ -40,7 +40,7 @@ int force_boot(struct invocation *invocation, const struct command *command)
     struct client_place place;
 
     (void)command;
-    if (far_node_refuses(invocation))
+    if (far_node_refuses(invocation) || !client_become_owner(invocation))
         return EXIT_UNAVAILABLE;
     if (node_runs(invocation)) {
         fprintf(stderr, "Error: this command requires the 'rabbit' app to be stopped on the target "
@@ -55,7 +55,7 @@ int force_boot(struct invocation *invocation, const struct command *command)
 static int begin_offline(struct invocation *invocation, const struct command *command,
                          struct client_place *place)
 {
-    if (far_node_refuses(invocation))
+    if (far_node_refuses(invocation) || !client_become_owner(invocation))
         return EXIT_UNAVAILABLE;
     if (node_answers(invocation)) {
         fprintf(stderr, "Error: this command requires the target node to be stopped.\n");
