@@ -142,16 +142,17 @@ def a_token_of_a_portal_or_a_proxy_reaches_only_our_page():
         def handed_over(**headers):
             return json.loads(api.send("GET", "/login-handover", headers=headers)[2])
 
-        eq(post(token), (302, "./", f"access_token={token}; Max-Age=30; HttpOnly; SameSite=Strict"))
+        eq(post(token), (302, "./", f"tokkimq_token={token}; Max-Age=30; HttpOnly; SameSite=Strict"))
         for refused in "", "a\r\nb", issuer.token("rabbitmq.read:*/*"):
             eq(post(refused), (302, "./?error=not_authorised", None))
         eq(post(issuer.token("rabbitmq.tag:management " + "x" * 4000)), (302, "./?error=token_too_long", None))
         eq(api.send("GET", f"/login?access_token={token}")[0], 405)
-        for source in {"Cookie": f"access_token={token}"}, {"Authorization": f"Bearer {token}"}:
+        for source in {"Cookie": f"tokkimq_token={token}"}, {"Authorization": f"Bearer {token}"}:
             eq(handed_over(**source), {"access_token": token})
             eq(handed_over(**source, Origin="https://localhost:4"), {})
         for damaged in "%", "x" * 5000:
-            eq(handed_over(Cookie=f"access_token={damaged}"), {})
+            eq(handed_over(Cookie=f"tokkimq_token={damaged}"), {})
+        eq(handed_over(Cookie="access_token=of-another-application"), {})
         eq(handed_over(**{"x-preferred_auth_mechanism": "basic"}), {"preferred_auth_mechanism": "basic"})
 
 

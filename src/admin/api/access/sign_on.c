@@ -11,6 +11,8 @@
 #include <strings.h>
 
 #define TOKEN "access_token"
+/* Browsers send the cookies of all applications of a host, and many call theirs "access_token". */
+#define TOKEN_COOKIE "tokkimq_token"
 #define COOKIE_SECONDS 30U
 /* Browsers drop a cookie whose name and value have more than 4,096 bytes. */
 #define COOKIE_VALUE_MAX 4064U
@@ -81,7 +83,7 @@ static void take_token(struct request *request, const char *token)
 {
     const char *error = check_token(request, token);
 
-    if (!error && !set_cookie(request, TOKEN, token, COOKIE_SECONDS))
+    if (!error && !set_cookie(request, TOKEN_COOKIE, token, COOKIE_SECONDS))
         error = "?error=token_too_long";
     redirect(request, "./", error ? error : "");
 }
@@ -132,15 +134,16 @@ static void get_login(struct request *request)
 /* ---- what waits for the page ---- */
 
 /* Moves a cookie into the answer. One that is not there, or is damaged, is replaced by `otherwise`, which may be NULL. */
-static void hand_over(struct request *request, const char *name, const char *otherwise)
+static void hand_over(struct request *request, const char *cookie_name, const char *name,
+                      const char *otherwise)
 {
-    const char *cookie = http_cookie(request, name);
+    const char *cookie = http_cookie(request, cookie_name);
     char text[COOKIE_VALUE_MAX];
     struct writer w = writer_of(text, sizeof text);
     struct str value = percent_decode(&w, str_from_c(cookie));
 
     if (cookie)
-        (void)set_cookie(request, name, "", 0);
+        (void)set_cookie(request, cookie_name, "", 0);
     if (value.len == 0 || w.failed)
         value = str_from_c(otherwise);
     if (value.len > 0)
@@ -158,9 +161,9 @@ static void get_handover(struct request *request)
     /* Only a page from elsewhere sends an Origin with a GET. It gets no token, even if it may use the API. */
     if (!sign_on_of(request) || request_header(request, "Origin"))
         return;
-    hand_over(request, TOKEN, has_token ? login + strlen("Bearer ") : NULL);
+    hand_over(request, TOKEN_COOKIE, TOKEN, has_token ? login + strlen("Bearer ") : NULL);
     for (size_t i = 0; i < ARRAY_LEN(choices); i++)
-        hand_over(request, choices[i], choice_in_header(request, choices[i]));
+        hand_over(request, choices[i], choices[i], choice_in_header(request, choices[i]));
 }
 
 /* ---- routes ---- */
