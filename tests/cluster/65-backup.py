@@ -9,6 +9,7 @@ import durable
 import streams
 from backups import back_up, counts, ctl, listing, restored
 from harness import check, eq, main
+from management import Api
 from replicated import QUORUM, bodies, empty, fill, mirror, send, shows, three_nodes, tool
 
 a, b, c = nodes = three_nodes("--log-segment-size=4MiB")
@@ -79,6 +80,8 @@ def a_node_that_is_down_and_one_that_comes_back_from_its_backup():
     assert bodies(empty(c, "quorum-a")) == [*BODIES, b"only here"]
     assert bodies(empty(a, "quorum-a")) == BODIES
     eq(a.nodes(), ("abc", "ab"))
+    Api(a.http_port()).post("/queues/%2F/plain-c/fork", {"destination": "forked"}, 503)
+    assert "forked" not in c.queues()
     assert "queue 'plain-c' in vhost '/' had no leader" in a.ctl("backup", PATH, code=69)
     eq(c.halt(), [])
 

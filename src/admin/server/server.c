@@ -87,7 +87,11 @@ static void run(struct admin_server *server, const struct admin_operation *opera
         return;
     }
     request->node = node_gate_enter(&server->gate, operation->need == NEEDS_NODE, &request->state);
-    if (request->node || operation->need == NEEDS_NOTHING) {
+    if (request->is_part && request->node && !request->node->agreed) {
+        /* It was restored or reset under the name of a member, whose cluster still turns to it. */
+        request_refuse(request, REQUEST_UNAVAILABLE, "Node '%.*s' is not in this cluster any more",
+                       STR_ARG(server->program.node_name));
+    } else if (request->node || operation->need == NEEDS_NOTHING) {
         /* Two logins of a name may have different rights when another backend knows them. */
         if (operation->is_shared && !request->caller.is_local && !request->caller.identity.rights)
             shared_answers_serve(server->answers, request, make_answer,
