@@ -11,13 +11,14 @@ import streams
 import wire
 from backups import SMALL_FILES, back_up, begin, counts, finish, restored
 from broker import SLOW
-from durable import SEED, Node, Publisher, Stream, account, origin_of, take
+from durable import SEED, Node, Publisher, Stream, Transactions, account, origin_of, take
 from harness import check, eq, main, until
 from management import Api
 
 ROUNDS = int(os.environ.get("TOKKI_BACKUP_ROUNDS", "4"))
 OPTIONS = [*SMALL_FILES, "--queue-memory=2MiB"]
 QUEUES = ["kept"] + ["drained"] * 6  # few messages live long, so segments are compacted and used again
+TOGETHER = ["first", "second"]  # each transaction publishes to both
 dice = random.Random(SEED)
 print("seed", SEED)
 
@@ -46,10 +47,11 @@ class Drain(threading.Thread):
 class Promise:
     """What a backup that begins now has to hold. `acked` is filled in when it has ended."""
 
-    def __init__(self, publishers, appenders):
+    def __init__(self, publishers, appenders, transactions):
         self.confirmed = {(one.label, n) for one in publishers for n in one.confirmed.copy()}
         self.entries = {n for one in appenders for n in one.confirmed.copy()}
         self.acked = set()
+        self.commits = sum(one.committed for one in transactions)
 
 
 def check_restored(path, promise, publishers, appender):
@@ -62,6 +64,8 @@ def check_restored(path, promise, publishers, appender):
         entries = appender.numbers_in(streams.read(ch, "log", "first", lengths["log"]))
         assert promise.entries <= set(entries), f"entries are lost: {sorted(promise.entries - set(entries))[:5]}"
         appender.numbers_in(streams.read(ch, "short", "first", lengths["short"]))
+        first, second = ([message.props["type"] for message in take(ch, queue)] for queue in TOGETHER)
+        assert first == second and len(first) >= promise.commits, (len(first), len(second), promise.commits)
         return len(found) + len(entries)
 
 
@@ -82,27 +86,30 @@ def await_moment(api, earlier):
 def each_backup_has_all_that_was_confirmed_before_it():
     with Node(OPTIONS) as node:
         path, ch = f"{node.broker.directory}/backup", node.channel()
-        for name in set(QUEUES):
+        for name in {*QUEUES, *TOGETHER}:
             ch.queue(name, exclusive=False, durable=True)
         streams.declare(ch, "log", segment=200_000)
         streams.declare(ch, "short", segment=50_000, max_length_bytes=200_000)
-        publishers, appenders, acked, promise, next_short = [], [], set(), None, 0
+        publishers, appenders, transactions, acked, promise, next_short = [], [], [], set(), None, 0
         for turn in range(ROUNDS):
             api = Api(node.broker.http_port())
             publishers.append(Stream(node, f"p{turn}", QUEUES, window=50))
             appenders.append(streams.Appender(node.broker.port, "log", appenders[-1].next if appenders else 0))
+            transactions.append(Transactions(node, f"t{turn}", TOGETHER))
             short, drain = streams.Appender(node.broker.port, "short", next_short), Drain(node, acked)
             until(lambda: len(publishers[-1].confirmed) > 700 and len(short.confirmed) > 100, "some load", 8 * SLOW)
             if turn == 0 or dice.random() < 0.5:
-                promise = Promise(publishers, appenders)
+                promise = Promise(publishers, appenders, transactions)
                 back_up(node.broker, path, "--rate", "20MB")
                 promise.acked = acked.copy()
 
             manifests, earlier = set(Path(path).glob("manifest.*")), api.get("/backup").get("id")
-            attempt, tool = Promise(publishers, appenders), begin(node.broker.data, "backup", path, "--rate", "20MB")
+            attempt, tool = Promise(publishers, appenders, transactions), begin(
+                node.broker.data, "backup", path, "--rate", "20MB"
+            )
             await_moment(api, earlier)
             node.kill()
-            for thread in publishers[-1], appenders[-1], short:
+            for thread in publishers[-1], appenders[-1], transactions[-1], short:
                 thread.end()
             drain.join()
             next_short, attempt.acked = short.next, acked.copy()
