@@ -27,7 +27,7 @@ def without_chance(raw_props):
         for death in deaths.value:
             if death.tag == "F":
                 death.value = sorted((name, value) for name, value in death.value.items() if name != "time")
-        deaths.value[1:] = sorted(deaths.value[1:], key=repr)
+        deaths.value[1:] = sorted(deaths.value[1:], key=lambda death: repr(death).lower())  # The tag L may become l.
     return sorted(headers.items()), sorted(props.items())
 
 
