@@ -166,6 +166,27 @@ static void samples_may_be_further_apart(void **state)
     listing_free(listing);
 }
 
+/* The bug: the first sample was repeated backwards, so charts showed messages before the node existed. */
+static void a_level_is_0_before_its_first_sample(void **state)
+{
+    struct fixture *f = *state;
+    struct listing *listing = mem_alloc_zero(sizeof *listing);
+    const struct reading *reading;
+    uint64_t now_s;
+
+    queue_lane(f->queue, 0)->ready = 6;
+    publish(f, 0);
+    pass(f, TICK_MS);
+    now_s = (f->here->shard->now_ms + f->here->stage.wall_offset_ms) / 1000;
+    assert_true(sample_range_set(&listing->ranges.of[SAMPLES_OF_LENGTHS], 10, 5, now_s + 1));
+    list_init(&listing->bookmark.link);
+    reading = queue_reading(listing, f->queue);
+    assert_int_equal(reading->samples[0], 6);
+    assert_int_equal(reading->samples[2], 0);
+    listing_free(listing);
+    queue_lane(f->queue, 0)->ready = 0;
+}
+
 /* The bug: a list of many queues with long ranges took gigabytes. */
 static void a_listing_takes_so_many_samples(void **state)
 {
@@ -270,6 +291,7 @@ int main(void)
         CASE(a_rate_is_that_of_the_last_5_s),         CASE(nothing_is_looked_at_while_nobody_works),
         CASE(a_shard_that_was_late_counts_its_time),  CASE(a_counter_that_begins_anew_has_a_rate),
         CASE(samples_may_be_further_apart),           CASE(ranges_are_checked),
+        CASE(a_level_is_0_before_its_first_sample),   CASE(ranges_are_checked),
         CASE(sums_outlive_what_is_in_them),           CASE(lengths_leave_the_sum_with_their_queue),
         CASE(sums_of_what_was_deleted_are_forgotten), CASE(a_listing_takes_so_many_samples),
     };

@@ -80,9 +80,12 @@ static void read_samples(struct reading *reading, const struct history *history,
         const struct sample_range *range = statistics_range(ranges, counter);
         bool is_known = history && (history->columns & COUNTER_BIT(counter));
         uint32_t place = is_known ? counter_place(history->columns, counter) : 0;
+        /* Before its first sample a level is 0. A count stays at that sample, so that its rate is 0. */
+        uint64_t first =
+            is_known && (COUNTER_LEVELS & COUNTER_BIT(counter)) ? history_first_tick(history) : 0;
         for (uint32_t i = 0; i < range->count; i++) {
-            uint64_t at_s = range->last_s - (uint64_t)i * range->step_s;
-            *out++ = is_known ? history_at(history, at_s / TICK_S)[place] : 0;
+            uint64_t tick = (range->last_s - (uint64_t)i * range->step_s) / TICK_S;
+            *out++ = is_known && tick >= first ? history_at(history, tick)[place] : 0;
         }
     }
 }
