@@ -59,9 +59,19 @@ def nodes_connections_and_consumers():
 
 
 @check
+def publishers_of_another_node():
+    def users(path):
+        return [row["channel_details"]["node"] for row in api(a).get(path + "/publishers") if "possible" not in row]
+
+    until(lambda: users("/queues/%2F/of_b") == [b.name], "the publisher of a queue")
+    until(lambda: sorted(users("/exchanges/%2F/amq.default")) == [a.name, b.name], "those of an exchange")
+
+
+@check
 def a_connection_of_another_node_is_closed():
     name = next(row["name"] for row in api(a).get("/connections") if row["node"] == b.name)
-    api(a).delete("/connections/" + quote(name, safe=""), status=204)
+    eq(api(a).send("DELETE", "/connections/" + quote(name, safe=""), headers={"X-Reason": "점검 & 100%".encode()})[0], 204)
+    until(lambda: "점검 & 100%".encode() in b.log(), "the reason")
     until(lambda: {row["node"] for row in api(a).get("/connections")} == {a.name}, "the end of the connection")
 
 

@@ -31,6 +31,14 @@ def older_messages_are_sent_on_request():
         fill(a, name, numbers(0, 100))
     mirror(a, "manual", sync_batch_size=7)
     shows(a, "manual.tool", slave_nodes="bc", synchronised_slave_nodes="")
+    behind = {"vhost": "/", "name": "manual.tool", "available": True, "down": [], "out_of_sync": [b.name, c.name]}
+
+    def degraded():
+        rows = Api(c.http_port()).get("/degraded-queues")
+        return {row["name"]: {**row, "out_of_sync": sorted(row["out_of_sync"])} for row in rows}
+
+    until(lambda: degraded().get("manual.tool") == behind, "the mirrors that are behind")
+    until(lambda: GUIDE[0] not in degraded(), "a queue whose mirrors are in sync")
     assert "'manual.tool'" in tool(a, "queues", "check_if_node_is_mirror_sync_critical", code=69)
     tool(a, "upgrade", "await_online_synchronized_mirror", "-t", "1", code=69)
     assert "not_syncing" in b.ctl("cancel_sync_queue", "manual.tool")

@@ -51,6 +51,9 @@ def certificates_that_expire():
         health(broker, "certificate-expiration/soon/days", 400)
         eq(expiring("1/weeks"), {"amqp/ssl": (1, 0)})
         eq(expiring("2/months"), {"amqp/ssl": (1, 1), "https": (1, 0)})
+        ends = {row["protocol"]: row["certfile"] for row in Api(broker.http_port()).get("/certificates")}
+        eq(ends["amqp/ssl"]["path"], amqp[0])
+        eq(round((ends["https"]["expires_at"] - ends["amqp/ssl"]["expires_at"]) / 86400), 8)
         said = broker.diagnostics("check_certificate_expiration", "--within", "1", "--unit", "days")
         eq(said, "No certificates are expiring within 1 day.\n")
         assert amqp[0] in broker.diagnostics("check_certificate_expiration", code=69)

@@ -58,6 +58,8 @@
     X(routing_routes) \
     X(binding_routes) \
     X(queue_routes) \
+    X(queue_setting_routes) \
+    X(publisher_routes) \
     X(queue_change_routes) \
     X(get_message_routes) \
     X(browse_routes) \
@@ -71,6 +73,7 @@
     X(job_routes) \
     X(queue_binding_routes) \
     X(replica_routes) \
+    X(degraded_queue_routes) \
     X(stream_connection_routes) \
     X(stream_connection_client_routes) \
     X(stream_close_routes) \

@@ -168,6 +168,8 @@ static void read_head(struct request *request)
     const char *condition = request_header(request, "If-None-Match");
     const char *reason = request_header(request, "X-Reason");
 
+    if (!reason) /* Another node passes on no headers. */
+        reason = request_argument(request, "x-reason");
     request->must_be_new = condition && strcmp(condition, "*") == 0;
     request->if_unused = request_has_flag(request, "if-unused");
     request->if_empty = request_has_flag(request, "if-empty");
@@ -469,6 +471,20 @@ static bool take_slots(struct http_port *port, struct arrival *arrival)
             take_slot(&port->scrapes, &arrival->scrape, "scrapes under way", request));
 }
 
+/* Browsers drop "." and ".." from a path, however they are encoded. With ?padded-dots=true a name that has only dots comes
+ * with two more. */
+static void unpad_names(struct request *request)
+{
+    for (size_t i = 0; i < REQUEST_NAMES_MAX; i++) {
+        struct str *name = &request->names[i];
+        size_t dots = 0;
+        while (dots < name->len && name->data[dots] == '.')
+            dots++;
+        if (dots == name->len && dots > 2)
+            name->len -= 2;
+    }
+}
+
 static void begin(struct http_port *port, struct arrival *arrival, const char *method)
 {
     struct request *request = &arrival->request;
@@ -488,6 +504,8 @@ static void begin(struct http_port *port, struct arrival *arrival, const char *m
     arrival->operation =
         operation_find(port->events->routes, strcmp(method, "HEAD") == 0 ? "GET" : method, path,
                        arrival->text, request->names, methods);
+    if (arrival->operation && request_has_flag(request, "padded-dots"))
+        unpad_names(request);
     arrival->max = body_max(port, arrival->operation);
     if (strcmp(method, "OPTIONS") == 0)
         answer_options(request, methods);

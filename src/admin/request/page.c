@@ -22,6 +22,7 @@ struct wish {
     struct pattern pattern; /* likewise, as a regular expression */
     const char *sort;       /* messages_details.rate; NULL: as they come */
     bool is_reversed;
+    bool is_missing_zero; /* else rows without the value sort above all numbers, as in RabbitMQ */
 };
 
 /* False: it is there and no number. */
@@ -65,7 +66,8 @@ static bool wish_read(struct request *request, struct wish *out)
     uint64_t size = PAGE_SIZE_DEFAULT;
 
     *out = (struct wish){.sort = request->sort,
-                         .is_reversed = request_has_flag(request, "sort_reverse")};
+                         .is_reversed = request_has_flag(request, "sort_reverse"),
+                         .is_missing_zero = request_has_flag(request, "missing_as_zero")};
     if (!request_argument(request, "page"))
         return true;
     if (!read_number(request, "page", &out->page) || !read_number(request, "page_size", &size) ||
@@ -240,6 +242,8 @@ static struct sorted *choose(const struct wish *wish, const struct request *requ
         if (!look_at(wish, request, from, i, &row, &name))
             continue;
         ++*total;
+        if (wish->is_missing_zero && row.value.kind == PAGE_OTHER)
+            row.value.kind = PAGE_NUMBER;
         if (is_wanted(wish, name) || is_called(wish, row.row))
             rows[(*wanted)++] = row;
         else

@@ -5,6 +5,7 @@
 #include "admin/request/operations.h"
 #include "admin/request/relayed_user.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "broker/state/peers.h"
 
 #include <ctype.h>
@@ -66,6 +67,11 @@ static bool write_path(const struct request *request, const char *kind, const ch
         char text[4];
         (void)snprintf(text, sizeof text, isalnum(*at) ? "%c" : "%%%02X", *at);
         writer_str(&w, str_from_c(text));
+    }
+    if (request->reason.len > 0) {
+        writer_str(&w, STR("&x-reason="));
+        percent_encode(&w,
+                       str_of(request->reason.data, MIN(request->reason.len, (size_t)UINT8_MAX)));
     }
     if (request->address[path_len] == '?') {
         writer_u8(&w, '&');

@@ -214,6 +214,28 @@ bool request_finds_user(struct request *request, struct str user)
     return is_there;
 }
 
+bool request_may_put(struct request *request, enum setting_kind kind, const struct str *vhost,
+                     struct str name, struct str second)
+{
+    const struct catalog *catalog = request->node->catalog;
+    const struct vhost *found;
+    struct reclaim_pin pin;
+    bool exists;
+
+    if (!request->must_be_new)
+        return true;
+    reclaim_pin(request->node->reclaim, &pin);
+    found = vhost ? catalog_find_vhost(catalog, *vhost) : NULL;
+    if (vhost)
+        exists = found && settings_find(catalog_view(found)->settings, kind, name, second);
+    else
+        exists = settings_find(catalog_settings(catalog), kind, name, second) != NULL;
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (exists)
+        request_end(request, ERR_EXISTS);
+    return !exists;
+}
+
 bool request_finds_vhost(struct request *request, struct str vhost)
 {
     struct reclaim_pin pin;

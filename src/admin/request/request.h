@@ -22,6 +22,7 @@ struct http_policy;
 struct open_ports;
 struct route_table;
 struct policy_cache;
+struct policy_match;
 
 /* An answer that is made piece by piece while it is sent. Owner: the request. */
 struct answer_source {
@@ -154,6 +155,11 @@ void request_end_delete(struct request *request, int rc);
 bool request_finds_user(struct request *request, struct str user);
 bool request_finds_vhost(struct request *request, struct str vhost);
 
+/* False: the request has "If-None-Match: *", the setting exists, and the request is refused. `vhost` is NULL for a
+ * setting of the whole cluster. */
+bool request_may_put(struct request *request, enum setting_kind kind, const struct str *vhost,
+                     struct str name, struct str second);
+
 /* Is a listing to have this column? Over TCP also what says whose a row is, and what it is sorted by: page.c leaves out what
  * was not asked for. */
 bool request_wants(const struct request *request, const char *column);
@@ -163,6 +169,9 @@ void request_add_arguments(const struct request *request, json_t *row, struct st
 /* Add to the row of a queue (of its `type`) which policies it has and what they say together, if that is asked for. */
 void request_add_policies(const struct request *request, json_t *row, struct policy_cache *cache,
                           const struct vhost_view *view, enum type_bit type, struct str name);
+
+/* What a policy and an operator policy say together, as an object. The caller's. */
+json_t *policies_merged_json(const struct policy_match *match);
 
 /* The string `name` of the body. False: there is none, and the request is refused. Borrowed. */
 bool request_text(struct request *request, const char *name, struct str *out);

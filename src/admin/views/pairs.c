@@ -158,51 +158,66 @@ struct publish_row {
     uint64_t incarnation; /* the exchange's */
     uint64_t count;
     double rate;
+    bool is_possible; /* struct publisher_search */
 };
 
-/* All exchanges that it published to, up to `end`. */
-static void add_published(struct listing *listing, const struct session *session,
-                          const struct published *end)
+static struct publish_row *add_published(struct listing *listing, const struct session *session,
+                                         struct published *published)
 {
+    struct publish_row *row = listing_add(listing);
     struct connection_description connection;
     struct session_description about;
 
     session->connection->events->describe(session->connection, &connection);
     session->events->describe(session, &about);
-    for (struct published *each = session->published; each != end; each = each->next) {
-        struct publish_row *row = listing_add(listing);
-        row->ends = connection_ends_of(&connection);
-        row->user = listing_keep(listing, identity_name(session->identity));
-        row->client = listing_keep(listing, client_name(&connection));
-        row->channel = about.number;
-        row->incarnation = each->incarnation;
-        row->vhost = session->vhost->name; /* a handle stays valid */
-        row->exchange = listing_keep(listing, each->exchange);
-        row->count = published_count(session, each);
-        row->rate = pace_look(&each->pace, row->count, session->broker->shard->now_ms);
-    }
+    row->ends = connection_ends_of(&connection);
+    row->user = listing_keep(listing, identity_name(session->identity));
+    row->client = listing_keep(listing, client_name(&connection));
+    row->channel = about.number;
+    row->incarnation = published->incarnation;
+    row->vhost = session->vhost->name; /* a handle stays valid */
+    row->exchange = listing_keep(listing, published->exchange);
+    row->count = published_count(session, published);
+    row->rate = pace_look(&published->pace, row->count, session->broker->shard->now_ms);
+    return row;
 }
 
 static void add_publishes(struct listing *listing, const struct session *session)
 {
-    if (!session->is_closing && session->published && live_wants(listing, session->connection))
-        add_published(listing, session, NULL);
+    if (session->is_closing || !session->published || !live_wants(listing, session->connection))
+        return;
+    for (struct published *each = session->published; each; each = each->next)
+        add_published(listing, session, each);
 }
 
-/* The listing's context is a queue's incarnation. The exchange of the last message is the first one in the list. */
+static bool last_went_to(const struct route_cache *route, uint64_t queue)
+{
+    for (uint32_t i = 0; i < route->count; i++)
+        if (route->targets[i].incarnation == queue)
+            return true;
+    return false;
+}
+
+bool publisher_search_has(const struct publisher_search *search, uint64_t exchange)
+{
+    for (uint32_t i = 0; i < search->count; i++)
+        if (search->exchanges[i] == exchange)
+            return true;
+    return false;
+}
+
+/* The listing's context is a struct publisher_search. */
 static void add_publisher(struct listing *listing, const struct session *session)
 {
-    const uint64_t *queue = listing->context;
-    const struct route_cache *route = session->route;
+    const struct publisher_search *search = listing->context;
 
-    if (session->is_closing || !session->published ||
-        session->published->incarnation != route->incarnation)
+    if (session->is_closing)
         return;
-    for (uint32_t i = 0; i < route->count; i++) {
-        if (route->targets[i].incarnation == *queue) {
-            add_published(listing, session, session->published->next);
-            return;
-        }
+    for (struct published *each = session->published; each; each = each->next) {
+        bool is_sure = each->incarnation == session->route->incarnation &&
+                       last_went_to(session->route, search->queue);
+        if (is_sure || publisher_search_has(search, each->incarnation))
+            add_published(listing, session, each)->is_possible = !is_sure && search->queue != 0;
     }
 }
 
@@ -248,30 +263,40 @@ bool row_add_publishes(struct request *request, json_t *row, const char *member,
     return true;
 }
 
-bool row_add_publishers(struct request *request, json_t *row, uint64_t incarnation)
+json_t *publishers_find(struct request *request, const struct publisher_search *search)
 {
     static const struct collector collector = {.row_bytes = sizeof(struct publish_row),
                                                .session = add_publisher};
-    uint64_t *queue = mem_alloc(sizeof *queue);
+    struct publisher_search *context = mem_alloc(sizeof *context);
     const struct publish_row *rows;
     struct listing *listing;
     json_t *publishers;
     int rc;
 
-    *queue = incarnation;
-    rc = listing_collect(request->node, &collector, queue, ANSWER_MS, &listing);
+    *context = *search;
+    rc = listing_collect(request->node, &collector, context, ANSWER_MS, &listing);
     if (rc != 0) {
         request_end(request, rc);
-        return false;
+        return NULL;
     }
     rows = listing->rows;
     publishers = json_array();
     for (size_t i = 0; i < listing->count; i++) {
         json_t *publisher = describe_publishes(request, &rows[i], true);
         json_object_set_new(publisher, "exchange", json_of_text(rows[i].exchange));
+        if (rows[i].is_possible)
+            json_object_set_new(publisher, "possible", json_true());
         json_array_append_new(publishers, publisher);
     }
     listing_free(listing);
-    json_object_set_new(row, "publishers", publishers);
-    return true;
+    return publishers;
+}
+
+bool row_add_publishers(struct request *request, json_t *row, uint64_t incarnation)
+{
+    json_t *publishers = publishers_find(request, &(struct publisher_search){.queue = incarnation});
+
+    if (publishers)
+        json_object_set_new(row, "publishers", publishers);
+    return publishers != NULL;
 }

@@ -25,13 +25,13 @@
 #define WRONG(term) .wrong_word = (term)
 #define TOO_LARGE(term) .too_large = (term)
 #define FIELD(name) .has_field = true, .field = offsetof(struct queue_effective, name)
-/* PAGE ends the row of a key that the management page offers. The compiler drops it; tools/generate-page-keys reads it.
- *   .group, .help               The policy editor lists the key in this group, with this sentence.
- *   .place                      It is the key's rank in that group, from 1. Keys without one come last.
+/* The management page offers every row, and PAGE ends one with more about it. The compiler drops that;
+ * tools/generate-page-keys reads it.
+ *   .group, .help               Forms list the row in this group, with this sentence. Other rows are under "More".
+ *   .place                      It is the row's rank in that group, from 1. Rows without one come last.
  *   .kind                       "number", "size" or "time" says how a value is typed, if the row does not tell.
  *   .words                      The page offers these words in place of all.
- *   .queue_form, .stream_form   They are the argument's rank in the form that declares a queue or a stream.
- *   .hint                       It stands in the empty field of those forms. */
+ *   .hint                       It stands in the empty field of the form that declares a queue. */
 #define PAGE(...)
 
 /* What RabbitMQ checks and compares, in its order; all others are stored only. */
@@ -39,24 +39,21 @@ const struct argument_rule queue_rules[] = {
     {ARGUMENT("x-expires", TYPE_BOTH), POLICY("expires", TYPE_BOTH, "queue expiry"), OPERATOR,
      TIME(1), FIELD(expires_ms),
      PAGE(.group = "Time", .place = 2,
-          .help = "A queue that nobody uses is deleted after this time.", .queue_form = 2,
-          .hint = "milliseconds")},
+          .help = "A queue that nobody uses is deleted after this time.")},
     {ARGUMENT("x-message-ttl", TYPE_BOTH), POLICY("message-ttl", TYPE_BOTH, "message TTL"),
      OPERATOR, TIME(0), FIELD(ttl_ms),
-     PAGE(.group = "Time", .place = 1, .help = "New messages expire after this time.",
-          .queue_form = 1, .hint = "milliseconds")},
+     PAGE(.group = "Time", .place = 1, .help = "New messages expire after this time.")},
     {ARGUMENT("x-dead-letter-exchange", TYPE_BOTH),
      POLICY("dead-letter-exchange", TYPE_BOTH, "dead letter exchange name"), TEXT,
      FIELD(dead_letter_exchange),
      PAGE(.group = "Dead letters", .place = 1,
-          .help = "Rejected, expired and dropped messages go to this exchange.", .queue_form = 6,
+          .help = "Rejected, expired and dropped messages go to this exchange.",
           .hint = "exchange")},
     {ARGUMENT("x-dead-letter-routing-key", TYPE_BOTH),
      POLICY("dead-letter-routing-key", TYPE_BOTH, "dead letter routing key"), TEXT,
      FIELD(dead_letter_key),
      PAGE(.group = "Dead letters", .place = 2,
-          .help = "With this routing key. Else they keep theirs.", .queue_form = 7,
-          .hint = "routing key")},
+          .help = "With this routing key. Else they keep theirs.", .hint = "routing key")},
     {ARGUMENT("x-dead-letter-strategy", TYPE_BOTH),
      POLICY("dead-letter-strategy", TYPE_QUORUM, "dead letter strategy"),
      .asked_types = TYPE_CLASSIC, WORD("at-most-once at-least-once"), WRONG("invalid_dlx_strategy"),
@@ -65,14 +62,13 @@ const struct argument_rule queue_rules[] = {
           .help = "Quorum queues: may a dead letter be lost on its way?")},
     {ARGUMENT("x-max-length", TYPE_BOTH), POLICY("max-length", TYPE_BOTH, "maximum length"),
      OPERATOR, NUMBER(0, INT64_MAX), FIELD(max_length),
-     PAGE(.group = "Length", .place = 1, .help = "How many messages may wait.", .queue_form = 3,
+     PAGE(.group = "Length", .place = 1, .help = "How many messages may wait.",
           .hint = "messages")},
     {ARGUMENT("x-max-length-bytes", TYPE_ALL),
      POLICY("max-length-bytes", TYPE_ALL, "maximum length in bytes"), OPERATOR,
      NUMBER(0, INT64_MAX), FIELD(max_bytes),
      PAGE(.group = "Length", .place = 2, .kind = "size",
-          .help = "How many bytes of messages may wait.", .queue_form = 4, .stream_form = 2,
-          .hint = "bytes")},
+          .help = "How many bytes of messages may wait.")},
     {ARGUMENT("x-max-in-memory-length", TYPE_QUORUM),
      POLICY("max-in-memory-length", TYPE_QUORUM, "maximum memory in bytes"), OPERATOR,
      NUMBER(0, INT64_MAX)},
@@ -81,13 +77,13 @@ const struct argument_rule queue_rules[] = {
      NUMBER(0, INT64_MAX)},
     {ARGUMENT("x-max-priority", TYPE_CLASSIC), NUMBER(0, UINT8_MAX),
      TOO_LARGE("max_value_exceeded"),
-     PAGE(.queue_form = 8, .hint = "1 to 255")}, /* arguments_apply */
+     PAGE(.group = "More", .help = "Messages of a higher priority, up to this one, go first.",
+          .hint = "1 to 255")}, /* arguments_apply */
     {ARGUMENT("x-overflow", TYPE_BOTH), POLICY("overflow", TYPE_BOTH, "overflow value"), OPERATOR,
      WORD("drop-head reject-publish reject-publish-dlx"), WRONG("invalid_overflow"),
      FIELD(overflow),
      PAGE(.group = "Length", .place = 3,
-          .help = "What goes when it is full: the oldest messages, or the new ones.",
-          .queue_form = 5)},
+          .help = "What goes when it is full: the oldest messages, or the new ones.")},
     {HINT("x-queue-mode", TYPE_CLASSIC), POLICY("queue-mode", TYPE_CLASSIC, "queue-mode value"),
      WORD("default lazy"),
      PAGE(.group = "More", .place = 4,
@@ -96,14 +92,16 @@ const struct argument_rule queue_rules[] = {
      POLICY("queue-version", TYPE_ALL, "queue-version value"), OPERATOR, NUMBER(1, 2),
      PAGE(.group = "More", .place = 3, .help = "Version of the storage of classic queues.")},
     {ARGUMENT("x-single-active-consumer", TYPE_BOTH), .value = VALUE_FLAG,
-     PAGE(.queue_form = 9)},          /* arguments_apply */
+     PAGE(.group = "More",
+          .help =
+              "One consumer gets all messages, and the others stand by.")}, /* arguments_apply */
     {HINT("x-queue-type", TYPE_ALL)}, /* check_type in arguments.c */
     {ARGUMENT("x-quorum-initial-group-size", TYPE_QUORUM), NUMBER(1, INT64_MAX)},
     {ARGUMENT("x-queue-leader-locator", TYPE_ALL),
      POLICY("queue-leader-locator", TYPE_ALL, "queue leader locator value"),
      WORD("client-local balanced random least-leaders"), WRONG("invalid_queue_locator_arg"),
      PAGE(.group = "More", .place = 2, .words = "client-local balanced",
-          .help = "On which node new queues are placed.", .stream_form = 6)},
+          .help = "On which node new queues are placed.")},
     {ARGUMENT("x-consumer-timeout", TYPE_BOTH),
      POLICY("consumer-timeout", TYPE_ALL, "consumer timeout"), NUMBER(0, INT64_MAX),
      FIELD(ack_timeout_ms),
@@ -114,7 +112,7 @@ const struct argument_rule queue_rules[] = {
      NUMBER(INT64_MIN, INT64_MAX), FIELD(delivery_limit), .is_lenient = true,
      PAGE(.group = "Dead letters", .place = 4,
           .help = "Quorum queues: how often a message may come back before it is a dead letter.",
-          .queue_form = 10, .hint = "times")},
+          .hint = "times")},
     {ARGUMENT("x-delayed-retry-type", TYPE_BOTH),
      POLICY("delayed-retry-type", TYPE_QUORUM,
             "delayed retry type. Must be one of: all, failed, returned, disabled"),
@@ -136,27 +134,23 @@ const struct argument_rule queue_rules[] = {
     {ARGUMENT("x-max-age", TYPE_STREAM), POLICY("max-age", TYPE_STREAM, "max age"),
      .value = VALUE_AGE, WRONG("invalid_max_age"), FIELD(stream.max_age_ms),
      PAGE(.group = "Streams", .place = 1, .help = "Older segments are deleted: 7D, 12h, 30m.",
-          .stream_form = 1, .hint = "7D, 12h or 30m")},
+          .hint = "7D, 12h or 30m")},
     {ARGUMENT("x-stream-max-segment-size-bytes", TYPE_STREAM),
      POLICY("stream-max-segment-size-bytes", TYPE_STREAM, "segment size"), NUMBER(0, 3000000000),
      FIELD(stream.segment_bytes),
      PAGE(.group = "Streams", .place = 2, .kind = "size",
-          .help = "The size of a file. Only whole files are deleted.", .stream_form = 3,
-          .hint = "bytes")},
+          .help = "The size of a file. Only whole files are deleted.")},
     {ARGUMENT("x-stream-filter-size-bytes", TYPE_STREAM),
      POLICY("stream-filter-size-bytes", TYPE_STREAM, "filter size. Valid range is 16-255"),
-     NUMBER(16, CHUNK_FILTER_MAX), FIELD(stream.filter_bytes),
-     PAGE(.stream_form = 4, .hint = "bytes")},
+     NUMBER(16, CHUNK_FILTER_MAX), FIELD(stream.filter_bytes)},
     {ARGUMENT("x-stream-initial-offset", TYPE_STREAM), NUMBER(0, INT64_MAX / 2),
      FIELD(stream.initial_offset)},
     {ARGUMENT("x-initial-cluster-size", TYPE_STREAM),
-     POLICY("initial-cluster-size", TYPE_STREAM, "cluster size"), NUMBER(1, INT64_MAX),
-     PAGE(.stream_form = 5)},
+     POLICY("initial-cluster-size", TYPE_STREAM, "cluster size"), NUMBER(1, INT64_MAX)},
     {ARGUMENT("x-message-deduplication", TYPE_BOTH),
      POLICY("x-message-deduplication", TYPE_BOTH, "message deduplication value"),
      .value = VALUE_FLAG, FIELD(deduplicates), .is_not_compared = true,
-     PAGE(.group = "More", .place = 1, .help = "Messages that came already are dropped.",
-          .queue_form = 11)},
+     PAGE(.group = "More", .place = 1, .help = "Messages that came already are dropped.")},
     {HINT("x-queue-master-locator", TYPE_CLASSIC),
      POLICY("queue-master-locator", TYPE_CLASSIC, "queue master locator value"),
      WORD("min-masters client-local random")},
@@ -383,18 +377,24 @@ bool rule_prefers(const struct argument_rule *rule, const struct table_value *va
     return rule->highest_wins ? is_lower(rule, than, value) : is_lower(rule, value, than);
 }
 
-/* What policy and operator policy say together. */
-static bool read_policies(const struct argument_rule *rule, struct str policy,
-                          struct str operator_policy, struct table_value *value)
+enum rule_source rule_find_value(const struct argument_rule *rule, const struct rule_tables *tables,
+                                 struct table_value *value)
 {
+    enum rule_source source = SOURCE_NONE;
     struct table_value other;
-    bool has_value = read_key(rule, operator_policy, value);
 
-    if (read_key(rule, policy, &other) && (!has_value || rule_prefers(rule, &other, value))) {
-        *value = other;
-        return true;
-    }
-    return has_value;
+    if (read_key(rule, tables->operator_policy, value))
+        source = SOURCE_OPERATOR_POLICY;
+    if (read_key(rule, tables->policy, &other) &&
+        (source == SOURCE_NONE || rule_prefers(rule, &other, value)))
+        source = SOURCE_POLICY, *value = other;
+    if (!(rule->types & tables->type) || !read_argument(rule, tables->arguments, &other))
+        return source;
+    if (source != SOURCE_NONE &&
+        (rule->policy_wins || tables->type == TYPE_STREAM || is_lower(rule, value, &other)))
+        return source;
+    *value = other;
+    return SOURCE_ARGUMENT;
 }
 
 /* The type of a field follows from that of the value: uint64_t, bool, struct str, or an enum in the order of `words`. */
@@ -420,24 +420,16 @@ static void write_field(const struct argument_rule *rule, const struct table_val
 struct queue_effective queue_effective_of(enum compatibility_level level, struct str arguments,
                                           struct str policy, struct str operator_policy)
 {
-    enum type_bit type = type_bit_of(queue_arguments_type(arguments));
+    const struct rule_tables tables = {type_bit_of(queue_arguments_type(arguments)), arguments,
+                                       policy, operator_policy};
     struct queue_effective effective = QUEUE_EFFECTIVE_DEFAULTS;
 
     effective.delivery_limit = compatibility_of(level)->quorum.delivery_limit;
     for (size_t i = 0; i < queue_rule_count; i++) {
         const struct argument_rule *rule = &queue_rules[i];
         struct table_value value;
-        struct table_value other;
-        bool has_value;
 
-        if (!rule->has_field)
-            continue;
-        has_value = (rule->types & type) && read_argument(rule, arguments, &value);
-        if (read_policies(rule, policy, operator_policy, &other) &&
-            (!has_value || rule->policy_wins || type == TYPE_STREAM ||
-             is_lower(rule, &other, &value)))
-            has_value = true, value = other;
-        if (has_value)
+        if (rule->has_field && rule_find_value(rule, &tables, &value) != SOURCE_NONE)
             write_field(rule, &value, &effective);
     }
     return effective;

@@ -82,6 +82,19 @@ bool rule_check_policy(const struct argument_rule *rule, const struct table_valu
 bool rule_prefers(const struct argument_rule *rule, const struct table_value *value,
                   const struct table_value *than);
 
+/* All that is said about one queue. Each is a table, or "". */
+struct rule_tables {
+    enum type_bit type;
+    struct str arguments;
+    struct str policy;
+    struct str operator_policy;
+};
+enum rule_source { SOURCE_NONE, SOURCE_ARGUMENT, SOURCE_POLICY, SOURCE_OPERATOR_POLICY };
+
+/* Finds the value that holds for one rule, as queue_effective_of describes it, and returns where it comes from. */
+enum rule_source rule_find_value(const struct argument_rule *rule, const struct rule_tables *tables,
+                                 struct table_value *value);
+
 /* What holds for a queue: its arguments, and the definitions of its policy and operator policy (tables; "" for none),
  * taken together. Of numbers the lowest counts; else the argument, then the operator policy, then the policy (a few rules
  * say otherwise; for streams policies always win). A value that is wrong, or not for this type of queue, has no effect. Strings are borrowed from the tables.

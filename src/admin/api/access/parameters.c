@@ -288,6 +288,8 @@ static void put_parameter(struct request *request)
         return;
     }
     if (!request_finds_vhost(request, request->names[1]) ||
+        !request_may_put(request, SETTING_PARAMETER, &request->names[1], request->names[0],
+                         request->names[2]) ||
         (component && !restore_secrets(request)))
         return;
     rc = put(request, component, &was_there, &refusal);
@@ -353,6 +355,8 @@ static void put_global_parameter(struct request *request)
         request_refuse(request, REQUEST_BAD, "[{key_missing,value}]");
         return;
     }
+    if (!request_may_put(request, SETTING_GLOBAL_PARAMETER, NULL, setting.name, STR("")))
+        return;
     body = json_pack("{s:O}", "value", value);
     table = writer_of(mem_alloc(SETTING_VALUE_MAX), SETTING_VALUE_MAX);
     rc = json_write_table(body, &table);

@@ -108,7 +108,7 @@ static json_t *name_or_null(struct str name)
     return name.len > 0 ? json_of_text(name) : json_null();
 }
 
-static json_t *effective_definition(const struct policy_match *match)
+json_t *policies_merged_json(const struct policy_match *match)
 {
     size_t size = match->definition.len + match->operator_definition.len;
     struct writer table = writer_of(mem_alloc(size + 1), size);
@@ -132,7 +132,7 @@ void request_add_policies(const struct request *request, json_t *row, struct pol
     row_add(request, row, "policy", name_or_null(match.name));
     row_add(request, row, "operator_policy", name_or_null(match.operator_name));
     if (request_wants(request, "effective_policy_definition"))
-        row_add(request, row, "effective_policy_definition", effective_definition(&match));
+        row_add(request, row, "effective_policy_definition", policies_merged_json(&match));
 }
 
 /* ---- changes: names are vhost and policy ---- */
@@ -145,7 +145,8 @@ static void put(struct request *request, enum setting_kind kind)
     bool was_there = false;
     int rc;
 
-    if (!request_finds_vhost(request, request->names[0]))
+    if (!request_finds_vhost(request, request->names[0]) ||
+        !request_may_put(request, kind, &request->names[0], request->names[1], STR("")))
         return;
     table = writer_of(mem_alloc(SETTING_VALUE_MAX), SETTING_VALUE_MAX);
     rc = json_write_table(request->body, &table);

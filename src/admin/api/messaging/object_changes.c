@@ -2,6 +2,7 @@
 /* Queues and exchanges are declared and deleted, and queues emptied; names are vhost and object. */
 #include "admin/api/routes.h"
 #include "admin/request/object_answer.h"
+#include "base/err.h"
 #include "base/mem.h"
 #include "broker/exchange/delayed.h"
 #include "core/catalog/catalog.h"
@@ -47,6 +48,8 @@ static void declare(struct request *request, struct object_change *change, bool 
         return;
     if (change->name.len == 0 || change->name.len > UINT8_MAX)
         request_refuse(request, REQUEST_BAD, "A name must be 1 to 255 bytes long");
+    else if (was_there && request->must_be_new)
+        request_end(request, ERR_EXISTS);
     else if (object_change_make(request, change, NULL))
         request->status = was_there ? 204 : 201;
     mem_free((void *)(uintptr_t)change->arguments.data);

@@ -83,6 +83,29 @@ static void get_certificates(struct request *request)
     request_answer(request, list_listeners(request, add_pem, 0));
 }
 
+/* A file is of no use any more when the first of its certificates expires. */
+static bool add_end(json_t *row, const char *option, const struct tls_certificate_file *file,
+                    int64_t deadline_s)
+{
+    int64_t ends_s = INT64_MAX;
+
+    (void)deadline_s;
+    if (!file->first)
+        return false;
+    for (const struct tls_certificate *one = file->first; one; one = one->next)
+        ends_s = MIN(ends_s, one->ends_s);
+    json_object_set_new(row, option,
+                        json_pack("{s:o, s:I}", "path",
+                                  json_of_text(str_from_c(file->name ? file->name : "")),
+                                  "expires_at", (json_int_t)ends_s));
+    return true;
+}
+
+static void get_ends(struct request *request)
+{
+    request_answer(request, list_listeners(request, add_end, 0));
+}
+
 /* ---- the health check ---- */
 
 static json_t *describe_moment(const char *before, int64_t seconds)
@@ -191,6 +214,9 @@ static void get_cipher_suites(struct request *request)
 
 static const struct admin_operation certificate_operations[] = {
     ROUTE("GET", "/api/node/certificates", get_certificates, FOR_TOOLS),
+    ROUTE("GET", "/api/certificates", get_ends, FOR_MONITORS,
+          .help = "when the certificates of each listener expire", .rows = ROWS_ARE_PUBLIC,
+          .reach = REACH_ROWS),
     ROUTE("GET", "/api/node/tls-versions", get_tls_versions, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("GET", "/api/node/cipher-suites", get_cipher_suites, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("GET", "/api/health/checks/certificate-expiration/*/*", check_certificates,
