@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The start of the page: language, theme, login, and which view an address shows.
 import { Component, h, render } from "preact";
+import { containFaults } from "./lib/faults.jsx";
 import { onKey } from "./lib/keys.js";
 import { resumeLogin } from "./lib/login.js";
 import { readRoute } from "./lib/route.js";
@@ -63,6 +64,7 @@ class App extends Component {
 }
 
 async function start() {
+  containFaults();
   applyTheme();
   await Promise.all([loadLanguage(), resumeLogin()]);
   render(<App />, document.body);

@@ -17,7 +17,8 @@ def in_effect(queue: str) -> dict[str, Any]:
 
 
 def settings_and_their_sources() -> None:
-    arguments = {"x-max-length": 7, "x-message-ttl": 9000, "x-overflow": "reject-publish", "x-expires": 900000, "own": 1}
+    arguments = {"x-max-length": 7, "x-message-ttl": 9000, "x-overflow": "reject-publish", "x-expires": 900000,
+                 "own": 1}
     definition = {"max-length": 8, "message-ttl": 5000, "overflow": "drop-head", "expires": 800000, "ha-mode": "all",
                   "ha-sync-mode": "manual"}
     operators = {"expires": 700000, "message-ttl": 6000, "ha-mode": "exactly", "ha-params": 1, "ha-sync-mode": "manual"}

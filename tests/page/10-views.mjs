@@ -25,6 +25,7 @@ async function fill(api) {
   };
   return {
     queues: ["/", "orders"], exchanges: ["/", "amq.topic"], users: ["guest"], vhosts: ["/"], policies: ["/", "limits"], "operator-policies": [null],
+    "dynamic-shovels": [null], "federation-upstreams": [null],
     nodes: await first("nodes"), connections: await first("connections"), channels: await first("channels"),
   };
 }

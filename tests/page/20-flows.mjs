@@ -3,18 +3,9 @@
 // timeout: 240
 // What people come for, clicked through against a broker with traffic.
 import { readFileSync } from "node:fs";
-import { check, main, picture, publish, waitForMessages } from "./lib.mjs";
+import { check, confirm, main, picture, publish, waitForMessages } from "./lib.mjs";
 
 const button = (page, name, options = {}) => page.getByRole("button", { name, exact: true, ...options });
-
-// Dangerous buttons name the loss at the first click and act at the second, which must not come at once.
-async function confirm(page, danger, loss) {
-  await danger.click();
-  const armed = page.getByRole("button", { name: loss });
-  await armed.waitFor();
-  await page.waitForTimeout(350);
-  await armed.click();
-}
 
 // Publishes until it is told to stop.
 function traffic(api, queue) {

@@ -71,7 +71,7 @@ check("fork", async ({ open, api }) => {
   const page = await openQueue({ open, api }, "forked");
   await button(page, "Fork").click();
   await button(page, "Make the fork").click();
-  await page.getByText("Forking forked").waitFor();
+  await page.getByText("Forked forked into forked.fork with 1 message").waitFor();
   await waitForMessages(api, "forked.fork", 1);
 });
 

@@ -63,11 +63,14 @@ const client = (url) => async (method, where, body) => {
 export const publish = (api, queue, payload = "hello", properties = {}) =>
   api("POST", "exchanges/%2F/amq.default/publish", { routing_key: queue, payload, payload_encoding: "string", properties });
 
-export async function until(isSo, what) {
+// Waits until `condition()` gives something true, and returns that.
+export async function until(condition, what) {
   const deadline = Date.now() + patience;
-  while (!(await isSo())) {
+  for (;;) {
+    const value = await condition();
+    if (value) return value;
     if (Date.now() > deadline) throw new Error(`waited in vain for ${what}`);
-    await new Promise((resolve) => { setTimeout(resolve, 20); });
+    await new Promise((resolve) => { setTimeout(resolve, 50); });
   }
 }
 
@@ -96,6 +99,15 @@ export async function openPage(browser, url, { theme = "light", size = [1440, 90
   page.on("console", (message) => { if (message.type() === "error" && !(page.mayLog && page.mayLog.test(message.text()))) page.complaints.push(message.text()); });
   if (user) await page.addInitScript((secret) => sessionStorage.setItem("authorization", "Basic " + btoa(secret)), user.join(":"));
   return page;
+}
+
+// Dangerous buttons name the loss at the first click and act at the second, which must not come at once.
+export async function confirm(page, danger, loss) {
+  await danger.click();
+  const armed = page.getByRole("button", { name: loss });
+  await armed.waitFor();
+  await page.waitForTimeout(350);
+  await armed.click();
 }
 
 export async function picture(page, name, { fullPage = true } = {}) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests to the broker's HTTP API (api/index.html), as the user who logged in.
 
+import { noteChange } from "./changes.js";
+import { parseJson } from "./exact_json.js";
 import { tellRefusal } from "./refusals.js";
 import { authorization } from "./renewal.js";
 
@@ -21,13 +23,20 @@ export class Refusal extends Error {
   }
 }
 
+// A browser drops "." and ".." from a path, so names of only dots get two more, and the broker is told (docs/api.md).
+const segment = (name) => (/^\.+$/.test(name) ? `${name}..` : encodeURIComponent(name));
+const address = (where) => `api/${where}` + (/^[^?]*\/\.{3,}([/?]|$)/.test(where) ? `${where.includes("?") ? "&" : "?"}padded-dots=true` : "");
+
+// A header holds bytes, not characters.
+const asBytes = (headers) => Object.fromEntries(Object.entries(headers).map(([name, text]) => [name, String.fromCharCode(...new TextEncoder().encode(text))]));
+
 // path`queues/${vhost}/${name}`: names are encoded.
 export const path = (texts, ...names) =>
-  texts.reduce((all, text, i) => all + encodeURIComponent(names[i - 1]) + text);
+  texts.reduce((all, text, i) => all + segment(names[i - 1]) + text);
 
 // A file of the API, as the browser's download.
 export async function download(where, name) {
-  const answer = await fetch(`api/${where}`, await asUser());
+  const answer = await fetch(address(where), await asUser());
   if (!answer.ok) throw new Refusal(answer.status, answer.statusText);
   const link = document.createElement("a");
   link.href = URL.createObjectURL(await answer.blob());
@@ -40,10 +49,10 @@ export async function download(where, name) {
 export async function request(method, where, body, headers = {}) {
   let answer;
   try {
-    answer = await fetch(`api/${where}`, {
+    answer = await fetch(address(where), {
       method,
       // The views need statistics, also when management.disable_stats hides them from other clients.
-      ...(await asUser({ "X-With-Statistics": "true", ...headers })),
+      ...(await asUser({ "X-With-Statistics": "true", ...asBytes(headers) })),
       body: body === undefined ? undefined : typeof body === "string" || body instanceof ArrayBuffer ? body : JSON.stringify(body),
     });
   } catch (error) {
@@ -52,7 +61,7 @@ export async function request(method, where, body, headers = {}) {
   const text = await answer.text();
   let json = null;
   try {
-    json = text ? JSON.parse(text) : null;
+    json = text ? parseJson(text) : null;
   } catch {
     json = { reason: text };
   }
@@ -61,7 +70,18 @@ export async function request(method, where, body, headers = {}) {
 }
 
 export const get = (where) => request("GET", where);
-export const put = (where, body) => request("PUT", where, body);
-export const patch = (where, body) => request("PATCH", where, body);
-export const post = (where, body) => request("POST", where, body);
-export const remove = (where, headers) => request("DELETE", where, undefined, headers);
+// A POST that changes nothing.
+export const ask = (where, body) => request("POST", where, body);
+
+async function change(...args) {
+  const answer = await request(...args);
+  noteChange();
+  return answer;
+}
+
+export const put = (where, body) => change("PUT", where, body);
+// Refused with status 412 when the object exists.
+export const create = (where, body) => change("PUT", where, body, { "If-None-Match": "*" });
+export const patch = (where, body) => change("PATCH", where, body);
+export const post = (where, body) => change("POST", where, body);
+export const remove = (where, headers) => change("DELETE", where, undefined, headers);

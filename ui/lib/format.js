@@ -42,7 +42,8 @@ export function time(value) {
   const at = new Date(value);
   if (Number.isNaN(at.getTime())) return String(value); // clients write what they like
   const clock = at.toTimeString().slice(0, 5);
-  return at.toDateString() === new Date().toDateString() ? clock : `${at.toISOString().slice(0, 10)} ${clock}`;
+  // Swedish dates are written as in ISO 8601, and this one is of the same time zone as the clock.
+  return at.toDateString() === new Date().toDateString() ? clock : `${at.toLocaleDateString("sv")} ${clock}`;
 }
 
 export const clockTime = (value) => {

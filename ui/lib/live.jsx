@@ -2,6 +2,7 @@
 // Views whose data are read again every 5 seconds.
 import { Component, h } from "preact";
 import { get } from "./api.js";
+import { changeCount, onChange } from "./changes.js";
 import { checkLogin } from "./login.js";
 import { set, state, subscribe } from "./store.js";
 
@@ -10,21 +11,28 @@ const SLOW_MS = 2000; // older data are dimmed
 
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
+// A source that the view can do without: when it is refused, its prop is undefined.
+export const optional = (where) => ({ where });
+const read = (source) => (typeof source === "string" ? get(source) : get(source.where).catch(() => undefined));
+
 // `sources(props)` names what a view needs: {queue: "queues/%2F/a"}; null: nothing now. The view gets the answers as
 // props of these names, `refresh()` to read at once, and `isStale` when it waits for other data. It is drawn when all are
 // there, or at once if it `isEager`. When one is refused, the page says why; `Gone` is drawn when the object is not there.
-export function live(sources, View, { Gone = null, isEager = false, period = PERIOD_MS } = {}) {
+// A view that `takesRefusal` gets a status 400 as the prop `refusal`, beside its last data. All read again after a change.
+export function live(sources, View, { Gone = null, isEager = false, takesRefusal = false, period = PERIOD_MS } = {}) {
   return class Live extends Component {
     constructor(props) {
       super(props);
       this.refresh = this.refresh.bind(this);
       this.wake = () => { if (this.isDue) this.tick(); };
-      this.turn = 0; // answers to older questions are thrown away
+      this.turn = 0; // answers to older questions are thrown away; -1: the view is gone
     }
 
     componentDidMount() {
       document.addEventListener("visibilitychange", this.wake);
       this.leave = subscribe(this.wake);
+      this.leaveChanges = onChange(() => { if (this.changes !== changeCount()) this.refresh(); });
+      this.asked = sources(this.props);
       this.refresh();
     }
 
@@ -35,15 +43,18 @@ export function live(sources, View, { Gone = null, isEager = false, period = PER
     componentWillUnmount() {
       document.removeEventListener("visibilitychange", this.wake);
       this.leave();
+      this.leaveChanges();
       clearTimeout(this.timer);
       clearTimeout(this.slow);
       this.turn = -1;
     }
 
     async refresh() {
+      if (this.turn < 0) return;
       const turn = ++this.turn;
+      this.changes = changeCount();
       const asked = sources(this.props);
-      if (this.asked && !same(asked, this.asked)) {
+      if (!same(asked, this.asked)) {
         clearTimeout(this.slow);
         this.slow = setTimeout(() => this.setState({ isStale: true }), SLOW_MS);
       }
@@ -52,7 +63,7 @@ export function live(sources, View, { Gone = null, isEager = false, period = PER
       clearTimeout(this.timer);
       try {
         const names = Object.keys(asked).filter((name) => asked[name] !== null);
-        const answers = await Promise.all(names.map((name) => get(asked[name])));
+        const answers = await Promise.all(names.map((name) => read(asked[name])));
         if (turn === this.turn) this.take({ data: Object.fromEntries(names.map((name, i) => [name, answers[i]])), refusal: null });
       } catch (refusal) {
         if (turn === this.turn) this.refuse(refusal);
@@ -70,7 +81,7 @@ export function live(sources, View, { Gone = null, isEager = false, period = PER
       if (refusal.status === 401) checkLogin();
       if (refusal.status === 0 || refusal.status === 503) {
         if (!state.silentSince) set({ silentSince: Date.now() }); // the last numbers stay readable
-      } else this.take({ data: null, refusal });
+      } else this.take({ data: takesRefusal && refusal.status === 400 ? this.state.data || {} : null, refusal });
     }
 
     // Paused, or in a hidden tab: asks again as soon as somebody looks.
@@ -81,11 +92,11 @@ export function live(sources, View, { Gone = null, isEager = false, period = PER
 
     render(props, { data, refusal, isStale }) {
       if (refusal && refusal.status === 404 && Gone) return <Gone {...props} />;
-      if (refusal) return <p class="empty" role="alert">{refusal.message}</p>;
+      if (refusal && !data) return <p class="empty" role="alert">{refusal.message}</p>;
       if (!data && !isEager) return <div aria-busy="true" />;
       return (
         <div class={isStale ? "live stale" : "live"}>
-          <View {...props} {...data} refresh={this.refresh} />
+          <View {...props} {...data} refusal={refusal} refresh={this.refresh} />
         </div>
       );
     }

@@ -9,7 +9,12 @@ const DENIED = {
   read: "Your user may not read messages of {name}. An administrator can permit it.",
 };
 
+// The broker refuses an argument in RabbitMQ's words, which end with an Erlang term.
+const RANGE = /^(?:PRECONDITION_FAILED - )?invalid arg '([\w-]+)' .*: \{(?:(max_value_exceeded|value_too_large)|value_negative|value_zero|value_too_small),(-?\d+)\}$/s;
+
 export function tellRefusal(reason) {
+  const [, key, isLarge, value] = reason.match(RANGE) || [];
+  if (key) return isLarge ? t("{value} is too large for {key}", { key, value }) : t("{value} is too small for {key}", { key, value });
   const [, right, name] = reason.match(ACCESS) || [];
   return right ? t(DENIED[right], { name }) : reason;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the user's permissions allow, so that nothing is offered that would be refused. The broker checks it again.
 import { get } from "./api.js";
+import { onChange } from "./changes.js";
 import { set, state } from "./store.js";
 
 // Who logged in. What other backends than the broker's own permit is not known.
@@ -9,6 +10,13 @@ export async function readUser() {
   const permissions = user.is_internal_user ? await get("whoami/permissions").catch(() => null) : null;
   set({ user: { ...user, permissions } });
 }
+
+// Who adds a virtual host, or changes permissions, may have changed his own.
+onChange(async () => {
+  if (!state.user?.permissions) return;
+  const permissions = await get("whoami/permissions").catch(() => null);
+  if (permissions && state.user) set({ user: { ...state.user, permissions } });
+});
 
 function fits(pattern, name) {
   if (!pattern) return name === "";

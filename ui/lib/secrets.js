@@ -8,7 +8,7 @@ const hideIn = (text, key) =>
 
 function mapTexts(value, change, before, key) {
   if (typeof value === "string") return change(value, key, before);
-  if (!value || typeof value !== "object") return value;
+  if (!value || typeof value !== "object" || value instanceof Number) return value;
   const map = (one, name) => mapTexts(one, change, before ? before[name] : undefined, name);
   return Array.isArray(value) ? value.map(map) : Object.fromEntries(Object.entries(value).map(([name, one]) => [name, map(one, name)]));
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The form that declares an exchange: every type there is, and what it can be told.
-import { Component, h } from "preact";
-import { path, put } from "../lib/api.js";
+import { h } from "preact";
+import { create, path } from "../lib/api.js";
 import { live } from "../lib/live.jsx";
 import { go } from "../lib/route.js";
-import { state } from "../lib/store.js";
+import { settingsObject } from "../lib/settings.js";
 import { t } from "../lib/text.js";
 import { exchangeLink } from "../parts/bindings.jsx";
-import { Check, Field, onEscape, Settings, settingsObject } from "../parts/form.jsx";
+import { Entry, firstVhost, RequestForm, SettingsEntry, Tick, tooLong } from "../parts/request_form.jsx";
 
 const WHAT = {
   direct: "To queues whose binding has just this routing key.",
@@ -44,46 +44,34 @@ const known = (type, types) => ({
 
 const sources = () => ({ vhosts: "vhosts?columns=name", overview: "overview?columns=exchange_types" });
 
-export const AddExchange = live(sources, class extends Component {
-  constructor(props) {
-    super(props);
-    this.state = { name: "", vhost: state.vhost || "/", type: "direct", isDurable: true, settings: [] };
-    this.submit = this.submit.bind(this);
-  }
+function Fields({ vhosts, types }, { form }) {
+  const { type } = form.state.values;
+  return (
+    <div class="form">
+      <Entry name="name" title={t("Name")} width="t" />
+      <Entry name="vhost" title={t("Virtual host")} width="t" choices={vhosts.map((one) => one.name)} />
+      <Entry name="type" title={t("Type")} width="t" choices={types} onInput={(one) => form.change("type", one, { settings: FIRST[one] || [] })} />
+      <p class="hint">{t("Where its messages go:")} {t(WHAT[type] || "")}</p>
+      <div class="checks">
+        <Tick name="isDurable" title={t("Durable: it is there after a restart")} />
+        <Tick name="isAutoDelete" title={t("Auto-delete: it goes with its last binding")} />
+        <Tick name="isInternal" title={t("Internal: only other exchanges send to it")} />
+      </div>
+      <SettingsEntry name="settings" legend={t("Arguments")} known={known(type, types)} takesAny />
+    </div>
+  );
+}
 
-  known() {
-    return known(this.state.type, this.props.overview.exchange_types.map(({ name }) => name));
-  }
-
-  async submit(event) {
-    event.preventDefault();
-    const { name, vhost, type, isDurable, isAutoDelete, isInternal, settings } = this.state;
-    try {
-      await put(path`exchanges/${vhost}/${name}`, {
-        type, durable: isDurable, auto_delete: Boolean(isAutoDelete), internal: Boolean(isInternal), arguments: settingsObject(this.known(), settings),
-      });
-      go(exchangeLink(vhost, name));
-    } catch (refusal) {
-      this.setState({ error: refusal.message });
-    }
-  }
-
-  render({ vhosts, overview, onClose }, { name, vhost, type, isDurable, isAutoDelete, isInternal, settings, error }) {
-    const types = overview.exchange_types.map((one) => one.name);
-    return (
-      <form class="form form-inline" onSubmit={this.submit} onKeyDown={onEscape(onClose)}>
-        <Field title={t("Name")} width="t" value={name} onInput={(text) => this.setState({ name: text, error: null })} error={error} required autofocus />
-        <Field title={t("Virtual host")} width="t" value={vhost} choices={vhosts.map((one) => one.name)} onInput={(text) => this.setState({ vhost: text })} />
-        <Field title={t("Type")} width="t" value={type} choices={types} onInput={(one) => this.setState({ type: one, settings: FIRST[one] || [] })} />
-        <p class="hint">{t("Where its messages go:")} {t(WHAT[type] || "")}</p>
-        <div class="checks">
-          <Check title={t("Durable: it is there after a restart")} checked={isDurable} onChange={(on) => this.setState({ isDurable: on })} />
-          <Check title={t("Auto-delete: it goes with its last binding")} checked={isAutoDelete} onChange={(on) => this.setState({ isAutoDelete: on })} />
-          <Check title={t("Internal: only other exchanges send to it")} checked={isInternal} onChange={(on) => this.setState({ isInternal: on })} />
-        </div>
-        <Settings legend={t("Arguments")} known={this.known()} rows={settings} onChange={(rows) => this.setState({ settings: rows })} />
-        <div class="bar"><button class="btn main">{t("Add exchange")}</button><button type="button" class="btn plain" onClick={onClose}>{t("Cancel")}</button></div>
-      </form>
-    );
-  }
+export const AddExchange = live(sources, ({ vhosts, overview, onClose }) => {
+  const types = overview.exchange_types.map(({ name }) => name);
+  const send = ({ name, vhost, type, isDurable, isAutoDelete, isInternal, settings }) => create(path`exchanges/${vhost}/${name}`, {
+    type, durable: isDurable, auto_delete: isAutoDelete, internal: isInternal, arguments: settingsObject(known(type, types), settings),
+  });
+  return (
+    <RequestForm kind="form-inline" takesFocus button={t("Add exchange")} needs={{ name: t("Type a name") }} check={(values) => tooLong(values, "name")} blamed="name"
+      start={{ name: "", vhost: firstVhost(vhosts), type: "direct", isDurable: true, isAutoDelete: false, isInternal: false, settings: [] }}
+      send={send} onDone={({ vhost, name }) => go(exchangeLink(vhost, name))} onCancel={onClose}>
+      <Fields vhosts={vhosts} types={types} />
+    </RequestForm>
+  );
 }, { period: 60000 });

@@ -1,65 +1,73 @@
 // SPDX-License-Identifier: Apache-2.0
 // The form that declares a queue, a stream or a super stream.
-import { Component, h } from "preact";
-import { path, put } from "../lib/api.js";
-import { queueArguments, streamArguments } from "../lib/queue_keys.gen.js";
+import { h } from "preact";
+import { create, path } from "../lib/api.js";
+import { queueArguments } from "../lib/queue_keys.gen.js";
 import { go, link } from "../lib/route.js";
-import { state } from "../lib/store.js";
+import { settingsObject } from "../lib/settings.js";
 import { t } from "../lib/text.js";
-import { Check, Field, Settings, settingsObject } from "../parts/form.jsx";
+import { Entry, firstVhost, RequestForm, SettingsEntry, Tick, tooLong } from "../parts/request_form.jsx";
 
 const SUPER = "super stream";
-const knownOf = (type) => (type.endsWith("stream") ? streamArguments : queueArguments);
+const TYPES = ["classic", "quorum", "stream", SUPER];
 
-// Both return the address of what they have made.
-async function declareQueue({ name, vhost, type, isDurable, isAutoDelete, settings }) {
-  await put(path`queues/${vhost}/${name}`, {
-    ...(type === "stream" ? { durable: true } : { durable: isDurable, auto_delete: isAutoDelete }),
-    arguments: { ...settingsObject(knownOf(type), settings), ...(type === "classic" ? {} : { "x-queue-type": type }) },
-  });
-  return link("queues", vhost, name);
+// A stream's own arguments come first.
+const knownOf = (type) => Object.fromEntries(queueArguments
+  .filter(({ types }) => types.includes(type === SUPER ? "stream" : type))
+  .sort((a, b) => (b.group === "Streams") - (a.group === "Streams")).map((one) => [one.name, one]));
+
+// The type is always sent: without it the virtual host's default would decide. Only classic queues can be transient.
+const declareQueue = ({ name, vhost, type, isDurable, isAutoDelete, settings }) => create(path`queues/${vhost}/${name}`, {
+  ...(type === "classic" ? { durable: isDurable, auto_delete: isAutoDelete } : { durable: true }),
+  arguments: { ...settingsObject(knownOf(type), settings), "x-queue-type": type },
+});
+
+const declareSuperStream = ({ name, vhost, partitions, settings }) => create(path`stream/super-streams/${vhost}/${name}`, {
+  [/^\d+$/.test(partitions.trim()) ? "partitions" : "binding-keys"]: partitions.trim(),
+  arguments: settingsObject(knownOf(SUPER), settings),
+});
+
+function check(values) {
+  const row = values.settings.findIndex(([key]) => key === "x-queue-type");
+  return {
+    ...tooLong(values, "name"),
+    ...(row >= 0 && { settings: { row, text: t("Choose the type in the field above") } }),
+    ...(values.type === SUPER && !values.partitions.trim() && { partitions: t("Type a number") }),
+  };
 }
 
-async function declareSuperStream({ name, vhost, partitions, settings }) {
-  await put(path`stream/super-streams/${vhost}/${name}`, {
-    [/^\d+$/.test(partitions.trim()) ? "partitions" : "binding-keys"]: partitions.trim(),
-    arguments: settingsObject(streamArguments, settings),
-  });
-  return link("exchanges", vhost, name);
+const defaultType = (vhosts, name) => TYPES.find((type) => type === vhosts.find((vhost) => vhost.name === name)?.default_queue_type) || "classic";
+
+function Fields({ vhosts }, { form }) {
+  const { type, settings, isTypeChosen } = form.state.values;
+  // An argument that the new type does not know goes.
+  const withType = (one) => ({ type: one, settings: settings.filter(([key, , typed]) => typed || knownOf(one)[key]) });
+  return (
+    <div class="form">
+      <Entry name="name" title={t("Name")} width="t" />
+      <Entry name="vhost" title={t("Virtual host")} width="t" choices={vhosts.map(({ name }) => name)}
+        onInput={(name) => form.change("vhost", name, !isTypeChosen && withType(defaultType(vhosts, name)))} />
+      <Entry name="type" title={t("Type")} width="t" choices={TYPES} onInput={(one) => form.change("isTypeChosen", true, withType(one))} />
+      {type === SUPER && <Entry name="partitions" title={t("Partitions")} hint={t("A number, or binding keys with commas between them.")} />}
+      {type === "classic" && (
+        <div class="checks">
+          <Tick name="isDurable" title={t("Durable: it is there after a restart")} />
+          <Tick name="isAutoDelete" title={t("Auto-delete: it goes with its last consumer")} />
+        </div>
+      )}
+      <SettingsEntry name="settings" legend={t("Arguments")} known={knownOf(type)} takesAny />
+    </div>
+  );
 }
 
-export class AddQueue extends Component {
-  constructor(props) {
-    super(props);
-    this.state = { name: "", vhost: state.vhost || "/", type: "classic", isDurable: true, isAutoDelete: false, partitions: "3", settings: [] };
-    this.submit = this.submit.bind(this);
-  }
-
-  async submit(event) {
-    event.preventDefault();
-    try {
-      go(await (this.state.type === SUPER ? declareSuperStream : declareQueue)(this.state));
-    } catch (refusal) {
-      this.setState({ error: refusal.message });
-    }
-  }
-
-  render({ vhosts, onClose }, { name, vhost, type, isDurable, isAutoDelete, partitions, settings, error }) {
-    return (
-      <form class="form form-inline" onSubmit={this.submit}>
-        <Field title={t("Name")} width="t" value={name} onInput={(text) => this.setState({ name: text, error: null })} error={error} required autofocus />
-        <Field title={t("Virtual host")} width="t" value={vhost} choices={vhosts.map((one) => one.name)} onInput={(text) => this.setState({ vhost: text })} />
-        <Field title={t("Type")} width="t" value={type} choices={["classic", "quorum", "stream", SUPER]}
-          onInput={(text) => this.setState({ type: text, settings: settings.filter(([key]) => knownOf(text)[key]) })} />
-        {type === SUPER && <Field title={t("Partitions")} value={partitions} hint={t("A number, or binding keys with commas between them.")}
-          onInput={(text) => this.setState({ partitions: text })} required />}
-        {knownOf(type) === queueArguments && <div class="checks">
-          <Check title={t("Durable: it is there after a restart")} checked={isDurable} onChange={(on) => this.setState({ isDurable: on })} />
-          <Check title={t("Auto-delete: it goes with its last consumer")} checked={isAutoDelete} onChange={(on) => this.setState({ isAutoDelete: on })} />
-        </div>}
-        <Settings legend={t("Arguments")} known={knownOf(type)} rows={settings} onChange={(rows) => this.setState({ settings: rows })} />
-        <div class="bar"><button class="btn main">{t("Add queue")}</button><button type="button" class="btn plain" onClick={onClose}>{t("Cancel")}</button></div>
-      </form>
-    );
-  }
+export function AddQueue({ vhosts, onClose }) {
+  const vhost = firstVhost(vhosts);
+  return (
+    <RequestForm kind="form-inline" takesFocus button={t("Add queue")} needs={{ name: t("Type a name") }} check={check} blamed="name" onCancel={onClose}
+      start={{ name: "", vhost, type: defaultType(vhosts, vhost), isDurable: true, isAutoDelete: false, partitions: "3", settings: [] }}
+      send={(values) => (values.type === SUPER ? declareSuperStream : declareQueue)(values)}
+      onDone={(values) => go(link(values.type === SUPER ? "exchanges" : "queues", values.vhost, values.name))}>
+      <Fields vhosts={vhosts} />
+    </RequestForm>
+  );
 }

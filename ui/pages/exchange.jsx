@@ -3,7 +3,7 @@
 import { h } from "preact";
 import { path, remove } from "../lib/api.js";
 import { number, rate } from "../lib/format.js";
-import { live } from "../lib/live.jsx";
+import { live, optional } from "../lib/live.jsx";
 import { permits } from "../lib/rights.js";
 import { go, link } from "../lib/route.js";
 import { rateOf, rates, sampleQuery, spans, usualSpan } from "../lib/samples.js";
@@ -80,14 +80,18 @@ const Rates = ({ exchange, span }) => {
 
 function sources({ names: [vhost, name], query }) {
   const span = spans[query.span] || spans[usualSpan];
-  return { exchange: path`exchanges/${vhost}/${name}` + `?${sampleQuery("msg_rates", span)}`, ...bindingSources("exchange", vhost, name, query) };
+  return {
+    exchange: path`exchanges/${vhost}/${name}` + `?${sampleQuery("msg_rates", span)}`,
+    publishers: optional(path`exchanges/${vhost}/${name}/publishers`),
+    ...bindingSources("exchange", vhost, name, query),
+  };
 }
 
 const Gone = ({ names: [vhost, name] }) => (
   <Missing list="#/exchanges" title={t("Exchanges")} name={name}>{t("There is no exchange {name} in virtual host {vhost}.", { name, vhost })}</Missing>
 );
 
-export const Exchange = live(sources, ({ exchange, into, outOf, query, refresh }) => {
+export const Exchange = live(sources, ({ exchange, publishers = exchange.incoming, into, outOf, query, refresh }) => {
   const count = into ? into.total_count + outOf.total_count : 0;
   return (
     <div>
@@ -102,12 +106,12 @@ export const Exchange = live(sources, ({ exchange, into, outOf, query, refresh }
       ]} />
       <Loss exchange={exchange} />
       <Rates exchange={exchange} span={spans[query.span] ? query.span : usualSpan} />
-      <Publishers publishers={exchange.incoming} vhost={exchange.vhost} isOfExchange />
+      <Publishers publishers={publishers} vhost={exchange.vhost} arriving={rateOf(exchange.message_stats, "publish_in")} isOfExchange />
       {outOf ? <Bindings kind="exchange" object={exchange} into={into} outOf={outOf} query={query} refresh={refresh} />
         : <Section title={t("Bindings")}><p class="quiet">{t("Every queue is bound to this exchange by its own name. That cannot be changed.")}</p></Section>}
       {!exchange.internal && permits("write", exchange.vhost, exchange.name || "amq.default") && (
         <Section title={t("Publish a message")} aside={t("Where it would go shows while you type.")}>
-          <Publish vhost={exchange.vhost} exchange={exchange.name} onDone={refresh} />
+          <Publish vhost={exchange.vhost} exchange={exchange.name} />
         </Section>
       )}
     </div>

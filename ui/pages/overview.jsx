@@ -4,96 +4,26 @@ import { h } from "preact";
 import { path } from "../lib/api.js";
 import { bytes, duration, number, rate, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
-import { growth, tellQueue, whyItGrows } from "../lib/reasons.js";
+import { growth, tellQueue } from "../lib/reasons.js";
 import { mayDeclare } from "../lib/rights.js";
 import { link } from "../lib/route.js";
 import { levels, rateOf, rates, sampleQuery, spans, usualSpan } from "../lib/samples.js";
 import { may, state } from "../lib/store.js";
 import { t } from "../lib/text.js";
+import { Attention, attentionSources, findTroubles, isAlarmSoon } from "../parts/attention.jsx";
 import { Bar, Facts, NameLink, Section } from "../parts/basics.jsx";
 import { Chart, SpanChoice } from "../parts/chart.jsx";
 import { FirstRun } from "./first_run.jsx";
-import { Mark } from "../parts/icons.jsx";
-import { missingVoters, Nodes } from "../parts/nodes.jsx";
+import { Nodes } from "../parts/nodes.jsx";
 import { Spark } from "../parts/spark.jsx";
 
 const LONGEST = 6;
-const ATTENTION = 5;
-
-// ---- attention ----
-
-const ALARM_SOON_S = 2 * 3600;
-const YOUNG_MS = 5 * 60000; // a node that starts fills its memory and disk; that says nothing about the next hours
-
-const isSoon = (seconds, node) => seconds > 0 && seconds < ALARM_SOON_S && node.uptime > YOUNG_MS;
-
-// What users who may not see the node must know all the same.
-const alarmsOnly = (overview) => [
-  overview.seconds_to_disk_alarm === 0 && { kind: "need", title: t("Disk alarm: publishers are blocked"), why: t("The node has too little free disk space. Publishers go on when there is room.") },
-  overview.seconds_to_memory_alarm === 0 && { kind: "need", title: t("Memory alarm: publishers are blocked"), why: t("Publishers go on when there is room.") },
-].filter(Boolean);
-
-function alarms(overview, node) {
-  const found = [];
-  const soon = (seconds, text) => isSoon(seconds, node) && found.push({ kind: "watch", title: text, why: t("In {time} publishers will be blocked if nothing changes.", { time: duration(seconds) }) });
-  if (node.disk_free_alarm) found.push({ kind: "need", title: t("Disk alarm: publishers are blocked"), why: t("{free} are free, {limit} are needed. Make room, or let consumers empty the queues.", { free: bytes(node.disk_free), limit: bytes(node.disk_free_limit) }) });
-  else soon(overview.seconds_to_disk_alarm, t("The disk fills up"));
-  if (node.mem_alarm) found.push({ kind: "need", title: t("Memory alarm: publishers are blocked"), why: t("{used} of {limit} are used. Publishers go on when there is room.", { used: bytes(node.mem_used), limit: bytes(node.mem_limit) }) });
-  else soon(overview.seconds_to_memory_alarm, t("The memory fills up"));
-  return found;
-}
-
-function voterTroubles(nodes) {
-  const names = missingVoters(nodes).join(", ");
-  return names ? [{ kind: "need", title: t("Missing etcd voters: {names}", { names }), why: t("Without a majority of the voters nothing can be declared, and no queue fails over.") }] : [];
-}
-
-// The overview's forecasts are those of the node that answers.
-function nodeTroubles(overview, nodes) {
-  if (nodes.length === 1) return alarms(overview, nodes[0]);
-  return nodes.flatMap((node) => (node.running
-    ? alarms(node.name === overview.node ? overview : {}, node).map((alarm) => ({ ...alarm, title: `${alarm.title} (${node.name})` }))
-    : { kind: "need", title: t("Node {name} does not answer", node), why: t("Queues that only this node has cannot be used until it is back.") })).concat(voterTroubles(nodes));
-}
-
-const unreadData = ({ unread_rabbitmq_data: where }) => (where
-  ? [{ kind: "watch", title: t("RabbitMQ's data is here, untouched and unread"), why: t("This broker does not read the users, queues and messages in {path}. To bring them over, start RabbitMQ on that data again and run tokkictl import-from. To end this notice, move RabbitMQ's files away and restart.", { path: where }) }]
-  : []);
-
-const isUnavailable = (queue) => queue.state === "down" || queue.state === "minority";
-
-const queueTrouble = (queue) => {
-  const open = { href: link("queues", queue.vhost, queue.name), action: t("Open queue") };
-  if (isUnavailable(queue)) return { kind: "need", title: t("{queue} is unavailable", { queue: queue.name }), why: t("The queue waits for the nodes that are down."), ...open };
-  const why = whyItGrows(queue);
-  return {
-    kind: "watch",
-    title: why ? t("{queue} grows by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }) : t("{queue} has no consumer", { queue: queue.name }),
-    why: why ? why.join(" ") : t("{n} {n:message waits|messages wait}.", { n: queue.messages }),
-    ...open,
-  };
-};
-
-function Attention({ rows }) {
-  if (!rows.length) return null;
-  return (
-    <ul class="attn" aria-label={t("Needs attention")}>
-      {rows.slice(0, ATTENTION).map(({ kind, title, why, href, action }) => (
-        <li>
-          <Mark kind={kind} />
-          <div class="say"><strong>{title}</strong><p>{why}</p></div>
-          {href && <a class="btn link" href={href}>{action}</a>}
-        </li>
-      ))}
-      {rows.length > ATTENTION && <li><span /><a href="#/queues?view=growing">{t("{n} more", { n: rows.length - ATTENTION })}</a></li>}
-    </ul>
-  );
-}
 
 // ---- charts ----
 
 const tellTrend = (value) => (value >= 0.5 ? t("growing by {n}/s", { n: rate(value) }) : value <= -0.5 ? t("falling by {n}/s", { n: rate(-value) }) : "");
 
+// One published message may go to several queues or to none, so the gap between the two rates is not what stays.
 function Charts({ overview, span }) {
   const { queue_totals: totals, message_stats: stats } = overview;
   const seconds = spans[span][0];
@@ -109,7 +39,7 @@ function Charts({ overview, span }) {
           <span><b>{rate(into)}</b>/s <span class="key"><i />{t("Publish")}</span></span>
           <span><b>{rate(out)}</b>/s <span class="key o"><i />{t("Deliver")}</span></span>
         </p>
-        <Chart title={t("Message rates")} seconds={seconds} tellStaying={(n) => t("{n}/s stay in queues", { n: rate(n) })} lines={[
+        <Chart title={t("Message rates")} seconds={seconds} lines={[
           { title: t("Publish"), samples: rates(stats.publish_details) },
           { title: t("Deliver"), samples: rates(stats.deliver_get_details) },
         ]} />
@@ -120,16 +50,17 @@ function Charts({ overview, span }) {
 
 // ---- queues and node ----
 
-const Longest = ({ queues, count }) => (
+const Longest = ({ queues, count, hasVhosts }) => (
   <Section title={t("Longest queues")} end={<a href="#/queues">{t("All {n} {n:queue|queues}", { n: count })}</a>}>
     {!queues.length && <p class="empty">{t("No message waits.")}</p>}
     {queues.length > 0 && <table class="longest fold">
-      <colgroup><col /><col class="sp" /><col class="num" /><col class="num" /><col class="why" /></colgroup>
-      <thead><tr><th>{t("Queue")}</th><th>{t("Last 10 min")}</th><th class="num">{t("Messages")}</th><th class="num">{t("Change /s")}</th><th class="pad">{t("Why")}</th></tr></thead>
+      <colgroup><col />{hasVhosts && <col class="vhost" />}<col class="sp" /><col class="num" /><col class="num" /><col class="why" /></colgroup>
+      <thead><tr><th>{t("Queue")}</th>{hasVhosts && <th>{t("Virtual host")}</th>}<th>{t("Last 10 min")}</th><th class="num">{t("Messages")}</th><th class="num">{t("Change /s")}</th><th class="pad">{t("Why")}</th></tr></thead>
       <tbody>
         {queues.map((queue) => (
           <tr key={`${queue.vhost}/${queue.name}`}>
             <td class="name"><NameLink href={link("queues", queue.vhost, queue.name)} name={queue.name} /></td>
+            {hasVhosts && <td class="vhost">{queue.vhost}</td>}
             <td class="sp"><Spark samples={levels(queue.messages_details)} grows={Boolean(queue.growth_cause)} /></td>
             <td class="num total">{number(queue.messages)}</td>
             <td class="num chg">{signed(growth(queue))}</td>
@@ -151,7 +82,7 @@ const Limit = ({ title, value, limit, part, warning: [kind, text] = [] }) => (
 
 // [how bad it is, in words]
 const tellAlarm = (isOn, seconds, node) =>
-  isOn ? ["need", t("Publishers are blocked")] : isSoon(seconds, node) ? ["watch", t("Alarm in {time} if nothing changes", { time: duration(seconds) })] : [];
+  isOn ? ["need", t("Publishers are blocked")] : isAlarmSoon(seconds, node) ? ["watch", t("Alarm in {time} if nothing changes", { time: duration(seconds) })] : [];
 
 function Node({ node, overview }) {
   const disk = node.disk_free_limit / Math.max(node.disk_free, 1);
@@ -179,9 +110,9 @@ const Ports = ({ listeners, isCluster }) => (
 
 // ---- the whole ----
 
-const NoAccess = ({ overview }) => (
+const NoAccess = ({ attention }) => (
   <div>
-    <Attention rows={alarmsOnly(overview)} />
+    {attention}
     <div class="obj"><h1>{t("You have access to no virtual host.")}</h1></div>
     <p class="quiet">{t("An administrator can give {name} permissions on the page of this user.", state.user)}</p>
   </div>
@@ -191,28 +122,30 @@ const inVhost = (where) => (state.vhost ? path`${where}/${state.vhost}` : where)
 
 function sources({ query }) {
   const span = spans[query.span] || spans[usualSpan];
-  const queues = (search) => `${inVhost("queues")}?page=1&sort_reverse=true&${search}`;
+  const queues = (search) => `${inVhost("queues")}?page=1&sort_reverse=true&missing_as_zero=true&${search}`;
   return {
     overview: `overview?${sampleQuery("lengths", span)}&${sampleQuery("msg_rates", span)}`,
     longest: queues(`page_size=${LONGEST}&sort=messages&${sampleQuery("lengths", [600, 20])}`),
-    troubled: queues(`page_size=50&sort=messages&view=attention&${sampleQuery("msg_rates", spans["1m"])}`),
-    vhosts: may.monitor() ? null : "vhosts?columns=name",
+    ...attentionSources(),
+    vhosts: "vhosts?columns=name",
     nodes: may.monitor() ? "nodes" : null,
   };
 }
 
-export const Overview = live(sources, ({ query, overview, longest, troubled, nodes, vhosts }) => {
+export const Overview = live(sources, (props) => {
+  const { query, overview, longest, nodes, vhosts } = props;
+  const attention = <Attention rows={findTroubles(props)} />;
   const { object_totals: totals, message_stats: stats } = overview;
-  if (vhosts && !vhosts.length) return <NoAccess overview={overview} />;
+  if (!vhosts.length && !may.monitor()) return <NoAccess attention={attention} />;
   const isCluster = Boolean(nodes) && nodes.length > 1;
   // Others do not see all queues.
-  if (totals.queues === 0 && !isCluster && may.monitor() && mayDeclare()) return <div><Attention rows={unreadData(overview)} /><FirstRun overview={overview} /></div>;
+  if (totals.queues === 0 && !isCluster && may.monitor() && mayDeclare()) return <div>{attention}<FirstRun overview={overview} /></div>;
   const node = nodes && nodes.find(({ name }) => name === overview.node);
   const span = spans[query.span] ? query.span : usualSpan;
   return (
     <div>
       <h1 class="sr">{t("Overview")}</h1>
-      <Attention rows={[...(node ? nodeTroubles(overview, nodes) : alarmsOnly(overview)), ...[...troubled.items].sort((a, b) => isUnavailable(b) - isUnavailable(a)).map(queueTrouble), ...unreadData(overview)]} />
+      {attention}
       <Charts overview={overview} span={span} />
       <section aria-label={t("Totals")}>
         <Facts rows={[
@@ -227,7 +160,7 @@ export const Overview = live(sources, ({ query, overview, longest, troubled, nod
         ]} />
       </section>
       <div class={node ? "two wide" : "gapped"}>
-        <Longest queues={longest.items.filter(({ messages }) => messages > 0)} count={totals.queues} />
+        <Longest queues={longest.items.filter(({ messages }) => messages > 0)} count={totals.queues} hasVhosts={!state.vhost && vhosts.length > 1} />
         {node && <Node node={node} overview={overview} />}
       </div>
       {isCluster && <Nodes nodes={nodes} />}

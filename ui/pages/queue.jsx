@@ -3,7 +3,7 @@
 import { Component, h } from "preact";
 import { path, remove } from "../lib/api.js";
 import { duration, number, rate } from "../lib/format.js";
-import { live } from "../lib/live.jsx";
+import { live, optional } from "../lib/live.jsx";
 import { incoming, isStream, whyItGrows } from "../lib/reasons.js";
 import { permits } from "../lib/rights.js";
 import { go, link } from "../lib/route.js";
@@ -20,6 +20,7 @@ import { Messages } from "../parts/messages.jsx";
 import { Publish } from "../parts/publish.jsx";
 import { Publishers } from "../parts/publishers.jsx";
 import { QueueControls } from "../parts/queue_controls.jsx";
+import { QueueSettings } from "../parts/queue_settings.jsx";
 import { Replicas } from "../parts/replicas.jsx";
 import { Retention, StoredOffsets, StreamClients, StreamFigures } from "../parts/streams.jsx";
 import { act } from "../parts/tray.jsx";
@@ -69,7 +70,7 @@ class Head extends Component {
           <div><h1>{queue.name}</h1><p class="quiet">{words(queue)}<Policy queue={queue} /></p><Lacks actions={actions} /></div>
           <Actions queue={queue} refresh={refresh} onPublish={open(!isPublishing)} />
         </div>
-        {isPublishing && <Publish vhost={queue.vhost} queue={queue.name} onClose={open(false)} onDone={refresh} />}
+        {isPublishing && <Publish vhost={queue.vhost} queue={queue.name} onClose={open(false)} />}
       </div>
     );
   }
@@ -106,7 +107,8 @@ const Charts = ({ queue, span }) => {
       </Section>
       <Section title={t("Message rates")} end={<SpanChoice span={span} />}
         aside={<Key into={t("Incoming")} out={out.title} />}>
-        <Chart title={t("Message rates")} seconds={spans[span][0]} tellStaying={isStream(queue) ? null : (n) => t("{n}/s stay in the queue", { n: rate(n) })} lines={[
+        <Chart title={t("Message rates")} seconds={spans[span][0]} growth={rates(queue.messages_details)}
+          tellStaying={isStream(queue) ? null : (n) => t("{n}/s stay in the queue", { n: rate(n) })} lines={[
           { title: t("Incoming"), samples: rates(stats.publish_details) },
           out,
         ]} />
@@ -122,6 +124,8 @@ function sources({ names, query }) {
   const [vhost, name] = names;
   return {
     queue: path`queues/${vhost}/${name}` + `?${sampleQuery("lengths", span)}&${sampleQuery("msg_rates", span)}`,
+    settings: optional(path`queues/${vhost}/${name}/settings`),
+    publishers: optional(path`queues/${vhost}/${name}/publishers`),
     replicas: path`queues/${vhost}/${name}/replicas`,
     ...bindingSources("queue", vhost, name, query),
   };
@@ -134,29 +138,31 @@ const Gone = ({ names: [vhost, name] }) => (
 const hasCounts = (queue) => queue.messages !== undefined;
 
 function UsersOfStream({ queue }) {
-  const others = queue.consumer_details.filter(({ arguments: all }) => !all["x-stream-chunks"] && !all["x-stream-group"]);
+  const { consumer_details: consumers = [] } = queue;
+  const others = consumers.filter(({ arguments: all }) => !all["x-stream-chunks"] && !all["x-stream-group"]);
   return (
     <div class="nested">
       <StreamClients queue={queue} />
-      {(others.length > 0 || !queue.consumer_details.length) && <Consumers consumers={others} />}
+      {(others.length > 0 || !consumers.length) && <Consumers consumers={others} />}
       {hasCounts(queue) && <StoredOffsets queue={queue} />}
     </div>
   );
 }
 
-export const Queue = live(sources, ({ queue, replicas, into, query, refresh }) => (
+export const Queue = live(sources, ({ queue, settings, publishers = queue.publishers || [], replicas, into, query, refresh }) => (
   <div>
     <p class="crumb"><a href="#/queues">{t("Queues and Streams")}</a></p>
     <Head queue={queue} refresh={refresh} />
     {hasCounts(queue) && (isStream(queue) ? <StreamFigures queue={queue} /> : <Figures queue={queue} />)}
     <Because queue={queue} />
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
+    <QueueSettings queue={queue} settings={settings} />
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}
     <DeletedQueues vhost={queue.vhost} name={queue.name} />
     <Replicas queue={queue} replicas={replicas} refresh={refresh} />
-    {isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details} />}
-    {(!isStream(queue) || (queue.publishers || []).length > 0) && <Publishers publishers={queue.publishers} vhost={queue.vhost} />}
+    {isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details || []} />}
+    {(!isStream(queue) || publishers.some(({ possible }) => !possible)) && <Publishers publishers={publishers} vhost={queue.vhost} arriving={incoming(queue)} />}
     <Bindings kind="queue" object={queue} into={into} query={query} refresh={refresh} />
-    {hasCounts(queue) && (isStream(queue) ? <Retention queue={queue} /> : <Messages queue={queue} refresh={refresh} />)}
+    {hasCounts(queue) && (isStream(queue) ? <Retention queue={queue} /> : <Messages queue={queue} />)}
   </div>
 ), { Gone });

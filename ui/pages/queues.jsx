@@ -2,7 +2,7 @@
 // The list of queues.
 import { Component, h } from "preact";
 import { path } from "../lib/api.js";
-import { bytes, duration, signed } from "../lib/format.js";
+import { bytes, duration, number, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, incoming, isStream, outgoing, shortCause } from "../lib/reasons.js";
 import { changeQuery, link } from "../lib/route.js";
@@ -25,7 +25,7 @@ const ABBREVIATIONS = {
 };
 
 export function features(queue) {
-  const has = (name) => queue.arguments[`x-${name}`] !== undefined;
+  const has = (name) => (queue.arguments[`x-${name}`] ?? queue.effective_policy_definition?.[name]) !== undefined;
   const found = {
     D: queue.durable, AD: queue.auto_delete, Excl: queue.exclusive, TTL: has("message-ttl"), Exp: has("expires"),
     Lim: has("max-length") || has("max-length-bytes"), Pri: has("max-priority"), DLX: has("dead-letter-exchange"),
@@ -74,6 +74,10 @@ const columns = [
     draw: (q) => length(q.messages) },
   { name: "size", title: "Size", group: messages, isNumber: true, sort: "message_bytes", width: 92, isExtra: true,
     draw: (q) => bytes(q.message_bytes || 0) },
+  { name: "in-memory", title: "In memory", group: messages, isNumber: true, sort: "messages_ram", width: 92, isExtra: true, draw: (q) => length(q.messages_ram) },
+  { name: "persistent", title: "Persistent", group: messages, isNumber: true, sort: "messages_persistent", width: 92, isExtra: true,
+    draw: (q) => length(q.messages_persistent) },
+  { name: "memory", title: "Memory", group: messages, isNumber: true, sort: "memory", width: 92, isExtra: true, draw: (q) => bytes(q.memory || 0) },
   { name: "oldest", title: "Oldest", group: messages, isNumber: true, width: 92, isExtra: true,
     draw: (q) => (q.oldest_message_age_seconds === undefined ? "" : duration(q.oldest_message_age_seconds)) },
   { name: "drain", title: "Empty in", group: messages, isNumber: true, width: 92, isExtra: true,
@@ -88,6 +92,8 @@ const columns = [
     draw: (q) => <Rate value={rateOf(q.message_stats, "redeliver")} /> },
   { name: "consumers", title: "Consumers", group: rates, isNumber: true, sort: "consumers", width: 92, isExtra: true,
     draw: (q) => <Count value={q.consumers} /> },
+  { name: "capacity", title: "Consumer capacity", group: rates, isNumber: true, sort: "consumer_capacity", width: 132, isExtra: true,
+    draw: (q) => (q.consumers ? `${number(100 * q.consumer_capacity)}%` : "") },
 ];
 
 const VIEWS = [["", "All"], ["growing", "Growing"], ["no-consumers", "Waiting, no consumer"]];
@@ -104,7 +110,7 @@ const Views = ({ counts, open }) => (
 
 const NONE = { growing: "No queue grows.", "no-consumers": "No message waits in a queue without a consumer." };
 
-const listSources = () => ({ vhosts: "vhosts?columns=name" });
+const listSources = () => ({ vhosts: "vhosts?columns=name,default_queue_type&sort=name" });
 
 export const Queues = live(listSources, class extends Component {
   render({ query, vhosts }, { isAdding }) {

@@ -90,8 +90,9 @@ const TAIL = 14; // letters
 
 // To an object with a name. Where that does not fit it is cut in the middle: long names are often alike but for their ends.
 export function NameLink({ href, name }) {
-  if (name.length < 2 * TAIL) return <a href={href}>{name}</a>;
-  return <a class="cut" href={href} aria-label={name} title={name}><span>{name.slice(0, -TAIL)}</span>{name.slice(-TAIL)}</a>;
+  const letters = [...name]; // an emoji is two of a string's units
+  if (letters.length < 2 * TAIL) return <a href={href}>{name}</a>;
+  return <a class="cut" href={href} aria-label={name} title={name}><span>{letters.slice(0, -TAIL).join("")}</span>{letters.slice(-TAIL).join("")}</a>;
 }
 
 export const address = ({ peer_host: host, peer_port: port }) => (port ? `${host}:${port}` : t("this broker"));

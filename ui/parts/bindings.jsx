@@ -3,7 +3,7 @@
 import { Component, h } from "preact";
 import { path, post, remove } from "../lib/api.js";
 import { number, rate } from "../lib/format.js";
-import { live } from "../lib/live.jsx";
+import { live, optional } from "../lib/live.jsx";
 import { incoming, shortCause } from "../lib/reasons.js";
 import { permits } from "../lib/rights.js";
 import { changeQuery, link, linkWith } from "../lib/route.js";
@@ -18,6 +18,7 @@ import { act } from "./tray.jsx";
 const MOST_BOXES = 7; // on one side of the picture
 const MOST_LINES = 3; // between two boxes
 const ROWS = 200; // of the table
+const BUSIEST = 100; // so many queues are asked for their rates
 const TYPES = 500; // so many exchanges are asked for their types
 
 export const exchangeName = (name) => name || t("(default)");
@@ -26,7 +27,7 @@ export const exchangeLink = (vhost, name) => link("exchanges", vhost, pathName(n
 
 /* What a view with bindings asks the API, for its `sources`. The answers are props of <Bindings>. */
 export function bindingSources(kind, vhost, name, query) {
-  const page = `?page=${(query.bindings === "table" && query.bindings_page) || 1}&page_size=${ROWS}&sort=messages_per_second&sort_reverse=true`;
+  const page = `?page=${(query.bindings === "table" && query.bindings_page) || 1}&page_size=${ROWS}&sort=messages_per_second&sort_reverse=true&missing_as_zero=true`;
   if (kind === "queue") return { into: path`queues/${vhost}/${name}/bindings` + page };
   // Every queue is bound to the default exchange; nobody wants to read that.
   if (name === "amq.default") return {};
@@ -45,7 +46,8 @@ const linesOf = (bindings) => {
 };
 
 // By powers of ten: else boxes would change their places every 5 s.
-const speedOf = ({ bindings }) => Math.ceil(Math.log10(1 + Math.max(...bindings.map(({ messages_per_second: speed = 0 }) => speed))));
+// Most bindings have no rate of their own. What arrives at their queue, `arriving`, stands in for it.
+const speedOf = ({ bindings }) => Math.ceil(Math.log10(1 + Math.max(...bindings.map(({ messages_per_second: speed, arriving = 0 }) => speed ?? arriving))));
 
 // Bindings by the object at their other end: [{kind, name, bindings}, ...]. The busiest come first, the default exchange last.
 function group(bindings, end) {
@@ -74,12 +76,13 @@ function fold(groups, all, vhost) {
 
 // ---- what is known of the other ends ----
 
-const escape = (name) => name.replace(/[^\w\s-]/g, "\\$&");
+const escape = (name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 // Only these, and no mistake when one is gone. The API's patterns end at 1,000 bytes.
 const named = (where, names) => {
   const pattern = `^(${[...names].sort().map(escape).join("|")})$`;
   const columns = "name,messages,messages_ready,consumers,growth_cause,message_stats";
-  return names.length && pattern.length < 900 ? `${where}?page=1&page_size=${names.length}&use_regex=true&name=${encodeURIComponent(pattern)}&columns=${columns}` : null;
+  return names.length && new TextEncoder().encode(pattern).length < 900
+    ? optional(`${where}?page=1&page_size=${2 * MOST_BOXES}&use_regex=true&name=${encodeURIComponent(pattern)}&columns=${columns}`) : null;
 };
 
 const deadLetterExchange = (queue) =>
@@ -107,21 +110,22 @@ function pictureSources({ kind, object, into, outOf }) {
   return {
     exchanges: path`exchanges/${vhost}` + `?page=1&page_size=${TYPES}&columns=name,type`,
     queues: named(path`queues/${vhost}`, targets.filter((one) => one.kind === "queue").map(({ name }) => name)),
-    ...Object.fromEntries(feeds.map(({ name }) => [`feeds of ${name}`, path`exchanges/${vhost}/${name}/bindings/destination` + `?page=1&page_size=${ROWS}`])),
+    ...Object.fromEntries(feeds.map(({ name }) => [`feeds of ${name}`, optional(path`exchanges/${vhost}/${name}/bindings/destination` + `?page=1&page_size=${ROWS}`)])),
   };
 }
 
 const Picture = live(pictureSources, ({ kind, object, into, outOf, exchanges, queues, ...rest }) => {
   const { vhost } = object;
-  const types = Object.fromEntries((exchanges ? exchanges.items : []).map(({ name, type }) => [exchangeName(name), type]));
-  const found = Object.fromEntries((queues ? queues.items : []).map((queue) => [queue.name, queue]));
+  const types = new Map((exchanges ? exchanges.items : []).map(({ name, type }) => [exchangeName(name), type]));
+  const found = new Map((queues ? queues.items : []).map((queue) => [queue.name, queue]));
   const tell = (box) => {
-    const queue = box.kind === "queue" && found[box.name];
-    if (box.kind === "exchange") return { ...box, note: types[box.name] || (box.name === exchangeName("") ? "direct" : "") };
-    if (!queue) return box;
+    const queue = box.kind === "queue" && found.get(box.name);
+    if (box.kind === "exchange") return { ...box, note: types.get(box.name) || (box.name === exchangeName("") ? "direct" : "") };
+    if (!queue || queue.messages === undefined) return box;
     const cause = shortCause(queue);
     const messages = t("{n} {n:message|messages}", { n: queue.messages });
-    return { ...box, note: cause ? [`${messages}, ${cause}`, `${number(queue.messages)}: ${cause}`] : messages, isWatch: Boolean(cause) };
+    if (cause) return { ...box, note: [`${messages}, ${cause}`, `${number(queue.messages)}: ${cause}`], isWatch: true };
+    return { ...box, note: incoming(queue) > 0 ? [`${messages}, ${t("{n}/s in", { n: rate(incoming(queue)) })}`, messages] : messages };
   };
   const feedsOf = (name) => {
     const answer = rest[`feeds of ${name}`];
@@ -139,6 +143,30 @@ const Picture = live(pictureSources, ({ kind, object, into, outOf, exchanges, qu
       ]} />
   );
 }, { isEager: true });
+
+// ---- busy queues first ----
+
+const busyOf = (queues) => new Map((queues ? queues.items : []).map((queue) => [queue.name, incoming(queue)]).filter(([, speed]) => speed > 0));
+
+// When an exchange has more bindings than were read, those of the busiest queues are asked for one by one.
+function unreadSources({ object: { vhost, name }, outOf, busiest }) {
+  const unread = outOf.total_count > outOf.items.length ? [...busyOf(busiest).keys()].slice(0, 2 * MOST_BOXES).sort() : [];
+  return Object.fromEntries(unread.filter((queue) => !outOf.items.some(({ destination }) => destination === queue))
+    .map((queue) => [`to ${queue}`, optional(path`bindings/${vhost}/e/${name}/q/${queue}`)]));
+}
+
+const RankedPicture = live(unreadSources, ({ kind, object, into, outOf, busiest, ...rest }) => {
+  const busy = busyOf(busiest);
+  const more = Object.keys(unreadSources({ object, outOf, busiest })).flatMap((name) => rest[name] || []);
+  const items = [...outOf.items, ...more].map((one) => ({ ...one, arriving: one.destination_type === "queue" ? busy.get(one.destination) : 0 }));
+  return <Picture kind={kind} object={object} into={into} outOf={{ ...outOf, items }} />;
+}, { isEager: true });
+
+const busySources = ({ object, outOf }) => ({
+  busiest: outOf.total_count > MOST_BOXES
+    ? optional(path`queues/${object.vhost}` + `?page=1&page_size=${BUSIEST}&sort=message_stats.publish_details.rate&sort_reverse=true&missing_as_zero=true&columns=name,message_stats.publish_details`) : null,
+});
+const BusyPicture = live(busySources, RankedPicture);
 
 // ---- the table ----
 
@@ -200,9 +228,9 @@ export class Bindings extends Component {
     ];
     return (
       <Section title={t("Bindings")} aside={isMeasured && !isTable && <span class="wide-only">{t("wider line, more messages")}</span>} end={end}>
-        {isAdding && <AddBinding kind={kind} object={object} onClose={open(false)} onDone={refresh} />}
+        {isAdding && <AddBinding kind={kind} object={object} onClose={open(false)} />}
         {!all && <p class="empty">{kind === "queue" ? t("No exchange sends messages here.") : t("Nothing is bound to this exchange, so no queue gets its messages.")}</p>}
-        {all > 0 && !isTable && <Picture kind={kind} object={object} into={into} outOf={outOf} />}
+        {all > 0 && !isTable && <BusyPicture kind={kind} object={object} into={into} outOf={outOf} />}
         {isTable && into.items.length > 0 && <Table title={t("From")} answer={into} isInto refresh={refresh} />}
         {isTable && outOf.items.length > 0 && <Table title={t("To")} answer={outOf} refresh={refresh} />}
       </Section>

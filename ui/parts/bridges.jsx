@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the views of shovels and of federation share: the list of states, and the list of definitions with its form.
 import { h } from "preact";
-import { path, put, remove } from "../lib/api.js";
+import { path, remove } from "../lib/api.js";
+import { parseJson } from "../lib/exact_json.js";
 import { hideSecrets, restoreSecrets } from "../lib/secrets.js";
+import { readTyped } from "../lib/settings.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { Chip, Count } from "./basics.jsx";
 import { EditableList } from "./editable_list.jsx";
-import { Entry } from "./request_form.jsx";
+import { Entry, firstVhost } from "./request_form.jsx";
 import { act } from "./tray.jsx";
 
 export const ACK_MODE = { key: "ack-mode", title: "Acknowledge", width: "h", choices: ["on-confirm", "on-publish", "no-ack"].map((mode) => [mode, mode]) };
@@ -52,30 +54,53 @@ function toForm(keys, { name, vhost, value }) {
 }
 
 function fromForm(keys, form) {
-  const value = JSON.parse(form.more || "{}");
-  for (const { key, isNumber } of keys.filter((one) => form[one.key])) {
+  const value = parseJson(form.more || "{}");
+  for (const { key, isNumber, mayBeNumber, isFlag } of keys.filter((one) => form[one.key])) {
     const words = form[key].trim().split(/\s+/);
     const isList = key.endsWith("uri") && (words.length > 1 || Array.isArray(form.before[key]));
-    value[key] = isList ? words : isNumber ? Number(form[key]) : form[key];
+    value[key] = isList ? words : isFlag ? form[key] === "true" : isNumber || (mayBeNumber && /^\d+$/.test(form[key])) ? Number(form[key]) : form[key];
   }
   return restoreSecrets(value, form.before);
 }
 
-// keys: {key, title, width, choices, isNumber} for each field.
+function check(keys, form) {
+  const wrong = keys.filter(({ key, isNumber }) => isNumber && form[key] && !/^\d+$/.test(form[key].trim())).map(({ key }) => [key, t("Type a number, or nothing")]);
+  const more = readTyped("json", form.more || "{}");
+  return { ...Object.fromEntries(wrong), ...(more?.constructor !== Object && { more: t("Type a JSON object, or nothing") }) };
+}
+
+const entryOf = ({ key, title, width, choices, offered, isFlag }) => (
+  <Entry name={key} title={t(title)} width={width} offered={offered} choices={isFlag ? ["", ["true", t("yes")], ["false", t("no")]] : choices} />
+);
+
+// They are folded away until one has a value or a mistake.
+function RareFields({ keys }, { form }) {
+  const { values, wrong, isUnfolded } = form.state;
+  const isOpen = isUnfolded || [...keys, { key: "more" }].some(({ key }) => values[key] || wrong[key]);
+  return (
+    <details open={isOpen} onToggle={(e) => form.setState({ isUnfolded: e.target.open })}>
+      <summary>{t("More settings")}</summary>
+      <div class="form">{keys.map(entryOf)}<Entry name="more" rows="3" class="mono" title={t("More keys")} aside="(JSON)" /></div>
+    </details>
+  );
+}
+
+// keys: {key, title, width, choices, offered, isNumber, mayBeNumber, isFlag, isRare} for each field.
 export function Definitions({ component, keys, start, vhosts, columns, ...list }) {
   const where = (row) => path`parameters/${component}/${row.vhost}/${row.name}`;
   const uris = keys.filter(({ key }) => key.endsWith("uri")).map(({ key }) => [key, t("Type a URI")]);
   return (
     <EditableList {...list} empty={t("None.")} hint={t("amqp:// is this broker, amqp:///name one of its virtual hosts.")} canChange={vhosts.length > 0}
       keyOf={where} nameOf={(row) => row.name} columns={[nameColumn((row) => row.name), ...columns]}
-      start={toForm(keys, { name: "", vhost: (vhosts[0] || {}).name, value: start })} toForm={(row) => toForm(keys, row)}
+      start={toForm(keys, { name: "", vhost: firstVhost(vhosts), value: start })} toForm={(row) => toForm(keys, row)}
       needs={{ name: t("Type a name"), ...Object.fromEntries(uris) }}
-      save={(form) => put(where(form), { value: fromForm(keys, form) })} take={(row) => remove(where(row))}
+      check={(form) => check(keys, form)}
+      save={(form, put) => put(where(form), { value: fromForm(keys, form) })} take={(row) => remove(where(row))}
       fields={(isNew) => [
         <Entry name="name" width="h" title={t("Name")} disabled={!isNew} />,
         <Entry name="vhost" width="h" title={t("Virtual host")} disabled={!isNew} choices={vhosts.map(({ name }) => [name, name])} />,
-        ...keys.map(({ key, title, width, choices }) => <Entry name={key} title={t(title)} width={width} choices={choices} />),
-        <Entry name="more" rows="3" class="mono" title={t("More keys")} aside="(JSON)" />,
+        ...keys.filter(({ isRare }) => !isRare).map(entryOf),
+        <RareFields keys={keys.filter(({ isRare }) => isRare)} />,
       ]} />
   );
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A chart over time, drawn by dygraphs: a level with the area below it, or two lines. `tellStaying` says that what comes in and
-// does not go out stays: that is the band between them.
+// does not go out stays: that is the band between them. It needs `growth`, the samples of how fast the level rises.
 import { Component, h } from "preact";
 import Dygraph from "dygraphs/dygraph.min.js";
 import { clockTime, rate, short, time } from "../lib/format.js";
@@ -121,7 +121,9 @@ export class Chart extends Component {
     if (!this.props.tellStaying) return;
     const [out, into] = this.lines().map(({ samples }) => samples);
     if (!into.length) return;
-    const band = into.map(([at, value], i) => [at, value, Math.min(value, out[i] ? out[i][1] : value)]);
+    // Messages also leave unfinished: they expire, or are rejected, dropped or purged. So the band is no wider than the growth.
+    const growth = new Map(this.props.growth);
+    const band = into.map(([at, value], i) => [at, value, Math.min(value, Math.max(out[i] ? out[i][1] : value, value - (growth.get(at) || 0)))]);
     canvas.fillStyle = colour("--gap");
     canvas.beginPath();
     band.forEach(([at, value]) => canvas.lineTo(...chart.toDomCoords(at, value)));

@@ -23,6 +23,9 @@ const Prefetch = ({ consumer: { ack_required: acks, prefetch_count: limit, messa
   return <span><Bar name="fillbar" part={unacked / limit} kind={unacked >= limit ? "full" : ""} />{t("{n} of {all}", { n: unacked, all: limit })}</span>;
 };
 
+const terms = ({ exclusive, arguments: all = {} }) =>
+  [exclusive && t("exclusive"), ...Object.entries(all).map(([name, value]) => `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`)].filter(Boolean).join(", ");
+
 const ChannelLink = ({ channel }) => <ClientLink connection={channel} href={link("channels", channel.name)} end={` (${channel.number})`} />;
 const QueueLink = ({ queue: { vhost, name } }) => <a href={link("queues", vhost, name)}>{name}</a>;
 
@@ -39,7 +42,7 @@ export const Consumers = ({ consumers, isOfChannel }) => (
         <tbody>
           {consumers.map((consumer) => (
             <tr key={consumer.consumer_tag + consumer.channel_details.name}>
-              <td class="name">{consumer.consumer_tag}</td>
+              <td class="name">{consumer.consumer_tag} <span class="quiet terms">{terms(consumer)}</span></td>
               <td class="held"><Obstacle consumer={consumer} /></td>
               <td class="nowrap"><Prefetch consumer={consumer} /></td>
               <td class="num time">{consumer.seconds_per_message ? duration(consumer.seconds_per_message) : "–"}</td>

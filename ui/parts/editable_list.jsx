@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A short list of things that are set. Each can be changed and removed, new ones are added in a form beside it.
 import { Component, h } from "preact";
+import { create, put } from "../lib/api.js";
 import { t } from "../lib/text.js";
 import { Section } from "./basics.jsx";
 import { RequestForm } from "./request_form.jsx";
 import { act } from "./tray.jsx";
 
-const NEW = "new";
+const NEW = Symbol("new");
 
 const Head = ({ columns, canChange }) => (
   <thead><tr>{columns.map(({ title, isNumber }) => <th class={isNumber ? "num" : ""}>{t(title)}</th>)}{canChange && <th><span class="sr">{t("Change")}</span></th>}</tr></thead>
@@ -20,7 +21,8 @@ const Head = ({ columns, canChange }) => (
  *   start       a new one's values; toForm(row) makes those of one that is there
  *   fields(isNew)   markup in the form
  *   needs, check    as in a RequestForm
- *   save(values), take(row)   the requests. What was removed comes back by save(toForm(row))
+ *   identifiedBy    the field that is blamed when a new one has the key of a row
+ *   save(values, put), take(row)   the requests; for a new one `put` does not overwrite. What was removed comes back by save
  *   remove, taken   other words for "Remove" and "Removed {name}"
  *   canChange, refresh */
 export class EditableList extends Component {
@@ -32,19 +34,21 @@ export class EditableList extends Component {
   async take(row) {
     const { take, taken = "Removed {name}", save, nameOf, refresh, toForm = (one) => one } = this.props;
     const name = nameOf(row);
-    const undo = () => act(() => save(toForm(row)), t("Restored {name}", { name })).then(refresh);
+    const undo = () => act(() => save(toForm(row), put), t("Restored {name}", { name })).then(refresh);
     if (await act(() => take(row), t(taken, { name }), undo)) this.close();
     refresh();
   }
 
   form(open) {
-    const { rows, keyOf, nameOf, add, start, fields, needs, check, save, refresh, toForm = (one) => one } = this.props;
+    const { rows, keyOf, nameOf, add, start, fields, needs, check, save, refresh, identifiedBy = "name", toForm = (one) => one } = this.props;
     const isNew = open === NEW;
     const row = rows.find((one) => keyOf(one) === open);
     if (!isNew && !row) return null;
+    const exists = (values) => ({ [identifiedBy]: t("{name} exists already. Change it in the list.", { name: nameOf(values) }) });
+    const checkAll = (values) => ({ ...(isNew && rows.some((one) => keyOf(one) === keyOf(values)) && exists(values)), ...(check && check(values)) });
     return (
-      <Section title={isNew ? add : t("Change {name}", { name: nameOf(row) })} key={open}>
-        <RequestForm takesFocus start={isNew ? start : toForm(row)} needs={needs} check={check} send={save} button={isNew ? add : t("Save")}
+      <Section title={isNew ? add : t("Change {name}", { name: nameOf(row) })} key={isNew ? "new" : `of ${open}`}>
+        <RequestForm takesFocus start={isNew ? start : toForm(row)} needs={needs} check={checkAll} exists={exists} send={(values) => save(values, isNew ? create : put)} button={isNew ? add : t("Save")}
           done={(values) => t("Saved {name}", { name: nameOf(values) })} onDone={() => { this.close(); refresh(); }} onCancel={this.close}>
           {fields(isNew)}
         </RequestForm>

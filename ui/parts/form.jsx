@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Fields of forms. A form stands in the page, beside what it changes.
 import { Component, h } from "preact";
+import { EXAMPLES, TYPES } from "../lib/settings.js";
 import { t } from "../lib/text.js";
 import { CrossIcon } from "./icons.jsx";
 
@@ -36,58 +37,76 @@ export const Check = ({ title, checked, onChange }) => (
   <label class="check"><input type="checkbox" checked={checked} onChange={(e) => onChange(e.target.checked)} />{title}</label>
 );
 
-/* Arguments or a policy's definition: rows of a key and its value.
- * known: {"max-length": {kind: "number"|"text"|"yes"|["drop-head", ...], hint, group, what: "what it does"}}
- * rows: [[key, text], ...] */
-export function Settings({ legend, known, rows, onChange }) {
-  const change = (i, row) => onChange(rows.map((old, k) => (k === i ? row : old)));
-  const free = Object.keys(known).filter((key) => !rows.some(([used]) => used === key));
+// The fields of a value whose type the reader chooses. onChange(text, type)
+export const typedValue = ({ label, text, type, isWrong, onChange }) => [
+  type === "flag" ? (
+    <select aria-label={label} value={text} onChange={(e) => onChange(e.target.value, type)}><option value="true">{t("yes")}</option><option value="false">{t("no")}</option></select>
+  ) : <input aria-label={label} placeholder={t("Value")} value={text} aria-invalid={isWrong ? "true" : null} onInput={(e) => onChange(e.target.value, type)} spellcheck={false} />,
+  <select aria-label={t("Type")} value={type} onChange={({ target: { value } }) => onChange(value === "flag" ? "true" : type === "flag" ? "" : text, value)}>
+    {TYPES.map(([one, title]) => <option value={one}>{t(title)}</option>)}
+  </select>,
+];
+
+const OTHER = "";
+const firstValue = ({ kind }) => (Array.isArray(kind) ? kind[0] : kind === "yes" ? "true" : "");
+const firstRow = (known, key) => (key === OTHER ? ["", "", "text"] : [key, firstValue(known[key])]);
+
+// One after the other, or below the names of their groups.
+function options(keys, known) {
+  const groups = [...new Set(keys.map((key) => known[key].group))];
+  return groups.map((group) => {
+    const own = keys.filter((key) => known[key].group === group).map((key) => <option value={key}>{key}</option>);
+    return group ? <optgroup label={t(group)}>{own}</optgroup> : own;
+  });
+}
+
+function knownRow({ known, offered, takesAny, row: [key, text], isWrong, onChange }) {
+  const { kind, hint } = known[key];
+  const choices = Array.isArray(kind) ? kind : kind === "yes" ? ["true", "false"] : null;
+  const about = { "aria-label": key, "aria-invalid": isWrong ? "true" : null, value: text };
+  return [
+    <select aria-label={t("Key")} value={key} onChange={(e) => onChange(firstRow(known, e.target.value))}>
+      {takesAny && <option value={OTHER}>{t("Another key…")}</option>}
+      {options(offered, known)}
+    </select>,
+    choices ? <select {...about} onChange={(e) => onChange([key, e.target.value])}>{choices.map((one) => <option value={one}>{one}</option>)}</select>
+      : <input {...about} placeholder={hint ? t(hint) : EXAMPLES[kind]} onInput={(e) => onChange([key, e.target.value])} spellcheck={false} />,
+  ];
+}
+
+const typedRow = ({ row: [key, text, type], isWrong, onChange }) => [
+  <input aria-label={t("Key")} placeholder={t("Key")} value={key} onInput={(e) => onChange([e.target.value, text, type])} spellcheck={false} autocapitalize="none" />,
+  typedValue({ label: key || t("Value"), text, type, isWrong, onChange: (...value) => onChange([key, ...value]) }),
+];
+
+/* Arguments or a policy's definition. `known` and `rows` are those of lib/settings.js. takesAny: other keys can be typed.
+ * wrong: {row, text}, or a text about all of them. */
+export function Settings({ legend, known, rows, takesAny, wrong, onChange }) {
+  const unused = Object.keys(known).filter((key) => !rows.some(([used]) => used === key));
+  const add = (key) => () => onChange([...rows, firstRow(known, key)]);
   return (
     <fieldset>
       <legend class="lab">{legend}</legend>
-      {rows.map(([key, value], i) => {
-        const { kind = "text", hint, what } = known[key] || {};
-        const choices = Array.isArray(kind) ? kind : kind === "yes" ? ["true", "false"] : null;
+      {rows.map((row, i) => {
+        const [key, , type] = row;
+        const isWrong = wrong?.row === i;
+        const note = isWrong ? wrong.text : !type && known[key].what && t(known[key].what);
+        const offered = Object.keys(known).filter((one) => one === key || unused.includes(one));
         return (
-          <div class="kv">
-            <select aria-label={t("Key")} value={key} onChange={(e) => change(i, [e.target.value, firstValue(known[e.target.value])])}>
-              {options(Object.keys(known).filter((one) => one === key || free.includes(one)), known, key)}
-            </select>
-            {choices ? (
-              <select aria-label={key} value={value} onChange={(e) => change(i, [key, e.target.value])}>{choices.map((one) => <option value={one}>{one}</option>)}</select>
-            ) : <input aria-label={key} value={value} inputMode={kind === "number" ? "numeric" : null} placeholder={hint && t(hint)}
-              onInput={(e) => change(i, [key, e.target.value])} spellcheck={false} />}
+          <div class={type ? "kv typed" : "kv"}>
+            {(type ? typedRow : knownRow)({ known, offered, takesAny, row, isWrong, onChange: (changed) => onChange(rows.map((old, k) => (k === i ? changed : old))) })}
             <button type="button" class="btn plain" aria-label={t("Remove {key}", { key })} onClick={() => onChange(rows.filter((_, k) => k !== i))}><CrossIcon /></button>
-            {what && <p class="hint">{t(what)}</p>}
+            {note && <p class={isWrong ? "hint bad" : "hint"}>{note}</p>}
           </div>
         );
       })}
-      {free.length > 0 && <button type="button" class="btn link" onClick={() => onChange([...rows, [free[0], firstValue(known[free[0]])]])}>{t("Add a setting")}</button>}
+      <div class="adders">
+        {unused.length > 0 && <button type="button" class="btn link" onClick={add(unused[0])}>{t("Add a setting")}</button>}
+        {takesAny && <button type="button" class="btn link" onClick={add(OTHER)}>{t("Add another key")}</button>}
+      </div>
+      {typeof wrong === "string" && <p class="hint bad" tabIndex="-1" aria-invalid="true">{wrong}</p>}
     </fieldset>
   );
-}
-
-// One after the other, or below the names of their groups.
-function options(keys, known, chosen) {
-  const draw = (some) => some.map((key) => <option value={key}>{key}</option>);
-  const groups = [...new Set(keys.map((key) => known[key].group))];
-  const strange = known[chosen] ? [] : draw([chosen]);
-  return [strange, groups.map((group) => {
-    const own = draw(keys.filter((key) => known[key].group === group));
-    return group ? <optgroup label={t(group)}>{own}</optgroup> : own;
-  })];
-}
-
-const firstValue = ({ kind = "text" }) => (Array.isArray(kind) ? kind[0] : kind === "yes" ? "true" : "");
-
-// The rows as the API wants them. Numbers may have commas.
-export function settingsObject(known, rows) {
-  const value = (key, text) => {
-    const { kind } = known[key] || {};
-    if (kind === "number") return /^[\d,]+$/.test(text) ? Number(text.replace(/,/g, "")) : text;
-    return kind === "yes" ? text === "true" : text;
-  };
-  return Object.fromEntries(rows.map(([key, text]) => [key, value(key, text)]));
 }
 
 // For a form that was opened: Esc closes it.

@@ -3,8 +3,10 @@
 import { Component, h } from "preact";
 import { live } from "../lib/live.jsx";
 import { changeQuery, linkWith } from "../lib/route.js";
+import { state } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { Search } from "./basics.jsx";
+import { Check } from "./form.jsx";
 import { ColumnsIcon } from "./icons.jsx";
 import { Menu } from "./menu.jsx";
 
@@ -15,7 +17,7 @@ const SIZE_USUAL = 100;
  *   isNumber   stands right
  *   sort       what the API sorts by; without it nobody can
  *   isExtra    is shown only to who asks for it
- *   fold       its place in a row of a phone: name, total, sp, held, chg or time
+ *   fold       its place in a row of a phone: name, total, sp, held, chg, time or vhost
  *   width      in pixels; the first column has none and gets the rest
  *   isQuiet    stands back
  *   isRate     "/s" follows where no head says so: on a phone
@@ -28,6 +30,10 @@ function chosenColumns(name, columns) {
   const saved = JSON.parse(localStorage.getItem(chosenKey(name)) || "{}");
   return columns.filter((column) => saved[column.name] ?? !column.isExtra);
 }
+
+// The column "vhost" is shown unasked when the rows may be of several virtual hosts.
+const withVhost = (columns, vhosts) =>
+  (state.vhost || !(vhosts?.total_count > 1) ? columns : columns.map((column) => (column.name === "vhost" ? { ...column, isExtra: false, fold: "vhost" } : column)));
 
 function ColumnMenu({ name, columns, onChange }) {
   const shown = chosenColumns(name, columns);
@@ -207,45 +213,62 @@ export function Pager({ answer, size, name = "page" }) {
 
 // ---- the whole ----
 
+export const NameFilter = ({ query }) => (
+  <div class="filter">
+    <Search label={t("Filter by name")} value={query.name} onInput={(text) => changeQuery({ name: text, page: "" })} />
+    <Check title={t("Regex")} checked={Boolean(query.regex)} onChange={(isOn) => changeQuery({ regex: isOn ? "1" : "", page: "" })} />
+  </div>
+);
+
 /* What of the address goes to the API. */
 function question({ where, usual, samples, views, query }) {
-  const { sort = usual.sort, up = query.sort ? "" : usual.up || "", page = 1, size = SIZE_USUAL, name = "", view = "all" } = query;
-  const search = new URLSearchParams({ page, page_size: size, sort });
+  const { sort = usual.sort, up = query.sort ? "" : usual.up || "", page = 1, size = SIZE_USUAL, name = "", regex, view = "all" } = query;
+  const search = new URLSearchParams({ page, page_size: size, sort, missing_as_zero: true });
   if (!up) search.set("sort_reverse", "true");
   if (name) search.set("name", name);
+  if (name && regex) search.set("use_regex", "true");
   if (views) search.set("view", view);
   return `${where()}?${search}${samples ? "&" + samples : ""}`;
 }
 
+const sources = (props) => ({
+  answer: question(props),
+  vhosts: props.columns.some(({ name }) => name === "vhost") ? "vhosts?page=1&page_size=1&columns=name" : null,
+});
+const NO_ANSWER = { items: [], views: {} };
+
 /* Props: name (for what the browser remembers), where() (the API's path), columns, keyOf(row), query (of the address),
  * usual ({sort, up}: the order at first), samples (more arguments), views(answer), end (buttons), empty (what to do when
  * there is none at all), none(query) (what to say when nothing fits). */
-export const List = live((props) => ({ answer: question(props) }), class extends Component {
+export const List = live(sources, class extends Component {
   renderNone({ query, none }) {
     return (
       <p class="empty">
-        {none ? none(query) : t("No name contains “{name}”.", query)}
+        {query.name && query.regex ? t("No name matches “{name}”.", query) : none ? none(query) : t("No name contains “{name}”.", query)}
         {query.name && <button class="btn link" onClick={() => changeQuery({ name: "", page: "" })}>{t("Clear filter")}</button>}
       </p>
     );
   }
 
   render(props) {
-    const { name, columns, keyOf, query, usual, answer, views, end, empty, refresh } = props;
+    const { name, keyOf, query, usual, answer = NO_ANSWER, refusal, views, end, empty, refresh } = props;
+    const columns = withVhost(props.columns, props.vhosts);
+    const isUnfinished = refusal && query.name && query.regex;
     const shown = chosenColumns(name, columns);
     const sorting = query.sort ? query : { ...usual, ...query };
     if (empty && !answer.total_count && !query.name && !query.view) return empty(refresh);
     return (
       <div>
         <div class="bar">
-          <Search label={t("Filter by name")} value={query.name} onInput={(text) => changeQuery({ name: text, page: "" })} />
+          <NameFilter query={query} />
           {views && views(answer)}
           <div class="end"><ColumnMenu name={name} columns={columns} onChange={() => this.setState({})} />{end && end(refresh)}</div>
         </div>
+        {refusal && <p class="hint bad lead" role="alert">{isUnfinished ? t("This regular expression is incomplete or invalid. The list shows the last result.") : refusal.message}</p>}
         <Table columns={shown} items={answer.items} sorting={sorting} keyOf={keyOf} address={location.hash} />
-        {answer.items.length ? <Pager answer={answer} size={query.size || SIZE_USUAL} /> : this.renderNone(props)}
+        {answer.items.length ? <Pager answer={answer} size={query.size || SIZE_USUAL} /> : !refusal && this.renderNone(props)}
       </div>
     );
   }
-});
+}, { takesRefusal: true });
 

@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// The messages of a queue: looked at without taking them; chosen ones are moved, copied or deleted by a job of the broker.
+// The messages of a queue: looked at without taking them; chosen ones, all that a filter takes, or all are moved,
+// copied or deleted by a job of the broker.
 import { Component, h } from "preact";
 import { get, path, post } from "../lib/api.js";
+import { onChange } from "../lib/changes.js";
 import { bytes, time } from "../lib/format.js";
 import { permits } from "../lib/rights.js";
 import { t } from "../lib/text.js";
 import { Search, Section } from "./basics.jsx";
 import { Danger } from "./danger.jsx";
-import { onEscape } from "./form.jsx";
+import { GetMessages } from "./get_messages.jsx";
 import { NameField } from "./name_field.jsx";
 import { Message } from "./payload.jsx";
-import { act, noteJob, watchJobs } from "./tray.jsx";
+import { RequestForm } from "./request_form.jsx";
+import { act, noteJob } from "./tray.jsx";
 
 const COUNT = 50;
 const SHOWN_BYTES = 50000;
@@ -31,67 +34,74 @@ const Row = ({ message, isOpen, isPicked, onOpen, onPick }) => (
   </tr>
 );
 
-// Where moved or copied messages go. onSend(name) returns what the broker refuses.
-class Destination extends Component {
-  constructor(props) {
-    super(props);
-    this.state = { name: "" };
-    this.submit = this.submit.bind(this);
-  }
+// By what an action is for: the ticked messages, those that the filter takes, or all.
+const SCOPES = {
+  picked: (n) => ({
+    move: t("Move"), copy: t("Copy"), drop: t("Delete"), loss: t("Delete {n} {n:message|messages}", { n }), hint: t("{n} {n:message is|messages are} selected.", { n }),
+  }),
+  filtered: (_, filter) => ({
+    move: t("Move matching"), copy: t("Copy matching"), drop: t("Delete matching"), loss: t("Delete every match in the queue"),
+    hint: t("This applies to every ready message in the queue that matches “{filter}”, not only to those shown.", { filter }),
+  }),
+  all: (n) => ({
+    move: t("Move all"), copy: t("Copy all"), drop: t("Delete all"), loss: t("Delete all {n} {n:message|messages}", { n }),
+    hint: t("This applies to every ready message in the queue: {n} at the moment.", { n }),
+  }),
+};
 
-  componentDidMount() {
-    this.base.querySelector("input").focus();
-  }
+const QueueEntry = (props, { form }) => (
+  <NameField what="queues" width="h" value={form.state.values.name} error={form.state.wrong.name} onInput={(text) => form.change("name", text)} {...props} />
+);
 
-  async submit(event) {
-    event.preventDefault();
-    const { name } = this.state;
-    const refusal = await this.props.onSend(name);
-    if (!refusal) return;
-    this.setState({ error: refusal.status === 404 ? t("There is no queue {name} in this virtual host.", { name }) : refusal.message });
-    this.base.querySelector("input").focus();
-  }
-
-  render({ action, vhost, onCancel }, { name, error }) {
-    return (
-      <form class="form form-inline" onSubmit={this.submit} onKeyDown={onEscape(onCancel)}>
-        <NameField what="queues" vhost={vhost} width="h" title={action === "move" ? t("Move to queue") : t("Copy to queue")} value={name} error={error}
-          onInput={(text) => this.setState({ name: text, error: null })} required />
-        <div class="bar">
-          <button class="btn main">{action === "move" ? t("Move") : t("Copy")}</button>
-          <button type="button" class="btn plain" onClick={onCancel}>{t("Cancel")}</button>
-        </div>
-      </form>
-    );
-  }
-}
+// Where moved or copied messages go.
+const Destination = ({ action, words, vhost, send, close }) => (
+  <RequestForm kind="form-inline" takesFocus start={{ name: "" }} needs={{ name: t("Type a name") }} blamed="name" button={words[action]} send={({ name }) => send(name)}
+    explain={({ status }, { name }) => status === 404 && { name: t("There is no queue {name} in this virtual host.", { name }) }} onDone={close} onCancel={close}>
+    <QueueEntry vhost={vhost} title={action === "move" ? t("Move to queue") : t("Copy to queue")} hint={words.hint} />
+  </RequestForm>
+);
 
 export class Messages extends Component {
   constructor(props) {
     super(props);
-    this.state = { messages: [], picked: new Set(), filter: "", start: "ready", open: 0 };
+    this.state = { messages: [], picked: new Set(), filter: "", listed: "", start: "ready", open: 0 };
   }
 
-  componentDidMount() { this.load(); }
+  componentDidMount() {
+    this.leave = onChange(() => this.load(this.from, { keepsChoice: true }));
+    this.load();
+  }
 
-  componentWillUnmount() { clearTimeout(this.timer); }
+  componentWillUnmount() {
+    this.leave();
+    clearTimeout(this.timer);
+    this.turn = null;
+  }
 
   where(what) {
     const { vhost, name } = this.props.queue;
     return path`queues/${vhost}/${name}/` + what;
   }
 
-  async load(from = this.state.start) {
-    const search = new URLSearchParams({ count: COUNT, truncate: SHOWN_BYTES, filter: this.state.filter, from });
-    try {
-      const { messages, next } = await get(this.where(`browse?${search}`));
-      if (from === "ready" && !messages.length && !this.state.filter && this.props.queue.messages) return this.load(""); // consumers have all
-      if (from === "end") messages.reverse();
-      this.setState({ messages, next, open: 0, picked: new Set(), refusal: null, isRead: true });
-    } catch (refusal) {
-      this.setState({ refusal, isRead: true });
+  // `listed` is the filter that the list was read with. Actions use that one, so that they do what the reader sees.
+  async load(from = this.state.start, { keepsChoice = false } = {}) {
+    const { filter, start } = this.state;
+    const turn = this.turn = {};
+    const search = new URLSearchParams({ count: COUNT, truncate: SHOWN_BYTES, filter, from });
+    const { messages = [], next, refusal } = await get(this.where(`browse?${search}`)).catch((error) => ({ refusal: error }));
+    if (turn !== this.turn) return;
+    if (!refusal && !messages.length && from !== "" && (from !== start || (from === "ready" && !filter))) {
+      this.load(from === start ? "" : start); // consumers have all, or this part of the queue has gone
+      return;
     }
-    return null;
+    if (from === "end") messages.reverse();
+    const kept = keepsChoice ? messages : [];
+    const opened = this.state.messages[this.state.open]?.position;
+    this.from = from === "" ? start : from;
+    this.setState({
+      messages, next, refusal, listed: filter, isRead: true, open: Math.max(0, kept.findIndex(({ position }) => position === opened)),
+      picked: new Set(kept.filter(isReady).map(({ position }) => position).filter((position) => this.state.picked.has(position))),
+    });
   }
 
   search(filter) {
@@ -110,35 +120,31 @@ export class Messages extends Component {
     this.setState({ picked: new Set(isPicked ? this.state.messages.filter(isReady).map(({ position }) => position) : []) });
   }
 
-  // Returns what the broker refuses.
-  async send(action, destination) {
-    try {
-      noteJob(await post(this.where("jobs"), { action, positions: [...this.state.picked], destination }));
-    } catch (refusal) {
-      return refusal;
-    }
-    this.setState({ action: null });
-    this.follow();
-    return null;
+  // Which messages an action is for, as the broker is told and in words.
+  scope() {
+    const { picked, listed } = this.state;
+    if (picked.size) return { choice: { positions: [...picked] }, words: SCOPES.picked(picked.size) };
+    return listed ? { choice: { filter: listed }, words: SCOPES.filtered(0, listed) } : { choice: {}, words: SCOPES.all(this.props.queue.messages_ready) };
   }
 
-  async run(what, order) {
-    if (await act(async () => noteJob(await post(this.where(what), order)))) this.follow();
+  async start(what, order) {
+    noteJob(await post(this.where(what), order));
   }
 
-  async follow() {
-    await watchJobs();
-    this.load();
-    this.props.refresh();
-  }
-
-  renderActions(count) {
-    const maySend = permits("write", this.props.queue.vhost, "amq.default");
+  // A form keeps the scope that it was opened with: ticks that go meanwhile must not widen it to the whole queue.
+  renderActions() {
+    const { queue } = this.props;
+    const { picked, messages, filter, listed } = this.state;
+    const scope = this.scope();
+    const isOff = filter !== listed || !(picked.size || (listed ? messages.length : queue.messages_ready));
+    const maySend = permits("write", queue.vhost, "amq.default");
     return (
       <div class="end">
-        <button class="btn" disabled={!count || !maySend} onClick={() => this.setState({ action: "move" })}>{t("Move")}</button>
-        <button class="btn" disabled={!count || !maySend} onClick={() => this.setState({ action: "copy" })}>{t("Copy")}</button>
-        <Danger title={t("Delete")} loss={t("Delete {n} {n:message|messages}", { n: count })} disabled={!count} onClick={() => this.run("jobs", { action: "delete", positions: [...this.state.picked] })} />
+        {["move", "copy"].map((action) => (
+          <button class="btn" disabled={isOff || !maySend} onClick={() => this.setState({ order: { action, ...scope }, isGetting: false })}>{scope.words[action]}</button>
+        ))}
+        <Danger key={JSON.stringify(scope.choice)} title={scope.words.drop} loss={scope.words.loss} disabled={isOff}
+          onClick={() => act(() => this.start("jobs", { action: "delete", ...scope.choice }))} />
       </div>
     );
   }
@@ -168,20 +174,27 @@ export class Messages extends Component {
   }
 
   render({ queue }, state) {
-    const { messages, refusal, filter, picked, action, isRead, start } = state;
+    const { messages, refusal, filter, order, isGetting, isRead, start } = state;
     const hasDied = messages.some(({ properties }) => properties && properties.headers && properties.headers["x-death"]);
     return (
-      <Section title={t("Messages")} aside={t("Looking leaves them in the queue.")} end={hasDied && (
-        <button class="btn" onClick={() => this.run("return-dead-letters", {})}>{t("Return dead letters")}</button>)}>
+      <Section title={t("Messages")} aside={!isGetting && t("Looking leaves them in the queue.")} end={[
+        hasDied && <button class="btn" onClick={() => act(() => this.start("return-dead-letters", {}))}>{t("Return dead letters")}</button>,
+        <button class="btn" aria-expanded={String(Boolean(isGetting))} disabled={!permits("read", queue.vhost, queue.name)}
+          onClick={() => this.setState({ isGetting: !isGetting, order: null })}>{t("Get messages")}</button>,
+      ]}>
+        {isGetting && <GetMessages queue={queue} truncate={SHOWN_BYTES} close={() => this.setState({ isGetting: false })} />}
         <div class="bar">
           <select aria-label={t("Start at")} value={start} onChange={(e) => { this.setState({ start: e.target.value }); this.load(e.target.value); }}>
             <option value="ready">{t("From the first ready")}</option><option value="">{t("From the first unacked")}</option><option value="end">{t("The last ones")}</option>
           </select>
           <Search label={t("Routing key, header or text")} value={filter} onInput={(text) => this.search(text)} />
           <button class="btn plain" onClick={() => this.load()}>{t("Look again")}</button>
-          {this.renderActions(picked.size)}
+          {this.renderActions()}
         </div>
-        {action && <Destination key={action} action={action} vhost={queue.vhost} onSend={(to) => this.send(action, to)} onCancel={() => this.setState({ action: null })} />}
+        {order && (
+          <Destination key={order.action + JSON.stringify(order.choice)} action={order.action} words={order.words} vhost={queue.vhost} close={() => this.setState({ order: null })}
+            send={(destination) => this.start("jobs", { action: order.action, ...order.choice, destination })} />
+        )}
         {refusal && <p class="empty" role="alert">{refusal.message}</p>}
         {messages.length > 0 && this.renderList(state)}
         {isRead && !refusal && !messages.length && <p class="empty">{filter ? t("No message has that.") : t("{queue} is empty.", { queue: queue.name })}</p>}

@@ -2,34 +2,17 @@
 // One message: where it came from, its properties, and its payload as JSON, text or bytes.
 import { Component, h } from "preact";
 import { bytes, time } from "../lib/format.js";
-import { bytesOf, hex, jsonOf } from "../lib/payload.js";
+import { base64Of, bytesOf, hex, isJson, layOutJson } from "../lib/payload.js";
 import { t } from "../lib/text.js";
 import { Choice } from "./basics.jsx";
 
-const INDENT = "  ";
+const Json = ({ text, label }) => (
+  <pre tabIndex="0" aria-label={label}>{layOutJson(text).map(([piece, kind]) => (kind ? <span class={kind}>{piece}</span> : piece))}</pre>
+);
 
-// Long strings and short lists stay on one line.
-function Json({ value, depth = "" }) {
-  const inner = depth + INDENT;
-  if (value === null || typeof value !== "object") return <span class="v">{JSON.stringify(value)}</span>;
-  const isList = Array.isArray(value);
-  const keys = Object.keys(value);
-  if (!keys.length) return <span>{isList ? "[]" : "{}"}</span>;
-  const isShort = isList && value.every((one) => one === null || typeof one !== "object");
-  return (
-    <span>
-      {isList ? "[" : "{"}
-      {keys.map((key, i) => [
-        isShort ? (i ? ", " : "") : `${i ? "," : ""}\n${inner}`,
-        !isList && <span class="k">{JSON.stringify(key)}: </span>,
-        <Json value={value[key]} depth={inner} />,
-      ])}
-      {isShort ? "" : `\n${depth}`}{isList ? "]" : "}"}
-    </span>
-  );
-}
+export const JsonText = ({ value, label }) => <Json text={JSON.stringify(value)} label={label} />;
 
-export const JsonText = ({ value, label }) => <pre tabIndex="0" aria-label={label}><Json value={value} /></pre>;
+const PLAIN_FORMS = { hex: (message) => hex(bytesOf(message)), base64: base64Of, text: (message) => new TextDecoder().decode(bytesOf(message)) };
 
 const WORDS = { delivery_mode: (mode) => (mode === 2 ? t("persistent") : t("transient")), timestamp: (at) => time(at * 1000) };
 
@@ -54,8 +37,8 @@ function deathOf({ headers }) {
 export class Message extends Component {
   render({ message }, { as }) {
     const { properties } = message;
-    const json = jsonOf(message);
-    const form = as || (json !== undefined ? "json" : message.payload_encoding === "base64" ? "hex" : "text");
+    const hasJson = isJson(message);
+    const form = as && as !== "json" ? as : hasJson ? "json" : message.payload_encoding === "base64" ? "hex" : "text";
     const cut = message.payload_bytes > bytesOf(message).length;
     const death = deathOf(properties);
     return (
@@ -65,16 +48,17 @@ export class Message extends Component {
           <span class="quiet">{t("from exchange {name}", { name: message.exchange || t("(default)") })}</span>
           <div class="end">
             <Choice label={t("Show payload as")} value={form} onChange={(one) => this.setState({ as: one })}
-              choices={[json !== undefined && ["json", "JSON"], ["text", t("Text")], ["hex", t("Hex")]].filter(Boolean)} />
+              choices={[hasJson && ["json", "JSON"], ["text", t("Text")], ["hex", t("Hex")], ["base64", "Base64"]].filter(Boolean)} />
           </div>
         </div>
         <dl class="props">
           {death && [<dt>{t("Died")}</dt>, <dd>{death}</dd>]}
+          {message.redelivered && [<dt>{t("Redelivered")}</dt>, <dd>{t("yes")}</dd>]}
           <dt>{t("Properties")}</dt><dd>{describeProperties(properties) || t("none")}</dd>
           {properties.headers && [<dt>{t("Headers")}</dt>, <Headers headers={properties.headers} />]}
         </dl>
-        {form === "json" && json !== undefined ? <JsonText value={json} label={t("Payload")} />
-          : <pre tabIndex="0" aria-label={t("Payload")}>{form === "hex" ? hex(bytesOf(message)) : message.payload}</pre>}
+        {form === "json" ? <Json text={message.payload} label={t("Payload")} />
+          : <pre tabIndex="0" aria-label={t("Payload")}>{PLAIN_FORMS[form](message)}</pre>}
         {cut && <p class="hint">{t("Only the first part is shown; it has {size}.", { size: bytes(message.payload_bytes) })}</p>}
       </div>
     );

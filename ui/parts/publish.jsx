@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Publishes a message by hand. Before that it shows where the message would go, and why.
 import { Component, h } from "preact";
-import { path, post } from "../lib/api.js";
+import { ask, path, post } from "../lib/api.js";
 import { link } from "../lib/route.js";
+import { findRefusedRow, settingMistake, settingsObject } from "../lib/settings.js";
 import { t } from "../lib/text.js";
 import { Choice } from "./basics.jsx";
 import { exchangeName } from "./bindings.jsx";
-import { Check, Field, onEscape, Settings, settingsObject } from "./form.jsx";
+import { Check, Field, onEscape, Settings } from "./form.jsx";
 import { Mark } from "./icons.jsx";
 import { Pairs, pairsObject } from "./pairs.jsx";
+import { tooLong } from "./request_form.jsx";
 
 const PAUSE_MS = 150; // after the last key
 
@@ -62,12 +64,12 @@ const Goals = ({ ways, vhost, isTyped }) => {
 
 // ---- the form ----
 
-/* Props: vhost, exchange ("": the default one), queue (publish to this queue, through the default exchange), onClose() (shows
- * a button for it) and onDone(). */
+/* Props: vhost, exchange ("": the default one), queue (publish to this queue, through the default exchange), and onClose()
+ * (shows a button for it). */
 export class Publish extends Component {
   constructor(props) {
     super(props);
-    this.state = { key: props.queue || "", payload: "", encoding: "string", isPersistent: true, properties: [], headers: [], ways: null, result: null };
+    this.state = { key: props.queue || "", payload: "", encoding: "string", isPersistent: true, properties: [], headers: [], ways: null, result: null, wrong: {} };
     this.where = path`exchanges/${props.vhost}/${props.exchange || "amq.default"}`;
     this.submit = this.submit.bind(this);
   }
@@ -82,7 +84,7 @@ export class Publish extends Component {
   }
 
   change(changes) {
-    this.setState({ ...changes, result: null });
+    this.setState({ ...changes, result: null, wrong: {} });
     if (this.props.queue || !("key" in changes || "headers" in changes)) return;
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this.explain(), PAUSE_MS);
@@ -93,7 +95,7 @@ export class Publish extends Component {
     const { key, headers } = this.state;
     const table = pairsObject(headers);
     if (!table) return [];
-    const ways = await post(`${this.where}/route`, { routing_key: key, headers: table }).catch(() => null);
+    const ways = await ask(`${this.where}/route`, { routing_key: key, headers: table }).catch(() => null);
     if (!this.isGone && key === this.state.key) this.setState({ ways });
     return ways || [];
   }
@@ -102,7 +104,9 @@ export class Publish extends Component {
     event.preventDefault();
     const { key, payload, encoding, isPersistent, properties, headers } = this.state;
     const table = pairsObject(headers);
-    if (!table) return;
+    const wrong = { ...tooLong({ key }, "key"), properties: settingMistake(PROPERTIES, properties) };
+    this.setState({ wrong });
+    if (!table || wrong.key || wrong.properties) return;
     const message = {
       routing_key: key, payload, payload_encoding: encoding,
       properties: { ...settingsObject(PROPERTIES, properties), delivery_mode: isPersistent ? 2 : 1, ...(Object.keys(table).length ? { headers: table } : {}) },
@@ -110,9 +114,12 @@ export class Publish extends Component {
     try {
       const { routed } = await post(`${this.where}/publish`, message);
       this.setState({ result: { isBad: !routed, text: await this.tell(routed) } });
-      if (this.props.onDone) this.props.onDone();
     } catch (refusal) {
-      this.setState({ result: { isBad: true, text: refusal.message } });
+      const { message: text } = refusal;
+      const row = findRefusedRow(PROPERTIES, properties, text);
+      if (row >= 0) this.setState({ wrong: { properties: { row, text } } });
+      else if (/base64/i.test(text)) this.setState({ wrong: { payload: text } });
+      else this.setState({ result: { isBad: true, text } });
     }
   }
 
@@ -124,10 +131,10 @@ export class Publish extends Component {
   }
 
   // What decides where it goes.
-  routing({ vhost }, { key, headers, ways }) {
+  routing({ vhost }, { key, headers, ways, wrong }) {
     return (
       <div class="form">
-        <Field title={t("Routing key")} value={key} onInput={(text) => this.change({ key: text })} class="mono" autocomplete="off" />
+        <Field title={t("Routing key")} value={key} error={wrong.key} onInput={(text) => this.change({ key: text })} class="mono" autocomplete="off" />
         {this.headers(headers)}
         <div aria-live="polite">
           <p class="lab">{t("Where it would go")}</p>
@@ -143,7 +150,7 @@ export class Publish extends Component {
 
   render(props, state) {
     const { queue, onClose } = props;
-    const { payload, encoding, isPersistent, properties, headers, result } = state;
+    const { payload, encoding, isPersistent, properties, headers, result, wrong } = state;
     return (
       <form class={queue ? "form-inline" : "two publish"} onSubmit={this.submit} onKeyDown={onEscape(onClose)}>
         {!queue && this.routing(props, state)}
@@ -154,9 +161,10 @@ export class Publish extends Component {
               <div class="end"><Choice label={t("Payload is")} value={encoding} choices={[["string", t("Text")], ["base64", "Base64"]]} onChange={(one) => this.change({ encoding: one })} /></div>
             </div>
             <textarea id="payload" class="mono" rows="6" value={payload} onInput={(e) => this.change({ payload: e.target.value })} spellcheck={false} />
+            {wrong.payload && <p class="hint bad" role="alert">{wrong.payload}</p>}
           </div>
           {queue && this.headers(headers)}
-          <Settings legend={t("Properties")} known={PROPERTIES} rows={properties} onChange={(rows) => this.change({ properties: rows })} />
+          <Settings legend={t("Properties")} known={PROPERTIES} rows={properties} wrong={wrong.properties} onChange={(rows) => this.change({ properties: rows })} />
           <Check title={t("Persistent: it is there after a restart, if the queue is durable")} checked={isPersistent} onChange={(on) => this.change({ isPersistent: on })} />
           <div class="bar">
             <button class="btn main">{t("Publish message")}</button>

@@ -40,19 +40,21 @@ function Rewind({ queue, close }) {
 
 const Quota = ({ queue, close }) => (
   <RequestForm start={{ rate: String(queue.max_publish_rate || "") }} send={({ rate }) => put(`${where(queue)}/limits`, { "max-publish-rate": rate ? readNumber(rate) : 0 })}
-    button={t("Set limit")} onDone={close} onCancel={close} takesFocus>
+    check={({ rate }) => (!rate || readNumber(rate) >= 0 ? {} : { rate: t("Type a number, or nothing") })} blamed="rate" button={t("Set limit")} onDone={close} onCancel={close} takesFocus>
     <Entry name="rate" width="h" title={t("Publishes per second")} inputmode="numeric" placeholder={t("no limit")} />
   </RequestForm>
 );
 
 const Lease = ({ queue, close }) => (
-  <RequestForm start={{ minutes: "60" }} send={({ minutes }) => put(`${where(queue)}/lease`, { seconds: Math.round(minutes * 60) })} button={t("Give more time")} onDone={close} onCancel={close} takesFocus>
+  <RequestForm start={{ minutes: "60" }} send={({ minutes }) => put(`${where(queue)}/lease`, { seconds: Math.round(minutes * 60) })}
+    check={({ minutes }) => (Number(minutes) > 0 ? {} : { minutes: t("Type a number") })} blamed="minutes" button={t("Give more time")} onDone={close} onCancel={close} takesFocus>
     <Entry name="minutes" inputmode="numeric" title={t("Minutes from now")} hint={t("What consumers work on now does not time out for so long.")} />
   </RequestForm>
 );
 
 const Fork = ({ queue, close }) => (
-  <RequestForm start={{ destination: `${queue.name}.fork` }} send={(values) => post(`${where(queue)}/fork`, values).then(noteJob)} button={t("Make the fork")} onDone={close} onCancel={close} takesFocus>
+  <RequestForm start={{ destination: `${queue.name}.fork` }} send={(values) => post(`${where(queue)}/fork`, values).then(noteJob)}
+    blamed="destination" button={t("Make the fork")} onDone={close} onCancel={close} takesFocus>
     <Entry name="destination" title={t("Name")} hint={t("A new queue with the same messages. This one stays as it is.")} />
   </RequestForm>
 );

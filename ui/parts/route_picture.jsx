@@ -25,9 +25,9 @@ const FONTS = { name: "500 13px ", note: "400 12px ", key: "400 12px " };
 function cut(text, kind, room) {
   canvas.font = FONTS[kind] + getComputedStyle(document.documentElement).getPropertyValue(kind === "key" ? "--mono" : "--sans");
   if (canvas.measureText(text).width <= room) return text;
-  let end = text.length;
-  while (end > 1 && canvas.measureText(text.slice(0, end) + "…").width > room) end--;
-  return text.slice(0, end) + "…";
+  const letters = [...text];
+  while (letters.length > 1 && canvas.measureText(letters.join("") + "…").width > room) letters.pop();
+  return letters.join("") + "…";
 }
 
 const cutNote = ({ note }, room) => {

@@ -2,6 +2,7 @@
 // What was done just now, and long work that goes on: always in the same place.
 import { Component, h } from "preact";
 import { get, path, remove } from "../lib/api.js";
+import { noteChange } from "../lib/changes.js";
 import { set, state, subscribe } from "../lib/store.js";
 import { t } from "../lib/text.js";
 
@@ -50,7 +51,7 @@ const Job = ({ job, onStop }) => {
   return (
     <li>
       <span>{t(JOB_TEXTS[job.action], { queue: job.queue })}</span>
-      <small>{t("{done} of {all}", { done: job.messages_read, all })}</small>
+      <small>{all > 0 && t("{done} of {all}", { done: job.messages_read, all })}</small>
       <button class="btn plain" onClick={onStop}>{t("Stop")}</button>
       <svg viewBox="0 0 100 4" preserveAspectRatio="none" aria-hidden="true">
         <rect width="100" height="4" /><rect class="use" width={all ? (100 * job.messages_read) / all : 0} height="4" />
@@ -72,32 +73,39 @@ const DONE = {
   move: "Moved {n} {n:message|messages} to {to}",
   requeue: "Moved {n} {n:message|messages} to the end of {queue}",
   "return-dead-letters": "Returned {n} dead {n:letter|letters} of {queue}",
+  undo: "Brought {n} {n:message|messages} back to {queue}",
+  fork: "Forked {queue} into {to} with {n} {n:message|messages}",
+  rewind: "Put {n} acknowledged {n:message|messages} into {to} again",
 };
 
-function ended({ action, state: how, queue, to_queue: toQueue, to_exchange: toExchange, messages_done: n, reason }) {
+function tellEnd({ action, state: how, queue, to_queue: toQueue, to_exchange: toExchange, messages_done: n, reason }) {
   if (how === "failed") tell(t("{queue}: {reason}", { queue, reason }), { isBad: true });
-  else if (n === 0) tell(t("{queue}: none of these messages is there any more", { queue }));
+  else if (how === "stopped") tell(t("Stopped. {n} {n:message was|messages were} done.", { n }));
+  else if (n === 0 && action !== "fork" && action !== "undo") tell(t("No such message was found in {queue}", { queue }));
   else tell(t(DONE[action], { n, queue, to: toQueue || toExchange }));
 }
 
-// One that was started here may have ended before anybody asks how far it is.
-export const noteJob = (job) => set({ jobs: [...state.jobs, job] });
-
-// Work goes on when the page is closed, and is there again when it opens. Returns when nothing runs any more.
+// Work goes on when the page is closed, and is there again when it opens.
 let jobTimer = null;
-export async function watchJobs() {
+let jobTurn = 0; // an answer from before a job began does not know it
+async function watchJobs() {
   clearTimeout(jobTimer);
+  const turn = ++jobTurn;
   const before = state.jobs;
   const all = state.user && !document.hidden ? await get("jobs").catch(() => before) : before;
-  const jobs = all.filter((job) => job.state === "running");
-  for (const old of before) all.filter(({ id, state: how }) => id === old.id && how !== "running").forEach(ended);
+  if (turn !== jobTurn) return;
+  const jobs = all.filter((job) => job.state === "running" || before === all);
+  const ended = all.filter((job) => !jobs.includes(job) && before.some(({ id }) => id === job.id));
+  jobTimer = setTimeout(watchJobs, jobs.length ? JOBS_MS : IDLE_JOBS_MS);
   if (jobs.length || before.length) set({ jobs });
-  if (!jobs.length) {
-    jobTimer = setTimeout(watchJobs, IDLE_JOBS_MS);
-    return;
-  }
-  await new Promise((resolve) => { setTimeout(resolve, JOBS_MS); });
-  await watchJobs();
+  ended.forEach(tellEnd);
+  if (ended.length) noteChange();
+}
+
+// One that was started here may have ended before anybody asks how far it is.
+export function noteJob(job) {
+  set({ jobs: [...state.jobs.filter(({ id }) => id !== job.id), job] });
+  watchJobs();
 }
 
 export class Tray extends Component {
@@ -109,10 +117,11 @@ export class Tray extends Component {
   componentWillUnmount() {
     this.leave();
     clearTimeout(jobTimer);
+    jobTurn++;
   }
 
   stop(job) {
-    act(() => remove(path`jobs/${job.id}`), t("Stopped. {n} {n:message was|messages were} done.", { n: job.messages_done }));
+    act(() => remove(path`jobs/${job.id}`)).then(watchJobs);
   }
 
   render() {

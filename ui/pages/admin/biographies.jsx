@@ -23,7 +23,7 @@ const Rules = ({ rules, vhosts, refresh }) => (
     ]}
     add={t("Start a trace")} start={{ vhost: vhosts[0].name, scope: "queue", name: "", sample: "1" }}
     toForm={(rule) => ({ ...rule, sample: String(rule.sample) })}
-    check={({ scope, name }) => (name || scope === "vhost" ? {} : { name: t("Type a name") })}
+    check={({ scope, name, sample }) => ({ ...(!name && scope !== "vhost" && { name: t("Type a name") }), ...(!(readNumber(sample) >= 1) && { sample: t("Type a number") }) })}
     save={(rule) => put(where(rule), { sample: readNumber(rule.sample) })} take={(rule) => remove(where(rule))}
     fields={(isNew) => [
       <Entry name="scope" width="h" title={t("Messages of")} disabled={!isNew} choices={Object.entries(scopes())} />,

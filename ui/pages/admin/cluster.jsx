@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cluster's name, and its nodes: what they are, and what their memory holds.
 import { h } from "preact";
-import { path, put } from "../../lib/api.js";
+import { path, put, remove } from "../../lib/api.js";
 import { bytes, duration, number } from "../../lib/format.js";
 import { live } from "../../lib/live.jsx";
 import { may } from "../../lib/store.js";
 import { t } from "../../lib/text.js";
 import { Bar, Facts, Section } from "../../parts/basics.jsx";
+import { Danger } from "../../parts/danger.jsx";
 import { Nodes } from "../../parts/nodes.jsx";
 import { Entry, RequestForm } from "../../parts/request_form.jsx";
+import { act } from "../../parts/tray.jsx";
 
 // RabbitMQ's names, as they are used here.
 const PARTS = { queue_procs: "Queues and their messages", connection_other: "Connections", binary: "Messages on their way", other_system: "The broker itself" };
 
 const Name = ({ cluster, refresh }) => (
-  <Section title={t("Cluster")}>
+  <Section title={t("Cluster")} end={may.administer() && (
+    <Danger title={t("Reset statistics")} loss={t("Clear the charts of all nodes")} onClick={() => act(() => remove("reset"), t("Cleared the charts"))} />)}>
     {may.administer() ? (
       <div class="short">
         <RequestForm start={cluster} needs={{ name: t("Type a name") }} send={({ name }) => put("cluster-name", { name })} button={t("Rename")}

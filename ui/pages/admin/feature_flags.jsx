@@ -4,7 +4,7 @@ import { h } from "preact";
 import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
 
-export const FeatureFlags = live(() => ({ flags: "feature-flags" }), ({ flags }) => {
+export const FeatureFlags = live(() => ({ flags: "feature-flags", deprecated: "deprecated-features" }), ({ flags, deprecated }) => {
   const missing = flags.filter(({ state }) => state !== "enabled");
   return (
     <section>
@@ -18,6 +18,7 @@ export const FeatureFlags = live(() => ({ flags: "feature-flags" }), ({ flags })
           ))}
         </tbody>
       </table>
+      <p class="hint">{deprecated.length ? t("Deprecated features: {names}.", { names: deprecated.map(({ name }) => name).join(", ") }) : t("No feature is deprecated.")}</p>
     </section>
   );
 });

@@ -6,7 +6,20 @@ import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
 import { ACK_MODE, Definitions, Place, sourcesOf, States } from "../../parts/bridges.jsx";
 
-const KEYS = [{ key: "uri", title: "URI" }, ACK_MODE, { key: "max-hops", title: "Max hops", width: "h", isNumber: true }];
+const KEYS = [
+  { key: "uri", title: "URI" },
+  ACK_MODE,
+  { key: "max-hops", title: "Max hops", width: "h", isNumber: true },
+  { key: "exchange", title: "Upstream exchange", width: "h", isRare: true },
+  { key: "queue", title: "Upstream queue", width: "h", isRare: true },
+  { key: "prefetch-count", title: "Prefetch", width: "h", isNumber: true, isRare: true },
+  { key: "reconnect-delay", title: "Reconnect delay (s)", width: "h", isNumber: true, isRare: true },
+  { key: "expires", title: "Expires (ms)", width: "h", isNumber: true, isRare: true },
+  { key: "message-ttl", title: "Message TTL (ms)", width: "h", isNumber: true, isRare: true },
+  { key: "queue-type", title: "Queue type", width: "h", choices: ["", "classic", "quorum"], isRare: true },
+  { key: "consumer-tag", title: "Consumer tag", width: "h", isRare: true },
+  { key: "trust-user-id", title: "Trust user-id", width: "h", isFlag: true, isRare: true },
+];
 
 const LINK_COLUMNS = [
   { title: "Type", draw: (row) => (row.type === "queue" ? t("Queue") : t("Exchange")) },

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Parameters of components, such as shovels, and of the whole cluster.
 import { h } from "preact";
-import { path, put, remove } from "../../lib/api.js";
+import { path, remove } from "../../lib/api.js";
+import { parseJson } from "../../lib/exact_json.js";
 import { live } from "../../lib/live.jsx";
 import { hideSecrets, restoreSecrets } from "../../lib/secrets.js";
 import { t } from "../../lib/text.js";
@@ -24,7 +25,7 @@ const checkValue = ({ value }) => {
     return { value: t("This is no JSON: {why}", { why: error.message }) };
   }
 };
-const parsed = ({ value, before, ...row }) => ({ ...row, value: restoreSecrets(JSON.parse(value), before) });
+const parsed = ({ value, before, ...row }) => ({ ...row, value: restoreSecrets(parseJson(value), before) });
 
 const name = { title: "Name", draw: (row) => row.name };
 const value = { title: "Value", draw: (row) => <code class="long">{JSON.stringify(hideSecrets(row.value))}</code> };
@@ -38,7 +39,7 @@ const Runtime = ({ rows, vhosts, refresh }) => {
       columns={[name, { title: "Component", draw: (row) => row.component }, { title: "Virtual host", draw: (row) => row.vhost }, value]}
       add={t("Add parameter")} start={{ component: COMPONENTS[0], vhost: vhosts[0].name, name: "", value: "{}" }} toForm={toForm}
       needs={{ component: t("Type the name of a component"), name: t("Type a name") }} check={checkValue}
-      save={(values) => put(where(values), parsed(values))} take={(row) => remove(where(row))}
+      save={(values, put) => put(where(values), parsed(values))} take={(row) => remove(where(row))}
       fields={(isNew) => [
         <Entry name="component" width="h" title={t("Component")} disabled={!isNew} list="components" />,
         <datalist id="components">{COMPONENTS.map((component) => <option value={component} />)}</datalist>,
@@ -54,7 +55,7 @@ const Global = ({ rows, refresh }) => {
   return (
     <EditableList title={t("Global parameters")} empty={t("None.")} rows={rows} keyOf={(row) => row.name} nameOf={(row) => row.name} columns={[name, value]}
       add={t("Add global parameter")} start={{ name: "", value: "{}" }} toForm={toForm} needs={{ name: t("Type a name") }} check={checkValue}
-      save={(values) => put(where(values), parsed(values))} take={(row) => remove(where(row))}
+      save={(values, put) => put(where(values), parsed(values))} take={(row) => remove(where(row))}
       fields={(isNew) => [<Entry name="name" title={t("Name")} disabled={!isNew} />, <ValueField />]} canChange refresh={refresh} />
   );
 };

@@ -41,7 +41,7 @@ export function TopicPermissions({ other, owner, rows, names, refresh }) {
   return (
     <EditableList title={t("Topic permissions")} rows={rows} keyOf={(row) => `${row[other]}/${row.exchange}`}
       nameOf={(row) => t("routing keys of {user} on {exchange}", { ...row, ...owner })}
-      empty={t("All routing keys are allowed.")}
+      identifiedBy="exchange" empty={t("All routing keys are allowed.")}
       columns={[whom(other), { title: "Exchange", draw: (row) => row.exchange }, column("Write", "write"), column("Read", "read")]}
       add={t("Add topic permission")} start={{ [other]: names[0], exchange: "amq.topic", write: ".*", read: ".*" }}
       needs={{ exchange: t("Type the name of a topic exchange") }}

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // A policy that is changed or made, beside the queues that it matches and what they lose by it.
 import { Component, h } from "preact";
-import { path, post, put, remove } from "../../lib/api.js";
-import { keysOf, readValue, writeValue } from "../../lib/policy_keys.js";
+import { ask, create, path, put, remove } from "../../lib/api.js";
+import { keysOf } from "../../lib/policy_keys.js";
+import { settingsObject, settingsRows } from "../../lib/settings.js";
 import { state } from "../../lib/store.js";
 import { t } from "../../lib/text.js";
 import { readNumber } from "../../lib/units.js";
 import { Section } from "../../parts/basics.jsx";
-import { Settings } from "../../parts/form.jsx";
-import { Entry, RequestForm } from "../../parts/request_form.jsx";
+import { Entry, RequestForm, SettingsEntry } from "../../parts/request_form.jsx";
 import { act } from "../../parts/tray.jsx";
 import { Matches } from "./policy_matches.jsx";
 
@@ -18,34 +18,23 @@ const APPLIES_TO = [["queues", "Queues"], ["classic_queues", "Classic queues"], 
 // What the broker calls a policy that has no name yet; no real one has it.
 const NAMELESS = "\u2026";
 
-const rowsOf = (definition) => Object.entries(definition).map(([name, value]) => [name, writeValue(name, value)]);
-
 // What was typed as the API takes it; rows that are not finished are left out.
-function read({ pattern, priority, definition, ...values }) {
-  const pairs = definition.map(([name, text]) => [name, readValue(name, text)[0]]).filter(([, value]) => value !== undefined);
-  return { pattern, "apply-to": values["apply-to"], priority: readNumber(priority) || 0, definition: Object.fromEntries(pairs) };
-}
-
-function check({ priority, definition }) {
-  const wrong = definition.map(([name, text]) => readValue(name, text)[1]).find(Boolean);
-  return {
-    ...(Number.isNaN(readNumber(String(priority))) ? { priority: t("Type a number") } : {}),
-    ...(wrong || !definition.length ? { definition: wrong || t("A policy needs at least one key") } : {}),
-  };
-}
-
-const Definition = ({ known }, { form }) => (
-  <div>
-    <Settings legend={t("Definition")} known={known} rows={form.state.values.definition} onChange={(rows) => form.change("definition", rows)} />
-    <p class="hint bad" role="alert">{form.state.wrong.definition}</p>
-  </div>
+const read = (kind, { pattern, priority, definition, ...values }) => (
+  { pattern, "apply-to": values["apply-to"], priority: readNumber(priority) || 0, definition: settingsObject(keysOf(kind), definition) }
 );
+
+const check = ({ priority, definition }) => ({
+  ...(Number.isNaN(readNumber(String(priority))) && { priority: t("Type a number") }),
+  ...(!definition.length && { definition: t("A policy needs at least one key") }),
+});
+
+const explain = ({ message }) => /regular expression/.test(message) && { pattern: message };
 
 export class PolicyEditor extends Component {
   constructor(props) {
     super(props);
-    const { policy, isNew } = props;
-    this.start = { ...policy, priority: String(policy.priority), definition: isNew ? [["max-length", ""]] : rowsOf(policy.definition) };
+    const { kind, policy, isNew } = props;
+    this.start = { ...policy, priority: String(policy.priority), definition: isNew ? [["max-length", ""]] : settingsRows(keysOf(kind), policy.definition) };
     this.values = this.start;
     this.type = (values) => {
       this.values = values;
@@ -68,12 +57,12 @@ export class PolicyEditor extends Component {
   async preview() {
     const turn = this.turn = {};
     const { kind } = this.props;
-    const draft = read(this.values);
+    const draft = read(kind, this.values);
     // Without a key a policy does nothing, but its pattern matches already.
     if (!Object.keys(draft.definition).length) draft.definition = { "queue-version": 2 };
     if (!document.hidden && state.isLive) {
       const name = this.values.name || NAMELESS;
-      const result = await post(path`${kind.path}/${this.values.vhost}/preview`, { ...draft, name })
+      const result = await ask(path`${kind.path}/${this.values.vhost}/preview`, { ...draft, name })
         .then((answer) => ({ answer, name, refusal: null }), (refusal) => ({ refusal }));
       if (turn !== this.turn) return;
       this.setState(result);
@@ -107,16 +96,16 @@ export class PolicyEditor extends Component {
     return (
       <div class="two editor">
         <Section title={isNew ? t(kind.add) : t("Change {name}", { name: policy.name })} end={!isNew && <button class="btn plain" onClick={() => this.drop()}>{t("Delete")}</button>}>
-          <RequestForm takesFocus={isNew} start={this.start} onInput={this.type} check={check} button={t("Save")} loss={this.loss()} onCancel={close}
+          <RequestForm takesFocus={isNew} start={this.start} onInput={this.type} check={check} explain={explain} button={t("Save")} loss={this.loss()} onCancel={close}
             needs={{ name: t("Type a name") }} done={({ name }, reply) => (reply && reply.missing ? t("Saved {name}. It has no effect yet: {missing}", { name, missing: reply.missing }) : t("Saved {name}", { name }))}
-            send={(values) => put(path`${kind.path}/${values.vhost}/${values.name}`, read(values))} onDone={() => { refresh(); if (isNew) close(); else this.preview(); }}>
+            send={(values) => (isNew ? create : put)(path`${kind.path}/${values.vhost}/${values.name}`, read(kind, values))} onDone={() => { refresh(); if (isNew) close(); else this.preview(); }}>
             {isNew && <Entry name="name" width={vhosts.length > 1 ? "h" : ""} title={t("Name")} />}
             {isNew && vhosts.length > 1 && <Entry name="vhost" width="h" title={t("Virtual host")} choices={vhosts.map(({ name }) => [name, name])} />}
             <Entry name="pattern" class="mono" title={t("Pattern")} aside={t("(regular expression)")}
               hint={isUnfinished ? t("This pattern is not finished. The list is that of the last one.") : t("Part of a name is enough: use ^ and $ for the start and the end.")} />
             <Entry name="apply-to" width="h" title={t("Applies to")} choices={APPLIES_TO.map(([value, title]) => [value, t(title)])} />
             <Entry name="priority" width="h" title={t("Priority")} inputmode="numeric" hint={t("The highest that matches counts.")} />
-            <Definition known={keysOf(kind)} />
+            <SettingsEntry name="definition" legend={t("Definition")} known={keysOf(kind)} takesAny />
           </RequestForm>
         </Section>
         <Matches answer={answer} vhost={this.values.vhost} pattern={this.values.pattern} name={name} others={others} isUnfinished={isUnfinished} />

@@ -6,6 +6,7 @@ import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
 import { ACK_MODE, Definitions, Place, sourcesOf, States } from "../../parts/bridges.jsx";
 
+const PROTOCOLS = ["", "amqp091", "amqp10", "local"];
 const KEYS = [
   { key: "src-uri", title: "Source URI" },
   { key: "src-queue", title: "Source queue" },
@@ -13,6 +14,17 @@ const KEYS = [
   { key: "dest-queue", title: "Destination queue" },
   ACK_MODE,
   { key: "src-prefetch-count", title: "Prefetch", width: "h", isNumber: true },
+  { key: "src-exchange", title: "Source exchange", width: "h", isRare: true },
+  { key: "src-exchange-key", title: "Source routing key", width: "h", isRare: true },
+  { key: "dest-exchange", title: "Destination exchange", width: "h", isRare: true },
+  { key: "dest-exchange-key", title: "Destination routing key", width: "h", isRare: true },
+  { key: "src-protocol", title: "Source protocol", width: "h", choices: PROTOCOLS, isRare: true },
+  { key: "src-address", title: "Source address", width: "h", isRare: true },
+  { key: "dest-protocol", title: "Destination protocol", width: "h", choices: PROTOCOLS, isRare: true },
+  { key: "dest-address", title: "Destination address", width: "h", isRare: true },
+  { key: "reconnect-delay", title: "Reconnect delay (s)", width: "h", isNumber: true, isRare: true },
+  { key: "src-delete-after", title: "Delete after", width: "h", offered: ["never", "queue-length"], mayBeNumber: true, isRare: true },
+  { key: "dest-add-forward-headers", title: "Add forwarding headers", width: "h", isFlag: true, isRare: true },
 ];
 
 const ends = (read) => [{ title: "Source", end: "src" }, { title: "Destination", end: "dest" }].map(({ title, end }) => (

@@ -8,6 +8,7 @@ import { state } from "../../lib/store.js";
 import { t } from "../../lib/text.js";
 import { readNumber } from "../../lib/units.js";
 import { Missing, Section } from "../../parts/basics.jsx";
+import { Danger } from "../../parts/danger.jsx";
 import { Entry, RequestForm } from "../../parts/request_form.jsx";
 import { act } from "../../parts/tray.jsx";
 import { Permissions, TopicPermissions } from "./permissions.jsx";
@@ -30,8 +31,11 @@ async function deleteUser(user, permissions, topics) {
   if (await act(() => remove(path`users/${name}`), t("Deleted {name}. Its connections are closed.", { name }), undo)) go("#/users");
 }
 
-const Password = ({ name }) => (
-  <Section title={t("Password")}>
+const removePassword = (name) => act(() => patch(path`users/${name}`, { password_hash: "" }), t("Removed the password of {name}", { name }));
+
+const Password = ({ user: { name, password_hash: hash } }) => (
+  <Section title={t("Password")} aside={!hash && t("none")}
+    end={hash && name !== state.user.name && <Danger title={t("Remove")} loss={t("Remove the password")} onClick={() => removePassword(name)} />}>
     <RequestForm isOneOfMany isNew start={{ password: "" }} needs={{ password: t("Type a password") }} button={t("Change password")}
       send={(values) => patch(path`users/${name}`, values)} done={() => t("Changed the password of {name}", { name })}>
       <Entry name="password" type="password" title={t("New password")} autocomplete="new-password" hint={t("It counts for new connections.")} />
@@ -94,7 +98,7 @@ export const User = live(sources, ({ user, permissions, topics, vhosts, refresh 
           <RequestForm isOneOfMany start={{ tags }} send={(values) => patch(path`users/${name}`, values)} button={t("Save tags")} done={() => t("Saved tags of {name}", user)} onDone={refresh}><Tags /></RequestForm>
         </Section>
         <Bounds user={user} refresh={refresh} />
-        <Password name={name} />
+        <Password user={user} />
       </div>
     </div>
   );

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The list of users, and a new one.
 import { h } from "preact";
-import { path, put } from "../../lib/api.js";
+import { create, path, put } from "../../lib/api.js";
 import { live } from "../../lib/live.jsx";
 import { changeQuery, go, link } from "../../lib/route.js";
 import { t } from "../../lib/text.js";
-import { Chip, Section } from "../../parts/basics.jsx";
-import { Entry, RequestForm } from "../../parts/request_form.jsx";
+import { Chip, Section, yesNo } from "../../parts/basics.jsx";
+import { Entry, firstVhost, RequestForm, Tick } from "../../parts/request_form.jsx";
 import { List } from "../../parts/list.jsx";
 import { Tags } from "./tags.jsx";
 
@@ -20,24 +20,30 @@ const columns = (permissions) => [
   { name: "name", title: "Name", group, sort: "name", fold: "name", draw: (user) => <a href={link("users", user.name)}>{user.name}</a> },
   { name: "tags", title: "Tags", group, fold: "total", width: 180, draw: (user) => user.tags.join(", ") || <span class="zero">{t("none")}</span> },
   { name: "vhosts", title: "Virtual hosts", group, fold: "held", width: 180, draw: (user) => <Access vhosts={vhostsOf(permissions, user)} /> },
+  { name: "password", title: "Has password", group, width: 110, goes: 1, draw: (user) => yesNo(user.password_hash) },
   { name: "limits", title: "Limits", group, width: 180, goes: 2, draw: (user) => tellLimits(user.limits) },
   { name: "from", title: "May connect from", group, width: 180, goes: 2,
     draw: ({ source_ranges: ranges }) => (ranges ? ranges.join(", ") : <span class="zero">{t("everywhere")}</span>) },
 ];
 
-async function addUser({ name, password, tags, vhost }) {
-  await put(path`users/${name}`, { password, tags });
+async function addUser({ name, password, hasNoPassword, tags, vhost }) {
+  await create(path`users/${name}`, { ...(hasNoPassword ? { password_hash: "" } : { password }), tags });
   if (vhost) await put(path`permissions/${vhost}/${name}`, { configure: ".*", write: ".*", read: ".*" });
 }
 
+const PasswordEntry = (_, { form }) => (
+  <Entry name="password" type="password" title={t("Password")} autocomplete="new-password" disabled={form.state.values.hasNoPassword} />
+);
+
 const AddUser = ({ vhosts }) => (
   <Section title={t("Add user")}>
-    <RequestForm takesFocus start={{ name: "", password: "", tags: [], vhost: "/" }} send={addUser} button={t("Add user")}
-      needs={{ name: t("Type a name"), password: t("Type a password") }}
+    <RequestForm takesFocus start={{ name: "", password: "", tags: [], vhost: firstVhost(vhosts) }} send={addUser} button={t("Add user")}
+      needs={{ name: t("Type a name") }} check={({ password, hasNoPassword }) => (password || hasNoPassword ? {} : { password: t("Type a password") })}
       done={({ name }) => t("Added {name}", { name })}
       onDone={({ name }) => go(link("users", name))} onCancel={() => changeQuery({ add: "" })}>
       <Entry name="name" title={t("Name")} />
-      <Entry name="password" type="password" title={t("Password")} autocomplete="new-password" />
+      <PasswordEntry />
+      <Tick name="hasNoPassword" title={t("Logs in by certificate or another backend only")} />
       <Entry name="vhost" title={t("Full access to")} hint={t("Patterns for single queues can be set afterwards.")}
         choices={[["", t("no virtual host")], ...vhosts.map(({ name }) => [name, name])]} />
       <Tags />

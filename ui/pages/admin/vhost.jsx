@@ -53,9 +53,13 @@ const Actions = ({ vhost, queues, refresh }) => (
   </div>
 );
 
+// One by one, so that limits that this form does not have stay.
 async function saveLimits(name, values) {
-  const set = LIMITS.filter((limit) => values[limit].trim());
-  await put(path`vhost-limits/${name}`, Object.fromEntries(set.map((limit) => [limit, readNumber(values[limit])])));
+  for (const limit of LIMITS) {
+    const where = path`vhost-limits/${name}/${limit}`;
+    if (values[limit].trim()) await put(where, { value: readNumber(values[limit]) });
+    else await remove(where);
+  }
 }
 
 const checkLimits = (values) =>

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The list of virtual hosts, and a new one.
 import { h } from "preact";
-import { path, put } from "../../lib/api.js";
+import { create, path } from "../../lib/api.js";
+import { bytes } from "../../lib/format.js";
 import { changeQuery, go, link } from "../../lib/route.js";
 import { rateOf } from "../../lib/samples.js";
 import { may } from "../../lib/store.js";
@@ -14,6 +15,7 @@ export const queueTypes = () => [["classic", t("classic")], ["quorum", t("quorum
 
 const group = "Virtual host";
 const messages = "Messages";
+const network = "Network, per second";
 const columns = [
   { name: "name", title: "Name", group, sort: "name", fold: "name", draw: (vhost) => <a href={link("vhosts", vhost.name)}>{vhost.name}</a> },
   { name: "description", title: "Description", group, fold: "held", width: 220, draw: (vhost) => vhost.description },
@@ -25,6 +27,8 @@ const columns = [
   { name: "in", title: "Incoming /s", group: messages, isNumber: true, sort: "message_stats.publish_details.rate", width: 92, draw: (vhost) => <Rate value={rateOf(vhost.message_stats, "publish")} /> },
   { name: "out", title: "Deliver / get /s", group: messages, isNumber: true, sort: "message_stats.deliver_get_details.rate", width: 104, goes: 3,
     draw: (vhost) => <Rate value={rateOf(vhost.message_stats, "deliver_get")} /> },
+  { name: "from", title: "From client", group: network, isNumber: true, sort: "recv_oct_details.rate", width: 104, isExtra: true, draw: (vhost) => bytes(rateOf(vhost, "recv_oct")) },
+  { name: "to", title: "To client", group: network, isNumber: true, sort: "send_oct_details.rate", width: 104, isExtra: true, draw: (vhost) => bytes(rateOf(vhost, "send_oct")) },
 ];
 
 // Of a new virtual host, and of one that is there (vhost.jsx).
@@ -38,7 +42,7 @@ export const fields = () => [
 const AddVhost = () => (
   <Section title={t("Add virtual host")}>
     <RequestForm takesFocus start={{ name: "", description: "", tags: "", default_queue_type: "classic", protected_from_deletion: false }}
-      needs={{ name: t("Type a name") }} button={t("Add virtual host")} send={({ name, ...rest }) => put(path`vhosts/${name}`, rest)}
+      needs={{ name: t("Type a name") }} button={t("Add virtual host")} send={({ name, ...rest }) => create(path`vhosts/${name}`, rest)}
       done={({ name }) => t("Added {name}. You have full access to it.", { name })} onDone={({ name }) => go(link("vhosts", name))}
       onCancel={() => changeQuery({ add: "" })}>
       <Entry name="name" title={t("Name")} />{fields()}

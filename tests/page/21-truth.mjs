@@ -1,0 +1,123 @@
+#!/usr/bin/env node
+// SPDX-License-Identifier: Apache-2.0
+// timeout: 240
+// What the page shows is true, and stays so after an action.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { check, confirm, main, picture, publish, until, waitForMessages } from "./lib.mjs";
+
+const button = (page, name) => page.getByRole("button", { name, exact: true });
+const section = (page, name) => page.getByRole("region", { name, exact: true });
+const words = async (locator) => (await locator.innerText()).replace(/\s+/g, " ").trim();
+
+// Changes the broker's answers for a path of the API.
+const amend = (page, where, change) => page.route(`**/api/${where}`, async (route) => {
+  const answer = await route.fetch();
+  await route.fulfill({ json: change(await answer.json()) });
+});
+
+check("a queue's settings, each with its source", async ({ open, api }) => {
+  await api("PUT", "policies/%2F/limits", { pattern: "^set$", definition: { "max-length": 500, "message-ttl": 60000 } });
+  await api("PUT", "operator-policies/%2F/caps", { pattern: "^set$", definition: { "max-length-bytes": 2000000 } });
+  await api("PUT", "queues/%2F/set", { durable: true, arguments: { "x-max-length": 777, "x-max-priority": 5 } });
+  await publish(api, "set", "12345");
+  const page = await open();
+  await page.goto("/#/queues/%2F/set");
+  const row = (name) => words(section(page, "Arguments and policies").getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) }).first());
+  assert.equal(await row("max-length"), "max-length 500 777 Policy limits Argument x-max-length (overridden)");
+  assert.equal(await row("max-length-bytes"), "max-length-bytes 2 MB Operator policy caps");
+  assert.equal(await row("x-max-priority"), "x-max-priority 5 Argument x-max-priority");
+  assert.match(await words(section(page, "Details")), /Node \S+@\S+ Memory [\d.]+ k?B .*Total 1 5 B/);
+  await picture(page, "queue-settings");
+});
+
+check("payloads and headers keep their numbers", async ({ open, api, url }) => {
+  await api("PUT", "queues/%2F/exact", { durable: true });
+  const payload = String.raw`{"id":1234567890123456789,"price":1.10,"2":[1e3,"a\"],"],"1":{},"id":"\u00e9"}`;
+  const body = `{"routing_key":"exact","payload":${JSON.stringify(payload)},"payload_encoding":"string","properties":{"headers":{"big":9007199254740993}}}`;
+  await fetch(`${url}/api/exchanges/%2F/amq.default/publish`, { method: "POST", body, headers: { Authorization: `Basic ${btoa("guest:guest")}` } });
+  const page = await open();
+  await page.goto("/#/queues/%2F/exact");
+  const shown = await page.locator("pre").innerText();
+  assert.equal(shown.replace(/\s/g, ""), payload);
+  assert.equal(shown.split("\n").length, 7);
+  await page.getByText("big: 9007199254740993").waitFor();
+});
+
+check("after a purge and its undo all is fresh, also while paused", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/fresh", { durable: true });
+  await publish(api, "fresh", "the only one");
+  const page = await open();
+  await page.goto("/#/queues/%2F/fresh");
+  await page.getByText("the only one").waitFor();
+  await button(page, "Live").click(); // From now on nothing is read only because time has passed.
+  await confirm(page, button(page, "Purge"), "Purge 1 message");
+  await page.getByText("fresh is empty.").waitFor();
+  await button(page, "Bring back").click();
+  await page.getByText("Brought 1 message back to fresh").waitFor();
+  await page.getByText("the only one").waitFor();
+  await button(page, "Bring back").waitFor({ state: "detached" });
+  assert.equal(await button(page, "Stop").count(), 0);
+  await waitForMessages(api, "fresh", 1);
+});
+
+// Its last message always goes to the last queue, so the broker has never seen one go to the others.
+const IN_TURN = `import sys, time, pika
+channel = pika.BlockingConnection(pika.URLParameters(sys.argv[1])).channel()
+while True:
+    for key in "z1", "z2", "z3":
+        channel.basic_publish("amq.topic", key, b"")
+    time.sleep(0.2)`;
+
+check("busy queues are in the picture, and their publisher is found", async ({ open, api, amqp }) => {
+  const names = [...Array(210).keys()].map((i) => `idle${i}`).concat("z1", "z2", "z3");
+  await api("POST", "definitions/%2F", {
+    queues: names.map((name) => ({ name, durable: true, auto_delete: false, arguments: {} })),
+    bindings: names.map((name) => ({ source: "amq.topic", destination: name, destination_type: "queue", routing_key: name, arguments: {} })),
+  });
+  const client = spawn("/usr/bin/python3", ["-c", IN_TURN, amqp], { stdio: "inherit" });
+  try {
+    await until(async () => (await api("GET", "queues/%2F/z1")).message_stats?.publish_details.rate, "a rate");
+    const page = await open();
+    await page.goto("/#/exchanges/%2F/amq.topic");
+    for (const name of ["z1", "z2", "z3"]) await page.locator(`.route a[href$="/${name}"]`).waitFor();
+    await picture(page, "exchange-busy");
+    await page.goto("/#/queues/%2F/z1");
+    await section(page, "Publishers").getByRole("link", { name: "amq.topic" }).waitFor();
+  } finally {
+    client.kill();
+  }
+});
+
+check("what needs attention, the worst first", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/any", { durable: true });
+  await api("PUT", "parameters/shovel/%2F/broken", { value: { "src-uri": "amqp://", "src-exchange": "missing", "dest-uri": "amqp://", "dest-queue": "b", "reconnect-delay": 0 } });
+  await until(async () => (await api("GET", "shovels"))[0]?.state === "terminated", "the shovel's end");
+  const page = await open();
+  await amend(page, "overview?*", (overview) => ({ ...overview, seconds_to_disk_alarm: 600 }));
+  await amend(page, "nodes", ([node]) => [{ ...node, uptime: 1e7, missing_etcd_voters: ["rabbit@z"] }, { name: "rabbit@z", running: false }]);
+  await amend(page, "certificates", () => [{ node: "rabbit@a", certfile: { path: "/etc/a.pem", expires_at: Date.now() / 1000 + 3.5 * 86400 } }]);
+  await amend(page, "degraded-queues", () => [{ vhost: "/", name: "any", available: true, down: [], out_of_sync: ["rabbit@b"] }]);
+  await page.goto("/");
+  await page.locator(".attn button").click();
+  await button(page, "Show fewer").waitFor();
+  const titles = (await page.locator(".attn strong").allInnerTexts()).filter((title) => !/^z\d /.test(title));
+  [/^Node rabbit@z/, /etcd voters/, /^Shovel broken/, /^any has a replica out of sync/, /disk/, /certificate expires in 3 d/].forEach((title, i) => assert.match(titles[i], title));
+  await picture(page, "attention");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("a fault in one part leaves the rest working", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/faulty", { durable: true });
+  const page = await open();
+  page.mayLog = /TypeError/;
+  await amend(page, "queues/*/faulty/settings", () => [null]);
+  await page.goto("/#/queues/%2F/faulty");
+  await page.getByText("This part of the page failed").waitFor();
+  await section(page, "Details").waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  await page.getByRole("link", { name: "Admin" }).click();
+  await button(page, "Add user").waitFor();
+});
+
+await main();

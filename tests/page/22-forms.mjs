@@ -1,0 +1,158 @@
+#!/usr/bin/env node
+// SPDX-License-Identifier: Apache-2.0
+// timeout: 240
+// A form does what it says: it adds without overwriting, takes any key, and puts a mistake under its field.
+import assert from "node:assert/strict";
+import { check, confirm, main, picture, publish, waitForMessages } from "./lib.mjs";
+
+const button = (page, name) => page.getByRole("button", { name, exact: true });
+const field = (page, label) => page.locator("main form").getByLabel(label, { exact: true });
+const submit = (page) => page.locator("main form").first().evaluate((form) => form.requestSubmit());
+const isBlamed = (page, label) => field(page, label).and(page.locator("[aria-invalid=true]")).waitFor();
+
+check("to add is not to overwrite", async ({ open, api }) => {
+  await api("PUT", "users/taken", { password: "old", tags: "monitoring" });
+  await api("PUT", "vhosts/taken", { description: "old" });
+  await api("PUT", "queues/%2F/taken", { durable: true });
+  await api("PUT", "exchanges/%2F/taken", { type: "direct", durable: true });
+  await api("PUT", "policies/%2F/taken", { pattern: "^old$", definition: { expires: 1000 } });
+  await api("PUT", "parameters/shovel/%2F/taken", { value: { "src-uri": "amqp://", "src-queue": "taken", "dest-uri": "amqp://", "dest-exchange": "taken" } });
+  const before = await api("GET", "definitions");
+  const page = await open();
+  page.mayLog = /412/;
+  for (const [where, add, more = {}] of [
+    ["users", "Add user", { Password: "new" }], ["vhosts", "Add virtual host"], ["queues", "Add queue"], ["exchanges", "Add exchange"],
+    ["policies", "Add policy", { "max-length": "5" }], ["shovels", "Add shovel", { "Source queue": "a", "Destination queue": "b" }],
+  ]) {
+    await page.goto(`/#/${where}`);
+    await page.getByText(add, { exact: true }).click();
+    for (const [label, text] of Object.entries({ Name: "taken", ...more })) await field(page, label).fill(text);
+    await submit(page);
+    await isBlamed(page, "Name");
+    await page.getByText("taken exists already.").waitFor();
+  }
+  assert.deepEqual(await api("GET", "definitions"), before);
+  await api("DELETE", "parameters/shovel/%2F/taken");
+});
+
+check("a queue gets the type that was chosen, and any argument", async ({ open, api }) => {
+  await api("PUT", "vhosts/%2F", { default_queue_type: "quorum" });
+  const page = await open();
+  page.mayLog = /400/;
+  await page.goto("/#/queues");
+  await button(page, "Add queue").click();
+  assert.equal(await field(page, "Type").inputValue(), "quorum");
+  await field(page, "Name").fill("plain");
+  await field(page, "Type").selectOption("classic");
+  for (const key of ["x-queue-master-locator", "x-max-priority"]) {
+    await button(page, "Add a setting").click();
+    await field(page, "Key").last().selectOption(key);
+  }
+  await field(page, "x-max-priority").fill("300");
+  await button(page, "Add another key").click();
+  await page.getByRole("textbox", { name: "Key" }).fill("x-own");
+  await field(page, "x-own").fill("7");
+  await field(page, "Type").last().selectOption("number");
+  await submit(page);
+  await isBlamed(page, "x-max-priority");
+  await picture(page, "add-queue");
+  await field(page, "x-max-priority").fill("3");
+  await submit(page);
+  await page.getByRole("heading", { name: "plain" }).waitFor();
+  const queue = await api("GET", "queues/%2F/plain");
+  assert.deepEqual(queue.arguments, { "x-queue-type": "classic", "x-queue-master-locator": "min-masters", "x-max-priority": 3, "x-own": 7 });
+  await api("PUT", "vhosts/%2F", { default_queue_type: "classic" });
+});
+
+check("a policy takes any key, and says which one is wrong", async ({ open, api }) => {
+  const page = await open();
+  page.mayLog = /400/;
+  await page.goto("/#/policies?add=1");
+  await field(page, "Name").fill("batch");
+  await page.getByLabel(/^Pattern/).fill("^none$");
+  await field(page, "Key").selectOption("ha-mode");
+  await button(page, "Add a setting").click();
+  await field(page, "Key").last().selectOption("ha-sync-batch-size");
+  await field(page, "ha-sync-batch-size").fill("50");
+  await button(page, "Add another key").click();
+  await page.getByRole("textbox", { name: "Key" }).fill("no-such-key");
+  await submit(page);
+  await isBlamed(page, "no-such-key");
+  await button(page, "Remove no-such-key").click();
+  await submit(page);
+  await page.getByText("Saved batch").waitFor();
+  assert.deepEqual((await api("GET", "policies/%2F/batch")).definition, { "ha-mode": "all", "ha-sync-batch-size": 50 });
+});
+
+check("saving a virtual host's limits keeps those that the form does not show", async ({ open, api }) => {
+  await api("PUT", "vhost-limits/taken/max-publish-rate", { value: 9 });
+  const page = await open();
+  await page.goto("/#/vhosts/taken");
+  await field(page, "Queues").fill("5");
+  await button(page, "Save limits").click();
+  await page.getByText("Saved limits of taken").waitFor();
+  assert.deepEqual((await api("GET", "vhost-limits/taken"))[0].value, { "max-publish-rate": 9, "max-queues": 5 });
+});
+
+check("a whole queue, or all that a filter takes", async ({ open, api }) => {
+  for (const name of ["source", "copies", "moved"]) await api("PUT", `queues/%2F/${name}`, { durable: true });
+  for (let i = 0; i < 110; i++) await publish(api, "source", i % 2 ? "odd" : "even");
+  const page = await open();
+  const send = async (action, queue) => {
+    await button(page, action).click();
+    await page.getByLabel(/to queue$/).fill(queue);
+    await page.keyboard.press("Enter");
+  };
+  await page.goto("/#/queues/%2F/source");
+  await send("Copy all", "copies");
+  await page.getByText("Copied 110 messages to copies").waitFor();
+  await page.getByRole("searchbox").fill("odd");
+  await send("Move matching", "moved");
+  await page.getByText("Moved 55 messages to moved").waitFor();
+  await page.getByRole("searchbox").fill("");
+  await confirm(page, button(page, "Delete all"), "Delete all 55 messages");
+  await page.getByText("source is empty.").waitFor();
+  for (const [name, count] of [["source", 0], ["copies", 110], ["moved", 55]]) await waitForMessages(api, name, count);
+});
+
+check("get with requeue, ack and reject", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/rejected", { durable: true });
+  await api("PUT", "queues/%2F/got", { durable: true, arguments: { "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "rejected" } });
+  for (const payload of ["first", "second", "third"]) await publish(api, "got", payload);
+  const page = await open();
+  const taken = page.locator(".taken");
+  await page.goto("/#/queues/%2F/got");
+  await button(page, "Get messages").click();
+  await button(page, "Get and requeue").click();
+  await taken.getByText("first").waitFor();
+  await field(page, "Ack mode").selectOption("Acknowledge and remove");
+  await button(page, "Get and remove 1 message").click();
+  await taken.getByText("Redelivered").waitFor();
+  await field(page, "Ack mode").selectOption("Reject without requeueing");
+  await button(page, "Get and reject 1 message").click();
+  await taken.getByText("second").waitFor();
+  await picture(page, "queue-get");
+  await waitForMessages(api, "got", 1);
+  await waitForMessages(api, "rejected", 1);
+});
+
+check("lists: a regular expression, and the virtual host", async ({ open, api }) => {
+  await api("PUT", "vhosts/other", {});
+  for (const name of ["%2F/re.1", "other/re.2", "other/re.x"]) await api("PUT", `queues/${name}`, { durable: true });
+  const page = await open();
+  page.mayLog = /400/; // while the expression is not finished
+  await page.goto("/#/queues?sort=name&up=1");
+  await page.getByLabel("Regex").check();
+  await page.getByRole("searchbox").fill("^re\\.(");
+  await page.getByText("This regular expression is incomplete").waitFor();
+  await page.keyboard.type("1|2)$");
+  await page.getByText("1–2 of 2").waitFor();
+  assert.deepEqual(await page.locator(".queues td.vhost").allInnerTexts(), ["/", "other"]);
+  await picture(page, "queues-vhosts");
+  for (const name of ["re1", "rex"]) await api("PUT", `policies/other/${name}`, { pattern: "^none$", definition: { expires: 1000 } });
+  await page.goto("/#/policies?regex=1&name=^re[0-9]");
+  await page.getByRole("link", { name: "re1" }).waitFor();
+  assert.deepEqual(await page.locator(".pols .name").allInnerTexts(), ["re1"]);
+});
+
+await main();

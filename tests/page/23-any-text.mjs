@@ -1,0 +1,202 @@
+#!/usr/bin/env node
+// SPDX-License-Identifier: Apache-2.0
+// timeout: 400
+// Any text works: in every field of every form, and in every view that then shows it.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { check, confirm, main, picture, until } from "./lib.mjs";
+
+const ODD = `🐰한글 %2F%/#?"'<b>&+\\`;
+const longest = (start) => start + "w".repeat(251 - Buffer.byteLength(start)) + "🐰"; // 255 bytes
+const TEXT = longest(ODD);
+const NAME = encodeURIComponent(TEXT);
+const TYPED = "input:enabled:not([type]), input[type=password]:enabled, input[type=search], textarea";
+
+const button = (page, name) => page.getByRole("button", { name, exact: true });
+const exists = (api, where) => until(() => api("GET", where).catch(() => null), where.replaceAll(NAME, "NAME"));
+
+async function visit(page, where) {
+  await page.goto(`/#/${where}`);
+  await page.locator("main h1").first().waitFor({ state: "attached" });
+  await page.waitForFunction(() => !document.querySelector("main [aria-busy]"));
+}
+
+// The parts that have failed, and what is wider than the window. Charts and pictures follow a new width a frame later.
+const inspect = (page) => page.evaluate(async () => {
+  const root = document.documentElement;
+  const isWide = () => root.scrollWidth > root.clientWidth;
+  for (let i = 0; i < 20 && isWide(); i++) await new Promise(requestAnimationFrame);
+  const wide = isWide() ? [...document.querySelectorAll("body *")].filter((one) => one.getBoundingClientRect().right > root.clientWidth && !one.closest("nav")) : [];
+  return [...[...document.querySelectorAll(".fault")].map((one) => one.textContent), ...(isWide() ? [`too wide: ${wide.slice(0, 3).map((one) => one.outerHTML.slice(0, 60))}`] : [])];
+});
+
+/* Opens a form (`opener`: the words of its button; `within`: the label of a field that it has), and types TEXT into each field.
+ * `strict` has, by label, the fields that take no free text. They get TEXT first, which must be refused in words, and then their value. */
+async function fillIn(page, { opener, within, choices = {}, clicks = [], strict = {} }) {
+  if (opener) await page.locator("main").getByRole("button", { name: opener, exact: true }).or(page.locator("main a.btn").getByText(opener, { exact: true })).click();
+  const form = page.locator("main form").filter({ has: page.getByLabel(within) }).first();
+  const submit = () => form.evaluate((one) => one.requestSubmit());
+  await form.waitFor();
+  for (const [label, value] of Object.entries(choices)) await form.getByLabel(label, { exact: true }).first().selectOption(value);
+  for (const words of clicks) await form.getByText(words, { exact: true }).click();
+  for (const input of await form.locator(TYPED).filter({ visible: true }).elementHandles()) {
+    await input.fill(TEXT);
+    await input.dispatchEvent("change");
+  }
+  if (Object.keys(strict).length) {
+    await submit();
+    await form.locator(".hint.bad:not(:empty)").first().waitFor();
+    for (const [label, value] of Object.entries(strict)) await form.getByLabel(new RegExp(`^${label}`)).first().fill(value);
+  }
+  await submit();
+}
+
+const PATTERN = `^${TEXT.replace(/[\\?+]/g, "\\$&")}$`;
+const inVhost = { "Virtual host": TEXT };
+
+check("queues, exchanges, bindings and messages", async ({ open, api }) => {
+  const page = await open();
+  page.mayLog = /status of 40[04]/;
+  const queue = `queues/${NAME}/${NAME}`;
+  await visit(page, "vhosts");
+  await fillIn(page, { opener: "Add virtual host", within: "Description" });
+  assert.equal((await exists(api, `vhosts/${NAME}`)).description, TEXT);
+  await page.getByRole("heading", { name: TEXT }).waitFor();
+  await visit(page, "exchanges");
+  await fillIn(page, { opener: "Add exchange", within: "Name", choices: inVhost, clicks: ["Add another key"] });
+  assert.equal((await exists(api, `exchanges/${NAME}/${NAME}`)).arguments[TEXT], TEXT);
+  await page.getByRole("heading", { name: TEXT }).waitFor();
+  await visit(page, "queues");
+  await fillIn(page, { opener: "Add queue", within: "Name", choices: inVhost, clicks: ["Add another key"] });
+  assert.equal((await exists(api, queue)).arguments[TEXT], TEXT);
+  await fillIn(page, { opener: "Add binding", within: "From exchange" });
+  await page.locator(`.route a[href^="#/exchanges/"]`).nth(1).waitFor();
+
+  await visit(page, `exchanges/${NAME}/${NAME}`);
+  await fillIn(page, { within: /^Payload$/, clicks: ["Add a setting"] });
+  await page.getByText("It reached 1 queue").waitFor();
+  await visit(page, queue);
+  await page.getByRole("searchbox").fill(TEXT);
+  await button(page, "Copy matching").waitFor();
+  assert.equal(await page.locator("pre").innerText(), TEXT);
+  await fillIn(page, { opener: "Copy matching", within: "Copy to queue" });
+  await page.getByText(`Copied 1 message to ${TEXT}`).waitFor();
+  await fillIn(page, { opener: "Fork", within: /^Name$/, strict: { Name: `fork${ODD}` } });
+  await exists(api, `queues/${NAME}/${encodeURIComponent(`fork${ODD}`)}`);
+  await fillIn(page, { opener: "Get messages", within: "Ack mode", strict: { "Number of": "1" } });
+  await page.getByText("Got 1 message.").waitFor();
+  await fillIn(page, { opener: "Limit publishers", within: "Publishes per second", strict: { Publishes: "900" } });
+  await until(async () => (await api("GET", queue)).max_publish_rate === 900, "the limit");
+  await fillIn(page, { opener: "Lease", within: "Minutes from now", strict: { Minutes: "5" } });
+  await page.getByLabel("Minutes from now").waitFor({ state: "detached" });
+});
+
+check("users, policies and parameters", async ({ open, api }) => {
+  const page = await open();
+  page.mayLog = /status of 400/;
+  await visit(page, "users");
+  await fillIn(page, { opener: "Add user", within: /^Password$/, choices: { "Full access to": TEXT } });
+  await exists(api, `permissions/${NAME}/${NAME}`);
+  await fillIn(page, { opener: "Add topic permission", within: /^Exchange$/, choices: inVhost });
+  await exists(api, `topic-permissions/${NAME}/${NAME}`);
+  await fillIn(page, { opener: "Add permission", within: /^Configure/ });
+  assert.equal((await exists(api, `permissions/%2F/${NAME}`)).read, TEXT);
+  await fillIn(page, { within: "New password" });
+  await page.getByText(`Changed the password of ${TEXT}`).waitFor();
+  await fillIn(page, { within: "May connect from", strict: { Connections: "9", Channels: "", "May connect": "" } });
+  await until(async () => (await api("GET", `users/${NAME}`)).limits["max-connections"] === 9, "the user's limit");
+
+  await visit(page, "policies");
+  await fillIn(page, { opener: "Add policy", within: /^Pattern/, choices: { ...inVhost, Key: "dead-letter-exchange" }, strict: { Pattern: PATTERN, Priority: "1" } });
+  await until(async () => (await api("GET", `queues/${NAME}/${NAME}`)).policy === TEXT, "the policy");
+  await fillIn(page, { opener: "Add operator policy", within: /^Pattern/, choices: inVhost, strict: { Pattern: PATTERN, Priority: "1", "max-length": "99" } });
+  await exists(api, `operator-policies/${NAME}/${NAME}`);
+  await visit(page, "limits");
+  await fillIn(page, { opener: "Limit a virtual host", within: "Queues", choices: inVhost, strict: { Connections: "", Queues: "99", Publishes: "" } });
+  await until(async () => (await api("GET", `vhost-limits/${NAME}`)).length, "the limit");
+  await visit(page, "shovels");
+  await fillIn(page, { opener: "Add shovel", within: "Source URI", strict: { "Source URI": "amqp://", "Destination URI": "amqp://", "Destination queue": ODD, Prefetch: "" } });
+  await exists(api, `queues/%2F/${encodeURIComponent(ODD)}`);
+  await visit(page, "federation");
+  await fillIn(page, { opener: "Add upstream", within: "URI", clicks: ["More settings"],
+    strict: { URI: "amqp://", "Max hops": "", Prefetch: "", Reconnect: "", Expires: "", "Message TTL": "", "More keys": "" } });
+  await exists(api, `parameters/federation-upstream/%2F/${NAME}`);
+  await visit(page, "parameters");
+  await fillIn(page, { opener: "Add global parameter", within: /^Value/, strict: { Value: JSON.stringify(TEXT) } });
+  assert.equal((await exists(api, `global-parameters/${NAME}`)).value, TEXT);
+  await visit(page, "traces");
+  await fillIn(page, { opener: "Start a trace", within: "Bytes of each", strict: { Name: ODD.replace("/", ""), Messages: "#", "Bytes of": "" } });
+  await page.getByRole("link", { name: /^🐰한글/ }).click(); // its file is downloaded
+  await visit(page, "biographies");
+  await fillIn(page, { opener: "Start a trace", within: "One message in", choices: inVhost, strict: { "One message": "1" } });
+  await page.getByRole("cell", { name: TEXT }).first().waitFor();
+  await fillIn(page, { within: "Id, correlation id" });
+  await page.getByText("None.", { exact: true }).waitFor();
+  await visit(page, "cluster-name");
+  await fillIn(page, { within: /^Name$/ });
+  await page.locator("header .where").getByText(TEXT).waitFor();
+});
+
+const CLIENT = `import sys, pika
+p = pika.URLParameters(sys.argv[1])
+p.virtual_host, p.credentials, p.client_properties = sys.argv[2], pika.PlainCredentials(sys.argv[2], sys.argv[2]), {"connection_name": sys.argv[2]}
+channel = pika.BlockingConnection(p).channel()
+channel.basic_qos(prefetch_count=1)
+channel.basic_consume(sys.argv[2], lambda *_: None, consumer_tag=sys.argv[2])
+print(flush=True)
+try:
+    channel.start_consuming()
+except pika.exceptions.ConnectionClosedByBroker as closed:
+    print(closed.reply_text, end="")`;
+
+// The checks above have made what is shown here.
+check("every view, and a reason that travels in a header", async ({ open, api, amqp }) => {
+  const client = spawn("/usr/bin/python3", ["-uc", CLIENT, amqp, TEXT], { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, PYTHONUTF8: "1" } });
+  let said = "";
+  client.stdout.setEncoding("utf8").on("data", (text) => { said += text; });
+  const ended = once(client, "close");
+  try {
+    await until(() => said, "the client");
+    const channel = (await api("GET", "channels")).find(({ vhost }) => vhost === TEXT);
+    const connection = `connections/${encodeURIComponent(channel.connection_details.name)}`;
+    const page = await open();
+    const faults = [];
+    const both = `${NAME}/${NAME}`;
+    for (const where of ["", "connections", "channels", `channels/${encodeURIComponent(channel.name)}`, "exchanges", `exchanges/${both}`, `exchanges/${both}?bindings=table`,
+      `queues?name=${NAME}`, `queues/${both}`, "users", `users/${NAME}`, "vhosts", `vhosts/${NAME}`, `policies/${both}`, `operator-policies/${both}`, "limits", "shovels",
+      "federation", "parameters", "definitions", "traces", "biographies", "cluster-name", connection]) {
+      await visit(page, where);
+      for (const width of [390, 1440]) {
+        await page.setViewportSize({ width, height: 900 });
+        faults.push(...(await inspect(page)).map((fault) => `${where.replaceAll(NAME, "NAME")} at ${width} px: ${fault}`));
+        if (where === `queues/${both}`) await picture(page, `long-names-${width}`);
+      }
+    }
+    await page.getByRole("button", { name: /^Close/ }).first().click();
+    await page.getByLabel("Reason").fill(ODD);
+    await page.keyboard.press("Enter");
+    await ended;
+    assert.deepEqual(faults, []);
+    assert.equal(said.trim(), `CONNECTION_FORCED - ${ODD}`);
+  } finally {
+    client.kill();
+  }
+});
+
+check("names of dots", async ({ open, api }) => {
+  const page = await open();
+  for (const name of [".", ".."]) {
+    await visit(page, "queues");
+    await button(page, "Add queue").click();
+    await page.getByLabel("Name", { exact: true }).fill(name);
+    await page.keyboard.press("Enter");
+    await page.getByRole("heading", { name, exact: true }).waitFor();
+    await page.getByText(`${name} is empty.`).waitFor();
+    await confirm(page, button(page, "Delete"), `Delete ${name}`);
+    await page.waitForURL(/#\/queues$/);
+    assert.ok(!(await api("GET", "queues")).some((queue) => queue.name === name));
+  }
+});
+
+await main();

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+// What needs a person, the worst first: the top of the overview.
+import { Component, h } from "preact";
+import { path } from "../lib/api.js";
+import { bytes, duration, rate, time } from "../lib/format.js";
+import { optional } from "../lib/live.jsx";
+import { growth, whyItGrows } from "../lib/reasons.js";
+import { link } from "../lib/route.js";
+import { sampleQuery, spans } from "../lib/samples.js";
+import { may, state } from "../lib/store.js";
+import { t } from "../lib/text.js";
+import { Mark } from "./icons.jsx";
+import { missingVoters } from "./nodes.jsx";
+
+const SHOWN = 5;
+const QUEUES = 50;
+const NAMED = 3; // queues in a row that stands for many
+const ALARM_SOON_S = 2 * 3600;
+const YOUNG_MS = 5 * 60000; // a node that starts fills its memory and disk; that says nothing about the next hours
+const DAY_S = 86400;
+const CERTIFICATE_SOON_S = 30 * DAY_S;
+
+// The order of the list. What has stopped comes before what has lost its spare, and that before what is only foreseen.
+const NEEDS = ["node", "alarm", "unavailable", "voter", "expired", "bridge"];
+const WATCHED = ["replica", "forecast", "growth", "certificate", "abandoned", "note"];
+const ORDER = [...NEEDS, ...WATCHED];
+
+// A trouble: {about: a word of ORDER, title, why} and, if there is a place to go, {href, action}.
+
+// ---- nodes ----
+
+export const isAlarmSoon = (seconds, node) => seconds > 0 && seconds < ALARM_SOON_S && node.uptime > YOUNG_MS;
+
+// What users who may not see the node must know all the same.
+const alarmsOnly = (overview) => [
+  overview.seconds_to_disk_alarm === 0 && { about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("The node has too little free disk space. Publishers go on when there is room.") },
+  overview.seconds_to_memory_alarm === 0 && { about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("Publishers go on when there is room.") },
+].filter(Boolean);
+
+function alarms(overview, node) {
+  const found = [];
+  const soon = (seconds, title) => isAlarmSoon(seconds, node) && found.push({ about: "forecast", title, why: t("In {time} publishers will be blocked if nothing changes.", { time: duration(seconds) }) });
+  if (node.disk_free_alarm) found.push({ about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("{free} are free, {limit} are needed. Make room, or let consumers empty the queues.", { free: bytes(node.disk_free), limit: bytes(node.disk_free_limit) }) });
+  else soon(overview.seconds_to_disk_alarm, t("The disk fills up"));
+  if (node.mem_alarm) found.push({ about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("{used} of {limit} are used. Publishers go on when there is room.", { used: bytes(node.mem_used), limit: bytes(node.mem_limit) }) });
+  else soon(overview.seconds_to_memory_alarm, t("The memory fills up"));
+  return found;
+}
+
+// The overview's forecasts are those of the node that answers.
+function nodeTroubles(overview, nodes) {
+  if (nodes.length === 1) return alarms(overview, nodes[0]);
+  return nodes.flatMap((node) => (node.running
+    ? alarms(node.name === overview.node ? overview : {}, node).map((alarm) => ({ ...alarm, title: `${alarm.title} (${node.name})` }))
+    : { about: "node", title: t("Node {name} does not answer", node), why: t("Queues that only this node has cannot be used until it is back.") }));
+}
+
+function voterTroubles(nodes) {
+  const names = missingVoters(nodes).join(", ");
+  return names ? [{ about: "voter", title: t("Missing etcd voters: {names}", { names }), why: t("Without a majority of the voters nothing can be declared, and no queue fails over.") }] : [];
+}
+
+// Several listeners may share a file, which is told of once.
+function certificateTroubles(listeners) {
+  const files = new Map(listeners.flatMap(({ node, certfile, cacertfile }) => [certfile, cacertfile].filter(Boolean).map((file) => [`${node} ${file.path}`, { ...file, node }])));
+  return [...files.values()].sort((a, b) => a.expires_at - b.expires_at).flatMap((file) => {
+    const left = file.expires_at - Date.now() / 1000;
+    const why = t("Replace {path} on {node}. It is valid until {time}.", { ...file, time: time(file.expires_at * 1000) });
+    if (left <= 0) return { about: "expired", title: t("A TLS certificate has expired"), why };
+    return left < CERTIFICATE_SOON_S ? { about: "certificate", title: t("A TLS certificate expires in {time}", { time: duration(left) }), why } : [];
+  });
+}
+
+const unreadData = ({ unread_rabbitmq_data: where }) => (where
+  ? [{ about: "note", title: t("RabbitMQ's data is here, untouched and unread"), why: t("This broker does not read the users, queues and messages in {path}. To bring them over, start RabbitMQ on that data again and run tokkictl import-from. To end this notice, move RabbitMQ's files away and restart.", { path: where }) }]
+  : []);
+
+// ---- queues ----
+
+const openQueue = ({ vhost, name }) => ({ href: link("queues", vhost, name), action: t("Open queue") });
+
+function queueTrouble(queue) {
+  const why = whyItGrows(queue);
+  return why ? { about: "growth", title: t("{queue} grows by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }), why: why.join(" "), ...openQueue(queue) }
+    : { about: "abandoned", title: t("{queue} has no consumer", { queue: queue.name }), why: t("{n} {n:message waits|messages wait}.", { n: queue.messages }), ...openQueue(queue) };
+}
+
+// One node that fails touches many queues, so those in the same state share a row.
+function replicaTroubles(degraded) {
+  const row = (about, queues, one, many, why) => {
+    if (queues.length < 2) return queues.map((queue) => ({ about, title: one(queue.name), why, ...openQueue(queue) }));
+    const names = queues.slice(0, NAMED).map(({ name }) => name).join(", ") + (queues.length > NAMED ? ", …" : "");
+    return [{ about, title: many(queues.length), why: `${why} (${names})`, href: "#/queues", action: t("Open queues") }];
+  };
+  const serving = degraded.filter(({ available }) => available);
+  const nodes = (member) => ({ nodes: [...new Set(serving.flatMap((queue) => queue[member]))].sort().join(", ") });
+  return [
+    ...row("unavailable", degraded.filter(({ available }) => !available), (queue) => t("{queue} is unavailable", { queue }),
+      (n) => t("{n} queues are unavailable", { n }), t("Publishing and consuming resume when the nodes that are down are back.")),
+    ...row("replica", serving.filter(({ down }) => down.length), (queue) => t("{queue} has a replica down", { queue }),
+      (n) => t("{n} queues have a replica down", { n }), t("There is one copy fewer until {nodes} is back.", nodes("down"))),
+    ...row("replica", serving.filter(({ out_of_sync: behind }) => behind.length), (queue) => t("{queue} has a replica out of sync", { queue }),
+      (n) => t("{n} queues have a replica out of sync", { n }), t("The replica on {nodes} does not have all messages yet.", nodes("out_of_sync"))),
+  ];
+}
+
+// ---- shovels and federation ----
+
+const bridgeTroubles = (shovels, links) => [
+  ...shovels.filter((shovel) => shovel.state === "terminated").map(({ name, reason }) => (
+    { about: "bridge", title: t("Shovel {name} has terminated", { name }), why: reason, href: "#/shovels", action: t("Open shovels") })),
+  ...links.filter(({ status }) => status === "error").map(({ exchange, queue, upstream, error }) => (
+    { about: "bridge", title: t("The federation link of {name} to {upstream} is down", { name: exchange || queue, upstream }), why: error, href: "#/federation", action: t("Open federation") })),
+];
+
+// ---- the whole ----
+
+// What `findTroubles` needs, beside `overview` and `nodes`.
+export function attentionSources() {
+  const inVhost = (where) => (state.vhost ? path`${where}/${state.vhost}` : where);
+  const ofMonitors = (where) => (may.monitor() ? optional(where) : null);
+  return {
+    troubled: `${inVhost("queues")}?page=1&sort_reverse=true&page_size=${QUEUES}&sort=messages&view=attention&${sampleQuery("msg_rates", spans["1m"])}`,
+    degraded: optional("degraded-queues"),
+    shovels: ofMonitors(inVhost("shovels")),
+    links: ofMonitors(inVhost("federation-links")),
+    certificates: ofMonitors("certificates"),
+  };
+}
+
+export const findTroubles = ({ overview, nodes, troubled, degraded = [], shovels = [], links = [], certificates = [] }) => [
+  ...(nodes?.length ? [...nodeTroubles(overview, nodes), ...voterTroubles(nodes)] : alarmsOnly(overview)),
+  ...replicaTroubles(degraded.filter(({ vhost }) => !state.vhost || vhost === state.vhost)),
+  ...troubled.items.filter((queue) => queue.state !== "down" && queue.state !== "minority").map(queueTrouble),
+  ...bridgeTroubles(shovels, links),
+  ...certificateTroubles(certificates),
+  ...unreadData(overview),
+].sort((a, b) => ORDER.indexOf(a.about) - ORDER.indexOf(b.about));
+
+export class Attention extends Component {
+  render({ rows }, { showsAll }) {
+    if (!rows.length) return null;
+    return (
+      <ul class="attn" aria-label={t("Needs attention")}>
+        {(showsAll ? rows : rows.slice(0, SHOWN)).map(({ about, title, why, href, action }) => (
+          <li>
+            <Mark kind={NEEDS.includes(about) ? "need" : "watch"} />
+            <div class="say"><strong>{title}</strong><p>{why}</p></div>
+            {href && <a class="btn link" href={href}>{action}</a>}
+          </li>
+        ))}
+        {rows.length > SHOWN && (
+          <li>
+            <span />
+            <button class="btn link rest" aria-expanded={String(Boolean(showsAll))} onClick={() => this.setState({ showsAll: !showsAll })}>
+              {showsAll ? t("Show fewer") : t("{n} more", { n: rows.length - SHOWN })}
+            </button>
+          </li>
+        )}
+      </ul>
+    );
+  }
+}
