@@ -48,7 +48,7 @@ class App extends Component {
     if (!state.user) return <Login />;
     const [first, ...names] = route.parts;
     const view = views.find((row) => row.path === first && (row.names || 0) === names.filter(Boolean).length) || views[0];
-    document.title = `${names[names.length - 1] || t(view.title)} · TokkiMQ`;
+    document.title = `${(view.isList ? "" : names[names.length - 1]) || t(view.title)} · TokkiMQ`;
     return (
       <div>
         <a class="skip" href="#main" onClick={(e) => { e.preventDefault(); document.getElementById("main").focus(); }}>{t("Skip to content")}</a>

@@ -26,6 +26,7 @@ async function fill(api) {
   return {
     queues: ["/", "orders"], exchanges: ["/", "amq.topic"], users: ["guest"], vhosts: ["/"], policies: ["/", "limits"], "operator-policies": [null],
     "dynamic-shovels": [null], "federation-upstreams": [null],
+    stream: ["connections"],
     nodes: await first("nodes"), connections: await first("connections"), channels: await first("channels"),
   };
 }
@@ -58,7 +59,7 @@ for (const { name: look, ...options } of looks) {
     const names = await fill(api);
     const page = await open(options);
     for (const { path, names: count } of rows) {
-      if (count && names[path][0] === null) continue;
+      if ((count && names[path][0] === null) || (path === "stream" && count > 1)) continue; // 41-nodes-and-clients.mjs has a stream client
       const where = [path, ...(count ? names[path].slice(0, count) : [])].map(encodeURIComponent).join("/");
       await page.goto(`/#/${where}`);
       await page.waitForSelector("main h1, main h2");

@@ -17,12 +17,12 @@ export const patience = 1000 * Number(process.env.TOKKI_TEST_PATIENCE || 15);
 
 // ---- the broker ----
 
-// `conf` has lines of rabbitmq.conf.
-export async function startBroker(conf = "") {
+// `conf` has lines of rabbitmq.conf, and `plugins` names some between commas.
+export async function startBroker(conf = "", plugins = "") {
   const data = mkdtempSync(path.join(tmpdir(), "tokki-page-"));
   writeFileSync(path.join(data, "rabbitmq.conf"), conf + "\n");
   const child = spawn(process.env.TOKKI_BIN, ["--config", path.join(data, "rabbitmq.conf"), "--data-dir", data, "--address", "127.0.0.1", "--port", "0", "--management-port", "0", "--metrics-port", "0", "--log", path.join(data, "log")],
-    { stdio: ["ignore", "pipe", "inherit"] });
+    { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, ...(plugins && { RABBITMQ_ENABLED_PLUGINS: `rabbitmq_management,${plugins}` }) } });
   let url = null;
   let amqp = null;
   for await (const line of createInterface({ input: child.stdout })) {
@@ -135,10 +135,10 @@ export async function main() {
       return pages[pages.length - 1];
     };
     const atEnd = (end) => ends.push(end);
-    const ownBroker = async (conf) => {
-      const own = await startBroker(conf);
+    const ownBroker = async (...settings) => {
+      const own = await startBroker(...settings);
       atEnd(own.stop);
-      return own;
+      return { ...own, startClients: (...options) => startClients(own.amqp, ...options) };
     };
     try {
       await work({ open, atEnd, ownBroker, api: broker.api, url: broker.url, amqp: broker.amqp, startClients: (...options) => ends.push(startClients(broker.amqp, ...options)) });
@@ -149,7 +149,7 @@ export async function main() {
       console.log(`FAIL ${name}: ${error.stack}`);
       for (const [i, page] of pages.entries()) await picture(page, `failed-${name.replace(/\W+/g, "-")}-${i}`).catch(() => {});
     }
-    for (const end of ends) await end(); // the next check must not see them
+    for (const end of ends.reverse()) await end(); // the next check must not see them
     for (const page of pages) await page.context().close();
   }
   await browser.close();

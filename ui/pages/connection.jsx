@@ -8,7 +8,7 @@ import { go, link } from "../lib/route.js";
 import { rateOf, rates, sampleQuery, spans, sum, usualSpan } from "../lib/samples.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
-import { address, Facts, Missing, Rate, Section } from "../parts/basics.jsx";
+import { address, clientName, Facts, Missing, Rate, Section } from "../parts/basics.jsx";
 import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
 import { Field, onEscape } from "../parts/form.jsx";
 import { Mark } from "../parts/icons.jsx";
@@ -52,13 +52,13 @@ class Head extends Component {
   render({ connection }, { isClosing }) {
     const open = (on) => () => this.setState({ isClosing: on });
     const words = [
-      connection.user_provided_name && address(connection), connection.protocol, client(connection),
+      clientName(connection) && address(connection), connection.protocol, client(connection),
       connection.user && t("user {name}", { name: connection.user }), connection.vhost && t("virtual host {name}", { name: connection.vhost }),
     ];
     return (
       <div>
         <div class="obj">
-          <div><h1>{connection.user_provided_name || address(connection)}</h1><p class="quiet">{words.filter(Boolean).join(", ")}</p></div>
+          <div><h1>{clientName(connection) || address(connection)}</h1><p class="quiet">{words.filter(Boolean).join(", ")}</p></div>
           {may.administer() && !isClosing && <div class="acts"><button class="btn" onClick={open(true)}>{t("Close connection")}</button></div>}
         </div>
         {isClosing && <Close connection={connection} onClose={open(false)} />}
@@ -192,3 +192,6 @@ export const Connection = live(sources, ({ connection, channels, query }) => (
     <Client connection={connection} />
   </div>
 ), { Gone });
+
+// At RabbitMQ's address #/stream/connections/VHOST/NAME.
+export const StreamConnection = ({ names, query }) => <Connection names={names.slice(2)} query={query} />;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The list of connections.
+// The list of all connections, and that of the stream protocol's.
 import { h } from "preact";
 import { path } from "../lib/api.js";
 import { bytes, time } from "../lib/format.js";
-import { link } from "../lib/route.js";
+import { go, link } from "../lib/route.js";
 import { may, state } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { Chip, ClientLink, Count, yesNo } from "../parts/basics.jsx";
@@ -55,10 +55,28 @@ const Nobody = () => (
   </div>
 );
 
+const Kinds = ({ isStream }) => (
+  <div class="views" role="group" aria-label={t("Protocol")}>
+    <button aria-pressed={String(!isStream)} onClick={() => go("#/connections")}>{t("All")}</button>
+    <button aria-pressed={String(Boolean(isStream))} onClick={() => go("#/stream/connections")}>{t("Stream connections")}</button>
+  </div>
+);
+
 export const Connections = ({ query }) => (
   <div>
     <h1 class="sr">{t("Connections")}</h1>
     <List name="connections" where={() => (state.vhost ? path`vhosts/${state.vhost}/connections` : "connections")} columns={columns} query={query}
-      keyOf={(connection) => connection.pid} usual={{ sort: "name", up: "1" }} empty={() => <Nobody />} />
+      keyOf={(connection) => connection.pid} usual={{ sort: "name", up: "1" }} views={() => <Kinds />} empty={() => <Nobody />} />
+  </div>
+);
+
+const streamColumns = columns.filter(({ name }) => name !== "protocol" && name !== "channels");
+
+export const StreamConnections = ({ query }) => (
+  <div>
+    <h1 class="sr">{t("Stream connections")}</h1>
+    <List name="stream-connections" where={() => (state.vhost ? path`stream/connections/${state.vhost}` : "stream/connections")} columns={streamColumns}
+      query={query} keyOf={(connection) => connection.pid} usual={{ sort: "name", up: "1" }} views={() => <Kinds isStream />}
+      none={({ name }) => (name ? t("No name contains “{name}”.", { name }) : t("No stream protocol client is connected."))} />
   </div>
 );

@@ -13,6 +13,7 @@ import { t } from "../lib/text.js";
 import { Attention, attentionSources, findTroubles, isAlarmSoon } from "../parts/attention.jsx";
 import { Bar, Facts, NameLink, Section } from "../parts/basics.jsx";
 import { Chart, SpanChoice } from "../parts/chart.jsx";
+import { ClusterChurn } from "../parts/churn.jsx";
 import { FirstRun } from "./first_run.jsx";
 import { Nodes } from "../parts/nodes.jsx";
 import { Spark } from "../parts/spark.jsx";
@@ -87,7 +88,7 @@ const tellAlarm = (isOn, seconds, node) =>
 function Node({ node, overview }) {
   const disk = node.disk_free_limit / Math.max(node.disk_free, 1);
   return (
-    <Section title={<span>{t("Node")} <span class="quiet">{node.name}</span></span>} end={<span class="quiet">{t("up {time}", { time: duration(node.uptime / 1000) })}</span>}>
+    <Section title={<span>{t("Node")} <a href={link("nodes", node.name)}>{node.name}</a></span>} end={<span class="quiet">{t("up {time}", { time: duration(node.uptime / 1000) })}</span>}>
       <ul class="lim">
         <Limit title={t("Disk")} value={bytes(node.disk_free)} limit={t(" free, alarm at {limit}", { limit: bytes(node.disk_free_limit) })}
           part={disk} warning={tellAlarm(node.disk_free_alarm, overview.seconds_to_disk_alarm, node)} />
@@ -164,6 +165,7 @@ export const Overview = live(sources, (props) => {
         {node && <Node node={node} overview={overview} />}
       </div>
       {isCluster && <Nodes nodes={nodes} />}
+      {nodes && <ClusterChurn span={span} />}
       {overview.listeners && <Ports listeners={overview.listeners} isCluster={isCluster} />}
     </div>
   );

@@ -3,19 +3,23 @@
 import { admin } from "./admin/views.js";
 import { Channel } from "./channel.jsx";
 import { Channels } from "./channels.jsx";
-import { Connection } from "./connection.jsx";
-import { Connections } from "./connections.jsx";
+import { Connection, StreamConnection } from "./connection.jsx";
+import { Connections, StreamConnections } from "./connections.jsx";
 import { Exchange } from "./exchange.jsx";
 import { Exchanges } from "./exchanges.jsx";
+import { Node } from "./node.jsx";
 import { Overview } from "./overview.jsx";
 import { Queue } from "./queue.jsx";
 import { Queues } from "./queues.jsx";
 
-// names: how many follow the path. stays: it is not drawn anew when they change.
+// names: how many follow the path. stays: it is not drawn anew when they change. isList: they name no object.
 export const views = [
   { path: "", View: Overview, tab: "", title: "Overview" },
+  { path: "nodes", names: 1, View: Node, tab: "", title: "Node" },
   { path: "connections", View: Connections, tab: "connections", title: "Connections" },
   { path: "connections", names: 1, View: Connection, tab: "connections", title: "Connection" },
+  { path: "stream", names: 1, View: StreamConnections, tab: "connections", title: "Stream connections", isList: true },
+  { path: "stream", names: 3, View: StreamConnection, tab: "connections", title: "Connection" },
   { path: "channels", View: Channels, tab: "channels", title: "Channels" },
   { path: "channels", names: 1, View: Channel, tab: "channels", title: "Channel" },
   { path: "exchanges", View: Exchanges, tab: "exchanges", title: "Exchanges" },
@@ -46,5 +50,4 @@ export const views = [
   { path: "traces", View: admin.Traces, tab: "admin", title: "Tracing" },
   { path: "biographies", View: admin.Biographies, tab: "admin", title: "Biographies" },
   { path: "cluster-name", View: admin.Cluster, tab: "admin", title: "Cluster" },
-  { path: "nodes", names: 1, View: admin.Cluster, tab: "admin", title: "Cluster" },
 ];

@@ -97,9 +97,12 @@ export function NameLink({ href, name }) {
 
 export const address = ({ peer_host: host, peer_port: port }) => (port ? `${host}:${port}` : t("this broker"));
 
+// What a client calls itself: the name of its connection, or its MQTT client id.
+export const clientName = (connection) => connection.user_provided_name || connection.client_id;
+
 // To a connection: what the client calls it says more than where it comes from.
 export const ClientLink = ({ connection, href, end = "" }) => {
-  const { user_provided_name: name } = connection;
+  const name = clientName(connection);
   return <a href={href}>{name || address(connection)}{end}{name && <span class="quiet"> {address(connection)}</span>}</a>;
 };
 

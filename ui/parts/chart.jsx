@@ -145,12 +145,12 @@ export class Chart extends Component {
     canvas.fillText(this.props.tellStaying(staying), x, Math.min(y + 18, floor - 6));
   }
 
-  render({ title, lines }, { at, values }) {
-    const now = lines.map(({ title: name, samples }) => `${name} ${samples.length ? rate(samples[samples.length - 1][1]) : 0}`).join(", ");
+  render({ title, lines, format = rate }, { at, values }) {
+    const now = lines.map(({ title: name, samples }) => `${name} ${samples.length ? format(samples[samples.length - 1][1]) : 0}`).join(", ");
     return (
       <div class="chart" role="img" aria-label={`${title}. ${t("Now:")} ${now}`}>
         <div class="canvas" ref={(place) => { this.place = place; }} />
-        {at && <p class="reading">{clockTime(at).slice(0, 8)}{lines.map((line) => <span><b>{rate(values[line.title])}</b> {line.title}</span>)}</p>}
+        {at && <p class="reading">{clockTime(at).slice(0, 8)}{lines.map((line) => <span><b>{format(values[line.title])}</b> {line.title}</span>)}</p>}
       </div>
     );
   }

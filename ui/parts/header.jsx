@@ -53,7 +53,7 @@ class Tabs extends Component {
 }
 
 const VhostChoice = ({ vhosts }) => (
-  <label class="vh wide-only">
+  <label class="vh">
     <span class="sr">{t("Virtual host")}</span>
     <select value={state.vhost} onChange={(e) => set({ vhost: e.target.value })}>
       <option value="">{t("All virtual hosts")}</option>
@@ -63,13 +63,13 @@ const VhostChoice = ({ vhosts }) => (
 );
 
 const LiveButton = () => (
-  <button class="btn plain wide-only" aria-pressed={String(state.isLive)} onClick={() => set({ isLive: !state.isLive })}>
+  <button class="btn plain" aria-pressed={String(state.isLive)} onClick={() => set({ isLive: !state.isLive })}>
     {state.isLive ? <PauseIcon /> : <PlayIcon />}<span>{state.isLive ? t("Live") : t("Paused")}</span>
   </button>
 );
 
 export const LanguageButton = () => (
-  <button class="btn plain tongue" lang={language === "ko" ? "en" : "ko"}
+  <button class="btn plain" lang={language === "ko" ? "en" : "ko"}
     onClick={async () => { await switchLanguage(); set({}); }}>{language === "ko" ? "English" : "한국어"}</button>
 );
 
@@ -77,9 +77,13 @@ export const ThemeButton = () => (
   <button class="btn plain" aria-label={t("Dark or light")} onClick={switchTheme}><MoonIcon /></button>
 );
 
+// A phone has them in the user's menu.
+const Switches = () => <div><LiveButton /><LanguageButton /><ThemeButton /></div>;
+
 const UserMenu = () => (
   <Menu label={state.user.name}>
     <p class="quiet">{state.user.tags.join(", ") || t("no tags")}</p>
+    <div class="switches narrow-only"><Switches /></div>
     <button class="btn plain" onClick={logOut}>{t("Log out")}</button>
   </Menu>
 );
@@ -93,7 +97,8 @@ export const Header = live(sources, ({ tab, vhosts, cluster }) => (
     <Tabs tab={tab} />
     <div class="tools">
       <VhostChoice vhosts={vhosts} />
-      <LiveButton /><LanguageButton /><ThemeButton /><UserMenu />
+      <div class="switches wide-only"><Switches /></div>
+      <UserMenu />
     </div>
   </header>
 ), { period: 30000 });

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // All nodes of a cluster, one in each row.
 import { h } from "preact";
+import { path, remove } from "../lib/api.js";
 import { bytes, number } from "../lib/format.js";
 import { link } from "../lib/route.js";
+import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { Section } from "./basics.jsx";
+import { Danger } from "./danger.jsx";
+import { act } from "./tray.jsx";
 
 // The names of the nodes whose etcd vote any running node misses.
 export const missingVoters = (nodes) => [...new Set(nodes.flatMap((node) => node.missing_etcd_voters || []))];
@@ -13,13 +17,20 @@ function State({ node, nodes }) {
   if (!node.running) return <span class="chip need">{t("does not answer")}</span>;
   if (node.mem_alarm || node.disk_free_alarm) return <span class="chip need">{t("Publishers are blocked")}</span>;
   if (missingVoters(nodes).includes(node.name)) return <span class="chip need">{t("etcd voter is missing")}</span>;
+  if (node.being_drained) return <span class="chip watch">{t("maintenance mode")}</span>;
   return t("running");
 }
 
-export const Nodes = ({ nodes }) => (
-  <Section title={t("Nodes")}>
+// Of one `node`, or of all.
+export const ResetStatistics = ({ node }) => may.administer() && (
+  <Danger title={t("Reset statistics")} loss={node ? t("Clear this node's charts") : t("Clear the charts of all nodes")}
+    onClick={() => act(() => remove(node ? path`reset/${node}` : "reset"), t("Cleared the charts"))} />
+);
+
+export const Nodes = ({ nodes, end }) => (
+  <Section title={t("Nodes")} end={end}>
     <table class="fold">
-      <thead><tr><th>{t("Node")}</th><th>{t("State")}</th><th class="num">{t("Connections")}</th><th class="num">{t("Memory")}</th><th class="num">{t("Disk, free")}</th></tr></thead>
+      <thead><tr><th>{t("Node")}</th><th>{t("State")}</th><th class="num">{t("Connections")}</th><th class="num">{t("Memory")}</th><th class="num">{t("Free disk space")}</th></tr></thead>
       <tbody>
         {nodes.map((node) => (
           <tr key={node.name}>

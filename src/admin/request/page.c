@@ -116,12 +116,13 @@ static bool is_wanted(const struct wish *wish, struct str name)
     return !wish->name || has_part(name, wish->name);
 }
 
-/* A connection is found by the name that its client gave it, too. */
+/* A connection is found by the name that its client gave it, too, and by its MQTT client id. */
 static bool is_called(const struct wish *wish, const json_t *row)
 {
     const json_t *name = json_object_get(row, "user_provided_name");
+    const json_t *id = json_object_get(row, "client_id");
 
-    return name && is_wanted(wish, json_text(name));
+    return (name && is_wanted(wish, json_text(name))) || (id && is_wanted(wish, json_text(id)));
 }
 
 struct sorted {
