@@ -68,7 +68,7 @@ export const AddExchange = live(sources, ({ vhosts, overview, onClose }) => {
     type, durable: isDurable, auto_delete: isAutoDelete, internal: isInternal, arguments: settingsObject(known(type, types), settings),
   });
   return (
-    <RequestForm kind="form-inline" takesFocus button={t("Add exchange")} needs={{ name: t("Type a name") }} check={(values) => tooLong(values, "name")} blamed="name"
+    <RequestForm kind="form-inline" button={t("Add exchange")} needs={{ name: t("Type a name") }} check={(values) => tooLong(values, "name")} blamed="name"
       start={{ name: "", vhost: firstVhost(vhosts), type: "direct", isDurable: true, isAutoDelete: false, isInternal: false, settings: [] }}
       send={send} onDone={({ vhost, name }) => go(exchangeLink(vhost, name))} onCancel={onClose}>
       <Fields vhosts={vhosts} types={types} />

@@ -63,7 +63,7 @@ function Fields({ vhosts }, { form }) {
 export function AddQueue({ vhosts, onClose }) {
   const vhost = firstVhost(vhosts);
   return (
-    <RequestForm kind="form-inline" takesFocus button={t("Add queue")} needs={{ name: t("Type a name") }} check={check} blamed="name" onCancel={onClose}
+    <RequestForm kind="form-inline" button={t("Add queue")} needs={{ name: t("Type a name") }} check={check} blamed="name" onCancel={onClose}
       start={{ name: "", vhost, type: defaultType(vhosts, vhost), isDurable: true, isAutoDelete: false, partitions: "3", settings: [] }}
       send={(values) => (values.type === SUPER ? declareSuperStream : declareQueue)(values)}
       onDone={(values) => go(link(values.type === SUPER ? "exchanges" : "queues", values.vhost, values.name))}>

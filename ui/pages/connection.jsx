@@ -10,7 +10,8 @@ import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { address, clientName, Facts, Missing, Rate, Section } from "../parts/basics.jsx";
 import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
-import { Field, onEscape } from "../parts/form.jsx";
+import { Dialog } from "../parts/dialog.jsx";
+import { Field } from "../parts/form.jsx";
 import { Mark } from "../parts/icons.jsx";
 import { StreamClients } from "../parts/streams.jsx";
 import { Links } from "../parts/links.jsx";
@@ -36,14 +37,14 @@ class Close extends Component {
 
   render({ connection, onClose }, { reason }) {
     return (
-      <form class="form form-inline" onSubmit={this.submit} onKeyDown={onEscape(onClose)}>
+      <Dialog class="form form-inline" onSubmit={this.submit} onClose={onClose}>
         <Field title={t("Reason")} value={reason} hint={t("The client is told this. Many clients connect again at once.")}
-          onInput={(text) => this.setState({ reason: text })} autofocus autocomplete="off" />
+          onInput={(text) => this.setState({ reason: text })} autocomplete="off" />
         <div class="bar">
           <button class="btn danger">{t("Close connection with {n} {n:channel|channels}", { n: connection.channels })}</button>
           <button type="button" class="btn plain" onClick={onClose}>{t("Cancel")}</button>
         </div>
-      </form>
+      </Dialog>
     );
   }
 }

@@ -37,7 +37,7 @@ export function AddBinding({ kind, object, onClose }) {
     return post(path`bindings/${object.vhost}/e/${source}/${values.to[0]}/${destination}`, { routing_key: values.routing_key, arguments: pairsObject(values.rows) });
   };
   return (
-    <RequestForm kind="form-inline" takesFocus button={t("Add binding")} needs={{ other: t("Type a name") }} send={send} onDone={onClose} onCancel={onClose}
+    <RequestForm kind="form-inline" button={t("Add binding")} needs={{ other: t("Type a name") }} send={send} onDone={onClose} onCancel={onClose}
       start={{ other: "", to: "queue", routing_key: "", rows: object.type === "headers" && kind === "exchange" ? [["x-match", "text", "all"]] : [] }}
       check={(values) => ({ ...tooLong(values, "other", "routing_key"), ...(!pairsObject(values.rows) && { "": t("A value does not match its type") }) })}
       explain={({ status }) => status === 404 && { other: t("There is none with this name.") }} done={(values) => t("Bound {destination} to {source}", endsOf(values))}>

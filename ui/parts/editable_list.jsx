@@ -48,7 +48,7 @@ export class EditableList extends Component {
     const checkAll = (values) => ({ ...(isNew && rows.some((one) => keyOf(one) === keyOf(values)) && exists(values)), ...(check && check(values)) });
     return (
       <Section title={isNew ? add : t("Change {name}", { name: nameOf(row) })} key={isNew ? "new" : `of ${open}`}>
-        <RequestForm takesFocus start={isNew ? start : toForm(row)} needs={needs} check={checkAll} exists={exists} send={(values) => save(values, isNew ? create : put)} button={isNew ? add : t("Save")}
+        <RequestForm start={isNew ? start : toForm(row)} needs={needs} check={checkAll} exists={exists} send={(values) => save(values, isNew ? create : put)} button={isNew ? add : t("Save")}
           done={(values) => t("Saved {name}", { name: nameOf(values) })} onDone={() => { this.close(); refresh(); }} onCancel={this.close}>
           {fields(isNew)}
         </RequestForm>

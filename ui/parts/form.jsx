@@ -108,6 +108,3 @@ export function Settings({ legend, known, rows, takesAny, wrong, onChange }) {
     </fieldset>
   );
 }
-
-// For a form that was opened: Esc closes it.
-export const onEscape = (close) => (event) => { if (event.key === "Escape" && close) close(); };

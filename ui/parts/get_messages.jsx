@@ -39,7 +39,7 @@ export class GetMessages extends Component {
   render({ close }, { taken }) {
     return (
       <div class="form-inline taken">
-        <RequestForm takesFocus start={{ count: "1", ackmode: MODES[0].value }} check={check} button={t("Get and requeue")} loss={loss} send={(values) => this.take(values)} onCancel={close}>
+        <RequestForm start={{ count: "1", ackmode: MODES[0].value }} check={check} button={t("Get and requeue")} loss={loss} send={(values) => this.take(values)} onCancel={close}>
           <Entry name="count" width="t" title={t("Number of messages")} inputmode="numeric" />
           <ModeEntry />
         </RequestForm>

@@ -55,7 +55,7 @@ const QueueEntry = (props, { form }) => (
 
 // Where moved or copied messages go.
 const Destination = ({ action, words, vhost, send, close }) => (
-  <RequestForm kind="form-inline" takesFocus start={{ name: "" }} needs={{ name: t("Type a name") }} blamed="name" button={words[action]} send={({ name }) => send(name)}
+  <RequestForm kind="form-inline" start={{ name: "" }} needs={{ name: t("Type a name") }} blamed="name" button={words[action]} send={({ name }) => send(name)}
     explain={({ status }, { name }) => status === 404 && { name: t("There is no queue {name} in this virtual host.", { name }) }} onDone={close} onCancel={close}>
     <QueueEntry vhost={vhost} title={action === "move" ? t("Move to queue") : t("Copy to queue")} hint={words.hint} />
   </RequestForm>

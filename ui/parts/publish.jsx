@@ -7,7 +7,8 @@ import { findRefusedRow, settingMistake, settingsObject } from "../lib/settings.
 import { t } from "../lib/text.js";
 import { Choice } from "./basics.jsx";
 import { exchangeName } from "./bindings.jsx";
-import { Check, Field, onEscape, Settings } from "./form.jsx";
+import { Dialog } from "./dialog.jsx";
+import { Check, Field, Settings } from "./form.jsx";
 import { Mark } from "./icons.jsx";
 import { Pairs, pairsObject } from "./pairs.jsx";
 import { tooLong } from "./request_form.jsx";
@@ -152,7 +153,7 @@ export class Publish extends Component {
     const { queue, onClose } = props;
     const { payload, encoding, isPersistent, properties, headers, result, wrong } = state;
     return (
-      <form class={queue ? "form-inline" : "two publish"} onSubmit={this.submit} onKeyDown={onEscape(onClose)}>
+      <Dialog class={queue ? "form-inline" : "two publish"} onSubmit={this.submit} onClose={onClose}>
         {!queue && this.routing(props, state)}
         <div class="form">
           <div>
@@ -172,7 +173,7 @@ export class Publish extends Component {
             <p class={result && result.isBad ? "hint bad" : "hint"} role="status">{result && result.text}</p>
           </div>
         </div>
-      </form>
+      </Dialog>
     );
   }
 }

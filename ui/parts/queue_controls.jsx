@@ -28,7 +28,7 @@ function Rewind({ queue, close }) {
   const send = async ({ from, to, filter, destination }) =>
     noteJob(await post(`${where(queue)}/rewind`, { from: seconds(from), to: seconds(to), filter, destination }));
   return (
-    <RequestForm start={{ destination: queue.name }} needs={{ from: t("Choose a time") }} send={send} button={t("Deliver again")} onDone={close} onCancel={close} takesFocus>
+    <RequestForm start={{ destination: queue.name }} needs={{ from: t("Choose a time") }} send={send} button={t("Deliver again")} onDone={close} onCancel={close}>
       <p class="hint">{t("Acknowledged messages that are kept: {n}", { n: queue.messages_history })}</p>
       <Entry name="from" type="datetime-local" title={t("Acknowledged since")} />
       <Entry name="to" type="datetime-local" title={t("Until")} />
@@ -40,21 +40,21 @@ function Rewind({ queue, close }) {
 
 const Quota = ({ queue, close }) => (
   <RequestForm start={{ rate: String(queue.max_publish_rate || "") }} send={({ rate }) => put(`${where(queue)}/limits`, { "max-publish-rate": rate ? readNumber(rate) : 0 })}
-    check={({ rate }) => (!rate || readNumber(rate) >= 0 ? {} : { rate: t("Type a number, or nothing") })} blamed="rate" button={t("Set limit")} onDone={close} onCancel={close} takesFocus>
+    check={({ rate }) => (!rate || readNumber(rate) >= 0 ? {} : { rate: t("Type a number, or nothing") })} blamed="rate" button={t("Set limit")} onDone={close} onCancel={close}>
     <Entry name="rate" width="h" title={t("Publishes per second")} inputmode="numeric" placeholder={t("no limit")} />
   </RequestForm>
 );
 
 const Lease = ({ queue, close }) => (
   <RequestForm start={{ minutes: "60" }} send={({ minutes }) => put(`${where(queue)}/lease`, { seconds: Math.round(minutes * 60) })}
-    check={({ minutes }) => (Number(minutes) > 0 ? {} : { minutes: t("Type a number") })} blamed="minutes" button={t("Give more time")} onDone={close} onCancel={close} takesFocus>
+    check={({ minutes }) => (Number(minutes) > 0 ? {} : { minutes: t("Type a number") })} blamed="minutes" button={t("Give more time")} onDone={close} onCancel={close}>
     <Entry name="minutes" inputmode="numeric" title={t("Minutes from now")} hint={t("What consumers work on now does not time out for so long.")} />
   </RequestForm>
 );
 
 const Fork = ({ queue, close }) => (
   <RequestForm start={{ destination: `${queue.name}.fork` }} send={(values) => post(`${where(queue)}/fork`, values).then(noteJob)}
-    blamed="destination" button={t("Make the fork")} onDone={close} onCancel={close} takesFocus>
+    blamed="destination" button={t("Make the fork")} onDone={close} onCancel={close}>
     <Entry name="destination" title={t("Name")} hint={t("A new queue with the same messages. This one stays as it is.")} />
   </RequestForm>
 );

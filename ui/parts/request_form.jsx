@@ -4,7 +4,8 @@ import { Component, h } from "preact";
 import { findRefusedRow, settingMistake } from "../lib/settings.js";
 import { state } from "../lib/store.js";
 import { t } from "../lib/text.js";
-import { Check, Field, onEscape, Settings } from "./form.jsx";
+import { Dialog } from "./dialog.jsx";
+import { Check, Field, Settings } from "./form.jsx";
 import { tell } from "./tray.jsx";
 
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
@@ -32,13 +33,13 @@ const nameIsTaken = ({ name }) => ({ name: t("{name} exists already. Choose anot
  *   done(values, answer)   what the tray then says
  *   button, loss   the words of the main button; `loss`, or loss(values): what cannot be undone, in red
  *   isOneOfMany    its button is not the main one of the view
- *   takesFocus  the first field gets it at once
  *   blamed      the field that a refusal is about when it names none
  *   exists(values)  the mistakes to show when `create` finds the object there
  *   explain(refusal, values)  the mistakes that a refusal means, or nothing
  *   kind        more classes
  *   isNew       the fields are emptied when it is sent
- *   onInput(values), onDone(values), onCancel()
+ *   onInput(values), onDone(values)
+ *   onCancel()  with it the form is a Dialog
  * Inside stand `Entry` and `Tick`, or anything that takes `form` from the context: form.state has values and wrong. */
 export class RequestForm extends Component {
   constructor(props) {
@@ -50,10 +51,6 @@ export class RequestForm extends Component {
 
   getChildContext() {
     return { form: this };
-  }
-
-  componentDidMount() {
-    if (this.props.takesFocus) this.base.querySelector("input:enabled, select:enabled, textarea:enabled").focus();
   }
 
   componentWillReceiveProps({ start }) {
@@ -122,14 +119,14 @@ export class RequestForm extends Component {
     const cost = typeof loss === "function" ? loss(values) : loss;
     const kind = cost ? "danger" : isOneOfMany ? "" : "main";
     return (
-      <form class={`form ${more}`} onSubmit={this.submit} onKeyDown={onEscape(onCancel)} noValidate autocomplete="off">
+      <Dialog class={`form ${more}`} onSubmit={this.submit} onClose={onCancel} noValidate autocomplete="off">
         {children}
         <div class="bar">
           <button class={`btn ${kind}`}>{cost || button}</button>
           {onCancel && <button type="button" class="btn plain" onClick={onCancel}>{t("Cancel")}</button>}
           <p class="hint bad" role="alert">{wrong[""]}</p>
         </div>
-      </form>
+      </Dialog>
     );
   }
 }

@@ -96,7 +96,7 @@ export class PolicyEditor extends Component {
     return (
       <div class="two editor">
         <Section title={isNew ? t(kind.add) : t("Change {name}", { name: policy.name })} end={!isNew && <button class="btn plain" onClick={() => this.drop()}>{t("Delete")}</button>}>
-          <RequestForm takesFocus={isNew} start={this.start} onInput={this.type} check={check} explain={explain} button={t("Save")} loss={this.loss()} onCancel={close}
+          <RequestForm start={this.start} onInput={this.type} check={check} explain={explain} button={t("Save")} loss={this.loss()} onCancel={close}
             needs={{ name: t("Type a name") }} done={({ name }, reply) => (reply && reply.missing ? t("Saved {name}. It has no effect yet: {missing}", { name, missing: reply.missing }) : t("Saved {name}", { name }))}
             send={(values) => (isNew ? create : put)(path`${kind.path}/${values.vhost}/${values.name}`, read(kind, values))} onDone={() => { refresh(); if (isNew) close(); else this.preview(); }}>
             {isNew && <Entry name="name" width={vhosts.length > 1 ? "h" : ""} title={t("Name")} />}

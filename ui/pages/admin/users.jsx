@@ -37,7 +37,7 @@ const PasswordEntry = (_, { form }) => (
 
 const AddUser = ({ vhosts }) => (
   <Section title={t("Add user")}>
-    <RequestForm takesFocus start={{ name: "", password: "", tags: [], vhost: firstVhost(vhosts) }} send={addUser} button={t("Add user")}
+    <RequestForm start={{ name: "", password: "", tags: [], vhost: firstVhost(vhosts) }} send={addUser} button={t("Add user")}
       needs={{ name: t("Type a name") }} check={({ password, hasNoPassword }) => (password || hasNoPassword ? {} : { password: t("Type a password") })}
       done={({ name }) => t("Added {name}", { name })}
       onDone={({ name }) => go(link("users", name))} onCancel={() => changeQuery({ add: "" })}>

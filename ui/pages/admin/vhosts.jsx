@@ -41,7 +41,7 @@ export const fields = () => [
 
 const AddVhost = () => (
   <Section title={t("Add virtual host")}>
-    <RequestForm takesFocus start={{ name: "", description: "", tags: "", default_queue_type: "classic", protected_from_deletion: false }}
+    <RequestForm start={{ name: "", description: "", tags: "", default_queue_type: "classic", protected_from_deletion: false }}
       needs={{ name: t("Type a name") }} button={t("Add virtual host")} send={({ name, ...rest }) => create(path`vhosts/${name}`, rest)}
       done={({ name }) => t("Added {name}. You have full access to it.", { name })} onDone={({ name }) => go(link("vhosts", name))}
       onCancel={() => changeQuery({ add: "" })}>

@@ -1,0 +1,55 @@
+#!/usr/bin/env node
+// SPDX-License-Identifier: Apache-2.0
+// timeout: 240
+// Each form that a button opens takes the focus, closes on Esc and gives the focus back. So does a menu.
+import assert from "node:assert/strict";
+import { check, main, publish, until } from "./lib.mjs";
+
+const control = (page, name) => page.getByRole("button", { name, exact: true }).or(page.getByRole("link", { name, exact: true })).first();
+const hasFocus = (locator) => locator.evaluate((element) => element === document.activeElement);
+
+check("dialogs", async ({ open, api, startClients }) => {
+  startClients("--queue", "live", "--rate", "1");
+  await api("PUT", "queues/%2F/orders", { durable: true });
+  await api("PUT", "policies/%2F/short", { pattern: "^none$", definition: { "max-length": 5 } });
+  await publish(api, "orders");
+  await until(async () => (await api("GET", "connections")).length > 0, "a connection");
+  const [{ name: connection }] = await api("GET", "connections");
+  const openers = {
+    queues: ["Add queue"],
+    "queues/%2F/orders": ["Publish message", "Add binding", "Get messages", "Move all", "Fork"],
+    exchanges: ["Add exchange"],
+    [`connections/${encodeURIComponent(connection)}`]: ["Close connection"],
+    users: ["Add user"],
+    "users/guest": ["Edit permissions for guest in /", "Add topic permission"],
+    vhosts: ["Add virtual host"],
+    policies: ["Add policy", "short"],
+    shovels: ["Add shovel"],
+  };
+  const page = await open();
+  for (const [view, names] of Object.entries(openers)) {
+    await page.goto(`/#/${view}`);
+    for (const name of names) {
+      await control(page, name).press("Enter");
+      const form = await page.waitForSelector("main form:focus-within");
+      if (name === "Add queue") await page.evaluate(() => document.activeElement.blur()); // as after a click beside it
+      await page.keyboard.press("Escape");
+      await form.waitForElementState("hidden");
+      await until(() => hasFocus(control(page, name)), `the focus on "${name}"`);
+    }
+  }
+});
+
+check("menus", async ({ open }) => {
+  const page = await open();
+  await page.goto("/#/exchanges");
+  await control(page, "Add exchange").press("Enter");
+  await control(page, "Columns").press("Enter");
+  await page.waitForSelector(".menu:focus-within");
+  await page.keyboard.press("Escape");
+  await page.waitForSelector(".menu", { state: "detached" });
+  assert.ok(await hasFocus(control(page, "Columns")));
+  assert.equal(await page.locator("main form").count(), 1, "Esc has closed the form, too");
+});
+
+await main();
