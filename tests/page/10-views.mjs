@@ -48,7 +48,7 @@ async function checkAccess(page, where) {
 check("first run", async ({ open }) => {
   const page = await open();
   await page.goto("/");
-  await page.waitForSelector("text=Send it a first message");
+  await page.waitForSelector("text=Send your first message");
   await picture(page, "first-run-light");
   await checkAccess(page, "first run");
 });

@@ -27,7 +27,7 @@ check("a wrong password, then the right one", async ({ open }) => {
   await page.getByText("Wrong username or password").waitFor();
   await page.getByLabel("Password").fill("guest");
   await button(page, "Log in").click();
-  await page.getByText("The broker runs.").waitFor();
+  await page.getByText("The broker is running.").waitFor();
   await button(page, "guest").click();
   await button(page, "Log out").click();
   await page.getByLabel("Username").waitFor();
@@ -45,7 +45,7 @@ check("a stream and a super stream", async ({ open, api }) => {
     await button(page, "Add queue").click();
     await page.getByRole("heading", { name, exact: true }).waitFor();
   }
-  await page.getByText("Old segments are deleted beyond 7D.").waitFor();
+  await page.getByText("Old segments are deleted once the stream exceeds 7D.").waitFor();
   if (await button(page, "Purge").count()) throw new Error("a stream cannot be purged");
   await api("DELETE", "queues/%2F/invoices-2");
   await api("DELETE", "stream/super-streams/%2F/invoices");
@@ -73,10 +73,10 @@ check("a queue's life: declared, bound, filled, looked at, watched, deleted", as
   while ((await now()) === before) await page.waitForTimeout(200); // the chart moves
   await stop();
 
-  await button(page, "Look again").click();
+  await button(page, "Refresh").click();
   await page.getByText('"order": ').first().waitFor();
   await page.getByRole("searchbox", { name: "Routing key, header or text" }).fill('"order": 3}');
-  await page.getByText("No message has that.").waitFor(); // JSON of a program has no spaces
+  await page.getByText("No messages match.").waitFor(); // JSON of a program has no spaces
   await page.getByRole("searchbox", { name: "Routing key, header or text" }).fill('{"order":3}');
   await page.waitForFunction(() => document.querySelectorAll(".msgs .list tbody tr").length === 1);
   await page.getByRole("checkbox", { name: /Select message/ }).check();
@@ -101,9 +101,9 @@ check("dead letters go back where they died", async ({ open, api }) => {
   await api("POST", "queues/%2F/work/get", { count: 3, ackmode: "reject_requeue_false", encoding: "auto" });
   const page = await open();
   await page.goto("/#/queues/%2F/dead");
-  await page.getByText(/^rejected in work/).waitFor();
+  await page.getByText(/^Rejected by a consumer of work/).waitFor();
   await button(page, "Return dead letters").click();
-  await page.getByText("Returned 3 dead letters of dead").waitFor();
+  await page.getByText("Returned 3 dead letters from dead").waitFor();
   await waitForMessages(api, "work", 3);
 });
 
@@ -149,7 +149,7 @@ check("a policy shows what it matches and drops before it is saved", async ({ op
   await page.getByLabel("Name", { exact: true }).fill("short");
   const pattern = page.getByLabel(/^Pattern/);
   await pattern.fill("^lo(");
-  await page.getByText("This pattern is not finished.").waitFor();
+  await page.getByText("This pattern is incomplete.").waitFor();
   await pattern.fill("^lo");
   await page.getByLabel("Key").first().selectOption("max-length");
   await page.getByLabel("max-length", { exact: true }).fill("10");
@@ -199,7 +199,7 @@ check("a shovel is added and changed, and its password is not shown", async ({ o
     await page.getByLabel(label, { exact: true }).fill(text);
   }
   await button(page, "Add shovel").click();
-  await button(page, "Change mover").click();
+  await button(page, "Edit mover").click();
   await page.getByLabel("Prefetch").fill("7");
   await page.getByText("running", { exact: true }).waitFor();
   await picture(page, "shovel");

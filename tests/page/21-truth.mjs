@@ -54,7 +54,7 @@ check("after a purge and its undo all is fresh, also while paused", async ({ ope
   await confirm(page, button(page, "Purge"), "Purge 1 message");
   await page.getByText("fresh is empty.").waitFor();
   await button(page, "Bring back").click();
-  await page.getByText("Brought 1 message back to fresh").waitFor();
+  await page.getByText("Restored 1 message to fresh").waitFor();
   await page.getByText("the only one").waitFor();
   await button(page, "Bring back").waitFor({ state: "detached" });
   assert.equal(await button(page, "Stop").count(), 0);

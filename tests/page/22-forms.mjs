@@ -29,7 +29,7 @@ check("to add is not to overwrite", async ({ open, api }) => {
     for (const [label, text] of Object.entries({ Name: "taken", ...more })) await field(page, label).fill(text);
     await submit(page);
     await isBlamed(page, "Name");
-    await page.getByText("taken exists already.").waitFor();
+    await page.getByText("taken already exists.").waitFor();
   }
   assert.deepEqual(await api("GET", "definitions"), before);
   await api("DELETE", "parameters/shovel/%2F/taken");
@@ -90,7 +90,7 @@ check("saving a virtual host's limits keeps those that the form does not show", 
   await page.goto("/#/vhosts/taken");
   await field(page, "Queues").fill("5");
   await button(page, "Save limits").click();
-  await page.getByText("Saved limits of taken").waitFor();
+  await page.getByText("Saved the limits for taken").waitFor();
   assert.deepEqual((await api("GET", "vhost-limits/taken"))[0].value, { "max-publish-rate": 9, "max-queues": 5 });
 });
 

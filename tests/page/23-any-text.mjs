@@ -103,7 +103,7 @@ check("users, policies and parameters", async ({ open, api }) => {
   await fillIn(page, { opener: "Add permission", within: /^Configure/ });
   assert.equal((await exists(api, `permissions/%2F/${NAME}`)).read, TEXT);
   await fillIn(page, { within: "New password" });
-  await page.getByText(`Changed the password of ${TEXT}`).waitFor();
+  await page.getByText(`Changed the password for ${TEXT}`).waitFor();
   await fillIn(page, { within: "May connect from", strict: { Connections: "9", Channels: "", "May connect": "" } });
   await until(async () => (await api("GET", `users/${NAME}`)).limits["max-connections"] === 9, "the user's limit");
 
@@ -126,12 +126,12 @@ check("users, policies and parameters", async ({ open, api }) => {
   await fillIn(page, { opener: "Add global parameter", within: /^Value/, strict: { Value: JSON.stringify(TEXT) } });
   assert.equal((await exists(api, `global-parameters/${NAME}`)).value, TEXT);
   await visit(page, "traces");
-  await fillIn(page, { opener: "Start a trace", within: "Bytes of each", strict: { Name: ODD.replace("/", ""), Messages: "#", "Bytes of": "" } });
+  await fillIn(page, { opener: "Start a trace", within: "Max payload", strict: { Name: ODD.replace("/", ""), Messages: "#", "Max payload": "" } });
   await page.getByRole("link", { name: /^🐰한글/ }).click(); // its file is downloaded
   await visit(page, "biographies");
-  await fillIn(page, { opener: "Start a trace", within: "One message in", choices: inVhost, strict: { "One message": "1" } });
+  await fillIn(page, { opener: "Start a trace", within: "Sample 1 in N", choices: inVhost, strict: { "Sample 1": "1" } });
   await page.getByRole("cell", { name: TEXT }).first().waitFor();
-  await fillIn(page, { within: "Id, correlation id" });
+  await fillIn(page, { within: "Message ID, correlation ID" });
   await page.getByText("None.", { exact: true }).waitFor();
   await visit(page, "cluster-name");
   await fillIn(page, { within: /^Name$/ });

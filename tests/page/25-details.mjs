@@ -39,14 +39,14 @@ check("keys: the filter, rows, an object, groups of tabs", async ({ open, api })
   await page.getByRole("link", { name: "alpha" }).waitFor();
   await page.keyboard.press("/");
   await page.keyboard.type("zzz");
-  await page.getByText("No queue contains “zzz”.").waitFor();
+  await page.getByText("No queue name contains “zzz”.").waitFor();
   await button(page, "Clear filter").click();
   await page.getByRole("link", { name: "alpha" }).focus();
   await page.keyboard.press("ArrowDown");
   await hasFocus(page, "beta");
   await page.keyboard.press("Enter");
   await page.waitForFunction(() => document.activeElement.matches("h1") && document.activeElement.textContent === "beta");
-  await button(page, "Picture").focus();
+  await button(page, "Diagram").focus();
   await page.keyboard.press("ArrowRight");
   await hasFocus(page, "Table");
 });
@@ -78,8 +78,8 @@ check("what a consumer has cannot be chosen", async ({ open, api, startClients }
   const page = await open();
   page.mayLog = /404/; // the queue is not there yet
   await page.goto("/#/queues/%2F/taken");
-  await page.getByRole("table").filter({ hasText: "Through exchange" }).getByRole("link").first().waitFor({ timeout: Math.max(40000, patience) }); // who publishes: samples come every 5 s
-  await button(page, "Look again").click(); // nothing is ready, so it shows these
+  await page.getByRole("table").filter({ hasText: "Via exchange" }).getByRole("link").first().waitFor({ timeout: Math.max(40000, patience) }); // who publishes: samples come every 5 s
+  await button(page, "Refresh").click(); // nothing is ready, so it shows these
   await page.getByText("unacked", { exact: true }).first().waitFor();
   const rows = await page.locator(".msgs tbody tr").evaluateAll((all) => all.map((row) => [/unacked/.test(row.textContent), Boolean(row.querySelector("input"))]));
   if (rows.some(([isTaken, hasBox]) => isTaken === hasBox)) throw new Error(JSON.stringify(rows));
@@ -95,7 +95,7 @@ check("a user who may only read is offered nothing else, and told why", async ({
   if (await button(page, "Delete").first().isEnabled()) throw new Error("Delete");
   if (await button(page, "Purge").isDisabled()) throw new Error("Purge needs no more than reading");
   await page.goto("/#/queues");
-  await page.getByText("Your permissions allow no new ones.").waitFor();
+  await page.getByText("You do not have permission to add any.").waitFor();
   await page.goto("/#/");
   await page.getByText("Your connections").waitFor();
 });
@@ -104,7 +104,7 @@ check("a user without a virtual host is told so", async ({ open, api }) => {
   await addUser(api, "nobody");
   const page = await open({ user: ["nobody", "nobody"] });
   await page.goto("/");
-  await page.getByRole("heading", { name: "You have access to no virtual host." }).waitFor();
+  await page.getByRole("heading", { name: "You do not have access to any virtual host." }).waitFor();
 });
 
 check("an object that is not there", async ({ open }) => {

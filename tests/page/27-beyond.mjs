@@ -47,7 +47,7 @@ check("rewind", async ({ open, api }) => {
   await button(page, "Rewind").click();
   await page.getByLabel("Acknowledged since").fill("2020-01-01T10:30");
   await picture(page, "queue-rewind");
-  await button(page, "Deliver again").click();
+  await button(page, "Redeliver").click();
   await waitForMessages(api, "replayed", 1);
 });
 
@@ -63,14 +63,14 @@ check("a quota", async ({ open, api }) => {
 check("lease", async ({ open, api }) => {
   const page = await openQueue({ open, api }, "leased");
   await button(page, "Lease").click();
-  await button(page, "Give more time").click();
+  await button(page, "Extend the timeout").click();
   await page.getByLabel("Minutes from now").waitFor({ state: "detached" });
 });
 
 check("fork", async ({ open, api }) => {
   const page = await openQueue({ open, api }, "forked");
   await button(page, "Fork").click();
-  await button(page, "Make the fork").click();
+  await button(page, "Fork queue").click();
   await page.getByText("Forked forked into forked.fork with 1 message").waitFor();
   await waitForMessages(api, "forked.fork", 1);
 });
@@ -83,8 +83,8 @@ check("biography", async ({ open, api }) => {
   await page.keyboard.press("Enter");
   await page.getByRole("cell", { name: "told", exact: true }).waitFor();
   await api("POST", "exchanges/%2F/amq.default/publish", { routing_key: "told", properties: { message_id: "m1" }, payload: "", payload_encoding: "string" });
-  await page.getByLabel("Id, correlation id").fill("m1");
-  await button(page, "Look it up").click();
+  await page.getByLabel("Message ID, correlation ID").fill("m1");
+  await button(page, "Look up").click();
   await page.getByRole("cell", { name: "enqueued" }).waitFor();
   await picture(page, "biography");
 });

@@ -36,6 +36,9 @@ check("every text is there in Korean", async () => {
   }
   const missing = [...used].filter((text) => !korean[text]);
   if (used.size < 50 || missing.length) throw new Error(`without Korean: ${missing.map((text) => JSON.stringify(text)).join(", ")}`);
+  // A piece that is glued to a number or to another text cannot be put into Korean word order.
+  const pieces = [...used].filter((text) => /^[ ,.]| $/.test(text));
+  if (pieces.length) throw new Error(`not whole phrases: ${JSON.stringify(pieces)}`);
   const places = (text) => (text.match(/\{\w+\}/g) || []).sort().join();
   for (const text of used) {
     const known = new Set(places(text).split(","));

@@ -19,7 +19,7 @@ export function shortCause(queue) {
     no_acks: t("no acks"),
     slow_consumers: t("slow consumers"),
     slow_network: t("slow network"),
-    stopped_by_client: t("stopped by the client"),
+    stopped_by_client: t("paused by the client"),
   };
   if (queue.growth_cause) return causes[queue.growth_cause];
   return !isStream(queue) && queue.consumers === 0 && queue.messages_ready > 0 && incoming(queue) > 0 ? causes.no_consumers : null;
@@ -29,12 +29,12 @@ export function shortCause(queue) {
 const consumersMissing = (queue, into, out) => (out > 0 ? Math.ceil((into - out) / (out / queue.consumers)) : 0);
 
 const CAUSES = {
-  no_consumers: () => t("Messages arrive, and nobody takes them."),
-  no_acks: () => t("Its consumers acknowledge nothing."),
+  no_consumers: () => t("Messages are arriving, but nothing consumes them."),
+  no_acks: () => t("Its consumers are not acknowledging."),
   slow_consumers: ({ consumers }) =>
-    t("Messages arrive faster than {n:the consumer finishes|the {n} consumers finish} them.", { n: consumers }),
-  slow_network: () => t("Its consumers do not read that fast from the network."),
-  stopped_by_client: () => t("Its consumers have stopped the flow."),
+    t("Messages arrive faster than {n:the consumer|the {n} consumers} can process them.", { n: consumers }),
+  slow_network: () => t("Its consumers are not reading from the network fast enough."),
+  stopped_by_client: () => t("Its consumers have paused delivery."),
 };
 
 // [the cause, what more there is to say], or null when it does not grow.
@@ -42,9 +42,9 @@ export function whyItGrows(queue) {
   if (!queue.growth_cause) return null;
   const into = steadyRate(queue.message_stats, "publish");
   const out = steadyRate(queue.message_stats, ...FINISHES);
-  const rates = t("{in}/s arrive, {out}/s are finished.", { in: rate(into), out: rate(out) });
+  const rates = t("{in}/s come in and {out}/s are processed.", { in: rate(into), out: rate(out) });
   const more = queue.growth_cause === "slow_consumers" ? consumersMissing(queue, into, out) : 0;
-  const advice = more ? " " + t("{n} more {n:consumer|consumers} of this speed would keep up.", { n: more }) : "";
+  const advice = more ? " " + t("{n} more {n:consumer|consumers} at this speed would keep up.", { n: more }) : "";
   return [CAUSES[queue.growth_cause](queue), rates + advice];
 }
 
@@ -55,28 +55,28 @@ export function tellQueue(queue) {
   if (queue.without_consumers_since) return t("No consumer since {time}", { time: time(queue.without_consumers_since) });
   if (queue.consumers === 0) return t("No consumer");
   if (queue.growth_cause) return CAUSES[queue.growth_cause](queue);
-  if (growth(queue) < 0 && queue.seconds_to_drain > 0) return t("Drains, empty in {time}", { time: duration(queue.seconds_to_drain) });
-  return t("Keeps up");
+  if (growth(queue) < 0 && queue.seconds_to_drain > 0) return t("Draining, empty in {time}", { time: duration(queue.seconds_to_drain) });
+  return t("Keeping up");
 }
 
 const OBSTACLES = {
-  "prefetch used up": "Prefetch used up",
-  "prefetch of the channel used up": "Prefetch of the channel used up",
+  "prefetch used up": "Prefetch limit reached",
+  "prefetch of the channel used up": "Channel prefetch limit reached",
   "no credit": "No credit",
   "slow network": "Slow network",
-  "stopped by the client": "Stopped by the client",
+  "stopped by the client": "Paused by the client",
   "connection blocked": "Connection blocked",
-  "waiting for the active consumer": "Waits for the active consumer",
+  "waiting for the active consumer": "Standby (single active consumer)",
 };
 export const tellObstacle = (consumer) => (consumer.held_back_by ? t(OBSTACLES[consumer.held_back_by] || consumer.held_back_by) : null);
 
 const HELD = {
-  "prefetch used up": ["{tag} gets no more messages until it acknowledges some.", "All {n} of its prefetch are with it. Faster or more consumers help."],
-  "prefetch of the channel used up": ["{tag} gets no more messages until this channel acknowledges some.", "The limit holds for all its consumers together."],
-  "no credit": ["{tag} gets no more messages until its client gives it credit.", "Faster or more consumers help."],
-  "slow network": ["{tag} does not read as fast as messages come.", "Look at the client and the network between."],
-  "stopped by the client": ["The client has stopped the flow to {tag}.", "Messages come again when it lets them."],
-  "connection blocked": ["An alarm stops the connection of {tag}, and its acknowledgements are not read.", "Use one connection to publish and one to consume."],
+  "prefetch used up": ["{tag} gets no more messages until it acknowledges some.", "It has reached its prefetch limit of {n}. Add consumers or speed them up."],
+  "prefetch of the channel used up": ["{tag} gets no more messages until this channel acknowledges some.", "The limit is shared by all consumers on the channel."],
+  "no credit": ["{tag} gets no more messages until its client gives it credit.", "Add consumers or speed them up."],
+  "slow network": ["{tag} is not reading messages as fast as they are sent.", "Check the client and its network connection."],
+  "stopped by the client": ["The client has paused delivery to {tag}.", "Delivery continues when the client resumes it."],
+  "connection blocked": ["An alarm has blocked the connection of {tag}, so its acknowledgements are not being read.", "Use separate connections for publishing and consuming."],
 };
 
 // [what holds a consumer back, what helps], or null.

@@ -4,9 +4,9 @@ import { t } from "./text.js";
 
 const ACCESS = /^(?:ACCESS_REFUSED - )?(configure|write|read) access to (?:queue|exchange|topic) '(.*?)' in .*refused for user/;
 const DENIED = {
-  configure: "Your user may not add, change or delete {name}. An administrator can permit it.",
-  write: "Your user may not send messages to {name}. An administrator can permit it.",
-  read: "Your user may not read messages of {name}. An administrator can permit it.",
+  configure: "You do not have configure permission on {name}. Ask an administrator.",
+  write: "You do not have write permission on {name}. Ask an administrator.",
+  read: "You do not have read permission on {name}. Ask an administrator.",
 };
 
 // The broker refuses an argument in RabbitMQ's words, which end with an Erlang term.

@@ -19,6 +19,6 @@ export const hideSecrets = (value) => mapTexts(value, hideIn);
 export const restoreSecrets = (value, before) =>
   mapTexts(value, (text, key, old) => {
     if (typeof old === "string" && hideIn(old, key) === text) return old;
-    if (/:\*{3}@|password=\*{3}/.test(text)) throw new Error(t("Type the password again in place of ***"));
+    if (/:\*{3}@|password=\*{3}/.test(text)) throw new Error(t("Replace *** with the password"));
     return text;
   }, before);

@@ -8,7 +8,7 @@ import { readNumber, readSize, readTime, writeSize, writeTime } from "./units.js
  *   kind is "number", "size" (bytes), "time" (ms), "text", "yes" (or no), "json" (or else text), or the words to choose from.
  * A row is [key, text] for a known key, and [key, text, type] for one that the reader has typed. */
 
-export const TYPES = [["text", "Text"], ["number", "Number"], ["flag", "Yes or no"], ["json", "JSON"]];
+export const TYPES = [["text", "Text"], ["number", "Number"], ["flag", "Boolean"], ["json", "JSON"]];
 export const EXAMPLES = { number: "1,000,000", size: "500 MB", time: "10 min" };
 const READERS = { number: readNumber, size: readSize, time: readTime };
 const WRITERS = { number, size: writeSize, time: writeTime };
@@ -32,15 +32,15 @@ function readRow(known, [key, text, type]) {
   const kind = kindOf(known, key);
   if (type) {
     const value = key ? readTyped(type, text) : undefined;
-    return [value, value === undefined && (!key ? t("Type a key") : type === "number" ? t("Type a number") : t("Type valid JSON"))];
+    return [value, value === undefined && (!key ? t("Enter a key") : type === "number" ? t("Enter a number") : t("Enter valid JSON"))];
   }
   if (READERS[kind]) {
     const value = READERS[kind](text);
-    return Number.isNaN(value) ? [undefined, t("Type a number such as {example}", { example: EXAMPLES[kind] })] : [value];
+    return Number.isNaN(value) ? [undefined, t("Enter a number such as {example}", { example: EXAMPLES[kind] })] : [value];
   }
   if (kind === "yes") return [text === "true"];
   if (kind !== "json") return [text];
-  return text ? [readTyped("json", text) ?? text] : [undefined, t("Type a value")];
+  return text ? [readTyped("json", text) ?? text] : [undefined, t("Enter a value")];
 }
 
 // The rows as the API wants them. Those that are not finished are left out.
@@ -49,7 +49,7 @@ export const settingsObject = (known, rows) =>
 
 // The first one, as {row, text}; or undefined.
 export const settingMistake = (known, rows) => rows
-  .map((row, i) => ({ row: i, text: rows.findIndex(([key]) => key === row[0]) < i ? t("This key is given twice") : readRow(known, row)[1] }))
+  .map((row, i) => ({ row: i, text: rows.findIndex(([key]) => key === row[0]) < i ? t("Duplicate key") : readRow(known, row)[1] }))
   .find(({ text }) => text);
 
 // The row that a reason of the broker speaks of, or -1.

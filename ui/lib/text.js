@@ -22,10 +22,14 @@ export async function switchLanguage() {
 }
 
 // t("{n} {n:message|messages}", { n: 2 }): numbers get their commas, and of two texts the first is for 1.
+// A value may be markup, so that a sentence with a link stays whole. Then the result is a list of children.
 export function t(text, values = {}) {
-  return (translated[text] || text)
+  const parts = (translated[text] || text)
     .replace(/\{(\w+):((?:[^{}|]|\{\w+\})*)\|((?:[^{}|]|\{\w+\})*)\}/g, (all, name, one, many) => (values[name] === 1 ? one : many))
-    .replace(/\{(\w+)\}/g, (all, name) => (typeof values[name] === "number" ? number(values[name]) : values[name]));
+    .split(/\{(\w+)\}/)
+    .map((part, i) => (i % 2 ? values[part] : part))
+    .map((part) => (typeof part === "number" ? number(part) : part));
+  return parts.some((part) => part?.nodeName) ? parts : parts.join("");
 }
 
 export const number = (value) => Math.round(value).toLocaleString("en-US");

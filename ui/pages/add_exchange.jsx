@@ -10,21 +10,21 @@ import { exchangeLink } from "../parts/bindings.jsx";
 import { Entry, firstVhost, RequestForm, SettingsEntry, Tick, tooLong } from "../parts/request_form.jsx";
 
 const WHAT = {
-  direct: "To queues whose binding has just this routing key.",
-  fanout: "To all queues that are bound.",
-  topic: "To queues whose binding fits the routing key: * is one word, # any number.",
-  headers: "To queues whose binding fits the headers.",
-  "x-consistent-hash": "To one queue: messages with the same routing key to the same one. A binding's key is its share: 1, 2, ...",
-  "x-modulus-hash": "To one queue: messages with the same routing key to the same one.",
-  "x-random": "To one queue, by chance.",
-  "x-local-random": "To one queue of the node that the client is connected to, by chance.",
-  "x-jms-topic": "To queues whose JMS selector fits the headers.",
-  "x-message-deduplication": "To all queues, but not a second time: messages with the same x-deduplication-header.",
-  "x-recent-history": "To all queues. A new one gets the last messages, too.",
-  "x-delayed-message": "After the milliseconds of the header x-delay, as an exchange of another type.",
+  direct: "Routes to queues whose binding key equals the routing key.",
+  fanout: "Routes to every bound queue.",
+  topic: "Routes to queues whose pattern matches the routing key: * matches one word, # zero or more.",
+  headers: "Routes to queues whose binding matches the headers.",
+  "x-consistent-hash": "Routes to one queue by a hash of the routing key. A binding key is the queue's weight: 1, 2, ...",
+  "x-modulus-hash": "Routes to one queue by a hash of the routing key.",
+  "x-random": "Routes to one queue at random.",
+  "x-local-random": "Routes to a random queue on the publisher's node.",
+  "x-jms-topic": "Routes to queues whose JMS selector matches the headers.",
+  "x-message-deduplication": "Routes to every bound queue, and drops messages that repeat an x-deduplication-header.",
+  "x-recent-history": "Routes to every bound queue. A newly bound queue also gets the most recent messages.",
+  "x-delayed-message": "Holds each message for x-delay milliseconds, then routes it like another exchange type.",
 };
 
-const HASH = { "hash-header": { hint: "header in place of the routing key" }, "hash-property": { kind: ["message_id", "correlation_id", "timestamp"] } };
+const HASH = { "hash-header": { hint: "header to hash instead of the routing key" }, "hash-property": { kind: ["message_id", "correlation_id", "timestamp"] } };
 const OWN = {
   "x-consistent-hash": HASH,
   "x-message-deduplication": {
@@ -39,7 +39,7 @@ const DELAYED = "x-delayed-message";
 const known = (type, types) => ({
   ...OWN[type],
   ...(type === DELAYED ? { "x-delayed-type": { kind: types.filter((one) => one !== DELAYED) } } : {}),
-  "alternate-exchange": { hint: "for what no queue gets" },
+  "alternate-exchange": { hint: "for unroutable messages" },
 });
 
 const sources = () => ({ vhosts: "vhosts?columns=name", overview: "overview?columns=exchange_types" });
@@ -51,11 +51,11 @@ function Fields({ vhosts, types }, { form }) {
       <Entry name="name" title={t("Name")} width="t" />
       <Entry name="vhost" title={t("Virtual host")} width="t" choices={vhosts.map((one) => one.name)} />
       <Entry name="type" title={t("Type")} width="t" choices={types} onInput={(one) => form.change("type", one, { settings: FIRST[one] || [] })} />
-      <p class="hint">{t("Where its messages go:")} {t(WHAT[type] || "")}</p>
+      <p class="hint">{t(WHAT[type] || "")}</p>
       <div class="checks">
-        <Tick name="isDurable" title={t("Durable: it is there after a restart")} />
-        <Tick name="isAutoDelete" title={t("Auto-delete: it goes with its last binding")} />
-        <Tick name="isInternal" title={t("Internal: only other exchanges send to it")} />
+        <Tick name="isDurable" title={t("Durable: survives a broker restart")} />
+        <Tick name="isAutoDelete" title={t("Auto-delete: deleted when its last binding is removed")} />
+        <Tick name="isInternal" title={t("Internal: clients cannot publish to it directly")} />
       </div>
       <SettingsEntry name="settings" legend={t("Arguments")} known={known(type, types)} takesAny />
     </div>
@@ -68,7 +68,7 @@ export const AddExchange = live(sources, ({ vhosts, overview, onClose }) => {
     type, durable: isDurable, auto_delete: isAutoDelete, internal: isInternal, arguments: settingsObject(known(type, types), settings),
   });
   return (
-    <RequestForm kind="form-inline" button={t("Add exchange")} needs={{ name: t("Type a name") }} check={(values) => tooLong(values, "name")} blamed="name"
+    <RequestForm kind="form-inline" button={t("Add exchange")} needs={{ name: t("Enter a name") }} check={(values) => tooLong(values, "name")} blamed="name"
       start={{ name: "", vhost: firstVhost(vhosts), type: "direct", isDurable: true, isAutoDelete: false, isInternal: false, settings: [] }}
       send={send} onDone={({ vhost, name }) => go(exchangeLink(vhost, name))} onCancel={onClose}>
       <Fields vhosts={vhosts} types={types} />

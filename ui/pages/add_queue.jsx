@@ -32,7 +32,7 @@ function check(values) {
   return {
     ...tooLong(values, "name"),
     ...(row >= 0 && { settings: { row, text: t("Choose the type in the field above") } }),
-    ...(values.type === SUPER && !values.partitions.trim() && { partitions: t("Type a number") }),
+    ...(values.type === SUPER && !values.partitions.trim() && { partitions: t("Enter a number") }),
   };
 }
 
@@ -48,11 +48,11 @@ function Fields({ vhosts }, { form }) {
       <Entry name="vhost" title={t("Virtual host")} width="t" choices={vhosts.map(({ name }) => name)}
         onInput={(name) => form.change("vhost", name, !isTypeChosen && withType(defaultType(vhosts, name)))} />
       <Entry name="type" title={t("Type")} width="t" choices={TYPES} onInput={(one) => form.change("isTypeChosen", true, withType(one))} />
-      {type === SUPER && <Entry name="partitions" title={t("Partitions")} hint={t("A number, or binding keys with commas between them.")} />}
+      {type === SUPER && <Entry name="partitions" title={t("Partitions")} hint={t("A number, or comma-separated binding keys.")} />}
       {type === "classic" && (
         <div class="checks">
-          <Tick name="isDurable" title={t("Durable: it is there after a restart")} />
-          <Tick name="isAutoDelete" title={t("Auto-delete: it goes with its last consumer")} />
+          <Tick name="isDurable" title={t("Durable: survives a broker restart")} />
+          <Tick name="isAutoDelete" title={t("Auto-delete: deleted when its last consumer leaves")} />
         </div>
       )}
       <SettingsEntry name="settings" legend={t("Arguments")} known={knownOf(type)} takesAny />
@@ -63,7 +63,7 @@ function Fields({ vhosts }, { form }) {
 export function AddQueue({ vhosts, onClose }) {
   const vhost = firstVhost(vhosts);
   return (
-    <RequestForm kind="form-inline" button={t("Add queue")} needs={{ name: t("Type a name") }} check={check} blamed="name" onCancel={onClose}
+    <RequestForm kind="form-inline" button={t("Add queue")} needs={{ name: t("Enter a name") }} check={check} blamed="name" onCancel={onClose}
       start={{ name: "", vhost, type: defaultType(vhosts, vhost), isDurable: true, isAutoDelete: false, partitions: "3", settings: [] }}
       send={(values) => (values.type === SUPER ? declareSuperStream : declareQueue)(values)}
       onDone={(values) => go(link(values.type === SUPER ? "exchanges" : "queues", values.vhost, values.name))}>

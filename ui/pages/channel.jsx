@@ -26,7 +26,7 @@ function Charts({ channel, span }) {
     stats.publish && [t("Published"), [[t("Publish"), "publish"], [t("Confirm"), "confirm"]]],
     stats.deliver_get && [t("Delivered"), [[t("Deliver / get"), "deliver_get"], [t("Ack"), "ack"]]],
   ].filter(Boolean);
-  if (!charts.length) return <p class="empty">{t("No message has passed this channel yet.")}</p>;
+  if (!charts.length) return <p class="empty">{t("No messages on this channel yet.")}</p>;
   const drawn = charts.map(([title, lines], i) => (
     <Section title={title} aside={<Key into={lines[0][0]} out={lines[1][0]} />} end={i === charts.length - 1 && <SpanChoice span={span} />}>
       <Chart title={title} seconds={spans[span][0]} lines={lines.map(([name, source]) => ({ title: name, samples: rates(stats[`${source}_details`]) }))} />
@@ -46,7 +46,7 @@ const Head = ({ name, channel }) => (
       <h1>{channel.user_provided_name ? `${channel.user_provided_name} (${channel.number})` : shortName(name)}</h1>
       <p class="quiet">
         {[channel.user_provided_name && shortName(name), modeOf(channel), t("user {name}", { name: channel.user }), t("virtual host {name}", { name: channel.vhost })].filter(Boolean).join(", ")}
-        {", "}<a href={link("connections", channel.connection_details.name)}>{t("its connection")}</a>
+        {", "}<a href={link("connections", channel.connection_details.name)}>{t("view connection")}</a>
       </p>
     </div></div>
   </div>
@@ -61,8 +61,8 @@ export const Channel = live(sources, ({ names, channel, query }) => {
       <Head name={names[0]} channel={channel} />
       <Facts rows={[
         [t("Unacked"), number(channel.messages_unacknowledged)],
-        [t("Prefetch"), channel.prefetch_count ? number(channel.prefetch_count) : t("no limit"), channel.prefetch_count ? t("a consumer") : ""],
-        channel.global_prefetch_count ? [t("Prefetch of the channel"), number(channel.global_prefetch_count)] : null,
+        [t("Prefetch"), channel.prefetch_count ? number(channel.prefetch_count) : t("no limit"), channel.prefetch_count ? t("per consumer") : ""],
+        channel.global_prefetch_count ? [t("Channel prefetch"), number(channel.global_prefetch_count)] : null,
         [t("Unconfirmed"), number(channel.messages_unconfirmed)],
         channel.transactional ? [t("Uncommitted"), number(channel.messages_uncommitted), t("and {n} acks", { n: channel.acks_uncommitted })] : null,
         [t("Publish"), rate(rateOf(stats, "publish")), "/s"],

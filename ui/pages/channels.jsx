@@ -21,7 +21,7 @@ const isFull = ({ prefetch_count: limit, consumer_count: consumers, messages_una
 const isBusy = ({ message_stats: stats }) => rateOf(stats, "publish", "deliver_get", "ack") > 0;
 
 export function ChannelState({ channel }) {
-  if (isFull(channel)) return <Chip kind="watch">{t("prefetch used up")}</Chip>;
+  if (isFull(channel)) return <Chip kind="watch">{t("prefetch limit reached")}</Chip>;
   if (channel.state !== "running") return <Chip kind="watch">{t(channel.state)}</Chip>;
   return isBusy(channel) ? <span class="quiet">{t("running")}</span> : <span class="zero">{t("idle")}</span>;
 }
@@ -64,6 +64,6 @@ export const Channels = ({ query }) => (
     <h1 class="sr">{t("Channels")}</h1>
     <List name="channels" where={() => (state.vhost ? path`vhosts/${state.vhost}/channels` : "channels")} columns={columns} query={query}
       keyOf={(channel) => channel.pid} usual={{ sort: "name", up: "1" }}
-      empty={() => <p class="empty">{t("No client has opened a channel.")} <a href="#/connections">{t("Connections")}</a></p>} />
+      empty={() => <p class="empty">{t("No open channels.")} <a href="#/connections">{t("Connections")}</a></p>} />
   </div>
 );

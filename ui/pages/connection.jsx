@@ -38,7 +38,7 @@ class Close extends Component {
   render({ connection, onClose }, { reason }) {
     return (
       <Dialog class="form form-inline" onSubmit={this.submit} onClose={onClose}>
-        <Field title={t("Reason")} value={reason} hint={t("The client is told this. Many clients connect again at once.")}
+        <Field title={t("Reason")} value={reason} hint={t("Sent to the client. Many clients reconnect immediately.")}
           onInput={(text) => this.setState({ reason: text })} autocomplete="off" />
         <div class="bar">
           <button class="btn danger">{t("Close connection with {n} {n:channel|channels}", { n: connection.channels })}</button>
@@ -71,11 +71,11 @@ class Head extends Component {
 // ---- why it stands still ----
 
 const STOPS = {
-  blocked: ["need", "The broker does not read from this connection.", "It publishes, and the node is low on memory or disk. It goes on when there is room."],
-  blocking: ["watch", "Its next message will block this connection.", "The node is low on memory or disk."],
-  flow: ["watch", "The broker slows this connection down.", "It publishes faster than its queues take messages."],
+  blocked: ["need", "The broker has stopped reading from this connection.", "It published while the node was low on memory or disk. It resumes when the alarm clears."],
+  blocking: ["watch", "This connection will be blocked when it next publishes.", "The node is low on memory or disk."],
+  flow: ["watch", "This connection is under flow control.", "It is publishing faster than its queues can accept messages."],
 };
-const BLOCKED_AMQP10 = ["need", "The senders of this connection get no credit.", "The node is low on memory or disk. Receivers go on."];
+const BLOCKED_AMQP10 = ["need", "The senders of this connection get no credit.", "The node is low on memory or disk. Receivers are not affected."];
 
 const isAmqp10 = (connection) => "container_id" in connection;
 
@@ -113,7 +113,7 @@ function Charts({ connection, channels, span }) {
 
 const Channels = ({ channels }) => (
   <Section title={t("Channels")} aside={number(channels.length)}>
-    {!channels.length && <p class="empty">{t("It has opened no channel.")}</p>}
+    {!channels.length && <p class="empty">{t("No open channels.")}</p>}
     {channels.length > 0 && (
       <table class="fold cons">
         <thead><tr>
@@ -145,11 +145,11 @@ function Client({ connection }) {
   const able = Object.keys(capabilities || {}).filter((name) => capabilities[name]);
   const rows = [
     ...Object.entries(properties).map(([name, value]) => [name.replace(/_/g, " "), typeof value === "object" ? JSON.stringify(value) : String(value)]),
-    able.length && [t("can"), able.join(", ").replace(/_/g, " ")],
+    able.length && [t("capabilities"), able.join(", ").replace(/_/g, " ")],
     [t("container id"), connection.container_id],
-    [t("login by"), connection.auth_mechanism],
-    [t("largest frame"), bytes(connection.frame_max)],
-    [t("most channels"), number(connection.channel_max)],
+    [t("auth mechanism"), connection.auth_mechanism],
+    [t("max frame size"), bytes(connection.frame_max)],
+    [t("max channels"), number(connection.channel_max)],
     connection.ssl && [t("TLS"), [connection.ssl_protocol, connection.ssl_cipher].filter(Boolean).join(", ") || t("yes")],
     connection.peer_cert_subject && [t("certificate"), connection.peer_cert_subject],
   ];
@@ -181,7 +181,7 @@ export const Connection = live(sources, ({ connection, channels, query }) => (
     <Facts rows={[
       [t("From client"), bytes(received(connection)), "/s"],
       [t("To client"), bytes(sent(connection)), "/s"],
-      [t("Waiting to be sent"), bytes(connection.send_pend)],
+      [t("Send buffer"), bytes(connection.send_pend)],
       [t("Channels"), number(connection.channels)],
       [t("Heartbeat"), connection.timeout ? duration(connection.timeout) : t("off")],
       [t("Connected since"), time(connection.connected_at)],

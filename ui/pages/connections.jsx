@@ -13,7 +13,7 @@ export const received = (connection) => (connection.recv_oct_details || {}).rate
 export const sent = (connection) => (connection.send_oct_details || {}).rate || 0;
 export const client = ({ client_properties: { product, version } = {} }) => [product, version].filter(Boolean).join(" ");
 
-const STOPS = { blocked: ["need", "blocked"], blocking: ["watch", "blocking"], flow: ["watch", "slowed down"] };
+const STOPS = { blocked: ["need", "blocked"], blocking: ["watch", "blocking"], flow: ["watch", "flow control"] };
 
 export function ConnectionState({ connection }) {
   const [kind, stop] = STOPS[connection.state] || [];
@@ -37,7 +37,7 @@ const columns = [
   { name: "protocol", title: "Protocol", group: details, sort: "protocol", width: 148, isQuiet: true, goes: 2, draw: (c) => c.protocol },
   { name: "client", title: "Client", group: details, width: 232, isQuiet: true, goes: 2, draw: client },
   { name: "tls", title: "TLS", group: details, sort: "ssl", width: 84, isExtra: true, draw: (c) => yesNo(c.ssl) },
-  { name: "mechanism", title: "Login by", group: details, sort: "auth_mechanism", width: 148, isExtra: true, draw: (c) => c.auth_mechanism },
+  { name: "mechanism", title: "Auth mechanism", group: details, sort: "auth_mechanism", width: 148, isExtra: true, draw: (c) => c.auth_mechanism },
   { name: "channels", title: "Channels", group: details, isNumber: true, sort: "channels", width: 92, goes: 3, draw: (c) => <Count value={c.channels} /> },
   { name: "from", title: "From client", group: network, isNumber: true, sort: "recv_oct_details.rate", width: 104, isRate: true, fold: "total",
     draw: (c) => <Speed value={received(c)} /> },
@@ -51,7 +51,7 @@ const columns = [
 const Nobody = () => (
   <div>
     <h2 class="sr">{t("None")}</h2>
-    <p class="empty">{may.monitor() ? t("No client is connected.") : t("None of your clients is connected.")} {t("Clients use the ports that the overview lists.")} <a href="#/">{t("Overview")}</a></p>
+    <p class="empty">{may.monitor() ? t("No client is connected.") : t("None of your clients is connected.")} {t("The overview lists the ports to connect to.")} <a href="#/">{t("Overview")}</a></p>
   </div>
 );
 

@@ -39,7 +39,7 @@ function Head({ exchange, count }) {
     <div class="obj">
       <div>
         <h1>{exchangeName(exchange.name)}</h1>
-        <p class="quiet">{words(exchange)}{exchange.policy && <span>, {t("policy")} <a href={link("policies", exchange.vhost, exchange.policy)}>{exchange.policy}</a></span>}</p>
+        <p class="quiet">{words(exchange)}{exchange.policy && <span>, {t("policy {name}", { name: <a href={link("policies", exchange.vhost, exchange.policy)}>{exchange.policy}</a> })}</span>}</p>
         <Lacks actions={[[maySend, t("Publish message")], [mayDrop || isBuiltIn(exchange), t("Delete")]]} />
       </div>
       {!isBuiltIn(exchange) && (
@@ -62,7 +62,7 @@ function Loss({ exchange }) {
   return (
     <div class="because">
       <Mark kind="need" />
-      <p class="why"><strong>{t("No queue gets these messages.")}</strong> {t("{n}/s arrive, and no binding fits them. Below you can try where a message goes.", { n: rate(into) })}</p>
+      <p class="why"><strong>{t("These messages reach no queue.")}</strong> {t("{n}/s match no binding. Test a routing key below.", { n: rate(into) })}</p>
     </div>
   );
 }
@@ -101,8 +101,8 @@ export const Exchange = live(sources, ({ exchange, publishers = exchange.incomin
         [t("Incoming"), rate(rateOf(exchange.message_stats, "publish_in")), "/s"],
         [t("Outgoing"), rate(rateOf(exchange.message_stats, "publish_out")), t("/s to queues")],
         exchange.messages_delayed !== undefined && [t("Delayed"), number(exchange.messages_delayed)],
-        outOf && [t("Bindings from it"), number(outOf.total_count)],
-        into && [t("Bindings to it"), number(into.total_count)],
+        outOf && [t("Outgoing bindings"), number(outOf.total_count)],
+        into && [t("Incoming bindings"), number(into.total_count)],
       ]} />
       <Loss exchange={exchange} />
       <Rates exchange={exchange} span={spans[query.span] ? query.span : usualSpan} />
@@ -110,7 +110,7 @@ export const Exchange = live(sources, ({ exchange, publishers = exchange.incomin
       {outOf ? <Bindings kind="exchange" object={exchange} into={into} outOf={outOf} query={query} refresh={refresh} />
         : <Section title={t("Bindings")}><p class="quiet">{t("Every queue is bound to this exchange by its own name. That cannot be changed.")}</p></Section>}
       {!exchange.internal && permits("write", exchange.vhost, exchange.name || "amq.default") && (
-        <Section title={t("Publish a message")} aside={t("Where it would go shows while you type.")}>
+        <Section title={t("Publish a message")} aside={t("The routing preview updates as you type.")}>
           <Publish vhost={exchange.vhost} exchange={exchange.name} />
         </Section>
       )}

@@ -80,8 +80,8 @@ export class FirstRun extends Component {
     return (
       <div class="first">
         <div>
-          <h1>{t("The broker runs.")}<br />{t("Send it a first message.")}</h1>
-          <p>{t("Save these lines as {file} and run them. The queue appears on this page at once.", { file })}</p>
+          <h1>{t("The broker is running.")}<br />{t("Send your first message.")}</h1>
+          <p>{t("Save this code as {file} and run it. The queue appears here right away.", { file })}</p>
           <ol class="steps">
             <Step isDone>{t("Listening on port {port}", { port: String(this.port()) })}</Step>
             <Step isDone={overview.churn_rates.connection_created > 0}>{t("First connection")}</Step>
@@ -91,12 +91,12 @@ export class FirstRun extends Component {
         </div>
         <div>
           <div class="sec">
-            <Choice label={t("Language of the program")} value={language} onChange={(one) => this.setState({ language: one })}
+            <Choice label={t("Programming language")} value={language} onChange={(one) => this.setState({ language: one })}
               choices={Object.keys(programs).map((one) => [one, programs[one].language])} />
             {navigator.clipboard && <div class="end"><button class="btn plain" onClick={this.copy}>{t("Copy")}</button></div>}
           </div>
           <pre tabIndex="0" aria-label={file}><code>{this.text()}</code></pre>
-          <p class="hint">{t("{language} needs the client once:", { language: title })} <code>{install}</code></p>
+          <p class="hint">{t("Install the {language} client first:", { language: title })} <code>{install}</code></p>
           <div class="bar gapped"><a class="btn" href="#/queues">{t("Add a queue here instead")}</a><a class="btn" href="#/definitions">{t("Import definitions")}</a></div>
         </div>
       </div>

@@ -11,7 +11,7 @@ const isSameComputer = () => ["localhost", "127.0.0.1", "[::1]"].includes(locati
 
 function explain({ kind, message, url }) {
   switch (kind) {
-    case "silence": return t("The broker does not answer.");
+    case "silence": return t("The broker is not responding.");
     case "broker": return message;
     case "password": return t("Wrong username or password, or this user has no access to the management UI.");
     case "ended": return t("Your session has ended. Log in again.");
@@ -47,7 +47,7 @@ class PasswordForm extends Component {
           <p class="hint bad" id="refusal" role="alert">{trouble ? explain(trouble) : ""}</p>
         </div>
         <button class={isFirst ? "btn main" : "btn"}>{t("Log in")}</button>
-        {hasHint && <p class="hint">{t("On this computer, a new broker lets you in as guest with the password guest.")}</p>}
+        {hasHint && <p class="hint">{t("A new broker accepts guest / guest from localhost.")}</p>}
       </form>
     );
   }

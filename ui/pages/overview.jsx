@@ -53,7 +53,7 @@ function Charts({ overview, span }) {
 
 const Longest = ({ queues, count, hasVhosts }) => (
   <Section title={t("Longest queues")} end={<a href="#/queues">{t("All {n} {n:queue|queues}", { n: count })}</a>}>
-    {!queues.length && <p class="empty">{t("No message waits.")}</p>}
+    {!queues.length && <p class="empty">{t("All queues are empty.")}</p>}
     {queues.length > 0 && <table class="longest fold">
       <colgroup><col />{hasVhosts && <col class="vhost" />}<col class="sp" /><col class="num" /><col class="num" /><col class="why" /></colgroup>
       <thead><tr><th>{t("Queue")}</th>{hasVhosts && <th>{t("Virtual host")}</th>}<th>{t("Last 10 min")}</th><th class="num">{t("Messages")}</th><th class="num">{t("Change /s")}</th><th class="pad">{t("Why")}</th></tr></thead>
@@ -73,9 +73,9 @@ const Longest = ({ queues, count, hasVhosts }) => (
   </Section>
 );
 
-const Limit = ({ title, value, limit, part, warning: [kind, text] = [] }) => (
+const Limit = ({ title, usage, part, warning: [kind, text] = [] }) => (
   <li>
-    <span>{title}</span><span class="quiet"><b>{value}</b>{limit}</span>
+    <span>{title}</span><span class="quiet">{usage}</span>
     {part !== undefined && <Bar part={part} kind={kind} />}
     {text && <p class={`why ${kind}`}>{text}</p>}
   </li>
@@ -83,18 +83,18 @@ const Limit = ({ title, value, limit, part, warning: [kind, text] = [] }) => (
 
 // [how bad it is, in words]
 const tellAlarm = (isOn, seconds, node) =>
-  isOn ? ["need", t("Publishers are blocked")] : isAlarmSoon(seconds, node) ? ["watch", t("Alarm in {time} if nothing changes", { time: duration(seconds) })] : [];
+  isOn ? ["need", t("Publishers are blocked")] : isAlarmSoon(seconds, node) ? ["watch", t("Alarm in {time} at this rate", { time: duration(seconds) })] : [];
 
 function Node({ node, overview }) {
   const disk = node.disk_free_limit / Math.max(node.disk_free, 1);
   return (
     <Section title={<span>{t("Node")} <a href={link("nodes", node.name)}>{node.name}</a></span>} end={<span class="quiet">{t("up {time}", { time: duration(node.uptime / 1000) })}</span>}>
       <ul class="lim">
-        <Limit title={t("Disk")} value={bytes(node.disk_free)} limit={t(" free, alarm at {limit}", { limit: bytes(node.disk_free_limit) })}
+        <Limit title={t("Disk")} usage={t("{size} free, alarm at {limit}", { size: <b>{bytes(node.disk_free)}</b>, limit: bytes(node.disk_free_limit) })}
           part={disk} warning={tellAlarm(node.disk_free_alarm, overview.seconds_to_disk_alarm, node)} />
-        <Limit title={t("Memory")} value={bytes(node.mem_used)} limit={t(", alarm at {limit}", { limit: bytes(node.mem_limit) })}
+        <Limit title={t("Memory")} usage={t("{size} used, alarm at {limit}", { size: <b>{bytes(node.mem_used)}</b>, limit: bytes(node.mem_limit) })}
           part={node.mem_used / node.mem_limit} warning={tellAlarm(node.mem_alarm, overview.seconds_to_memory_alarm, node)} />
-        <Limit title={t("File descriptors")} value={number(node.fd_used)} limit={t(" of {all}", { all: node.fd_total })} part={node.fd_used / node.fd_total} />
+        <Limit title={t("File descriptors")} usage={t("{n} of {all}", { n: <b>{number(node.fd_used)}</b>, all: node.fd_total })} part={node.fd_used / node.fd_total} />
       </ul>
     </Section>
   );
@@ -114,8 +114,8 @@ const Ports = ({ listeners, isCluster }) => (
 const NoAccess = ({ attention }) => (
   <div>
     {attention}
-    <div class="obj"><h1>{t("You have access to no virtual host.")}</h1></div>
-    <p class="quiet">{t("An administrator can give {name} permissions on the page of this user.", state.user)}</p>
+    <div class="obj"><h1>{t("You do not have access to any virtual host.")}</h1></div>
+    <p class="quiet">{t("An administrator can grant {name} permissions under Admin, Users.", state.user)}</p>
   </div>
 );
 

@@ -36,7 +36,7 @@ const words = (queue) => [
 ].filter(Boolean).join(", ");
 
 const Policy = ({ queue }) =>
-  queue.policy ? <span>, {t("policy")} <a href={link("policies", queue.vhost, queue.policy)}>{queue.policy}</a></span> : null;
+  queue.policy ? <span>, {t("policy {name}", { name: <a href={link("policies", queue.vhost, queue.policy)}>{queue.policy}</a> })}</span> : null;
 
 const rightsOf = ({ vhost, name }) => ({
   publish: permits("write", vhost, "amq.default"), purge: permits("read", vhost, name), drop: permits("configure", vhost, name),
@@ -84,8 +84,8 @@ const Figures = ({ queue }) => (
     [t("Incoming"), rate(incoming(queue)), "/s"],
     [t("Ack"), rate(rateOf(queue.message_stats, "ack")), "/s"],
     [t("Oldest message"), queue.oldest_message_age_seconds === undefined ? "–" : duration(queue.oldest_message_age_seconds)],
-    queue.messages === 0 ? [t("Empty in"), "–"]
-      : queue.seconds_to_drain === undefined ? [t("Empty in"), t("never"), t("at this rate")] : [t("Empty in"), duration(queue.seconds_to_drain)],
+    queue.messages === 0 ? [t("Time to drain"), "–"]
+      : queue.seconds_to_drain === undefined ? [t("Time to drain"), t("not draining")] : [t("Time to drain"), duration(queue.seconds_to_drain)],
   ]} />
 );
 
@@ -99,7 +99,7 @@ function Because({ queue }) {
 const Charts = ({ queue, span }) => {
   const stats = queue.message_stats || {};
   const out = isStream(queue) ? { title: t("Outgoing"), samples: rates(stats.deliver_get_details) }
-    : { title: t("Finished"), samples: sum(rates(stats.ack_details), rates(stats.deliver_no_ack_details), rates(stats.get_no_ack_details)) };
+    : { title: t("Processed"), samples: sum(rates(stats.ack_details), rates(stats.deliver_no_ack_details), rates(stats.get_no_ack_details)) };
   return (
     <div class="two">
       <Section title={t("Queued messages")}>
@@ -108,7 +108,7 @@ const Charts = ({ queue, span }) => {
       <Section title={t("Message rates")} end={<SpanChoice span={span} />}
         aside={<Key into={t("Incoming")} out={out.title} />}>
         <Chart title={t("Message rates")} seconds={spans[span][0]} growth={rates(queue.messages_details)}
-          tellStaying={isStream(queue) ? null : (n) => t("{n}/s stay in the queue", { n: rate(n) })} lines={[
+          tellStaying={isStream(queue) ? null : (n) => t("backlog grows by {n}/s", { n: rate(n) })} lines={[
           { title: t("Incoming"), samples: rates(stats.publish_details) },
           out,
         ]} />

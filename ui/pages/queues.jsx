@@ -20,8 +20,8 @@ import { Spark } from "../parts/spark.jsx";
 const SPARK = [600, 20]; // seconds back, seconds between samples
 
 const ABBREVIATIONS = {
-  D: "durable", AD: "auto-delete", Excl: "exclusive", TTL: "messages expire", Exp: "the queue expires", Lim: "limited length",
-  Pri: "priorities", DLX: "dead letters go to an exchange", SAC: "single active consumer", Pol: "policy", OP: "operator policy",
+  D: "durable", AD: "auto-delete", Excl: "exclusive", TTL: "message TTL", Exp: "queue expiry", Lim: "length limit",
+  Pri: "priorities", DLX: "dead letter exchange", SAC: "single active consumer", Pol: "policy", OP: "operator policy",
 };
 
 export function features(queue) {
@@ -80,8 +80,8 @@ const columns = [
   { name: "memory", title: "Memory", group: messages, isNumber: true, sort: "memory", width: 92, isExtra: true, draw: (q) => bytes(q.memory || 0) },
   { name: "oldest", title: "Oldest", group: messages, isNumber: true, width: 92, isExtra: true,
     draw: (q) => (q.oldest_message_age_seconds === undefined ? "" : duration(q.oldest_message_age_seconds)) },
-  { name: "drain", title: "Empty in", group: messages, isNumber: true, width: 92, isExtra: true,
-    draw: (q) => (q.messages === 0 || isStream(q) ? "" : q.seconds_to_drain === undefined ? t("never") : duration(q.seconds_to_drain)) },
+  { name: "drain", title: "Time to drain", group: messages, isNumber: true, width: 116, isExtra: true,
+    draw: (q) => (q.messages === 0 || isStream(q) ? "" : q.seconds_to_drain === undefined ? t("not draining") : duration(q.seconds_to_drain)) },
   { name: "in", title: "Incoming", group: rates, isNumber: true, sort: "message_stats.publish_details.rate", width: 104, goes: 4,
     draw: (q) => <Rate value={incoming(q)} /> },
   { name: "out", title: "Deliver / get", group: rates, isNumber: true, sort: "message_stats.deliver_get_details.rate", width: 92, goes: 2,
@@ -108,7 +108,7 @@ const Views = ({ counts, open }) => (
   </div>
 );
 
-const NONE = { growing: "No queue grows.", "no-consumers": "No message waits in a queue without a consumer." };
+const NONE = { growing: "No queue is growing.", "no-consumers": "Every queue with messages has a consumer." };
 
 const listSources = () => ({ vhosts: "vhosts?columns=name,default_queue_type&sort=name" });
 
@@ -121,7 +121,7 @@ export const Queues = live(listSources, class extends Component {
         {isAdding && <AddQueue vhosts={vhosts} onClose={open(false)} />}
         <List name="queues" where={() => (state.vhost ? path`queues/${state.vhost}` : "queues")} columns={columns} query={query}
           keyOf={(queue) => `${queue.vhost}/${queue.name}`} usual={{ sort: "messages" }} samples={sampleQuery("lengths", SPARK)}
-          none={({ name, view }) => (name ? t("No queue contains “{name}”.", { name }) : t(NONE[view] || "No queue yet."))}
+          none={({ name, view }) => (name ? t("No queue name contains “{name}”.", { name }) : t(NONE[view] || "No queues yet."))}
           views={(answer) => <Views counts={answer.views} open={query.view || ""} />}
           end={() => !isAdding && <AddButton title={t("Add queue")} onClick={open(true)} />} />
         <DeletedQueues vhost={state.vhost} />

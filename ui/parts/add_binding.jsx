@@ -9,10 +9,10 @@ import { Entry, RequestForm, tooLong } from "./request_form.jsx";
 
 // What the routing key of a binding means to an exchange of this type.
 const KEY_HINTS = {
-  topic: "* is one word, # any number of words",
-  fanout: "This exchange pays no attention to it.",
-  headers: "This exchange looks at the headers only.",
-  "x-consistent-hash": "Its share of the messages: 1, 2, ...",
+  topic: "* matches one word, # zero or more",
+  fanout: "This exchange ignores the routing key.",
+  headers: "This exchange routes by headers only.",
+  "x-consistent-hash": "The queue's weight: 1, 2, ...",
 };
 
 function Fields({ kind, object }, { form }) {
@@ -37,10 +37,10 @@ export function AddBinding({ kind, object, onClose }) {
     return post(path`bindings/${object.vhost}/e/${source}/${values.to[0]}/${destination}`, { routing_key: values.routing_key, arguments: pairsObject(values.rows) });
   };
   return (
-    <RequestForm kind="form-inline" button={t("Add binding")} needs={{ other: t("Type a name") }} send={send} onDone={onClose} onCancel={onClose}
+    <RequestForm kind="form-inline" button={t("Add binding")} needs={{ other: t("Enter a name") }} send={send} onDone={onClose} onCancel={onClose}
       start={{ other: "", to: "queue", routing_key: "", rows: object.type === "headers" && kind === "exchange" ? [["x-match", "text", "all"]] : [] }}
       check={(values) => ({ ...tooLong(values, "other", "routing_key"), ...(!pairsObject(values.rows) && { "": t("A value does not match its type") }) })}
-      explain={({ status }) => status === 404 && { other: t("There is none with this name.") }} done={(values) => t("Bound {destination} to {source}", endsOf(values))}>
+      explain={({ status }) => status === 404 && { other: t("No such queue or exchange.") }} done={(values) => t("Bound {destination} to {source}", endsOf(values))}>
       <Fields kind={kind} object={object} />
     </RequestForm>
   );

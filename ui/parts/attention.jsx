@@ -33,17 +33,17 @@ export const isAlarmSoon = (seconds, node) => seconds > 0 && seconds < ALARM_SOO
 
 // What users who may not see the node must know all the same.
 const alarmsOnly = (overview) => [
-  overview.seconds_to_disk_alarm === 0 && { about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("The node has too little free disk space. Publishers go on when there is room.") },
-  overview.seconds_to_memory_alarm === 0 && { about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("Publishers go on when there is room.") },
+  overview.seconds_to_disk_alarm === 0 && { about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("The node is low on disk space. Publishing resumes when the alarm clears.") },
+  overview.seconds_to_memory_alarm === 0 && { about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("Publishing resumes when the alarm clears.") },
 ].filter(Boolean);
 
 function alarms(overview, node) {
   const found = [];
-  const soon = (seconds, title) => isAlarmSoon(seconds, node) && found.push({ about: "forecast", title, why: t("In {time} publishers will be blocked if nothing changes.", { time: duration(seconds) }) });
-  if (node.disk_free_alarm) found.push({ about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("{free} are free, {limit} are needed. Make room, or let consumers empty the queues.", { free: bytes(node.disk_free), limit: bytes(node.disk_free_limit) }) });
-  else soon(overview.seconds_to_disk_alarm, t("The disk fills up"));
-  if (node.mem_alarm) found.push({ about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("{used} of {limit} are used. Publishers go on when there is room.", { used: bytes(node.mem_used), limit: bytes(node.mem_limit) }) });
-  else soon(overview.seconds_to_memory_alarm, t("The memory fills up"));
+  const soon = (seconds, title) => isAlarmSoon(seconds, node) && found.push({ about: "forecast", title, why: t("At this rate, publishers will be blocked in {time}.", { time: duration(seconds) }) });
+  if (node.disk_free_alarm) found.push({ about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("{free} is free, and the limit is {limit}. Free up disk space, or let consumers drain the queues.", { free: bytes(node.disk_free), limit: bytes(node.disk_free_limit) }) });
+  else soon(overview.seconds_to_disk_alarm, t("The disk is filling up"));
+  if (node.mem_alarm) found.push({ about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("{used} of {limit} is in use. Publishing resumes when the alarm clears.", { used: bytes(node.mem_used), limit: bytes(node.mem_limit) }) });
+  else soon(overview.seconds_to_memory_alarm, t("Memory is filling up"));
   return found;
 }
 
@@ -52,7 +52,7 @@ function nodeTroubles(overview, nodes) {
   if (nodes.length === 1) return alarms(overview, nodes[0]);
   return nodes.flatMap((node) => (node.running
     ? alarms(node.name === overview.node ? overview : {}, node).map((alarm) => ({ ...alarm, title: `${alarm.title} (${node.name})` }))
-    : { about: "node", title: t("Node {name} does not answer", node), why: t("Queues that only this node has cannot be used until it is back.") }));
+    : { about: "node", title: t("Node {name} is not responding", node), why: t("Queues that have no replica on another node are unavailable until it is back.") }));
 }
 
 function voterTroubles(nodes) {
@@ -72,7 +72,7 @@ function certificateTroubles(listeners) {
 }
 
 const unreadData = ({ unread_rabbitmq_data: where }) => (where
-  ? [{ about: "note", title: t("RabbitMQ's data is here, untouched and unread"), why: t("This broker does not read the users, queues and messages in {path}. To bring them over, start RabbitMQ on that data again and run tokkictl import-from. To end this notice, move RabbitMQ's files away and restart.", { path: where }) }]
+  ? [{ about: "note", title: t("Found RabbitMQ data that has not been imported"), why: t("This broker does not read or change the users, queues and messages in {path}. To import them, start RabbitMQ on that data again and run tokkictl import-from. To dismiss this notice, move RabbitMQ's files elsewhere and restart.", { path: where }) }]
   : []);
 
 // ---- queues ----
@@ -81,8 +81,8 @@ const openQueue = ({ vhost, name }) => ({ href: link("queues", vhost, name), act
 
 function queueTrouble(queue) {
   const why = whyItGrows(queue);
-  return why ? { about: "growth", title: t("{queue} grows by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }), why: why.join(" "), ...openQueue(queue) }
-    : { about: "abandoned", title: t("{queue} has no consumer", { queue: queue.name }), why: t("{n} {n:message waits|messages wait}.", { n: queue.messages }), ...openQueue(queue) };
+  return why ? { about: "growth", title: t("{queue} is growing by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }), why: why.join(" "), ...openQueue(queue) }
+    : { about: "abandoned", title: t("{queue} has no consumer", { queue: queue.name }), why: t("{n} {n:message is|messages are} waiting.", { n: queue.messages }), ...openQueue(queue) };
 }
 
 // One node that fails touches many queues, so those in the same state share a row.
@@ -98,7 +98,7 @@ function replicaTroubles(degraded) {
     ...row("unavailable", degraded.filter(({ available }) => !available), (queue) => t("{queue} is unavailable", { queue }),
       (n) => t("{n} queues are unavailable", { n }), t("Publishing and consuming resume when the nodes that are down are back.")),
     ...row("replica", serving.filter(({ down }) => down.length), (queue) => t("{queue} has a replica down", { queue }),
-      (n) => t("{n} queues have a replica down", { n }), t("There is one copy fewer until {nodes} is back.", nodes("down"))),
+      (n) => t("{n} queues have a replica down", { n }), t("Redundancy is reduced until {nodes} is back.", nodes("down"))),
     ...row("replica", serving.filter(({ out_of_sync: behind }) => behind.length), (queue) => t("{queue} has a replica out of sync", { queue }),
       (n) => t("{n} queues have a replica out of sync", { n }), t("The replica on {nodes} does not have all messages yet.", nodes("out_of_sync"))),
   ];

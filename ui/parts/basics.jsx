@@ -63,7 +63,7 @@ export function Lacks({ actions }) {
 // The main button of a list of queues or exchanges.
 export const AddButton = ({ title, onClick }) => (
   <div class="lacks">
-    {!mayDeclare() && <span class="quiet">{t("Your permissions allow no new ones.")}</span>}
+    {!mayDeclare() && <span class="quiet">{t("You do not have permission to add any.")}</span>}
     <button class="btn main" disabled={!mayDeclare()} onClick={onClick}>{title}</button>
   </div>
 );

@@ -175,7 +175,7 @@ const where = ({ vhost, source, destination, destination_type: type }) =>
 
 async function unbind(binding, refresh) {
   const { source, destination, routing_key: key, arguments: args, properties_key: id } = binding;
-  const undo = () => act(() => post(where(binding), { routing_key: key, arguments: args }), t("{destination} is bound to {source} again", { source, destination })).then(refresh);
+  const undo = () => act(() => post(where(binding), { routing_key: key, arguments: args }), t("Restored the binding from {source} to {destination}", { source, destination })).then(refresh);
   if (await act(() => remove(where(binding) + path`/${id}`), t("Unbound {destination} from {source}", { source, destination }), undo)) refresh();
 }
 
@@ -222,14 +222,14 @@ export class Bindings extends Component {
     const open = (on) => () => this.setState({ isAdding: on });
     const mayBind = permits(kind === "queue" ? "write" : "read", object.vhost, object.name);
     const end = [
-      all > 0 && <Choice label={t("Show bindings as")} value={isTable ? "table" : ""} choices={[["", t("Picture")], ["table", t("Table")]]}
+      all > 0 && <Choice label={t("Show bindings as")} value={isTable ? "table" : ""} choices={[["", t("Diagram")], ["table", t("Table")]]}
         onChange={(one) => changeQuery({ bindings: one, bindings_page: "" })} />,
       !isAdding && <button class="btn" disabled={!mayBind} onClick={open(true)}>{t("Add binding")}</button>,
     ];
     return (
-      <Section title={t("Bindings")} aside={isMeasured && !isTable && <span class="wide-only">{t("wider line, more messages")}</span>} end={end}>
+      <Section title={t("Bindings")} aside={isMeasured && !isTable && <span class="wide-only">{t("thicker lines carry more messages")}</span>} end={end}>
         {isAdding && <AddBinding kind={kind} object={object} onClose={open(false)} />}
-        {!all && <p class="empty">{kind === "queue" ? t("No exchange sends messages here.") : t("Nothing is bound to this exchange, so no queue gets its messages.")}</p>}
+        {!all && <p class="empty">{kind === "queue" ? t("No exchange routes to this queue.") : t("Nothing is bound to this exchange, so no queue gets its messages.")}</p>}
         {all > 0 && !isTable && <BusyPicture kind={kind} object={object} into={into} outOf={outOf} />}
         {isTable && into.items.length > 0 && <Table title={t("From")} answer={into} isInto refresh={refresh} />}
         {isTable && outOf.items.length > 0 && <Table title={t("To")} answer={outOf} refresh={refresh} />}

@@ -12,7 +12,7 @@ import { EditableList } from "./editable_list.jsx";
 import { Entry, firstVhost } from "./request_form.jsx";
 import { act } from "./tray.jsx";
 
-export const ACK_MODE = { key: "ack-mode", title: "Acknowledge", width: "h", choices: ["on-confirm", "on-publish", "no-ack"].map((mode) => [mode, mode]) };
+export const ACK_MODE = { key: "ack-mode", title: "Ack mode", width: "h", choices: ["on-confirm", "on-publish", "no-ack"].map((mode) => [mode, mode]) };
 
 export const sourcesOf = (status, component) => () => ({
   vhosts: "vhosts?columns=name&sort=name",
@@ -64,9 +64,9 @@ function fromForm(keys, form) {
 }
 
 function check(keys, form) {
-  const wrong = keys.filter(({ key, isNumber }) => isNumber && form[key] && !/^\d+$/.test(form[key].trim())).map(({ key }) => [key, t("Type a number, or nothing")]);
+  const wrong = keys.filter(({ key, isNumber }) => isNumber && form[key] && !/^\d+$/.test(form[key].trim())).map(({ key }) => [key, t("Enter a number, or leave it empty")]);
   const more = readTyped("json", form.more || "{}");
-  return { ...Object.fromEntries(wrong), ...(more?.constructor !== Object && { more: t("Type a JSON object, or nothing") }) };
+  return { ...Object.fromEntries(wrong), ...(more?.constructor !== Object && { more: t("Enter a JSON object, or leave it empty") }) };
 }
 
 const entryOf = ({ key, title, width, choices, offered, isFlag }) => (
@@ -88,12 +88,12 @@ function RareFields({ keys }, { form }) {
 // keys: {key, title, width, choices, offered, isNumber, mayBeNumber, isFlag, isRare} for each field.
 export function Definitions({ component, keys, start, vhosts, columns, ...list }) {
   const where = (row) => path`parameters/${component}/${row.vhost}/${row.name}`;
-  const uris = keys.filter(({ key }) => key.endsWith("uri")).map(({ key }) => [key, t("Type a URI")]);
+  const uris = keys.filter(({ key }) => key.endsWith("uri")).map(({ key }) => [key, t("Enter a URI")]);
   return (
     <EditableList {...list} empty={t("None.")} hint={t("amqp:// is this broker, amqp:///name one of its virtual hosts.")} canChange={vhosts.length > 0}
       keyOf={where} nameOf={(row) => row.name} columns={[nameColumn((row) => row.name), ...columns]}
       start={toForm(keys, { name: "", vhost: firstVhost(vhosts), value: start })} toForm={(row) => toForm(keys, row)}
-      needs={{ name: t("Type a name"), ...Object.fromEntries(uris) }}
+      needs={{ name: t("Enter a name"), ...Object.fromEntries(uris) }}
       check={(form) => check(keys, form)}
       save={(form, put) => put(where(form), { value: fromForm(keys, form) })} take={(row) => remove(where(row))}
       fields={(isNew) => [

@@ -28,7 +28,7 @@ export const Key = ({ into, out }) => <span><span class="key"><i />{into}</span>
 
 // How far back charts look: it stands in the address.
 export const SpanChoice = ({ span }) => (
-  <Choice label={t("Time shown")} value={span} choices={Object.keys(spans).map((one) => [one, t(spanTitles[one])])}
+  <Choice label={t("Time range")} value={span} choices={Object.keys(spans).map((one) => [one, t(spanTitles[one])])}
     onChange={(one) => changeQuery({ span: one === usualSpan ? "" : one })} />
 );
 

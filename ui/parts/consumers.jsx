@@ -17,7 +17,7 @@ const Obstacle = ({ consumer }) => {
 };
 
 const Prefetch = ({ consumer: { ack_required: acks, prefetch_count: limit, messages_unacknowledged: unacked } }) => {
-  if (!acks) return <span class="quiet">{t("no acks needed")}</span>;
+  if (!acks) return <span class="quiet">{t("auto-ack")}</span>;
   if (unacked === undefined) return "–";
   if (!limit) return <span>{number(unacked)} <span class="quiet">{t("no limit")}</span></span>;
   return <span><Bar name="fillbar" part={unacked / limit} kind={unacked >= limit ? "full" : ""} />{t("{n} of {all}", { n: unacked, all: limit })}</span>;
@@ -32,12 +32,12 @@ const QueueLink = ({ queue: { vhost, name } }) => <a href={link("queues", vhost,
 /* Those of a queue, with their channels; or those of a channel, with their queues. */
 export const Consumers = ({ consumers, isOfChannel }) => (
   <Section title={t("Consumers")} aside={number(consumers.length)}>
-    {!consumers.length && <p class="empty">{isOfChannel ? t("This channel takes messages from no queue.") : t("Nobody takes messages from this queue.")}</p>}
+    {!consumers.length && <p class="empty">{isOfChannel ? t("This channel has no consumers.") : t("This queue has no consumers.")}</p>}
     {consumers.length > 0 && (
       <table class="cons fold">
         <thead><tr>
-          <th>{t("Consumer tag")}</th><th>{t("Held back by")}</th><th>{t("Unacked of prefetch")}</th>
-          <th class="num">{t("Time a message")}</th><th class="num">{t("Ack /s")}</th><th class="pad">{isOfChannel ? t("Queue") : t("Channel")}</th>
+          <th>{t("Consumer tag")}</th><th>{t("Limited by")}</th><th>{t("Unacked / prefetch")}</th>
+          <th class="num">{t("Time per message")}</th><th class="num">{t("Ack /s")}</th><th class="pad">{isOfChannel ? t("Queue") : t("Channel")}</th>
         </tr></thead>
         <tbody>
           {consumers.map((consumer) => (

@@ -10,7 +10,7 @@ import { act } from "./tray.jsx";
 const NEW = Symbol("new");
 
 const Head = ({ columns, canChange }) => (
-  <thead><tr>{columns.map(({ title, isNumber }) => <th class={isNumber ? "num" : ""}>{t(title)}</th>)}{canChange && <th><span class="sr">{t("Change")}</span></th>}</tr></thead>
+  <thead><tr>{columns.map(({ title, isNumber }) => <th class={isNumber ? "num" : ""}>{t(title)}</th>)}{canChange && <th><span class="sr">{t("Edit")}</span></th>}</tr></thead>
 );
 
 /* Props:
@@ -44,10 +44,10 @@ export class EditableList extends Component {
     const isNew = open === NEW;
     const row = rows.find((one) => keyOf(one) === open);
     if (!isNew && !row) return null;
-    const exists = (values) => ({ [identifiedBy]: t("{name} exists already. Change it in the list.", { name: nameOf(values) }) });
+    const exists = (values) => ({ [identifiedBy]: t("{name} already exists. Edit it in the list.", { name: nameOf(values) }) });
     const checkAll = (values) => ({ ...(isNew && rows.some((one) => keyOf(one) === keyOf(values)) && exists(values)), ...(check && check(values)) });
     return (
-      <Section title={isNew ? add : t("Change {name}", { name: nameOf(row) })} key={isNew ? "new" : `of ${open}`}>
+      <Section title={isNew ? add : t("Edit {name}", { name: nameOf(row) })} key={isNew ? "new" : `of ${open}`}>
         <RequestForm start={isNew ? start : toForm(row)} needs={needs} check={checkAll} exists={exists} send={(values) => save(values, isNew ? create : put)} button={isNew ? add : t("Save")}
           done={(values) => t("Saved {name}", { name: nameOf(values) })} onDone={() => { this.close(); refresh(); }} onCancel={this.close}>
           {fields(isNew)}
@@ -64,7 +64,7 @@ export class EditableList extends Component {
         {columns.map(({ title, isNumber, draw }, i) => <td class={i === 0 ? "name" : isNumber ? "num" : ""} data-title={t(title)}>{draw(row)}</td>)}
         {canChange && (
           <td class="num acts nowrap">
-            <button class="btn link" aria-label={t("Change {name}", { name: nameOf(row) })} onClick={() => this.setState({ open: key })}>{t("Change")}</button>
+            <button class="btn link" aria-label={t("Edit {name}", { name: nameOf(row) })} onClick={() => this.setState({ open: key })}>{t("Edit")}</button>
             <button class="btn link" aria-label={`${t(remove)} ${nameOf(row)}`} onClick={() => this.take(row)}>{t(remove)}</button>
           </td>
         )}

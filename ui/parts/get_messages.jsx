@@ -15,7 +15,7 @@ const MODES = [
 ];
 
 const countOf = ({ count }) => readNumber(count);
-const check = (values) => (countOf(values) >= 1 && countOf(values) <= MOST ? {} : { count: t("Type a number from 1 to {n}", { n: MOST }) });
+const check = (values) => (countOf(values) >= 1 && countOf(values) <= MOST ? {} : { count: t("Enter a number from 1 to {n}", { n: MOST }) });
 
 function loss(values) {
   const n = countOf(values) || 0;

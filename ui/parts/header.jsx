@@ -74,7 +74,7 @@ export const LanguageButton = () => (
 );
 
 export const ThemeButton = () => (
-  <button class="btn plain" aria-label={t("Dark or light")} onClick={switchTheme}><MoonIcon /></button>
+  <button class="btn plain" aria-label={t("Switch theme")} onClick={switchTheme}><MoonIcon /></button>
 );
 
 // A phone has them in the user's menu.

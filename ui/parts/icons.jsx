@@ -25,11 +25,11 @@ export const Rabbit = () => (
 // Beside what got worse. "need": a person must act, or something is lost for good. "watch": nothing is lost yet.
 export const Mark = ({ kind }) =>
   kind === "need" ? (
-    <svg class="mark need" viewBox="0 0 16 16" role="img" aria-label={t("Needs you")}>
+    <svg class="mark need" viewBox="0 0 16 16" role="img" aria-label={t("Action needed")}>
       <circle cx="8" cy="8" r="8" /><path d="M8 4.2v4.4M8 11.6v.1" />
     </svg>
   ) : (
-    <svg class="mark watch" viewBox="0 0 16 16" role="img" aria-label={t("Watch")}>
+    <svg class="mark watch" viewBox="0 0 16 16" role="img" aria-label={t("Warning")}>
       <path d="M8 2 14.6 13.6H1.4ZM8 6.6v3.2M8 11.8v.1" />
     </svg>
   );

@@ -9,7 +9,7 @@ import { t } from "../lib/text.js";
 import { Chip, Section } from "./basics.jsx";
 
 function Row({ one, vhost }) {
-  const address = one.source_address || one.target_address || <span class="quiet">{t("in each message")}</span>;
+  const address = one.source_address || one.target_address || <span class="quiet">{t("set per message")}</span>;
   return (
     <tr>
       <td class="name">{one.link_name}</td>
@@ -25,7 +25,7 @@ function Session({ session }) {
   const links = [...session.incoming_links, ...session.outgoing_links];
   return (
     <Section title={t("Links of channel {n}", { n: session.channel_number + 1 })} aside={number(links.length)}>
-      {session.remote_incoming_window === 0 && <p class="hint">{t("The client's session window is closed: it takes no messages now.")}</p>}
+      {session.remote_incoming_window === 0 && <p class="hint">{t("The client's session window is closed, so it cannot receive messages.")}</p>}
       {links.length > 0 && (
         <table class="fold links">
           <thead><tr>

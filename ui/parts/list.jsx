@@ -202,7 +202,7 @@ export function Pager({ answer, size, name = "page" }) {
       )}
       {pages > 1 && (
         <nav aria-label={t("Result pages")}>
-          {page > 1 && <PageLink name={name} page={page - 1} title={t("Back")} />}
+          {page > 1 && <PageLink name={name} page={page - 1} title={t("Previous")} />}
           {numbers.map((n, i) => [i > 0 && n > numbers[i - 1] + 1 && <span class="wide-only">…</span>, <PageLink name={name} page={n} isOpen={n === page} />])}
           {page < pages && <PageLink name={name} page={page + 1} title={t("Next")} />}
         </nav>

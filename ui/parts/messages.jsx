@@ -55,7 +55,7 @@ const QueueEntry = (props, { form }) => (
 
 // Where moved or copied messages go.
 const Destination = ({ action, words, vhost, send, close }) => (
-  <RequestForm kind="form-inline" start={{ name: "" }} needs={{ name: t("Type a name") }} blamed="name" button={words[action]} send={({ name }) => send(name)}
+  <RequestForm kind="form-inline" start={{ name: "" }} needs={{ name: t("Enter a name") }} blamed="name" button={words[action]} send={({ name }) => send(name)}
     explain={({ status }, { name }) => status === 404 && { name: t("There is no queue {name} in this virtual host.", { name }) }} onDone={close} onCancel={close}>
     <QueueEntry vhost={vhost} title={action === "move" ? t("Move to queue") : t("Copy to queue")} hint={words.hint} />
   </RequestForm>
@@ -177,7 +177,7 @@ export class Messages extends Component {
     const { messages, refusal, filter, order, isGetting, isRead, start } = state;
     const hasDied = messages.some(({ properties }) => properties && properties.headers && properties.headers["x-death"]);
     return (
-      <Section title={t("Messages")} aside={!isGetting && t("Looking leaves them in the queue.")} end={[
+      <Section title={t("Messages")} aside={!isGetting && t("Browsing does not remove them from the queue.")} end={[
         hasDied && <button class="btn" onClick={() => act(() => this.start("return-dead-letters", {}))}>{t("Return dead letters")}</button>,
         <button class="btn" aria-expanded={String(Boolean(isGetting))} disabled={!permits("read", queue.vhost, queue.name)}
           onClick={() => this.setState({ isGetting: !isGetting, order: null })}>{t("Get messages")}</button>,
@@ -185,10 +185,10 @@ export class Messages extends Component {
         {isGetting && <GetMessages queue={queue} truncate={SHOWN_BYTES} close={() => this.setState({ isGetting: false })} />}
         <div class="bar">
           <select aria-label={t("Start at")} value={start} onChange={(e) => { this.setState({ start: e.target.value }); this.load(e.target.value); }}>
-            <option value="ready">{t("From the first ready")}</option><option value="">{t("From the first unacked")}</option><option value="end">{t("The last ones")}</option>
+            <option value="ready">{t("From the first ready")}</option><option value="">{t("From the first unacked")}</option><option value="end">{t("From the newest")}</option>
           </select>
           <Search label={t("Routing key, header or text")} value={filter} onInput={(text) => this.search(text)} />
-          <button class="btn plain" onClick={() => this.load()}>{t("Look again")}</button>
+          <button class="btn plain" onClick={() => this.load()}>{t("Refresh")}</button>
           {this.renderActions()}
         </div>
         {order && (
@@ -197,7 +197,7 @@ export class Messages extends Component {
         )}
         {refusal && <p class="empty" role="alert">{refusal.message}</p>}
         {messages.length > 0 && this.renderList(state)}
-        {isRead && !refusal && !messages.length && <p class="empty">{filter ? t("No message has that.") : t("{queue} is empty.", { queue: queue.name })}</p>}
+        {isRead && !refusal && !messages.length && <p class="empty">{filter ? t("No messages match.") : t("{queue} is empty.", { queue: queue.name })}</p>}
       </Section>
     );
   }

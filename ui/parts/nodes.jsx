@@ -14,7 +14,7 @@ import { act } from "./tray.jsx";
 export const missingVoters = (nodes) => [...new Set(nodes.flatMap((node) => node.missing_etcd_voters || []))];
 
 function State({ node, nodes }) {
-  if (!node.running) return <span class="chip need">{t("does not answer")}</span>;
+  if (!node.running) return <span class="chip need">{t("not responding")}</span>;
   if (node.mem_alarm || node.disk_free_alarm) return <span class="chip need">{t("Publishers are blocked")}</span>;
   if (missingVoters(nodes).includes(node.name)) return <span class="chip need">{t("etcd voter is missing")}</span>;
   if (node.being_drained) return <span class="chip watch">{t("maintenance mode")}</span>;

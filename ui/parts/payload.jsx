@@ -27,11 +27,19 @@ const Headers = ({ headers }) => (
   <dd>{Object.entries(headers).map(([name, value]) => <div>{name}: {typeof value === "object" ? JSON.stringify(value) : String(value)}</div>)}</dd>
 );
 
+const DEATHS = [
+  { reason: "rejected", title: "Rejected by a consumer of {queue} at {time}" },
+  { reason: "expired", title: "Expired in {queue} at {time}" },
+  { reason: "maxlen", title: "Dropped by the length limit of {queue} at {time}" },
+  { reason: "delivery_limit", title: "Reached the delivery limit of {queue} at {time}" },
+];
+
 // Why and where a dead letter died.
 function deathOf({ headers }) {
   const death = headers && Array.isArray(headers["x-death"]) && headers["x-death"][0];
   if (!death || !death.reason || !death.queue) return null; // a client may have written it
-  return t("{reason} in {queue}, {time}", { reason: death.reason, queue: death.queue, time: time(death.time * 1000) });
+  const { title } = DEATHS.find(({ reason }) => reason === death.reason) || { title: "Dead-lettered from {queue} at {time}: {reason}" };
+  return t(title, { reason: String(death.reason), queue: String(death.queue), time: time(death.time * 1000) });
 }
 
 export class Message extends Component {
@@ -52,14 +60,14 @@ export class Message extends Component {
           </div>
         </div>
         <dl class="props">
-          {death && [<dt>{t("Died")}</dt>, <dd>{death}</dd>]}
+          {death && [<dt>{t("Dead-lettered")}</dt>, <dd>{death}</dd>]}
           {message.redelivered && [<dt>{t("Redelivered")}</dt>, <dd>{t("yes")}</dd>]}
           <dt>{t("Properties")}</dt><dd>{describeProperties(properties) || t("none")}</dd>
           {properties.headers && [<dt>{t("Headers")}</dt>, <Headers headers={properties.headers} />]}
         </dl>
         {form === "json" ? <Json text={message.payload} label={t("Payload")} />
           : <pre tabIndex="0" aria-label={t("Payload")}>{PLAIN_FORMS[form](message)}</pre>}
-        {cut && <p class="hint">{t("Only the first part is shown; it has {size}.", { size: bytes(message.payload_bytes) })}</p>}
+        {cut && <p class="hint">{t("Truncated. The full payload is {size}.", { size: bytes(message.payload_bytes) })}</p>}
       </div>
     );
   }

@@ -22,7 +22,7 @@ const PROPERTIES = {
   expiration: { hint: "milliseconds" },
   priority: { kind: "number", hint: "0 to 255" },
   message_id: {},
-  timestamp: { kind: "number", hint: "seconds since 1970" },
+  timestamp: { kind: "number", hint: "Unix time in seconds" },
   type: {},
   app_id: {},
   user_id: {},
@@ -35,7 +35,7 @@ const PROPERTIES = {
 const Step = ({ step, isFirst }) => (
   <span>
     {!isFirst && ` → ${exchangeName(step.source)}: `}
-    {step.by === "binding" ? t("binding") : step.by === "queue name" ? t("name of the queue") : t("not routed, so alternate exchange")}
+    {step.by === "binding" ? t("binding") : step.by === "queue name" ? t("queue name") : t("unroutable, sent to the alternate exchange")}
     {step.routing_key && [" ", <code>{step.routing_key}</code>]}
   </span>
 );
@@ -49,8 +49,8 @@ function byQueue(ways) {
 
 const Goals = ({ ways, vhost, isTyped }) => {
   const queues = byQueue(ways);
-  if (!queues.length && !isTyped) return <p class="quiet">{t("To no queue, with an empty routing key.")}</p>;
-  if (!queues.length) return <p class="because"><Mark kind="watch" /><span>{t("No queue would get it: no binding fits.")}</span></p>;
+  if (!queues.length && !isTyped) return <p class="quiet">{t("An empty routing key reaches no queue.")}</p>;
+  if (!queues.length) return <p class="because"><Mark kind="watch" /><span>{t("No binding matches, so it would reach no queue.")}</span></p>;
   return (
     <ul class="goals">
       {queues.map(([queue, all]) => (
@@ -125,8 +125,8 @@ export class Publish extends Component {
   }
 
   async tell(routed) {
-    if (!routed) return t("Published. No queue got it.");
-    if (this.props.queue) return t("{queue} got it.", { queue: this.props.queue });
+    if (!routed) return t("Published, but not routed to any queue.");
+    if (this.props.queue) return t("Published to {queue}.", { queue: this.props.queue });
     const n = byQueue(await this.explain()).length;
     return n ? t("Published. It reached {n} {n:queue|queues}.", { n }) : t("Published.");
   }
@@ -138,7 +138,7 @@ export class Publish extends Component {
         <Field title={t("Routing key")} value={key} error={wrong.key} onInput={(text) => this.change({ key: text })} class="mono" autocomplete="off" />
         {this.headers(headers)}
         <div aria-live="polite">
-          <p class="lab">{t("Where it would go")}</p>
+          <p class="lab">{t("Routing preview")}</p>
           {ways && <Goals ways={ways} vhost={vhost} isTyped={Boolean(key || headers.length)} />}
         </div>
       </div>
@@ -159,14 +159,14 @@ export class Publish extends Component {
           <div>
             <div class="sec">
               <label class="lab" for="payload">{t("Payload")}</label>
-              <div class="end"><Choice label={t("Payload is")} value={encoding} choices={[["string", t("Text")], ["base64", "Base64"]]} onChange={(one) => this.change({ encoding: one })} /></div>
+              <div class="end"><Choice label={t("Payload encoding")} value={encoding} choices={[["string", t("Text")], ["base64", "Base64"]]} onChange={(one) => this.change({ encoding: one })} /></div>
             </div>
             <textarea id="payload" class="mono" rows="6" value={payload} onInput={(e) => this.change({ payload: e.target.value })} spellcheck={false} />
             {wrong.payload && <p class="hint bad" role="alert">{wrong.payload}</p>}
           </div>
           {queue && this.headers(headers)}
           <Settings legend={t("Properties")} known={PROPERTIES} rows={properties} wrong={wrong.properties} onChange={(rows) => this.change({ properties: rows })} />
-          <Check title={t("Persistent: it is there after a restart, if the queue is durable")} checked={isPersistent} onChange={(on) => this.change({ isPersistent: on })} />
+          <Check title={t("Persistent: survives a restart in a durable queue")} checked={isPersistent} onChange={(on) => this.change({ isPersistent: on })} />
           <div class="bar">
             <button class="btn main">{t("Publish message")}</button>
             {onClose && <button type="button" class="btn plain" onClick={onClose}>{t("Close")}</button>}

@@ -48,13 +48,13 @@ export function Publishers({ publishers, vhost, arriving, isOfExchange }) {
       {rows.length > 0 && (
         <table class="cons fold">
           <thead><tr>
-            <th>{t("Client")}</th>{!isOfExchange && <th>{t("Through exchange")}</th>}<th>{t("Username")}</th><th class="num">{t("Publish /s")}</th><th class="pad">{t("Channel")}</th>
+            <th>{t("Client")}</th>{!isOfExchange && <th>{t("Via exchange")}</th>}<th>{t("Username")}</th><th class="num">{t("Publish /s")}</th><th class="pad">{t("Channel")}</th>
           </tr></thead>
           <tbody>{rows.slice(0, MOST).map((one) => <Row key={`${one.channel_details.name} ${one.exchange}`} publisher={one} vhost={vhost} isOfExchange={isOfExchange} />)}</tbody>
         </table>
       )}
       {rows.length > MOST && <p class="hint">{t("{n} more", { n: rows.length - MOST })}</p>}
-      {possible.length > 0 && <p class="hint">{t("These clients publish to an exchange that this queue is bound to. Not all of their messages need come here.")}</p>}
+      {possible.length > 0 && <p class="hint">{t("These clients publish to an exchange that this queue is bound to. Some of their messages may go elsewhere.")}</p>}
     </Section>
   );
 }

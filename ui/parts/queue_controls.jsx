@@ -28,8 +28,8 @@ function Rewind({ queue, close }) {
   const send = async ({ from, to, filter, destination }) =>
     noteJob(await post(`${where(queue)}/rewind`, { from: seconds(from), to: seconds(to), filter, destination }));
   return (
-    <RequestForm start={{ destination: queue.name }} needs={{ from: t("Choose a time") }} send={send} button={t("Deliver again")} onDone={close} onCancel={close}>
-      <p class="hint">{t("Acknowledged messages that are kept: {n}", { n: queue.messages_history })}</p>
+    <RequestForm start={{ destination: queue.name }} needs={{ from: t("Choose a time") }} send={send} button={t("Redeliver")} onDone={close} onCancel={close}>
+      <p class="hint">{t("Acknowledged messages retained: {n}", { n: queue.messages_history })}</p>
       <Entry name="from" type="datetime-local" title={t("Acknowledged since")} />
       <Entry name="to" type="datetime-local" title={t("Until")} />
       <Entry name="filter" title={t("Only messages that contain")} />
@@ -40,22 +40,22 @@ function Rewind({ queue, close }) {
 
 const Quota = ({ queue, close }) => (
   <RequestForm start={{ rate: String(queue.max_publish_rate || "") }} send={({ rate }) => put(`${where(queue)}/limits`, { "max-publish-rate": rate ? readNumber(rate) : 0 })}
-    check={({ rate }) => (!rate || readNumber(rate) >= 0 ? {} : { rate: t("Type a number, or nothing") })} blamed="rate" button={t("Set limit")} onDone={close} onCancel={close}>
+    check={({ rate }) => (!rate || readNumber(rate) >= 0 ? {} : { rate: t("Enter a number, or leave it empty") })} blamed="rate" button={t("Set limit")} onDone={close} onCancel={close}>
     <Entry name="rate" width="h" title={t("Publishes per second")} inputmode="numeric" placeholder={t("no limit")} />
   </RequestForm>
 );
 
 const Lease = ({ queue, close }) => (
   <RequestForm start={{ minutes: "60" }} send={({ minutes }) => put(`${where(queue)}/lease`, { seconds: Math.round(minutes * 60) })}
-    check={({ minutes }) => (Number(minutes) > 0 ? {} : { minutes: t("Type a number") })} blamed="minutes" button={t("Give more time")} onDone={close} onCancel={close}>
-    <Entry name="minutes" inputmode="numeric" title={t("Minutes from now")} hint={t("What consumers work on now does not time out for so long.")} />
+    check={({ minutes }) => (Number(minutes) > 0 ? {} : { minutes: t("Enter a number") })} blamed="minutes" button={t("Extend the timeout")} onDone={close} onCancel={close}>
+    <Entry name="minutes" inputmode="numeric" title={t("Minutes from now")} hint={t("Messages that consumers hold now will not time out before then.")} />
   </RequestForm>
 );
 
 const Fork = ({ queue, close }) => (
   <RequestForm start={{ destination: `${queue.name}.fork` }} send={(values) => post(`${where(queue)}/fork`, values).then(noteJob)}
-    blamed="destination" button={t("Make the fork")} onDone={close} onCancel={close}>
-    <Entry name="destination" title={t("Name")} hint={t("A new queue with the same messages. This one stays as it is.")} />
+    blamed="destination" button={t("Fork queue")} onDone={close} onCancel={close}>
+    <Entry name="destination" title={t("Name")} hint={t("Creates a queue with the same messages. This queue is not changed.")} />
   </RequestForm>
 );
 

@@ -31,12 +31,12 @@ function Action({ queue, replica, refresh }) {
   if (!may.administer() || queue.state !== "running" || !replica.online || replica.leader) return null;
   if (replica.synchronised) return button(t("Make leader"), () => put(`${where}/leader`, { node: replica.node }));
   if (queue.type !== "classic") return null;
-  return replica.syncing ? button(t("Stop synchronising"), () => post(`${where}/actions`, { action: "cancel_sync" }))
+  return replica.syncing ? button(t("Cancel sync"), () => post(`${where}/actions`, { action: "cancel_sync" }))
     : button(t("Synchronise"), () => post(`${where}/actions`, { action: "sync" }));
 }
 
 export const Replicas = ({ queue, replicas, refresh }) => (replicas.length < 2 && queue.state === "running" ? null : (
-  <Section title={t("Replicas")} aside={queue.state !== "running" && t("The queue waits for the nodes that are down.")}>
+  <Section title={t("Replicas")} aside={queue.state !== "running" && t("The queue is waiting for nodes that are down.")}>
     <table>
       <thead><tr><th>{t("Node")}</th><th>{t("State")}</th><td /></tr></thead>
       <tbody>

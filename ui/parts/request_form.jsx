@@ -23,11 +23,11 @@ export const tooLong = (values, ...names) => Object.fromEntries(names
 // The virtual host that a form starts with: the one that the page shows, else "/", else the first.
 export const firstVhost = (vhosts) => state.vhost || (vhosts.find(({ name }) => name === "/") || vhosts[0] || {}).name;
 
-const nameIsTaken = ({ name }) => ({ name: t("{name} exists already. Choose another name, or change it on its own page.", { name }) });
+const nameIsTaken = ({ name }) => ({ name: t("{name} already exists. Choose another name, or edit it on its own page.", { name }) });
 
 /* Props:
  *   start       the fields' values at first, by name. Other ones take their place while nobody has typed
- *   needs       {name: "Type a name"}: what is said when it is empty
+ *   needs       {name: "Enter a name"}: what is said when it is empty
  *   check(values)  more mistakes: {name: "what to type"}
  *   send(values)   the request; what it refuses is shown
  *   done(values, answer)   what the tray then says

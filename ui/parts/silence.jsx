@@ -7,6 +7,6 @@ import { t } from "../lib/text.js";
 
 export const Silence = () => (
   <p class="silence" role="status" hidden={!state.silentSince}>
-    {state.silentSince ? t("No answer since {time}. Trying again.", { time: time(state.silentSince) }) : ""}
+    {state.silentSince ? t("No response since {time}. Retrying.", { time: time(state.silentSince) }) : ""}
   </p>
 );

@@ -29,7 +29,7 @@ export function Retention({ queue }) {
   const limits = [limit("max-age"), limit("max-length-bytes") && bytes(limit("max-length-bytes"))].filter(Boolean).join(", ");
   return (
     <Section title={t("Retention")}>
-      <p>{limits ? t("Old segments are deleted beyond {limits}.", { limits }) : t("Nothing is ever deleted. A policy with max-age or max-length-bytes sets a limit.")}</p>
+      <p>{limits ? t("Old segments are deleted once the stream exceeds {limits}.", { limits }) : t("Nothing is ever deleted. A policy with max-age or max-length-bytes sets a limit.")}</p>
       <p class="quiet">{t("Only consumers can read a stream. Its messages cannot be browsed, moved or purged.")}</p>
     </Section>
   );
@@ -46,7 +46,7 @@ const Table = ({ title, rows, columns }) => (rows.length === 0 ? null : (
 ));
 
 function State({ consumer }) {
-  if (!consumer.active) return <Chip>{t("Waits for the active consumer")}</Chip>;
+  if (!consumer.active) return <Chip>{t("Standby (single active consumer)")}</Chip>;
   return consumer.credits === 0 && consumer.offset_lag > 0 ? <Chip kind="watch">{t("no credit")}</Chip> : <span class="quiet">{t("running")}</span>;
 }
 

@@ -36,12 +36,12 @@ export async function act(work, done, undo) {
 }
 
 const JOB_TEXTS = {
-  delete: "Deleting messages of {queue}",
-  copy: "Copying messages of {queue}",
-  move: "Moving messages of {queue}",
+  delete: "Deleting messages from {queue}",
+  copy: "Copying messages from {queue}",
+  move: "Moving messages from {queue}",
   requeue: "Moving messages to the end of {queue}",
-  "return-dead-letters": "Returning dead letters of {queue}",
-  undo: "Bringing back messages of {queue}",
+  "return-dead-letters": "Returning dead letters from {queue}",
+  undo: "Restoring messages to {queue}",
   fork: "Forking {queue}",
   rewind: "Rewinding {queue}",
 };
@@ -72,16 +72,16 @@ const DONE = {
   copy: "Copied {n} {n:message|messages} to {to}",
   move: "Moved {n} {n:message|messages} to {to}",
   requeue: "Moved {n} {n:message|messages} to the end of {queue}",
-  "return-dead-letters": "Returned {n} dead {n:letter|letters} of {queue}",
-  undo: "Brought {n} {n:message|messages} back to {queue}",
+  "return-dead-letters": "Returned {n} dead {n:letter|letters} from {queue}",
+  undo: "Restored {n} {n:message|messages} to {queue}",
   fork: "Forked {queue} into {to} with {n} {n:message|messages}",
-  rewind: "Put {n} acknowledged {n:message|messages} into {to} again",
+  rewind: "Replayed {n} acknowledged {n:message|messages} into {to}",
 };
 
 function tellEnd({ action, state: how, queue, to_queue: toQueue, to_exchange: toExchange, messages_done: n, reason }) {
   if (how === "failed") tell(t("{queue}: {reason}", { queue, reason }), { isBad: true });
-  else if (how === "stopped") tell(t("Stopped. {n} {n:message was|messages were} done.", { n }));
-  else if (n === 0 && action !== "fork" && action !== "undo") tell(t("No such message was found in {queue}", { queue }));
+  else if (how === "stopped") tell(t("Stopped after {n} {n:message|messages}.", { n }));
+  else if (n === 0 && action !== "fork" && action !== "undo") tell(t("No matching messages in {queue}", { queue }));
   else tell(t(DONE[action], { n, queue, to: toQueue || toExchange }));
 }
 

@@ -14,22 +14,22 @@ const choices = (vhosts) => vhosts.map(({ name }) => [name, name]);
 const scopes = () => ({ queue: t("Queue"), user: t("User"), vhost: t("Virtual host") });
 
 const Rules = ({ rules, vhosts, refresh }) => (
-  <EditableList title={t("Traces")} rows={rules} keyOf={where} nameOf={({ name }) => name} empty={t("No trace runs.")}
+  <EditableList title={t("Traces")} rows={rules} keyOf={where} nameOf={({ name }) => name} empty={t("No traces are running.")}
     columns={[
       { title: "Name", draw: ({ name }) => name },
-      { title: "Messages of", draw: ({ scope }) => scopes()[scope] },
+      { title: "Scope", draw: ({ scope }) => scopes()[scope] },
       { title: "Virtual host", draw: ({ vhost }) => vhost },
-      { title: "One message in", draw: ({ sample }) => sample },
+      { title: "Sample 1 in N", draw: ({ sample }) => sample },
     ]}
     add={t("Start a trace")} start={{ vhost: vhosts[0].name, scope: "queue", name: "", sample: "1" }}
     toForm={(rule) => ({ ...rule, sample: String(rule.sample) })}
-    check={({ scope, name, sample }) => ({ ...(!name && scope !== "vhost" && { name: t("Type a name") }), ...(!(readNumber(sample) >= 1) && { sample: t("Type a number") }) })}
+    check={({ scope, name, sample }) => ({ ...(!name && scope !== "vhost" && { name: t("Enter a name") }), ...(!(readNumber(sample) >= 1) && { sample: t("Enter a number") }) })}
     save={(rule) => put(where(rule), { sample: readNumber(rule.sample) })} take={(rule) => remove(where(rule))}
     fields={(isNew) => [
-      <Entry name="scope" width="h" title={t("Messages of")} disabled={!isNew} choices={Object.entries(scopes())} />,
+      <Entry name="scope" width="h" title={t("Scope")} disabled={!isNew} choices={Object.entries(scopes())} />,
       <Entry name="name" width="h" title={t("Name")} disabled={!isNew} />,
       <Entry name="vhost" width="h" title={t("Virtual host")} disabled={!isNew} choices={choices(vhosts)} />,
-      <Entry name="sample" width="h" title={t("One message in")} inputmode="numeric" />,
+      <Entry name="sample" width="h" title={t("Sample 1 in N")} inputmode="numeric" />,
     ]} remove="Stop" taken="Stopped {name}" canChange refresh={refresh} />
 );
 
@@ -54,8 +54,8 @@ class Search extends Component {
     const send = async ({ vhost, text }) => this.setState({ events: await get(path`biography/${vhost}/${text}`) });
     return (
       <Section title={t("What happened to a message")}>
-        <RequestForm start={{ vhost: vhosts[0].name, text: "" }} needs={{ text: t("Type an id") }} send={send} button={t("Look it up")} onDone={() => {}}>
-          <Entry name="text" width="h" title={t("Id, correlation id or header=value")} />
+        <RequestForm start={{ vhost: vhosts[0].name, text: "" }} needs={{ text: t("Enter an ID") }} send={send} button={t("Look up")} onDone={() => {}}>
+          <Entry name="text" width="h" title={t("Message ID, correlation ID or header=value")} />
           <Entry name="vhost" width="h" title={t("Virtual host")} choices={choices(vhosts)} />
         </RequestForm>
         {events && (events.length ? <Events events={events} /> : <p class="none">{t("None.")}</p>)}

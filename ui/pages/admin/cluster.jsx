@@ -13,9 +13,9 @@ const Name = ({ cluster, refresh }) => (
   <Section title={t("Cluster")}>
     {may.administer() ? (
       <div class="short">
-        <RequestForm start={cluster} needs={{ name: t("Type a name") }} send={({ name }) => put("cluster-name", { name })} button={t("Rename")}
-          done={({ name }) => t("The cluster is called {name}", { name })} onDone={refresh}>
-          <Entry name="name" title={t("Name")} hint={t("Clients are told this name, and it stands at the top of this page.")} />
+        <RequestForm start={cluster} needs={{ name: t("Enter a name") }} send={({ name }) => put("cluster-name", { name })} button={t("Rename")}
+          done={({ name }) => t("Renamed the cluster to {name}", { name })} onDone={refresh}>
+          <Entry name="name" title={t("Name")} hint={t("Sent to clients and shown at the top of this page.")} />
         </RequestForm>
       </div>
     ) : <p>{cluster.name}</p>}

@@ -79,19 +79,19 @@ class Import extends Component {
     const count = mistakes ? mistakes.split("\n").filter(Boolean).length : 0;
     return (
       <Section title={t("Import")}>
-        <p class="quiet lead">{t("Also files of RabbitMQ. Everything is imported, or nothing if there is a mistake.")}</p>
+        <p class="quiet lead">{t("RabbitMQ's files work too. If there is any error, nothing is imported.")}</p>
         <RequestForm start={{ vhost: "" }} button={t("Import")} send={this.send}>
           <div>
             <label class="lab" for="definitions">{t("File")}</label>
             <input id="definitions" type="file" accept=".json,application/json" onChange={this.choose} aria-invalid={wrong ? "true" : null} aria-describedby="definitions-hint" />
-            <p class={wrong ? "hint bad" : "hint"} id="definitions-hint" role="status">{wrong || (says !== undefined && says !== null && (says || t("Nothing that the broker knows is in it.")))}</p>
+            <p class={wrong ? "hint bad" : "hint"} id="definitions-hint" role="status">{wrong || (says !== undefined && says !== null && (says || t("The file contains no definitions.")))}</p>
           </div>
-          <Entry name="vhost" title={t("Into")} choices={choices(vhosts, t("the virtual hosts that the file names"))} />
+          <Entry name="vhost" title={t("Into")} choices={choices(vhosts, t("the virtual hosts named in the file"))} />
         </RequestForm>
         <div role="status">
-          {mistakes && <p class="hint bad">{t("Nothing was imported: {n} {n:mistake|mistakes}.", { n: count })}</p>}
+          {mistakes && <p class="hint bad">{t("Nothing was imported: {n} {n:error|errors}.", { n: count })}</p>}
           {mistakes && <Lines text={mistakes} />}
-          {notes !== null && notes !== undefined && <p class="hint">{notes ? t("Imported {file}. Some things to know:", { file }) : t("Imported {file}.", { file })}</p>}
+          {notes !== null && notes !== undefined && <p class="hint">{notes ? t("Imported {file}, with warnings:", { file }) : t("Imported {file}.", { file })}</p>}
           {notes && <Lines text={notes} />}
         </div>
       </Section>

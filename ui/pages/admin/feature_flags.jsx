@@ -9,12 +9,12 @@ export const FeatureFlags = live(() => ({ flags: "feature-flags", deprecated: "d
   return (
     <section>
       <h1 class="title">{t("Feature flags")}</h1>
-      <p class="quiet lead">{missing.length ? t("All that this version has is enabled. Not there yet: {names}.", { names: missing.map(({ name }) => name).join(", ") }) : t("All are enabled: nothing is left to do after an upgrade.")}</p>
+      <p class="quiet lead">{missing.length ? t("All supported flags are enabled. Not supported yet: {names}.", { names: missing.map(({ name }) => name).join(", ") }) : t("All are enabled. No action is needed after an upgrade.")}</p>
       <table class="fold">
         <thead><tr><th>{t("Name")}</th><th>{t("State")}</th><th>{t("Description")}</th></tr></thead>
         <tbody>
           {flags.map(({ name, state, desc }) => (
-            <tr key={name}><td class="name">{name}</td><td class="total">{state === "enabled" ? <span class="quiet">{t("enabled")}</span> : t("not there yet")}</td><td class="held quiet">{desc}</td></tr>
+            <tr key={name}><td class="name">{name}</td><td class="total">{state === "enabled" ? <span class="quiet">{t("enabled")}</span> : t("not supported yet")}</td><td class="held quiet">{desc}</td></tr>
           ))}
         </tbody>
       </table>

@@ -28,7 +28,7 @@ export const framed = (path, View) => (props) => {
   return (
     <div class="admin">
       <Side path={path} />
-      <div>{page.may() ? <View {...props} /> : <p class="empty">{t("Your user may not see this page. An administrator can change that.")}</p>}</div>
+      <div>{page.may() ? <View {...props} /> : <p class="empty">{t("You do not have access to this page. Ask an administrator.")}</p>}</div>
     </div>
   );
 };

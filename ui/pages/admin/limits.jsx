@@ -12,9 +12,9 @@ import { Entry } from "../../parts/request_form.jsx";
 import { EditableList } from "../../parts/editable_list.jsx";
 
 const KINDS = {
-  vhost: { title: "Limits of virtual hosts", whom: "Virtual host", limits: [["max-connections", "Connections"], ["max-queues", "Queues"], ["max-publish-rate", "Publishes per second"]],
+  vhost: { title: "Virtual host limits", whom: "Virtual host", limits: [["max-connections", "Connections"], ["max-queues", "Queues"], ["max-publish-rate", "Publishes per second"]],
     empty: "No virtual host has a limit.", add: "Limit a virtual host" },
-  user: { title: "Limits of users", whom: "User", limits: [["max-connections", "Connections"], ["max-channels", "Channels"], ["max-publish-rate", "Publishes per second"]],
+  user: { title: "User limits", whom: "User", limits: [["max-connections", "Connections"], ["max-channels", "Channels"], ["max-publish-rate", "Publishes per second"]],
     empty: "No user has a limit.", add: "Limit a user" },
 };
 
@@ -35,11 +35,11 @@ function LimitsOf({ kind, rows, names, refresh }) {
     }
   };
   const check = (values) => {
-    const wrong = limits.filter(([name]) => values[name] && !(readNumber(values[name]) >= 0)).map(([name]) => [name, t("Type a number, or nothing")]);
-    return limits.some(([name]) => values[name]) ? Object.fromEntries(wrong) : { [limits[0][0]]: t("Type at least one limit") };
+    const wrong = limits.filter(([name]) => values[name] && !(readNumber(values[name]) >= 0)).map(([name]) => [name, t("Enter a number, or leave it empty")]);
+    return limits.some(([name]) => values[name]) ? Object.fromEntries(wrong) : { [limits[0][0]]: t("Enter at least one limit") };
   };
   return (
-    <EditableList title={t(title)} empty={t(empty)} rows={shown} keyOf={(row) => row[kind]} nameOf={(row) => t("limits of {name}", { name: row[kind] })}
+    <EditableList title={t(title)} empty={t(empty)} rows={shown} keyOf={(row) => row[kind]} nameOf={(row) => t("limits for {name}", { name: row[kind] })}
       columns={[
         { title: whom, draw: (row) => <a href={link(`${kind}s`, row[kind])}>{row[kind]}</a> },
         ...limits.map(([name, text]) => ({ title: text, isNumber: true, draw: (row) => drawLimit(row.value[name]) })),

@@ -22,7 +22,7 @@ const checkValue = ({ value }) => {
     JSON.parse(value);
     return {};
   } catch (error) {
-    return { value: t("This is no JSON: {why}", { why: error.message }) };
+    return { value: t("Invalid JSON: {why}", { why: error.message }) };
   }
 };
 const parsed = ({ value, before, ...row }) => ({ ...row, value: restoreSecrets(parseJson(value), before) });
@@ -38,7 +38,7 @@ const Runtime = ({ rows, vhosts, refresh }) => {
       keyOf={where} nameOf={(row) => row.name}
       columns={[name, { title: "Component", draw: (row) => row.component }, { title: "Virtual host", draw: (row) => row.vhost }, value]}
       add={t("Add parameter")} start={{ component: COMPONENTS[0], vhost: vhosts[0].name, name: "", value: "{}" }} toForm={toForm}
-      needs={{ component: t("Type the name of a component"), name: t("Type a name") }} check={checkValue}
+      needs={{ component: t("Enter a component name"), name: t("Enter a name") }} check={checkValue}
       save={(values, put) => put(where(values), parsed(values))} take={(row) => remove(where(row))}
       fields={(isNew) => [
         <Entry name="component" width="h" title={t("Component")} disabled={!isNew} list="components" />,
@@ -54,7 +54,7 @@ const Global = ({ rows, refresh }) => {
   const where = (row) => path`global-parameters/${row.name}`;
   return (
     <EditableList title={t("Global parameters")} empty={t("None.")} rows={rows} keyOf={(row) => row.name} nameOf={(row) => row.name} columns={[name, value]}
-      add={t("Add global parameter")} start={{ name: "", value: "{}" }} toForm={toForm} needs={{ name: t("Type a name") }} check={checkValue}
+      add={t("Add global parameter")} start={{ name: "", value: "{}" }} toForm={toForm} needs={{ name: t("Enter a name") }} check={checkValue}
       save={(values, put) => put(where(values), parsed(values))} take={(row) => remove(where(row))}
       fields={(isNew) => [<Entry name="name" title={t("Name")} disabled={!isNew} />, <ValueField />]} canChange refresh={refresh} />
   );

@@ -21,8 +21,8 @@ export function Permissions({ other, owner, rows, names, refresh }) {
   const free = names.filter((name) => !rows.some((row) => row[other] === name));
   const where = (row) => path`permissions/${{ ...row, ...owner }.vhost}/${{ ...row, ...owner }.user}`;
   return (
-    <EditableList title={t("Permissions")} rows={rows} keyOf={(row) => row[other]} nameOf={(row) => t("access of {user} to {vhost}", { ...row, ...owner })}
-      empty={other === "vhost" ? t("This user may enter no virtual host.") : t("Nobody may enter this virtual host.")}
+    <EditableList title={t("Permissions")} rows={rows} keyOf={(row) => row[other]} nameOf={(row) => t("permissions for {user} in {vhost}", { ...row, ...owner })}
+      empty={other === "vhost" ? t("This user has no access to any virtual host.") : t("No user has access to this virtual host.")}
       columns={[whom(other), column("Configure", "configure"), column("Write", "write"), column("Read", "read")]}
       add={free.length > 0 ? t("Add permission") : null} start={{ [other]: free[0], configure: ".*", write: ".*", read: ".*" }}
       save={({ configure, write, read, ...row }) => put(where(row), { configure, write, read })} take={(row) => remove(where(row))}
@@ -31,7 +31,7 @@ export function Permissions({ other, owner, rows, names, refresh }) {
         <Entry name="configure" class="mono" title={t("Configure")} aside={t("(declare, delete)")} />,
         <Entry name="write" class="mono" title={t("Write")} aside={t("(publish, bind)")} />,
         <Entry name="read" class="mono" title={t("Read")} aside={t("(consume, purge)")}
-          hint={t("Regular expressions for names of queues and exchanges. Empty: none.")} />,
+          hint={t("Regular expressions for queue and exchange names. An empty one allows nothing.")} />,
       ]} canChange refresh={refresh} />
   );
 }
@@ -40,11 +40,11 @@ export function TopicPermissions({ other, owner, rows, names, refresh }) {
   const where = (row) => path`topic-permissions/${{ ...row, ...owner }.vhost}/${{ ...row, ...owner }.user}`;
   return (
     <EditableList title={t("Topic permissions")} rows={rows} keyOf={(row) => `${row[other]}/${row.exchange}`}
-      nameOf={(row) => t("routing keys of {user} on {exchange}", { ...row, ...owner })}
+      nameOf={(row) => t("topic permissions for {user} on {exchange}", { ...row, ...owner })}
       identifiedBy="exchange" empty={t("All routing keys are allowed.")}
       columns={[whom(other), { title: "Exchange", draw: (row) => row.exchange }, column("Write", "write"), column("Read", "read")]}
       add={t("Add topic permission")} start={{ [other]: names[0], exchange: "amq.topic", write: ".*", read: ".*" }}
-      needs={{ exchange: t("Type the name of a topic exchange") }}
+      needs={{ exchange: t("Enter the name of a topic exchange") }}
       save={({ exchange, write, read, ...row }) => put(where(row), { exchange, write, read })} take={(row) => remove(where(row) + path`/${row.exchange}`)}
       fields={(isNew) => [
         <Whom other={other} names={names} isNew={isNew} />,

@@ -7,7 +7,7 @@ import { Section } from "../../parts/basics.jsx";
 
 const List = ({ plugins, last, draw }) => (
   <table class="fold">
-    <thead><tr><th>{t("Plugin")}</th><th>{t("What it does")}</th>{last && <th>{last}</th>}</tr></thead>
+    <thead><tr><th>{t("Plugin")}</th><th>{t("Description")}</th>{last && <th>{last}</th>}</tr></thead>
     <tbody>
       {plugins.map((plugin) => (
         <tr key={plugin.name}><td class="name">{plugin.name}</td><td class="held">{plugin.description}</td>{last && <td class="total quiet">{draw(plugin)}</td>}</tr>
@@ -16,7 +16,7 @@ const List = ({ plugins, last, draw }) => (
   </table>
 );
 
-const enabledBy = { enabled: "enabled", implicit: "needed by another", not_enabled: "" };
+const enabledBy = { enabled: "enabled", implicit: "required by another plugin", not_enabled: "" };
 
 export const Plugins = live(() => ({ plugins: "plugins" }), ({ plugins }) => {
   const on = plugins.filter(({ running }) => running);
@@ -25,12 +25,12 @@ export const Plugins = live(() => ({ plugins: "plugins" }), ({ plugins }) => {
   return (
     <div class="stack">
       <h1 class="sr">{t("Plugins")}</h1>
-      <Section title={t("On")} aside={<span>{t("Everything is built in. To switch on or off:")} <code>rabbitmq-plugins enable NAME</code></span>}>
+      <Section title={t("On")} aside={<span>{t("All plugins are built in. To enable one:")} <code>rabbitmq-plugins enable NAME</code></span>}>
         <List plugins={on} last={t("Why")} draw={({ enabled }) => t(enabledBy[enabled])} />
       </Section>
       {off.length > 0 && <Section title={t("Off")}><List plugins={off} /></Section>}
-      <Section title={t("Not there yet")} aside={t("They can be enabled, but wait for a later version.")}>
-        <List plugins={later} last={t("Waits for")} draw={({ waits_for: waits }) => waits} />
+      <Section title={t("Not supported yet")} aside={t("They can be enabled, but have no effect in this version.")}>
+        <List plugins={later} last={t("Missing feature")} draw={({ waits_for: waits }) => waits} />
       </Section>
     </div>
   );

@@ -17,7 +17,7 @@ const FEW = 5; // so many need no filter
 
 export const KINDS = {
   policies: { path: "policies", title: "Policies", add: "Add policy", mayChange: may.makePolicies,
-    empty: "No policy yet. A policy limits queues, lets messages expire, or sends dead letters on, for all queues whose names match." },
+    empty: "No policies yet. A policy sets length limits, TTLs or dead-lettering on every queue whose name matches." },
   operators: { path: "operator-policies", isForOperators: true, title: "Operator policies", add: "Add operator policy", mayChange: may.administer,
     empty: "None. Users cannot exceed the limits of an operator policy." },
 };

@@ -24,7 +24,7 @@ const read = (kind, { pattern, priority, definition, ...values }) => (
 );
 
 const check = ({ priority, definition }) => ({
-  ...(Number.isNaN(readNumber(String(priority))) && { priority: t("Type a number") }),
+  ...(Number.isNaN(readNumber(String(priority))) && { priority: t("Enter a number") }),
   ...(!definition.length && { definition: t("A policy needs at least one key") }),
 });
 
@@ -95,16 +95,16 @@ export class PolicyEditor extends Component {
     const isUnfinished = refusal && /regular expression/.test(refusal.message);
     return (
       <div class="two editor">
-        <Section title={isNew ? t(kind.add) : t("Change {name}", { name: policy.name })} end={!isNew && <button class="btn plain" onClick={() => this.drop()}>{t("Delete")}</button>}>
+        <Section title={isNew ? t(kind.add) : t("Edit {name}", { name: policy.name })} end={!isNew && <button class="btn plain" onClick={() => this.drop()}>{t("Delete")}</button>}>
           <RequestForm start={this.start} onInput={this.type} check={check} explain={explain} button={t("Save")} loss={this.loss()} onCancel={close}
-            needs={{ name: t("Type a name") }} done={({ name }, reply) => (reply && reply.missing ? t("Saved {name}. It has no effect yet: {missing}", { name, missing: reply.missing }) : t("Saved {name}", { name }))}
+            needs={{ name: t("Enter a name") }} done={({ name }, reply) => (reply && reply.missing ? t("Saved {name}. It has no effect yet: {missing}", { name, missing: reply.missing }) : t("Saved {name}", { name }))}
             send={(values) => (isNew ? create : put)(path`${kind.path}/${values.vhost}/${values.name}`, read(kind, values))} onDone={() => { refresh(); if (isNew) close(); else this.preview(); }}>
             {isNew && <Entry name="name" width={vhosts.length > 1 ? "h" : ""} title={t("Name")} />}
             {isNew && vhosts.length > 1 && <Entry name="vhost" width="h" title={t("Virtual host")} choices={vhosts.map(({ name }) => [name, name])} />}
             <Entry name="pattern" class="mono" title={t("Pattern")} aside={t("(regular expression)")}
-              hint={isUnfinished ? t("This pattern is not finished. The list is that of the last one.") : t("Part of a name is enough: use ^ and $ for the start and the end.")} />
+              hint={isUnfinished ? t("This pattern is incomplete. The list shows the last valid one.") : t("Matches anywhere in a name. Anchor it with ^ and $.")} />
             <Entry name="apply-to" width="h" title={t("Applies to")} choices={APPLIES_TO.map(([value, title]) => [value, t(title)])} />
-            <Entry name="priority" width="h" title={t("Priority")} inputmode="numeric" hint={t("The highest that matches counts.")} />
+            <Entry name="priority" width="h" title={t("Priority")} inputmode="numeric" hint={t("The matching policy with the highest priority applies.")} />
             <SettingsEntry name="definition" legend={t("Definition")} known={keysOf(kind)} takesAny />
           </RequestForm>
         </Section>

@@ -34,7 +34,7 @@ const Dropped = ({ matches, isLost }) => {
 
 const Expired = ({ matches }) => (
   <Effect kind="need" title={t("{who} {n:has|have} no consumer.", { who: who(matches), n: matches.length })}>
-    {t("Unless somebody uses {n:it, it is|them, they are} deleted after {time}, with {messages} messages.",
+    {t("If unused, {n:it is|they are} deleted after {time}, along with {messages} messages.",
       { n: matches.length, time: duration(matches[0].seconds_to_deletion), messages: sumOf(matches, "messages") })}
   </Effect>
 );
@@ -64,7 +64,7 @@ function Marked({ name, pattern }) {
 }
 
 const After = ({ after, name, others }) => {
-  if (after === name) return name.length > 1 ? name : t("this one");
+  if (after === name) return name.length > 1 ? name : t("this policy");
   const other = others.find((policy) => policy.name === after);
   return other ? t("{name} (priority {priority})", other) : after || t("none");
 };
@@ -79,9 +79,9 @@ export function Matches({ answer, vhost, pattern, name, others, isUnfinished }) 
     <Section title={exchanges && !queues ? t("{n} {n:exchange matches|exchanges match}", { n: exchanges }) : t("{n} {n:queue matches|queues match}", { n: queues })}
       aside={[exchanges > 0 && queues > 0 && t("and {n} {n:exchange|exchanges}", { n: exchanges }), elsewhere > 0 && t("{n} {n:keeps|keep} another policy", { n: elsewhere })].filter(Boolean).join(", ")}>
       <Effects matches={matches} />
-      {total === 0 && <p class="none">{t("None whose name fits.")}</p>}
+      {total === 0 && <p class="none">{t("No names match.")}</p>}
       {total > 0 && (
-        <div class={isUnfinished ? "preview stale" : "preview"} tabIndex="0" role="region" aria-label={t("What matches")}>
+        <div class={isUnfinished ? "preview stale" : "preview"} tabIndex="0" role="region" aria-label={t("Matching queues and exchanges")}>
           <table>
             <thead><tr><th>{t("Name")}</th><th class="num">{t("Messages")}</th><th class="pad">{t("Policy after saving")}</th></tr></thead>
             <tbody>

@@ -4,10 +4,10 @@ import { h } from "preact";
 import { t } from "../../lib/text.js";
 
 const TAGS = [
-  ["administrator", "Everything"],
+  ["administrator", "Full access"],
   ["monitoring", "See all connections, channels and nodes"],
   ["policymaker", "Set policies and parameters"],
-  ["management", "See and change what is in the user's virtual hosts"],
+  ["management", "View and manage the user's own virtual hosts"],
 ];
 const names = TAGS.map(([name]) => name);
 

@@ -18,8 +18,8 @@ const START = { name: "", format: "text", pattern: "#", max_payload_bytes: "1,00
 
 const Running = ({ traces, vhosts, refresh }) => (
   <EditableList title={t("Traces")} rows={traces} keyOf={where} nameOf={({ name }) => name}
-    hint={t("A copy of each message that a client publishes or gets is written to a file. That costs more than the messages themselves: end a trace when you have seen enough.")}
-    empty={t("No trace runs.")}
+    hint={t("A trace writes a copy of each published or delivered message to a file. This reduces throughput, so stop it when you are done.")}
+    empty={t("No traces are running.")}
     columns={[
       { title: "Name", draw: ({ name }) => name },
       { title: "Virtual host", draw: ({ vhost }) => vhost },
@@ -28,15 +28,15 @@ const Running = ({ traces, vhosts, refresh }) => (
     ]}
     add={t("Start a trace")} start={{ ...START, vhost: vhosts[0].name }}
     toForm={(row) => ({ ...row, max_payload_bytes: String(row.max_payload_bytes ?? "") })}
-    needs={{ name: t("Type a name"), pattern: t("Type # for all messages") }}
-    check={({ max_payload_bytes: most }) => (most && !(readNumber(most) >= 0) ? { max_payload_bytes: t("Type a number, or nothing") } : {})}
+    needs={{ name: t("Enter a name"), pattern: t("Enter # for all messages") }}
+    check={({ max_payload_bytes: most }) => (most && !(readNumber(most) >= 0) ? { max_payload_bytes: t("Enter a number, or leave it empty") } : {})}
     save={(values) => put(where(values), toOrder(values))} take={(row) => remove(where(row))}
     fields={(isNew) => [
-      <Entry name="name" width="h" title={t("Name")} disabled={!isNew} hint={t("The file is called so, too.")} />,
+      <Entry name="name" width="h" title={t("Name")} disabled={!isNew} hint={t("Also used as the file name.")} />,
       <Entry name="vhost" width="h" title={t("Virtual host")} disabled={!isNew} choices={vhosts.map(({ name }) => [name, name])} />,
-      <Entry name="pattern" class="mono" title={t("Messages")} hint={t("# is all, publish.orders what is published to orders, deliver.# what consumers get.")} />,
+      <Entry name="pattern" class="mono" title={t("Messages")} hint={t("# traces everything, publish.orders traces publishes to orders, and deliver.# traces deliveries.")} />,
       <Entry name="format" width="h" title={t("Format")} choices={[["text", t("text")], ["json", "JSON"]]} />,
-      <Entry name="max_payload_bytes" width="h" title={t("Bytes of each payload")} inputmode="numeric" placeholder={t("all")} />,
+      <Entry name="max_payload_bytes" width="h" title={t("Max payload bytes")} inputmode="numeric" placeholder={t("all")} />,
     ]} remove="Stop" taken="Stopped {name}" canChange refresh={refresh} />
 );
 

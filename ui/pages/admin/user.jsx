@@ -31,14 +31,14 @@ async function deleteUser(user, permissions, topics) {
   if (await act(() => remove(path`users/${name}`), t("Deleted {name}. Its connections are closed.", { name }), undo)) go("#/users");
 }
 
-const removePassword = (name) => act(() => patch(path`users/${name}`, { password_hash: "" }), t("Removed the password of {name}", { name }));
+const removePassword = (name) => act(() => patch(path`users/${name}`, { password_hash: "" }), t("Removed the password for {name}", { name }));
 
 const Password = ({ user: { name, password_hash: hash } }) => (
   <Section title={t("Password")} aside={!hash && t("none")}
     end={hash && name !== state.user.name && <Danger title={t("Remove")} loss={t("Remove the password")} onClick={() => removePassword(name)} />}>
-    <RequestForm isOneOfMany isNew start={{ password: "" }} needs={{ password: t("Type a password") }} button={t("Change password")}
-      send={(values) => patch(path`users/${name}`, values)} done={() => t("Changed the password of {name}", { name })}>
-      <Entry name="password" type="password" title={t("New password")} autocomplete="new-password" hint={t("It counts for new connections.")} />
+    <RequestForm isOneOfMany isNew start={{ password: "" }} needs={{ password: t("Enter a password") }} button={t("Change password")}
+      send={(values) => patch(path`users/${name}`, values)} done={() => t("Changed the password for {name}", { name })}>
+      <Entry name="password" type="password" title={t("New password")} autocomplete="new-password" hint={t("It applies to new connections.")} />
     </RequestForm>
   </Section>
 );
@@ -58,15 +58,15 @@ async function saveLimits(name, values) {
 }
 
 const checkLimits = (values) =>
-  Object.fromEntries(LIMITS.filter((limit) => values[limit].trim() && !(readNumber(values[limit]) >= 0)).map((limit) => [limit, t("Type a number, or nothing")]));
+  Object.fromEntries(LIMITS.filter((limit) => values[limit].trim() && !(readNumber(values[limit]) >= 0)).map((limit) => [limit, t("Enter a number, or leave it empty")]));
 
 const Bounds = ({ user, refresh }) => (
   <Section title={t("Limits")}>
     <RequestForm isOneOfMany start={{ ...Object.fromEntries(LIMITS.map((limit) => [limit, String((user.limits || {})[limit] ?? "")])), ranges: (user.source_ranges || []).join(", ") }}
-      blamed="ranges" check={checkLimits} send={(values) => saveLimits(user.name, values)} done={() => t("Saved limits of {name}", user)} button={t("Save limits")} onDone={refresh}>
+      blamed="ranges" check={checkLimits} send={(values) => saveLimits(user.name, values)} done={() => t("Saved the limits for {name}", user)} button={t("Save limits")} onDone={refresh}>
       <Entry name="max-connections" width="h" title={t("Connections")} inputmode="numeric" placeholder={t("no limit")} />
       <Entry name="max-channels" width="h" title={t("Channels")} inputmode="numeric" placeholder={t("no limit")} />
-      <Entry name="ranges" title={t("May connect from")} class="mono" placeholder={t("everywhere")} hint={t("Addresses or ranges such as 10.0.0.0/8, with commas between.")} />
+      <Entry name="ranges" title={t("May connect from")} class="mono" placeholder={t("anywhere")} hint={t("Comma-separated addresses or ranges, such as 10.0.0.0/8.")} />
     </RequestForm>
   </Section>
 );
@@ -88,14 +88,14 @@ export const User = live(sources, ({ user, permissions, topics, vhosts, refresh 
     <div class="stack">
       <p class="crumb"><a href="#/users">{t("Users")}</a></p>
       <div class="obj">
-        <div><h1>{name}</h1><p class="quiet">{tags.join(", ") || t("no tags: may not open this page")}</p></div>
+        <div><h1>{name}</h1><p class="quiet">{tags.join(", ") || t("no tags: no access to the management UI")}</p></div>
         {name !== state.user.name && <div class="acts"><button class="btn" onClick={() => deleteUser(user, permissions, topics)}>{t("Delete")}</button></div>}
       </div>
       <Permissions {...rights} rows={permissions} />
       <TopicPermissions {...rights} rows={topics} />
       <div class="three">
         <Section title={t("Tags")}>
-          <RequestForm isOneOfMany start={{ tags }} send={(values) => patch(path`users/${name}`, values)} button={t("Save tags")} done={() => t("Saved tags of {name}", user)} onDone={refresh}><Tags /></RequestForm>
+          <RequestForm isOneOfMany start={{ tags }} send={(values) => patch(path`users/${name}`, values)} button={t("Save tags")} done={() => t("Saved the tags for {name}", user)} onDone={refresh}><Tags /></RequestForm>
         </Section>
         <Bounds user={user} refresh={refresh} />
         <Password user={user} />

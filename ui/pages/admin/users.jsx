@@ -23,7 +23,7 @@ const columns = (permissions) => [
   { name: "password", title: "Has password", group, width: 110, goes: 1, draw: (user) => yesNo(user.password_hash) },
   { name: "limits", title: "Limits", group, width: 180, goes: 2, draw: (user) => tellLimits(user.limits) },
   { name: "from", title: "May connect from", group, width: 180, goes: 2,
-    draw: ({ source_ranges: ranges }) => (ranges ? ranges.join(", ") : <span class="zero">{t("everywhere")}</span>) },
+    draw: ({ source_ranges: ranges }) => (ranges ? ranges.join(", ") : <span class="zero">{t("anywhere")}</span>) },
 ];
 
 async function addUser({ name, password, hasNoPassword, tags, vhost }) {
@@ -38,13 +38,13 @@ const PasswordEntry = (_, { form }) => (
 const AddUser = ({ vhosts }) => (
   <Section title={t("Add user")}>
     <RequestForm start={{ name: "", password: "", tags: [], vhost: firstVhost(vhosts) }} send={addUser} button={t("Add user")}
-      needs={{ name: t("Type a name") }} check={({ password, hasNoPassword }) => (password || hasNoPassword ? {} : { password: t("Type a password") })}
+      needs={{ name: t("Enter a name") }} check={({ password, hasNoPassword }) => (password || hasNoPassword ? {} : { password: t("Enter a password") })}
       done={({ name }) => t("Added {name}", { name })}
       onDone={({ name }) => go(link("users", name))} onCancel={() => changeQuery({ add: "" })}>
       <Entry name="name" title={t("Name")} />
       <PasswordEntry />
       <Tick name="hasNoPassword" title={t("Logs in by certificate or another backend only")} />
-      <Entry name="vhost" title={t("Full access to")} hint={t("Patterns for single queues can be set afterwards.")}
+      <Entry name="vhost" title={t("Full access to")} hint={t("You can narrow the permissions later.")}
         choices={[["", t("no virtual host")], ...vhosts.map(({ name }) => [name, name])]} />
       <Tags />
     </RequestForm>

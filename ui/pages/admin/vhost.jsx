@@ -43,13 +43,13 @@ async function deleteVhost({ name }) {
 
 const trace = ({ name, tracing }, refresh) =>
   act(() => patch(path`vhosts/${name}`, { tracing: !tracing }),
-    tracing ? t("Tracing of {name} is off", { name }) : t("Copies of its messages go to the exchange amq.rabbitmq.trace")).then(refresh);
+    tracing ? t("Stopped tracing {name}", { name }) : t("Copies of its messages go to the exchange amq.rabbitmq.trace")).then(refresh);
 
 const Actions = ({ vhost, queues, refresh }) => (
   <div class="acts">
     <button class="btn" onClick={() => trace(vhost, refresh)}>{vhost.tracing ? t("Stop tracing") : t("Start tracing")}</button>
     <Danger title={t("Delete")} disabled={vhost.protected_from_deletion} onClick={() => deleteVhost(vhost)}
-      loss={queues ? t("Delete {n} {n:queue|queues} with {m} {m:message|messages}", { n: queues, m: vhost.messages || 0 }) : t("Delete it for good")} />
+      loss={queues ? t("Delete {n} {n:queue|queues} with {m} {m:message|messages}", { n: queues, m: vhost.messages || 0 }) : t("Delete permanently")} />
   </div>
 );
 
@@ -63,7 +63,7 @@ async function saveLimits(name, values) {
 }
 
 const checkLimits = (values) =>
-  Object.fromEntries(LIMITS.filter((limit) => values[limit].trim() && !(readNumber(values[limit]) >= 0)).map((limit) => [limit, t("Type a number, or nothing")]));
+  Object.fromEntries(LIMITS.filter((limit) => values[limit].trim() && !(readNumber(values[limit]) >= 0)).map((limit) => [limit, t("Enter a number, or leave it empty")]));
 
 const Properties = ({ vhost, limits, refresh }) => (
   <div class="three">
@@ -73,7 +73,7 @@ const Properties = ({ vhost, limits, refresh }) => (
     </Section>
     <Section title={t("Limits")}>
       <RequestForm isOneOfMany start={Object.fromEntries(LIMITS.map((limit) => [limit, String(((limits[0] || {}).value || {})[limit] ?? "")]))} check={checkLimits}
-        send={(values) => saveLimits(vhost.name, values)} done={() => t("Saved limits of {name}", vhost)} button={t("Save limits")} onDone={refresh}>
+        send={(values) => saveLimits(vhost.name, values)} done={() => t("Saved the limits for {name}", vhost)} button={t("Save limits")} onDone={refresh}>
         <Entry name="max-connections" width="h" title={t("Connections")} inputmode="numeric" placeholder={t("no limit")} />
         <Entry name="max-queues" width="h" title={t("Queues")} inputmode="numeric" placeholder={t("no limit")} />
       </RequestForm>
@@ -101,7 +101,7 @@ export const Vhost = live(sources, ({ vhost, queues, limits, permissions, topics
       <div class="obj">
         <div>
           <h1>{name}</h1>
-          <p class="quiet">{[description, vhost.protected_from_deletion && t("Protected from deletion"), vhost.tracing && t("Traced: that costs more than the messages themselves")].filter(Boolean).join(" · ")}</p>
+          <p class="quiet">{[description, vhost.protected_from_deletion && t("Protected from deletion"), vhost.tracing && t("Tracing is on, which reduces throughput")].filter(Boolean).join(" · ")}</p>
         </div>
         {may.administer() && <Actions vhost={vhost} queues={queues.total_count} refresh={refresh} />}
       </div>

@@ -34,7 +34,7 @@ const columns = [
 // Of a new virtual host, and of one that is there (vhost.jsx).
 export const fields = () => [
   <Entry name="description" title={t("Description")} />,
-  <Entry name="tags" width="h" title={t("Tags")} hint={t("With commas between.")} />,
+  <Entry name="tags" width="h" title={t("Tags")} hint={t("Separate them with commas.")} />,
   <Entry name="default_queue_type" width="h" title={t("Default queue type")} choices={queueTypes()} />,
   <Tick name="protected_from_deletion" title={t("Protected from deletion")} />,
 ];
@@ -42,7 +42,7 @@ export const fields = () => [
 const AddVhost = () => (
   <Section title={t("Add virtual host")}>
     <RequestForm start={{ name: "", description: "", tags: "", default_queue_type: "classic", protected_from_deletion: false }}
-      needs={{ name: t("Type a name") }} button={t("Add virtual host")} send={({ name, ...rest }) => create(path`vhosts/${name}`, rest)}
+      needs={{ name: t("Enter a name") }} button={t("Add virtual host")} send={({ name, ...rest }) => create(path`vhosts/${name}`, rest)}
       done={({ name }) => t("Added {name}. You have full access to it.", { name })} onDone={({ name }) => go(link("vhosts", name))}
       onCancel={() => changeQuery({ add: "" })}>
       <Entry name="name" title={t("Name")} />{fields()}
