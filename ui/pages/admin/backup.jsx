@@ -11,15 +11,15 @@ import { act } from "../../parts/tray.jsx";
 
 const MB = 1e6;
 
-const checkRate = ({ rate }) => (Number(rate) >= 0 && Number.isFinite(Number(rate)) ? {} : { rate: t("Type a number, or nothing for no limit") });
+const checkRate = ({ rate }) => (Number(rate) >= 0 && Number.isFinite(Number(rate)) ? {} : { rate: t("Enter a number, or leave it empty for no limit") });
 
 const Start = ({ backup, refresh }) => (
   <Section title={t("New backup")}>
-    <p class="quiet lead">{t("Definitions and persistent messages, while clients go on. A second backup to the same directory copies only what is new.")}</p>
-    <RequestForm start={{ path: backup.path || "", rate: backup.rate ? String(backup.rate / MB) : "" }} needs={{ path: t("Type a directory") }}
+    <p class="quiet lead">{t("Backs up definitions and persistent messages while clients keep running. A second backup to the same directory copies only what is new.")}</p>
+    <RequestForm start={{ path: backup.path || "", rate: backup.rate ? String(backup.rate / MB) : "" }} needs={{ path: t("Enter a directory") }}
       check={checkRate} blamed="path" button={t("Back up now")} onDone={refresh}
       send={({ path, rate }) => post("backup", { path: path.trim(), rate: Math.ceil(Number(rate) * MB) })}>
-      <Entry name="path" title={t("Directory")} hint={t("On the broker's machine. In a cluster each node writes its part on its own.")} />
+      <Entry name="path" title={t("Directory")} hint={t("A path on the broker's machine. In a cluster, each node writes its part to its own disk.")} />
       <Entry name="rate" title={t("Rate limit in MB/s")} inputmode="decimal" />
     </RequestForm>
   </Section>
@@ -36,7 +36,7 @@ const Last = ({ backup, refresh }) => (
     <p class={backup.state === "failed" ? "hint bad" : "hint"} role="status">{outcome(backup)}</p>
     <Facts rows={[
       [t("Directory"), backup.path],
-      [t("Begun at"), time(backup.started_at * 1000)],
+      [t("Started at"), time(backup.started_at * 1000)],
       [t("Backed up"), `${bytes(backup.bytes_done)} / ${bytes(backup.bytes)}`],
       [t("Copied this time"), bytes(backup.bytes_copied)],
     ]} />
