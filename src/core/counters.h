@@ -77,6 +77,13 @@ struct counters {
     uint64_t values[COUNTER_COUNT];
 };
 
+/* What has become of published messages. */
+struct publish_outcomes {
+    uint64_t confirmed;
+    uint64_t returned; /* unroutable, like the next */
+    uint64_t dropped;
+};
+
 /* For each counter of a set, the lowest first. */
 #define COUNTERS_FOR_EACH(counter, set)                                                            \
     for (counter_set counter##_rest = (set), counter;                                              \

@@ -92,6 +92,8 @@ def what_changed_during_a_cut_is_caught_up():
     ctl(ours, "restart_federation_link", link["id"])
     eq(down.bodies("out", 1), ["meanwhile"])
     up.await_bindings("x", ["kept", "new"])
+    counts = {"publish": 1, "confirm": 1, "return_unroutable": 0}
+    until(lambda: down.links(1)[0]["local_channel"]["message_stats"] == counts, "the counts that collectors read")
     down.api.delete(f"/federation-links/vhost/{down.vhost}/{link['id']}/{link['node']}/restart")
 
 

@@ -2,6 +2,7 @@
 # Metrics for Prometheus: RabbitMQ's names and labels, sums and objects, and which families are asked for.
 import base64
 import tempfile
+import time
 
 import metrics
 from harness import *
@@ -109,6 +110,56 @@ def objects_have_labels():
     until(wanted, "the queue's numbers", 20)
     for name in "channel_consumers channel_messages_published_total connection_incoming_bytes_total".split():
         until(lambda: "rabbitmq_" + name in metrics.names(metrics.read("/metrics/per-object")), name, 20)
+
+
+@only("tokkimq")
+def exchanges_count_what_became_of_their_messages():
+    ch = clients[0].channel(11)
+    ch.queue("full", arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+    ch.bind("full", "amq.topic", "full")
+    ch.rpc("confirm.select")
+    for _ in range(3):
+        ch.publish("amq.fanout", "nowhere", mandatory=True)
+        ch.publish("amq.headers", "nowhere")
+        ch.publish("amq.headers", "nowhere")
+    ch.confirms(9)
+    ch.publish("amq.topic", "full")
+    ch.wait("basic.nack")
+    ch.publish("amq.topic", "nowhere")
+
+    def outcomes(exchange):
+        page = metrics.read("/metrics/per-object")
+        names = "published", "confirmed", "unroutable_returned", "unroutable_dropped"
+        return [page.get(labels(f"rabbitmq_exchange_messages_{name}_total", vhost=vhost, exchange=exchange)) for name in names]
+
+    until(lambda: outcomes("amq.topic") == [2, 1, 0, 1], "the counts of the last exchange", 20)
+    eq((outcomes("amq.fanout"), outcomes("amq.headers")), ([3, 3, 3, 0], [6, 6, 0, 6]))
+    ch.rpc("queue.delete", queue="full")
+
+
+@only("tokkimq")
+def a_quorum_queue_without_replicas_has_a_log():
+    ch = clients[0].channel(12)
+    ch.queue("quorum", durable=True, exclusive=False, arguments={"x-queue-type": "quorum"})
+    ch.rpc("confirm.select")
+    for _ in range(5):
+        ch.publish("", "quorum")
+    ch.confirms(5)
+    ch.get("quorum", no_ack=True)
+    page = metrics.read(f"/metrics/detailed?family=ra_metrics&vhost={vhost}")
+    names = "last_written_index", "commit_index", "snapshot_index", "term", "commit_latency_seconds"
+    *indexes, latency = (page[labels(f"rabbitmq_detailed_raft_{name}", vhost=vhost, queue="quorum")] for name in names)
+    eq(indexes, [5, 5, 1, 0])
+    assert latency > 0
+    ch.rpc("queue.delete", queue="quorum")
+
+
+@only("tokkimq")
+def the_start_time_and_the_uptime_give_the_present():
+    first = int(time.time())
+    page = metrics.read()
+    assert first - 1 <= page["process_start_time_seconds"] + page["rabbitmq_erlang_uptime_seconds"] <= time.time()
+    eq(page["rabbitmq_unreachable_cluster_peers_count"], 0)
 
 
 @check

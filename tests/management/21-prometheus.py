@@ -1,29 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 90
 # A real Prometheus takes the pages, and finds what the expressions of the Grafana dashboard RabbitMQ-Overview ask for.
-import json
-import shutil
 import subprocess
-import tempfile
-import urllib.parse
-import urllib.request
 
 import metrics
-from broker import free_port
 from harness import *
+from prometheus import Prometheus, need_prometheus
 
 if os.environ.get("METRICS_PORT", "0") == "0":
     skip("no port for metrics")
-if not shutil.which("prometheus") or not shutil.which("promtool"):
-    skip("Debian's package prometheus is not installed")
-
-PORT = free_port()
-CONFIGURATION = f"""
-scrape_configs:
-  - job_name: rabbitmq
-    scrape_interval: 1s
-    static_configs: [{{targets: ["127.0.0.1:{os.environ['METRICS_PORT']}"]}}]
-"""
+need_prometheus()
 
 # The dashboard joins everything with the names of node and cluster.
 IDENTITY = 'rabbitmq_identity_info{rabbitmq_cluster="%s",namespace=""%s}'
@@ -44,20 +30,6 @@ LEFT = {  # what is there, and what there may be
 }
 SIZES = """sum(increase(rabbitmq_message_size_bytes_bucket{le="1000.0"}[10s]) %s)
     / sum(increase(rabbitmq_message_size_bytes_bucket{le="+Inf"}[10s]) %s)"""
-
-
-def ask(expression):
-    """The values that Prometheus finds."""
-    query = urllib.parse.urlencode({"query": expression})
-    with urllib.request.urlopen(f"http://127.0.0.1:{PORT}/api/v1/query?{query}", timeout=30) as answer:
-        return [float(row["value"][1]) for row in json.load(answer)["data"]["result"]]
-
-
-def answers(expression):
-    try:
-        return ask(expression)
-    except OSError:  # it is starting
-        return None
 
 
 def expressions(identity):
@@ -84,16 +56,8 @@ def dashboard_works(ch):
     queue = unique()
     ch.queue(queue)
     ch.publish("", queue)
-    directory = tempfile.mkdtemp(prefix="tokkimq-prometheus-")
-    with open(f"{directory}/prometheus.yml", "w") as file:
-        file.write(CONFIGURATION)
-    options = [f"--config.file={directory}/prometheus.yml", f"--storage.tsdb.path={directory}/data"]
-    with open(f"{directory}/log", "w") as log:
-        server = subprocess.Popen(
-            ["prometheus", *options, f"--web.listen-address=127.0.0.1:{PORT}"], stdout=log, stderr=log
-        )
-    try:
-        until(lambda: answers("count_over_time(rabbitmq_queues[1m]) > 2"), "three scrapes", 40)
+    with Prometheus([os.environ["METRICS_PORT"]]) as prometheus:
+        ask = prometheus.values
         cluster = re.search(r'rabbitmq_cluster="([^"]*)"', metrics.page()[1]).group(1)
         identity = IDENTITY % (cluster, ',rabbitmq_endpoint="aggregated"' if TOKKI else "")  # since 4.0
         eq(ask(f"count({identity})"), [1])
@@ -101,10 +65,6 @@ def dashboard_works(ch):
             eq(len(ask(expression)), 1, expression)
         found = f"sum(rabbitmq_queue_messages_ready {JOIN + identity}) >= 1"
         until(lambda: ask(found), "the message", 20)
-    finally:
-        server.terminate()
-        server.wait()
-        shutil.rmtree(directory)
 
 
 main()

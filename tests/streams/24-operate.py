@@ -7,6 +7,7 @@ import urllib.request
 from certificates import Authority
 from harness import *
 from login_service import LoginService
+from metrics import read as read_metrics
 from replicated import numbers
 from stream_client import *
 
@@ -18,6 +19,36 @@ def rows(*words):
 def metrics():
     with urllib.request.urlopen(f"http://127.0.0.1:{server.broker.http_port('metrics')}/metrics") as page:
         return set(page.read().decode().splitlines())
+
+
+@check
+def errors_and_deliveries_are_counted_for_the_dashboard():
+    def counted(name, labels='protocol="stream"'):
+        return read_metrics(port=own.broker.http_port("metrics"))[f"rabbitmq_global_{name}_total{{{labels}}}"]
+
+    with Server() as own:
+        client = own.client()
+        stream = client.declare(client.create())
+        client.create(stream, code=STREAM_EXISTS)
+        for _ in range(2):
+            client.subscribe("missing", code=NO_STREAM)
+        client.send_entries([entry(b"1")], publisher=9)
+        client.errors()
+        own.raw().greet().authenticate(password="wrong", code=BAD_LOGIN)
+        errors = "stream_already_exists stream_does_not_exist publisher_does_not_exist authentication_failure internal_error"
+        eq([counted(f"stream_error_{name}") for name in errors.split()], [1, 2, 1, 1, 0])
+        # The dashboard adds them up, so its panel is empty if one is missing.
+        eq(sum("_stream_error_" in series for series in read_metrics(port=own.broker.http_port("metrics"))), 17)
+
+        client.publish(numbers(0, 5))
+        client.subscribe(stream)
+        client.take(5)
+        channel = own.amqp()
+        channel.rpc("basic.qos", prefetch_count=2)
+        channel.consume(stream, arguments={"x-stream-offset": "first"})
+        channel.deliveries(2)
+        labels = [f'protocol="{protocol}",queue_type="rabbit_stream_queue"' for protocol in ("stream", "amqp091")]
+        until(lambda: [counted("messages_delivered", one) for one in labels] == [5, 2], "deliveries by protocol", 20)
 
 
 @check

@@ -13,6 +13,7 @@
 #include "broker/limits/alarm.h"
 #include "broker/state/drops.h"
 #include "broker/state/memory_use.h"
+#include "broker/state/peers.h"
 #include "broker/state/pid.h"
 #include "broker/state/port.h"
 #include "core/catalog/catalog.h"
@@ -47,6 +48,7 @@ static void read_node(const struct node *node, struct node_figures *out)
     uint32_t alarms = node_alarms(node);
     uint64_t held = node_bytes_in_use(node);
     uint64_t queued = node_queue_bytes(node);
+    struct copies_trouble trouble = copies_count_trouble(node);
     struct rlimit files = {0};
 
     getrlimit(RLIMIT_NOFILE, &files);
@@ -58,13 +60,16 @@ static void read_node(const struct node *node, struct node_figures *out)
     out->memory_max_bytes = limits->memory_bytes;
     out->disk_free_bytes = atomic_load(&node->disk_free_bytes);
     out->disk_free_min_bytes = limits->disk_free_bytes;
+    out->started_s = node->started_s;
     out->uptime_s = clock_wall_s() - node->started_s;
     out->memory_alarm = (alarms & ALARM_MEMORY) != 0;
     out->disk_alarm = (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
     for (uint32_t i = 0; i < node->port_count; i++)
         out->files_alarm |= listener_is_starved(node->ports[i].listener);
     out->set_aside = atomic_load(&node->set_aside_messages);
-    copies_count_trouble(node, &out->unavailable_queues, &out->degraded_queues);
+    out->unavailable_queues = trouble.unavailable;
+    out->degraded_queues = trouble.degraded;
+    out->unsynced_replicas = trouble.unsynced;
     out->queue_bytes = MIN(queued, held);
     out->passing_bytes = held - out->queue_bytes;
     out->other_bytes = out->memory_bytes - held;
@@ -108,8 +113,9 @@ static void label_row(const struct node *node, struct listing *listing, struct f
         break;
     case OF_EXCHANGE:
     case OF_QUEUE:
+    case OF_REPLICA:
         labels_add(&labels, "vhost", row->vhost);
-        labels_add(&labels, row->subject == OF_QUEUE ? "queue" : "exchange", row->name);
+        labels_add(&labels, row->subject == OF_EXCHANGE ? "exchange" : "queue", row->name);
         break;
     default:
         return;
@@ -170,6 +176,8 @@ static void add_queue_types(struct listing *listing, struct gathering *all)
         for (; i < QUEUE_KINDS && strcmp(queue_kinds[i].type, type) == 0; i++)
             for (uint32_t k = 0; k < COUNTER_COUNT; k++)
                 sum->counted.values[k] += all->kinds[i].counted.values[k];
+        if (strcmp(type, queue_type_module(QUEUE_STREAM)) == 0)
+            sum->counted.values[COUNTER_DELIVER] -= all->delivered_in_chunks;
         sum->delivered = count_delivered(&sum->counted);
         labels_add(&labels, "protocol", PROTOCOL);
         labels_add(&labels, "queue_type", str_from_c(type));
@@ -181,6 +189,42 @@ static void add_queue_types(struct listing *listing, struct gathering *all)
         labels_add(&labels, "dead_letter_strategy", str_from_c(queue_kinds[i].strategy));
         gathering_add_named(listing, OF_DEAD_LETTERS, &all->kinds[i], &labels);
     }
+}
+
+static void add_stream_protocol(struct listing *listing, const struct gathering *all)
+{
+    struct kind_figures *chunks = listing_reserve(listing, sizeof *chunks);
+    struct labels labels = {0};
+
+    chunks->delivered = all->delivered_in_chunks;
+    chunks->counted.values[COUNTER_DELIVER] = all->delivered_in_chunks;
+    labels_add(&labels, "protocol", STR("stream"));
+    gathering_add_named(listing, OF_STREAM_ANSWERS, all->stream_answers, &labels);
+    labels_add(&labels, "queue_type", str_from_c(queue_type_module(QUEUE_STREAM)));
+    gathering_add_named(listing, OF_QUEUE_TYPE, chunks, &labels);
+}
+
+static void add_peers(const struct node *node, struct listing *listing, struct node_figures *out)
+{
+    /* Erlang's numbers for the state of a link. */
+    static const uint64_t pending = 1;
+    static const uint64_t up = 3;
+    struct peer_facts peer;
+    struct reclaim_pin pin;
+    struct hamt_iter iter;
+
+    reclaim_pin(node->reclaim, &pin);
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &peer)) {
+        bool is_heard = peer_is_heard(node, peer.home);
+        struct labels labels = {0};
+        if (peer.home == node->home)
+            continue;
+        out->unreachable_peers += !is_heard;
+        labels_add(&labels, "peer", peer.name);
+        gathering_add_named(listing, OF_PEER, is_heard ? &up : &pending, &labels);
+    }
+    reclaim_unpin(node->reclaim, &pin);
 }
 
 static void add_drops(const struct node *node, struct listing *listing)
@@ -272,6 +316,8 @@ static void add_single_rows(const struct node *node, struct listing *listing, st
     gathering_add_named(listing, OF_SYNC_TIMES, &all->syncs, &none);
     add_protocols(node, listing, all);
     add_queue_types(listing, all);
+    add_stream_protocol(listing, all);
+    add_peers(node, listing, &all->node);
     add_drops(node, listing);
     if (!all->sums)
         return;
@@ -280,6 +326,7 @@ static void add_single_rows(const struct node *node, struct listing *listing, st
     gathering_add_named(listing, OF_CHANNEL, &all->channels, &none);
     gathering_add_named(listing, OF_EXCHANGE, &all->exchanges, &none);
     gathering_add_named(listing, OF_QUEUE, &all->queues, &none);
+    gathering_add_named(listing, OF_REPLICA, &all->replicas, &none);
 }
 
 /* ---- rows in order ---- */
@@ -288,12 +335,12 @@ static bool is_wished(const struct figures_wish *wish, const struct figures_row 
 {
     bool is_in = !wish->vhosts;
 
-    if (row->subject != OF_QUEUE && row->subject != OF_EXCHANGE)
+    if (row->subject != OF_QUEUE && row->subject != OF_REPLICA && row->subject != OF_EXCHANGE)
         return true;
     for (size_t i = 0; i < wish->vhost_count; i++)
         is_in |= str_equals(wish->vhosts[i], row->vhost);
-    return is_in &&
-           (row->subject != OF_QUEUE || !wish->queues || pattern_matches(wish->queues, row->name));
+    return is_in && (row->subject == OF_EXCHANGE || !wish->queues ||
+                     pattern_matches(wish->queues, row->name));
 }
 
 static int compare_rows(const void *a, const void *b)
@@ -317,7 +364,9 @@ static int compare_rows(const void *a, const void *b)
 static bool joins(struct figures_row *last, const struct figures_row *row)
 {
     const uint32_t listed = SUBJECT_BIT(OF_CONNECTION) | SUBJECT_BIT(OF_CHANNEL) |
-                            SUBJECT_BIT(OF_QUEUE) | SUBJECT_BIT(OF_EXCHANGE);
+                            SUBJECT_BIT(OF_QUEUE) | SUBJECT_BIT(OF_REPLICA) |
+                            SUBJECT_BIT(OF_EXCHANGE);
+    const struct exchange_figures *part;
     struct exchange_figures *sum;
 
     if (!(SUBJECT_BIT(row->subject) & listed) || compare_rows(last, row) != 0)
@@ -325,7 +374,11 @@ static bool joins(struct figures_row *last, const struct figures_row *row)
     if (row->subject != OF_EXCHANGE)
         return true;
     sum = (struct exchange_figures *)(uintptr_t)last->numbers;
-    sum->published += ((const struct exchange_figures *)row->numbers)->published;
+    part = (const struct exchange_figures *)row->numbers;
+    sum->published += part->published;
+    sum->outcomes.confirmed += part->outcomes.confirmed;
+    sum->outcomes.returned += part->outcomes.returned;
+    sum->outcomes.dropped += part->outcomes.dropped;
     return true;
 }
 
@@ -353,8 +406,11 @@ bool figures_collect(struct request *request, const struct figures_wish *wish, s
     const struct node *node = request->node;
     struct gathering *all = gathering_new(wish);
     struct listing *listing;
-    int rc = listing_collect(request->node, &all->collector, all, ANSWER_MS, &listing);
+    int rc;
 
+    if (node->log)
+        all->last_sync_ns = log_write_counts(node->log).last_sync_ns;
+    rc = listing_collect(request->node, &all->collector, all, ANSWER_MS, &listing);
     if (rc != 0) {
         request_end(request, rc);
         return false;

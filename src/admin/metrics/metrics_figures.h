@@ -13,10 +13,12 @@ enum metric_subject {
     OF_IDENTITY, /* likewise */
     OF_NODE,
     OF_PROTOCOL,
-    OF_LOGINS,       /* the node's figures again, with the label "protocol" */
-    OF_QUEUE_TYPE,   /* struct kind_figures */
-    OF_DEAD_LETTERS, /* likewise */
-    OF_DROP_REASON,  /* a count */
+    OF_LOGINS,         /* the node's figures again, with the label "protocol" */
+    OF_QUEUE_TYPE,     /* struct kind_figures */
+    OF_DEAD_LETTERS,   /* likewise */
+    OF_DROP_REASON,    /* a count */
+    OF_STREAM_ANSWERS, /* a count for each response code */
+    OF_PEER,           /* the state of the link to another node */
     OF_MESSAGE_SIZES,
     OF_SYNC_TIMES,
     OF_SHARD,
@@ -24,6 +26,7 @@ enum metric_subject {
     OF_CHANNEL,
     OF_EXCHANGE,
     OF_QUEUE,
+    OF_REPLICA, /* this node's member of a quorum queue */
     OF_VHOST,
     OF_DECLARED_EXCHANGE,
     OF_LOGIN_SOURCE,
@@ -50,7 +53,9 @@ struct node_figures {
     uint64_t memory_max_bytes;
     uint64_t disk_free_bytes;
     uint64_t disk_free_min_bytes;
+    uint64_t started_s;
     uint64_t uptime_s;
+    uint64_t unreachable_peers;
     uint64_t memory_alarm;
     uint64_t disk_alarm;
     uint64_t files_alarm;
@@ -70,6 +75,7 @@ struct node_figures {
     uint64_t rescued_messages;
     uint64_t unavailable_queues;
     uint64_t degraded_queues;
+    uint64_t unsynced_replicas;
     uint64_t etcd_voters_online;
     uint64_t etcd_voters_missing;
     uint64_t stream_lag;
@@ -132,9 +138,16 @@ struct channel_figures {
 
 struct exchange_figures {
     uint64_t published;
-    uint64_t confirmed; /* this and the following only in sums */
-    uint64_t returned;
-    uint64_t dropped;
+    struct publish_outcomes outcomes;
+};
+
+/* The queue is its own log (cluster/replica/README.md): an entry is a message, and the log keeps only the live ones. */
+struct replica_figures {
+    uint64_t epoch;
+    uint64_t added;     /* messages since the replica was made; of these ... */
+    uint64_t committed; /* ... only a leader has others ... */
+    uint64_t gone;      /* ... and these have left it */
+    uint64_t commit_ns; /* in a sum: the longest */
 };
 
 struct queue_figures {

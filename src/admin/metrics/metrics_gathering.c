@@ -10,6 +10,7 @@
 #include "broker/session/message_sizes.h"
 #include "broker/stats/counting.h"
 #include "broker/state/description.h"
+#include "cluster/replica/replica.h"
 
 /* ---- on the shards ---- */
 
@@ -41,6 +42,9 @@ static void add_shard(struct listing *listing, const struct broker_shard *here)
     for (uint32_t i = 0; i < PROTOCOL_LABELS; i++)
         for (uint32_t k = 0; k < COUNTER_COUNT; k++)
             all->protocols[i].counted.values[k] += sampler_of(here)->of_protocols[i].values[k];
+    all->delivered_in_chunks += sampler_of(here)->delivered_in_chunks;
+    for (uint32_t code = 0; code < STREAM_ANSWER_CODES; code++)
+        all->stream_answers[code] += sampler_of(here)->stream_answers[code];
 }
 
 static void add_exchange(struct listing *listing, const struct tally *tally)
@@ -49,6 +53,7 @@ static void add_exchange(struct listing *listing, const struct tally *tally)
     struct figures_row *row = gathering_add_row(listing, OF_EXCHANGE, figures);
 
     figures->published = tally->values[COUNTER_PUBLISH_IN];
+    figures->outcomes = tally->outcomes;
     row->vhost = tally->key.vhost->name; /* a handle stays valid */
     row->name = listing_keep(listing, tally->key.name);
 }
@@ -162,6 +167,33 @@ static void read_queue_counters(struct queue_figures *figures, const struct coun
     figures->acked = values[COUNTER_ACK];
 }
 
+/* A quorum queue that was never replicated commits with the sync of the node's log. */
+static void add_replica(struct listing *listing, const struct queue *queue)
+{
+    struct gathering *all = listing->context;
+    const struct replica *replica = replica_of(queue);
+    struct commit_lag lag = replica ? replica_commit_lag(replica) : (struct commit_lag){0};
+    struct queue_counts counts = queue_count(queue);
+    struct replica_figures *figures = &all->replicas;
+    const struct lane *lane;
+    uint64_t added = 0;
+
+    if (!all->sums) {
+        struct figures_row *row;
+        figures = listing_reserve(listing, sizeof *figures);
+        row = gathering_add_row(listing, OF_REPLICA, figures);
+        row->vhost = listing_keep(listing, queue->vhost);
+        row->name = listing_keep(listing, queue->name);
+    }
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        added += lane->entries.tail;
+    figures->epoch += replica ? replica->group.epoch : 0;
+    figures->added += added;
+    figures->committed += added - MIN(added, lag.messages);
+    figures->gone += added - MIN(added, counts.ready + counts.unacked);
+    figures->commit_ns = MAX(figures->commit_ns, replica ? lag.ms * 1000000U : all->last_sync_ns);
+}
+
 static void add_queue(struct listing *listing, const struct queue *queue)
 {
     struct gathering *all = listing->context;
@@ -172,6 +204,9 @@ static void add_queue(struct listing *listing, const struct queue *queue)
     all->queue = NULL;
     if (queue->ref.type == QUEUE_STREAM)
         all->node.stream_lag = MAX(all->node.stream_lag, stream_max_lag(stream_of(queue)));
+    if (queue->ref.type == QUEUE_QUORUM && !queue->is_hidden &&
+        (all->subjects & SUBJECT_BIT(OF_REPLICA)))
+        add_replica(listing, queue);
     if (queue->is_hidden || queue->state != QUEUE_LIVE)
         return;
     all->node.queues++;
@@ -244,9 +279,9 @@ void gathering_sum_up(struct gathering *all)
     all->connections.sent_bytes = counted->values[COUNTER_SENT_BYTES];
     all->exchanges = (struct exchange_figures){
         .published = counted->values[COUNTER_PUBLISH],
-        .confirmed = counted->values[COUNTER_CONFIRM],
-        .returned = counted->values[COUNTER_RETURN_UNROUTABLE],
-        .dropped = counted->values[COUNTER_DROP_UNROUTABLE],
+        .outcomes = {.confirmed = counted->values[COUNTER_CONFIRM],
+                     .returned = counted->values[COUNTER_RETURN_UNROUTABLE],
+                     .dropped = counted->values[COUNTER_DROP_UNROUTABLE]},
     };
 }
 
@@ -265,9 +300,10 @@ struct gathering *gathering_new(const struct figures_wish *wish)
         all->collector.connection = add_connection;
     if (wish->subjects & (SUBJECT_BIT(OF_PROTOCOL) | SUBJECT_BIT(OF_CHANNEL)))
         all->collector.session = add_session;
-    if (wish->subjects & (SUBJECT_BIT(OF_NODE) | SUBJECT_BIT(OF_QUEUE)))
+    if (wish->subjects & (SUBJECT_BIT(OF_NODE) | SUBJECT_BIT(OF_QUEUE) | SUBJECT_BIT(OF_REPLICA)))
         all->collector.queue = add_queue;
-    all->collector.takes_followers = true; /* they have readers, if they are streams */
+    all->collector.takes_followers =
+        true; /* they are replicas, and those of streams have readers */
     if (wish->walks_messages)
         all->collector.queue_goes_on = measure_queue;
     return all;

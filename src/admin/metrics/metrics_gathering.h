@@ -20,12 +20,16 @@ struct gathering {
     struct node_figures node;
     struct kind_figures kinds[QUEUE_KINDS];
     struct protocol_figures protocols[PROTOCOL_LABELS];
+    uint64_t delivered_in_chunks;
+    uint64_t stream_answers[STREAM_ANSWER_CODES];
+    uint64_t last_sync_ns; /* set before the listing */
     struct histogram_counts sizes;
     struct histogram_counts syncs;
     struct connection_figures connections; /* these: sums */
     struct channel_figures channels;
     struct exchange_figures exchanges;
     struct queue_figures queues;
+    struct replica_figures replicas;
 };
 
 __attribute__((returns_nonnull)) struct gathering *gathering_new(const struct figures_wish *wish);

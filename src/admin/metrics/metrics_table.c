@@ -3,6 +3,7 @@
 #include "admin/metrics/metrics_table.h"
 
 #include "broker/session/message_sizes.h"
+#include "proto/stream/codec.h"
 #include "storage/log/log.h"
 
 #include <stddef.h>
@@ -38,9 +39,13 @@
     ROW(group, title, kind, OF_CHANNEL, AT(channel_figures, member), text)
 #define CONNECTION(group, title, kind, member, text)                                               \
     ROW(group, title, kind, OF_CONNECTION, AT(connection_figures, member), text)
-#define EXCHANGE(title, member, text, ...)                                                         \
-    ROW("exchange_metrics", title, "counter", OF_EXCHANGE, AT(exchange_figures, member), text,     \
-        ##__VA_ARGS__)
+#define EXCHANGE(title, member, text)                                                              \
+    ROW("exchange_metrics", title, "counter", OF_EXCHANGE, AT(exchange_figures, member), text)
+#define RAFT(title, kind, member, text, ...)                                                       \
+    ROW("ra_metrics", title, kind, OF_REPLICA, AT(replica_figures, member), text, ##__VA_ARGS__)
+#define STREAM_ERROR(title, code)                                                                  \
+    ROW(NULL, "global_stream_error_" title "_total", "counter", OF_STREAM_ANSWERS, code,           \
+        "Answers of the stream protocol with the code " title)
 #define OURS(title, kind, member, text, ...)                                                       \
     ROW("tokkimq_metrics", title, kind, OF_NODE, AT(node_figures, member), text,                   \
         .flags = METRIC_OURS, ##__VA_ARGS__)
@@ -86,6 +91,12 @@ const struct metric metrics[] = {
     NODE("node_metrics", "disk_space_available_limit_bytes", "gauge", disk_free_min_bytes,
          "Free space on the disk below which publishers are blocked"),
     NODE("node_metrics", "erlang_uptime_seconds", "gauge", uptime_s, "Time since the node started"),
+    NODE(NULL, "process_start_time_seconds", "gauge", started_s,
+         "When the node started, in seconds since 1970", .flags = METRIC_NO_PREFIX),
+    NODE(NULL, "unreachable_cluster_peers_count", "untyped", unreachable_peers,
+         "Nodes of the cluster that this one has no link to"),
+    ROW(NULL, "erlang_vm_dist_node_state", "gauge", OF_PEER, 0,
+        "State of the link to another node; 3: up, 1: being tried", .flags = METRIC_NO_PREFIX),
     NODE("node_persister_metrics", "io_read_bytes_total", "counter", log_read_bytes,
          "Bytes of messages read from the disk"),
     NODE("node_persister_metrics", "io_write_ops_total", "counter", log_syncs,
@@ -126,6 +137,24 @@ const struct metric metrics[] = {
     LOGINS_BY_SOURCE("auth_attempts_detailed_failed_total", failed, "Logins that were refused"),
     ROW(NULL, "message_size_bytes", "histogram", OF_MESSAGE_SIZES, 0, "Sizes of published messages",
         .ranges = &message_size_ranges),
+
+    STREAM_ERROR("stream_does_not_exist", RSP_NO_STREAM),
+    STREAM_ERROR("subscription_id_already_exists", RSP_SUBSCRIPTION_EXISTS),
+    STREAM_ERROR("subscription_id_does_not_exist", RSP_NO_SUBSCRIPTION),
+    STREAM_ERROR("stream_already_exists", RSP_STREAM_EXISTS),
+    STREAM_ERROR("stream_not_available", RSP_STREAM_UNAVAILABLE),
+    STREAM_ERROR("sasl_mechanism_not_supported", RSP_UNKNOWN_MECHANISM),
+    STREAM_ERROR("authentication_failure", RSP_LOGIN_REFUSED),
+    STREAM_ERROR("sasl_error", RSP_SASL_ERROR),
+    STREAM_ERROR("sasl_challenge", RSP_SASL_CHALLENGE),
+    STREAM_ERROR("sasl_authentication_failure_loopback", RSP_ONLY_LOOPBACK),
+    STREAM_ERROR("vhost_access_failure", RSP_VHOST_REFUSED),
+    STREAM_ERROR("unknown_frame", RSP_UNKNOWN_FRAME),
+    STREAM_ERROR("frame_too_large", RSP_FRAME_TOO_LARGE),
+    STREAM_ERROR("internal_error", RSP_INTERNAL_ERROR),
+    STREAM_ERROR("access_refused", RSP_ACCESS_REFUSED),
+    STREAM_ERROR("precondition_failed", RSP_PRECONDITION_FAILED),
+    STREAM_ERROR("publisher_does_not_exist", RSP_NO_PUBLISHER),
 
     /* ... and by type of the queue. */
     ROW(NULL, "global_messages_delivered_total", "counter", OF_QUEUE_TYPE,
@@ -209,14 +238,33 @@ const struct metric metrics[] = {
         .other_family = "queue_metrics",
         .flags = METRIC_IS_1 | METRIC_TELLS_TYPE | METRIC_ONLY_IN_ROWS),
 
+    /* Members of quorum queues: each figure by its name in RabbitMQ 3.13, and by that in 4.2. */
+    RAFT("raft_term_total", "counter", epoch, "Leaders that the queue has had"),
+    RAFT("raft_term", "gauge", epoch, "Leaders that the queue has had"),
+    RAFT("raft_log_last_written_index", "gauge", added, "Messages that the member has taken"),
+    RAFT("raft_last_written_index", "gauge", added, "Messages that the member has taken"),
+    RAFT("raft_log_commit_index", "gauge", committed, "Messages that are committed"),
+    RAFT("raft_commit_index", "gauge", committed, "Messages that are committed"),
+    RAFT("raft_log_last_applied_index", "gauge", committed, "Messages that are committed"),
+    RAFT("raft_last_applied", "gauge", committed, "Messages that are committed"),
+    RAFT("raft_log_snapshot_index", "gauge", gone, "Messages that have left the member"),
+    RAFT("raft_snapshot_index", "gauge", gone, "Messages that have left the member"),
+    RAFT("raft_entry_commit_latency_seconds", "gauge", commit_ns, "Time that the last commit took",
+         .per_unit = 1000000000),
+    RAFT("raft_commit_latency_seconds", "gauge", commit_ns, "Time that the last commit took",
+         .per_unit = 1000000000),
+    RAFT("raft_max_commit_latency_seconds", "gauge", commit_ns,
+         "The longest time that the last commit of a queue took", .per_unit = 1000000000,
+         .flags = METRIC_ONLY_IN_SUMS),
+
     /* Exchanges. */
     EXCHANGE("exchange_messages_published_total", published, "Messages published to the exchange"),
-    EXCHANGE("exchange_messages_confirmed_total", confirmed, "Messages confirmed to clients",
-             .flags = METRIC_ONLY_IN_SUMS),
-    EXCHANGE("exchange_messages_unroutable_returned_total", returned,
-             "Unroutable mandatory messages that were returned", .flags = METRIC_ONLY_IN_SUMS),
-    EXCHANGE("exchange_messages_unroutable_dropped_total", dropped,
-             "Unroutable messages that were dropped", .flags = METRIC_ONLY_IN_SUMS),
+    EXCHANGE("exchange_messages_confirmed_total", outcomes.confirmed,
+             "Messages confirmed to clients"),
+    EXCHANGE("exchange_messages_unroutable_returned_total", outcomes.returned,
+             "Unroutable mandatory messages that were returned"),
+    EXCHANGE("exchange_messages_unroutable_dropped_total", outcomes.dropped,
+             "Unroutable messages that were dropped"),
 
     /* Channels. */
     CHANNEL("channel_metrics", "channel_consumers", "gauge", consumers, "Consumers"),
@@ -307,6 +355,8 @@ const struct metric metrics[] = {
          "Replicated queues without a leader or a majority, as this node sees it"),
     OURS("replicated_queues_degraded", "gauge", degraded_queues,
          "Queues led by this node with a member that is down or not in sync"),
+    OURS("replicas_out_of_sync", "gauge", unsynced_replicas,
+         "Members of the queues led by this node that are down or not in sync"),
     OURS("etcd_voters_online", "gauge", etcd_voters_online,
          "Voters of the cluster's etcd that answer this node"),
     OURS("etcd_voters_missing", "gauge", etcd_voters_missing,

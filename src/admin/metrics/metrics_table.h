@@ -16,6 +16,7 @@ enum metric_flag {
     METRIC_TELLS_TYPE = 1 << 7,   /* with labels for the type of the queue */
     METRIC_ALWAYS = 1 << 8,       /* on every page, with the same name */
     METRIC_OF_MEMORY = 1 << 9,    /* only in /metrics/memory-breakdown */
+    METRIC_NO_PREFIX = 1 << 10,   /* RabbitMQ has it from a library */
 };
 
 struct metric {

@@ -225,28 +225,30 @@ bool copies_visit(struct request *request, struct str vhost_pattern, struct str 
     return are_valid;
 }
 
-struct trouble {
+struct trouble_count {
     uint32_t here;
-    uint64_t unavailable;
-    uint64_t degraded;
+    struct copies_trouble found;
 };
 
 static void count_trouble(const struct visited_queue *queue, void *context)
 {
     const struct copies *copies = &queue->copies;
-    struct trouble *trouble = context;
-    bool is_whole = !copies->lacks_members;
+    struct trouble_count *count = context;
+    uint32_t unsynced = 0;
 
+    count->found.unavailable += copies->kind != COPIES_PLAIN && !copies_serve(copies);
+    if (copies->group.leader != count->here)
+        return;
     for (uint32_t i = 0; i < copies->group.count; i++)
-        is_whole &= copies_can_lead(copies, i);
-    trouble->unavailable += copies->kind != COPIES_PLAIN && !copies_serve(copies);
-    trouble->degraded += !is_whole && copies->group.leader == trouble->here;
+        unsynced += !copies_can_lead(copies, i);
+    count->found.degraded += unsynced > 0 || copies->lacks_members;
+    count->found.unsynced += unsynced;
 }
 
-void copies_count_trouble(const struct node *node, uint64_t *unavailable, uint64_t *degraded)
+struct copies_trouble copies_count_trouble(const struct node *node)
 {
     const struct pattern all = {.kind = PATTERN_ALL};
-    struct trouble trouble = {.here = node->home};
+    struct trouble_count count = {.here = node->home};
     const struct vhost *vhost;
     struct reclaim_pin pin;
     struct hamt_iter iter;
@@ -254,8 +256,7 @@ void copies_count_trouble(const struct node *node, uint64_t *unavailable, uint64
     reclaim_pin(node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(node->catalog));
     while ((node->agreed || replicas_expect_nodes(node)) && (vhost = catalog_next_vhost(&iter)))
-        visit_vhost(node, vhost, &all, count_trouble, &trouble);
+        visit_vhost(node, vhost, &all, count_trouble, &count);
     reclaim_unpin(node->reclaim, &pin);
-    *unavailable = trouble.unavailable;
-    *degraded = trouble.degraded;
+    return count.found;
 }

@@ -52,8 +52,12 @@ typedef void copies_visitor(const struct visited_queue *queue, void *context);
 bool copies_visit(struct request *request, struct str vhost_pattern, struct str queue_pattern,
                   copies_visitor *visit, void *context);
 
-/* Count the replicated queues that do not serve, and those led here that have a member down, behind or missing. */
-void copies_count_trouble(const struct node *node, uint64_t *unavailable, uint64_t *degraded);
+struct copies_trouble {
+    uint64_t unavailable; /* replicated queues that do not serve */
+    uint64_t degraded;    /* queues led here that have a member down, behind or missing */
+    uint64_t unsynced;    /* their members that are down or behind */
+};
+struct copies_trouble copies_count_trouble(const struct node *node);
 
 /* ---- nodes, by their numbers in groups ---- */
 

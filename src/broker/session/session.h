@@ -139,12 +139,13 @@ struct route_cache {
     uint64_t kept_on[2]; /* bit i: shard i stores a transient [0], or a persistent [1] message */
     char names[2 * 256];
     /* Counted here, as this is at hand; session_count_route and sampler_add_publishes take it further. */
-    uint64_t published;    /* by this route */
-    uint64_t exchange_in;  /* by older routes of the same exchange: messages ... */
-    uint64_t exchange_out; /* ... and copies for queues */
-    uint32_t body_bytes;   /* of the last publish (message_sizes.h) */
-    uint64_t sized;        /* publishes of the session whose size was counted */
-    uint64_t memories;     /* bit i: a route led to an exchange's memory on shard i */
+    uint64_t published;                 /* by this route */
+    uint64_t exchange_in;               /* by older routes of the same exchange: messages ... */
+    uint64_t exchange_out;              /* ... and copies for queues */
+    uint32_t body_bytes;                /* of the last publish (message_sizes.h) */
+    uint64_t sized;                     /* publishes of the session whose size was counted */
+    uint64_t memories;                  /* bit i: a route led to an exchange's memory on shard i */
+    struct publish_outcomes attributed; /* of the session: so many are in the sums of exchanges */
 };
 
 static inline struct str route_exchange(const struct route_cache *route)

@@ -12,6 +12,7 @@
 #include "cluster/replica/replica.h"
 #include "core/queue/lane/arrivals.h"
 #include "core/queue/model/queue.h"
+#include "core/stream/stream.h"
 
 /* It looks at the clock behind a few objects, and with cold caches those may take as long again. */
 #define SLICE_NS 100000U
@@ -82,13 +83,17 @@ static uint32_t kind_of(const struct queue *queue)
 }
 
 /* What a queue has done since the last sample, but for levels. Sessions have the same sums, but know no types. */
-static void add_to_kind(struct sampler *sampler, const struct queue *queue,
-                        const struct counters *now)
+static void add_to_kind(struct sampler *sampler, struct queue *queue, const struct counters *now)
 {
     struct counters *sum = &sampler->of_kinds[kind_of(queue)];
+    struct stream_queue *stream = stream_of(queue);
 
     if (queue->is_hidden)
         return;
+    if (stream) {
+        sampler->delivered_in_chunks += stream->delivered_in_chunks;
+        stream->delivered_in_chunks = 0;
+    }
     COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)
         sum->values[counter] += now->values[counter] - history_last(queue->history, counter);
 }
@@ -106,13 +111,22 @@ static struct counters *protocol_sum(const struct session *session)
                 ->of_protocols[session->connection ? session->connection->label : 0];
 }
 
-void sampler_add_publishes(struct session *session)
+static void attribute(uint64_t *sum, uint64_t *attributed, uint64_t now)
+{
+    *sum += now - MIN(now, *attributed);
+    *attributed = MAX(now, *attributed);
+}
+
+/* All that the session has counted since the last call belongs to the exchange of its route. */
+static void add_publishes(struct session *session, uint64_t confirmed)
 {
     struct tally_table *table = &sampler_of(session->broker)->tallies;
     struct route_cache *route = session->route;
+    const struct session_counts *counts = &session->counts;
     struct tally *tally;
 
-    if (!route || route->exchange_in + route->published == 0)
+    if (!route ||
+        (route->exchange_in + route->published == 0 && confirmed <= route->attributed.confirmed))
         return;
     session_count_route(session);
     tally = tally_of(table, &(struct tally_key){.kind = TALLY_OF_EXCHANGE,
@@ -127,6 +141,19 @@ void sampler_add_publishes(struct session *session)
     protocol_sum(session)->values[COUNTER_PUBLISH_OUT] += route->exchange_out;
     route->exchange_in = 0;
     route->exchange_out = 0;
+    attribute(&tally->outcomes.confirmed, &route->attributed.confirmed, confirmed);
+    if (LIKELY(counts->unrouted == 0))
+        return;
+    attribute(&tally->outcomes.returned, &route->attributed.returned, counts->returned);
+    attribute(&tally->outcomes.dropped, &route->attributed.dropped,
+              counts->unrouted - MIN(counts->unrouted, counts->returned));
+}
+
+/* A confirm does not know its exchange. So those that are still open count now, and a refusal among them is taken off the
+ * next exchange. */
+void sampler_add_publishes(struct session *session)
+{
+    add_publishes(session, confirms_done(&session->confirms) + session->confirms.pending);
 }
 
 /* ---- one object ---- */
@@ -175,7 +202,7 @@ static void add_session(struct session *session, struct counters *now)
 {
     struct belonging of = belonging_of(session->connection);
 
-    sampler_add_publishes(session);
+    add_publishes(session, confirms_done(&session->confirms));
     message_sizes_count(session);
     session_read_counters(session, now);
     COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)

@@ -21,6 +21,9 @@ extern const struct queue_kind {
     const char *strategy;
 } queue_kinds[QUEUE_KINDS];
 
+/* The response codes of the stream protocol are below this. */
+#define STREAM_ANSWER_CODES 22U
+
 /* What is counted is counted by its owner, without a thought of samples. Who is seen at work is put on a list, once:
  * a queue when it is dispatched, a connection when it reads or writes. The timer runs only while there is somebody.
  * Owner: the shard. Thread: its own. */
@@ -32,6 +35,8 @@ struct sampler {
     struct tally_table tallies;
     struct counters of_kinds[QUEUE_KINDS]; /* of all queues that there were, but for levels */
     struct counters of_protocols[PROTOCOL_LABELS]; /* likewise of sessions */
+    uint64_t delivered_in_chunks; /* of the deliveries of streams: by the stream protocol */
+    uint64_t stream_answers[STREAM_ANSWER_CODES]; /* that protocol's failures, by their code */
 
     /* The walk, in slices of at most 200 us. */
     uint32_t step; /* what it is at */
@@ -83,7 +88,7 @@ void sampler_lend_connection(struct broker_shard *here, struct connection *conne
 /* One more of the node's: an object came or went. */
 void sampler_count(struct broker_shard *here, enum counter counter);
 
-/* The sum for an exchange gets what a session has published to it. */
+/* The session turns to another exchange: the sum for the last one gets what was published to it. */
 void sampler_add_publishes(struct session *session);
 
 /* How fast a counter of this history changes, per second: over the last 5 s. */

@@ -28,8 +28,9 @@ struct tally {
     struct list changed;
     struct tally_key key;
     struct history *history;
-    uint32_t width;    /* an exchange has the first two counters only */
-    uint64_t values[]; /* `width` of them */
+    struct publish_outcomes outcomes; /* only of an exchange; they have no history */
+    uint32_t width;                   /* an exchange has the first two counters only */
+    uint64_t values[];                /* `width` of them */
 };
 
 /* Found by key, and by slot for walks that take several turns. */

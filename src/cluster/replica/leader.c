@@ -146,7 +146,9 @@ static struct open_round *round_at(const struct leader *leader, uint32_t i)
 static void seal(struct leader *leader)
 {
     struct replica *replica = leader->replica;
-    struct open_round round = {.round = replica->round + 1, .sealed_ms = host_now(replica->host)};
+    struct open_round round = {.round = replica->round + 1,
+                               .sealed_ms = host_now(replica->host),
+                               .published = replica->queue->stats.published};
     uint32_t before = leader->rounds.count;
     struct lane *lane;
 
@@ -240,6 +242,8 @@ static uint64_t take_committed(struct leader *leader)
             queue_mark_dirty(queue);
         }
         last = round->round;
+        leader->committed_published = round->published;
+        leader->commit_took_ms = host_now(leader->replica->host) - round->sealed_ms;
         leader->history.committed = round->recorded;
         ring_pop(&leader->rounds);
     }
@@ -291,6 +295,20 @@ static void commit(struct leader *leader)
     leader->is_stuck = false;
     replica->election.tries = 0;
     tell_clients(replica->queue, round, false);
+}
+
+struct commit_lag replica_commit_lag(const struct replica *replica)
+{
+    const struct leader *leader = replica->leader;
+    struct commit_lag lag = {0};
+
+    if (!leader)
+        return lag;
+    lag.messages = replica->queue->stats.published - leader->committed_published;
+    lag.ms = leader->commit_took_ms;
+    if (leader->rounds.count > 0)
+        lag.ms = MAX(lag.ms, host_now(replica->host) - round_at(leader, 0)->sealed_ms);
+    return lag;
 }
 
 /* ---- a look ---- */
@@ -390,6 +408,7 @@ void leader_begin(struct replica *replica)
     leader->replica = replica;
     leader->began_ms = host_now(replica->host);
     leader->first_round = replica->round + 1;
+    leader->committed_published = replica->queue->stats.published;
     leader->first_lsn = replica_sync_log(replica);
     leader->inherited = copy_history_of(replica->queue)->reached;
     leader->is_changed = true;

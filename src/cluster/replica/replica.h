@@ -123,4 +123,11 @@ struct member_progress {
 };
 struct member_progress replica_progress(const struct replica *replica, uint32_t node);
 
+/* How far the commits of a leader are behind its publishers. Both are 0 for a follower. */
+struct commit_lag {
+    uint64_t messages; /* that it has taken and not committed */
+    uint64_t ms;       /* that the last commit took, or that the next one has taken so far */
+};
+struct commit_lag replica_commit_lag(const struct replica *replica);
+
 #endif

@@ -97,6 +97,7 @@ struct open_round {
     uint64_t round;
     lsn_t lsn;
     uint64_t sealed_ms;
+    uint64_t published; /* the queue's count of messages when it was sealed */
     uint32_t lane;
     uint64_t mark;     /* 0: none */
     uint64_t recorded; /* the last round up to this one that histories record */
@@ -134,10 +135,12 @@ struct leader {
     uint64_t whole_round; /* after a restart: nothing commits before the members have this one */
     uint64_t committed;
     uint64_t committed_ms;
-    struct ring rounds; /* of struct open_round */
-    bool is_changed;    /* something waits for the next round */
-    uint32_t changes;   /* of clients, in that round */
-    bool is_new;        /* replica_found */
+    uint64_t committed_published; /* `published` of the last round that was committed ... */
+    uint64_t commit_took_ms;      /* ... and how long that round was open */
+    struct ring rounds;           /* of struct open_round */
+    bool is_changed;              /* something waits for the next round */
+    uint32_t changes;             /* of clients, in that round */
+    bool is_new;                  /* replica_found */
     bool has_served;
     bool was_refused; /* the queue has asked whether it serves, and it did not */
     bool is_stuck;    /* nothing was committed for REPLICA_PATIENCE_MS: publishes are refused */

@@ -34,6 +34,30 @@ static struct str status_of(const struct bridge *bridge)
     return bridge->error[0] ? STR("error") : STR("starting");
 }
 
+/* RabbitMQ shows the channel on which the link publishes, and collectors read its counts. A link has no such channel here, so
+ * these are the link's own. It neither consumes on this side, nor has transactions, nor asks for returns. */
+static void describe_local_channel(const struct mover *mover, struct writer *row)
+{
+    static const char *const unused[] = {"consumer_count", "messages_unacknowledged",
+                                         "messages_uncommitted", "acks_uncommitted"};
+    bool confirms = mover->mode == ACK_ON_CONFIRM;
+    uint8_t stats_room[128];
+    uint8_t channel_room[384];
+    struct writer stats = writer_of(stats_room, sizeof stats_room);
+    struct writer channel = writer_of(channel_room, sizeof channel_room);
+
+    table_put_i64(&stats, STR("publish"), (int64_t)(mover->forwarded + mover_in_flight(mover)));
+    table_put_i64(&stats, STR("confirm"), confirms ? (int64_t)mover->forwarded : 0);
+    table_put_i64(&stats, STR("return_unroutable"), 0);
+    table_put_table(&channel, STR("message_stats"), writer_text(&stats));
+    table_put_longstr(&channel, STR("state"), STR("running"));
+    table_put_bool(&channel, STR("confirm"), confirms);
+    table_put_i64(&channel, STR("messages_unconfirmed"), (int64_t)mover_in_flight(mover));
+    for (size_t i = 0; i < ARRAY_LEN(unused); i++)
+        table_put_i64(&channel, str_from_c(unused[i]), 0);
+    table_put_table(row, STR("local_channel"), writer_text(&channel));
+}
+
 void federation_describe(const struct bridge *bridge, const char *type, struct writer *row)
 {
     const struct bridge_plan *plan = &bridge->plan;
@@ -46,6 +70,8 @@ void federation_describe(const struct bridge *bridge, const char *type, struct w
     table_put_longstr(row, STR("upstream"), plan->upstream);
     table_put_longstr(row, STR("uri"), str_from_c(bridge->source_uri));
     table_put_longstr(row, STR("status"), status_of(bridge));
+    if (bridge->state == BRIDGE_RUNNING)
+        describe_local_channel(&bridge->mover, row);
     if (bridge_trouble(bridge))
         table_put_longstr(row, STR("error"), str_from_c(bridge_trouble(bridge)));
 }

@@ -86,6 +86,7 @@ void rsp_refuse_batch(struct rsp_conn *conn, const struct rsp_batch *batch, enum
         return;
     if (publisher)
         publisher->facts.errored += batch->entries;
+    rsp_count_code(conn, code);
     send_ids(conn, batch, code);
 }
 

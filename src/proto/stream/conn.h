@@ -136,6 +136,9 @@ struct writer *rsp_begin(struct rsp_frame *frame, unsigned key, size_t bytes);
 struct writer *rsp_begin_answer(const struct rsp_conn *conn, struct rsp_frame *frame,
                                 enum rsp_code code, size_t bytes);
 void rsp_send(struct rsp_conn *conn, struct rsp_frame *frame);
+/* Count a failure for the metrics; and write its code, too. */
+void rsp_count_code(const struct rsp_conn *conn, enum rsp_code code);
+void rsp_put_code(const struct rsp_conn *conn, struct writer *w, enum rsp_code code);
 void rsp_answer(struct rsp_conn *conn, enum rsp_code code);
 /* Tell the client why, and close the connection. */
 void rsp_fail(struct rsp_conn *conn, enum rsp_code code, const char *reason);

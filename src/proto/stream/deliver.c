@@ -155,7 +155,7 @@ static void refuse_credit(struct rsp_conn *conn, uint8_t id, enum rsp_code code)
     struct rsp_frame frame;
     struct writer *w = rsp_begin(&frame, RSP_CREDIT | RSP_RESPONSE, 3);
 
-    writer_u16(w, (uint16_t)code);
+    rsp_put_code(conn, w, code);
     writer_u8(w, id);
     rsp_send(conn, &frame);
 }

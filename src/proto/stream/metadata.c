@@ -177,7 +177,7 @@ static void lose_stream(struct rsp_conn *conn, struct str borrowed)
     struct rsp_frame frame;
     struct writer *w = rsp_begin(&frame, RSP_METADATA_UPDATE, 4 + stream.len);
 
-    writer_u16(w, RSP_STREAM_UNAVAILABLE);
+    rsp_put_code(conn, w, RSP_STREAM_UNAVAILABLE);
     rsp_put_string(w, stream);
     rsp_send(conn, &frame);
     for (uint32_t id = 0; id < RSP_IDS; id++) {

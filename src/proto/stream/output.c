@@ -3,6 +3,7 @@
 #include "proto/stream/conn.h"
 
 #include "base/mem.h"
+#include "broker/stats/sampler.h"
 
 struct writer *rsp_begin(struct rsp_frame *frame, unsigned key, size_t bytes)
 {
@@ -12,13 +13,27 @@ struct writer *rsp_begin(struct rsp_frame *frame, unsigned key, size_t bytes)
     return &frame->w;
 }
 
+void rsp_count_code(const struct rsp_conn *conn, enum rsp_code code)
+{
+    static_assert(RSP_OTHER_USER < STREAM_ANSWER_CODES, "a counter for each code");
+
+    if (code != RSP_OK && !conn->current.must_repeat)
+        sampler_of(conn->client.broker)->stream_answers[code]++;
+}
+
+void rsp_put_code(const struct rsp_conn *conn, struct writer *w, enum rsp_code code)
+{
+    rsp_count_code(conn, code);
+    writer_u16(w, (uint16_t)code);
+}
+
 struct writer *rsp_begin_answer(const struct rsp_conn *conn, struct rsp_frame *frame,
                                 enum rsp_code code, size_t bytes)
 {
     struct writer *w = rsp_begin(frame, conn->current.key | RSP_RESPONSE, 6 + bytes);
 
     writer_u32(w, conn->current.correlation);
-    writer_u16(w, (uint16_t)code);
+    rsp_put_code(conn, w, code);
     return w;
 }
 
@@ -49,7 +64,7 @@ void rsp_fail(struct rsp_conn *conn, enum rsp_code code, const char *reason)
     struct writer *w = rsp_begin(&frame, RSP_CLOSE, 8 + text.len);
 
     writer_u32(w, ++conn->last_correlation);
-    writer_u16(w, (uint16_t)code);
+    rsp_put_code(conn, w, code);
     rsp_put_string(w, text);
     rsp_send(conn, &frame);
     client_close_for(&conn->client, LOG_ERROR, "%s", reason);

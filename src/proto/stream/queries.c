@@ -18,7 +18,7 @@ static void send_resolved(struct rsp_conn *conn, uint32_t correlation, enum rsp_
     struct writer *w = rsp_begin(&frame, RSP_RESOLVE_OFFSET | RSP_RESPONSE, 16);
 
     writer_u32(w, correlation);
-    writer_u16(w, (uint16_t)code);
+    rsp_put_code(conn, w, code);
     writer_u16(w, RSP_FROM_OFFSET);
     writer_u64(w, offset);
     rsp_send(conn, &frame);

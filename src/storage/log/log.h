@@ -254,6 +254,7 @@ void log_fetch_counts(struct log *log, uint64_t *read, uint64_t *asked);
 struct log_write_counts {
     uint64_t syncs;
     uint64_t bytes;
+    uint64_t last_sync_ns; /* how long the newest sync took */
 };
 struct log_write_counts log_write_counts(struct log *log);
 

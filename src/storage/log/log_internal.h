@@ -130,6 +130,7 @@ struct log {
     _Atomic bool expects_reads;
     _Atomic uint64_t syncs; /* log_write_counts */
     _Atomic uint64_t written_bytes;
+    _Atomic uint64_t last_sync_ns;
     _Atomic uint64_t writing_since_ms; /* when the present batch was begun; 0: there is none */
     struct histogram sync_times;
     _Atomic int failure;

@@ -186,8 +186,10 @@ static int sync_file(struct log *log)
 {
     uint64_t began_ns = clock_mono_ns();
     int rc = disk_sync(log->file);
+    uint64_t took_ns = clock_mono_ns() - began_ns;
 
-    histogram_add(&log->sync_times, &log_sync_ranges, clock_mono_ns() - began_ns, 1);
+    histogram_add(&log->sync_times, &log_sync_ranges, took_ns, 1);
+    atomic_store_explicit(&log->last_sync_ns, took_ns, memory_order_relaxed);
     return rc;
 }
 
@@ -202,6 +204,7 @@ struct log_write_counts log_write_counts(struct log *log)
     return (struct log_write_counts){
         .syncs = atomic_load_explicit(&log->syncs, memory_order_relaxed),
         .bytes = atomic_load_explicit(&log->written_bytes, memory_order_relaxed),
+        .last_sync_ns = atomic_load_explicit(&log->last_sync_ns, memory_order_relaxed),
     };
 }
 

@@ -64,6 +64,8 @@ static struct metric_name name_of(const struct metrics_answer *answer, const str
 
     if (metric->flags & METRIC_OURS)
         prefix = "tokkimq_";
+    else if (metric->flags & METRIC_NO_PREFIX)
+        prefix = "";
     else if (metric->flags & METRIC_OF_CLUSTER)
         prefix = "rabbitmq_cluster_";
     else if (answer->kind == PAGE_OF_FAMILIES && !(metric->flags & METRIC_ALWAYS))

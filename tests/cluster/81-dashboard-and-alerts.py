@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+# A real Prometheus watches three nodes: the shipped dashboard has data, the shipped alerts fire, and so do RabbitMQ's.
+# timeout: 240
+import metrics
+from broker import free_port
+from harness import *
+from prometheus import SHIPPED, Prometheus, need_prometheus
+from replicated import *
+
+need_prometheus()
+a, b, c = nodes = three_nodes()
+with open(f"{SHIPPED}/prometheus-alerts.yml") as file:
+    # management/22 has their waiting times, and the alerts whose cause cannot be had here.
+    RULES = re.sub(r"(?m)^ +for: .*\n", "", file.read())
+prometheus = Prometheus([node.http_port("metrics") for node in nodes], RULES)
+
+
+def fires(alert, labels=""):
+    prometheus.wait(f'ALERTS{{alertname="TokkiMQ{alert}",alertstate="firing",{labels}}}')
+
+
+def on(node):
+    return f'instance="127.0.0.1:{node.http_port("metrics")}"'
+
+
+def member(node, name):
+    return metrics.read("/metrics/per-object", node.http_port("metrics")).get(f'rabbitmq_raft_{name}{{vhost="/",queue="q"}}')
+
+
+def a_healthy_cluster_is_quiet():
+    prometheus.wait("count(tokkimq_etcd_voters_online == 3) == 3")
+    prometheus.wait("count(erlang_vm_dist_node_state == 3) == 6")
+    prometheus.wait("sum(tokkimq_replicas_out_of_sync) == 0")
+    prometheus.wait('absent(ALERTS{alertname!~"TokkiMQ(SlowDisk|ThreadSaturated)"})')  # These depend on the machine.
+
+
+def each_panel_has_data():
+    with open(f"{SHIPPED}/grafana-dashboard.json") as file:
+        panels = json.load(file)["panels"]
+    queries = [target["expr"] for panel in panels if panel["type"] != "row" for target in panel["targets"]]
+    assert len(queries) >= 18, queries
+    for query in queries:
+        prometheus.wait(re.sub(r"\$__rate_interval|\$__range", "5m", query).replace("$instance", ".+"))
+
+
+def members_show_their_log():
+    for node in nodes:
+        until(lambda: member(node, "last_written_index") == 100, "100 messages on each member")
+        eq((member(node, "commit_index"), member(node, "snapshot_index")), (100, 0))
+    with a.visit() as channel:
+        for _ in range(30):
+            channel.get("q", no_ack=True)
+    for node in nodes:
+        until(lambda: member(node, "snapshot_index") == 30, "30 messages that have left")
+    prometheus.wait("sum(rabbitmq_raft_log_last_written_index - rabbitmq_raft_log_snapshot_index) == 210")
+
+
+def alarms_fire():
+    for resource in "memory", "disk":
+        b.ctl("eval", f"rabbit_alarm:set_alarm({{{{resource_limit, {resource}, node()}}, []}}).")
+        fires(f"{resource.title()}Alarm", on(b))
+        b.ctl("eval", f"rabbit_alarm:clear_alarm({{resource_limit, {resource}, node()}}).")
+
+
+def drops_and_broken_links_fire():
+    a.declare("dying", {"x-max-length": 0, "x-dead-letter-exchange": "missing"})
+    fill(a, "dying", [b"1"])
+    fires("MessagesDropped", 'reason="dead_letter_unroutable"')
+    closed = f"amqp://127.0.0.1:{free_port()}"
+    shovel = {"src-uri": closed, "src-queue": "x", "dest-uri": "amqp://", "dest-queue": "y"}
+    a.ctl("set_parameter", "shovel", "s", json.dumps(shovel))
+    a.ctl("set_parameter", "federation-upstream", "u", json.dumps({"uri": closed}))
+    a.ctl("set_policy", "f", "^dying$", '{"federation-upstream": "u"}')
+    fires("ShovelDown")
+    fires("FederationLinkDown")
+
+
+def a_lost_leader_fires():
+    term = member(b, "term")
+    a.power_off()
+    for alert in "NodeUnreachable", "EtcdVoterMissing", "ReplicasOutOfSync":
+        fires(alert)
+    prometheus.wait("count(erlang_vm_dist_node_state == 3) == 2")
+    until(lambda: member(b, "term") > term, "an election")
+    prometheus.wait(f"rate(rabbitmq_raft_term{{{on(b)}}}[5m]) > 0")
+
+
+def a_lost_majority_fires():
+    send(b, "q", [b"last"])
+    leader, follower = (b, c) if b.name in b.ctl("list_queues", "leader") else (c, b)
+    with leader.visit() as channel:
+        channel.rpc("confirm.select")
+        follower.power_off()
+        for body in numbers(0, 7):
+            channel.publish("", "q", body, PERSISTENT)
+        until(lambda: member(leader, "last_written_index") - member(leader, "commit_index") == 7, "open commits")
+        until(lambda: member(leader, "commit_latency_seconds") > 1, "a commit that takes long")
+        fires("QueuesUnavailable", on(leader))
+
+
+@check
+def a_cluster_is_watched():
+    a.declare("q", QUORUM)
+    shows(a, "q", members="abc", online="abc")
+    fill(a, "q", numbers(0, 100))
+    with prometheus:
+        a_healthy_cluster_is_quiet()
+        each_panel_has_data()
+        members_show_their_log()
+        alarms_fire()
+        drops_and_broken_links_fire()
+        a_lost_leader_fires()
+        a_lost_majority_fires()
+
+
+main()
