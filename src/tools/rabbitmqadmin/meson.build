@@ -11,7 +11,12 @@ ctl_sources += files(
   'rabbitmqadmin.c',
   'request.c',
   'v2_actions.c',
+  'v2_bulk.c',
   'v2_commands.c',
+  'v2_config_file.c',
   'v2_line.c',
+  'v2_policies.c',
+  'v2_request.c',
   'v2_table.c',
+  'v2_transformations.c',
 )

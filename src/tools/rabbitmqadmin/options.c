@@ -149,6 +149,8 @@ static const char *const toml_keys[OPTION_COUNT] = {
     [OPTION_KEY_FILE] = "client_private_key_file_path",
     [OPTION_NON_INTERACTIVE] = "non_interactive",
     [OPTION_TABLE_STYLE] = "table_style",
+    [OPTION_VERBOSE] = "verbose",
+    [OPTION_SCHEME] = "scheme",
 };
 
 /* Both versions read ~/.rabbitmqadmin.conf. A host or an address in quotes can only be TOML. */
@@ -207,8 +209,21 @@ static void take_line(char *line, struct admin_options *out)
     }
 }
 
-/* False: there is no such section. */
-static bool read_section(FILE *file, const char *name, struct admin_options *out)
+const char *options_section_name(char *line)
+{
+    char *name = text_trim_in_place(line);
+
+    if (*name++ != '[')
+        return NULL;
+    name[strcspn(name, "]")] = '\0';
+    if (*name == '"') {
+        name++;
+        name[strcspn(name, "\"")] = '\0';
+    }
+    return name;
+}
+
+bool options_read_section(FILE *file, const char *name, struct admin_options *out)
 {
     char *line = NULL;
     size_t cap = 0;
@@ -218,9 +233,9 @@ static bool read_section(FILE *file, const char *name, struct admin_options *out
     rewind(file);
     while (getline(&line, &cap, file) > 0) {
         char *text = text_trim_in_place(line);
-        if (*text == '[') {
-            text[strcspn(text, "]")] = '\0';
-            is_inside = strcmp(text + 1, name) == 0;
+        const char *section = options_section_name(text);
+        if (section) {
+            is_inside = strcmp(section, name) == 0;
             is_found = is_found || is_inside;
         } else if (is_inside && *text != '#' && *text != ';') {
             take_line(text, out);
@@ -230,24 +245,29 @@ static bool read_section(FILE *file, const char *name, struct admin_options *out
     return is_found;
 }
 
+FILE *options_open_file(const struct admin_options *options, char *path, size_t cap)
+{
+    const char *named = options->value[OPTION_CONFIG];
+    const char *home = getenv("HOME");
+
+    snprintf(path, cap, "%s%s", named || !home ? "" : home, named ? named : "/.rabbitmqadmin.conf");
+    return fopen(path, "re");
+}
+
 static bool read_file(struct admin_options *out)
 {
     const char *named = out->value[OPTION_CONFIG];
     const char *node = out->value[OPTION_NODE];
-    const char *home = getenv("HOME");
     char path[4096];
-    FILE *file;
+    FILE *file = options_open_file(out, path, sizeof path);
     bool is_found;
 
-    snprintf(path, sizeof path, "%s%s", named || !home ? "" : home,
-             named ? named : "/.rabbitmqadmin.conf");
-    file = fopen(path, "re");
     if (!file)
         return !named || refuse_words("Could not read config file '%s'", path);
     out->is_version_2 |= is_toml(file);
-    is_found = read_section(file, node ? node : option_rows[OPTION_NODE].usual, out);
+    is_found = options_read_section(file, node ? node : option_rows[OPTION_NODE].usual, out);
     if (is_found)
-        read_section(file, "DEFAULT", out); /* it counts for all sections */
+        options_read_section(file, "DEFAULT", out); /* it counts for all sections */
     fclose(file);
     return is_found || !node ||
            refuse_words("Could not read section '%s' in config file '%s':\n   No section: '%s'",
@@ -306,6 +326,8 @@ static bool follow_version_2(struct admin_options *out)
     char before[1000];
     char *last;
 
+    if (is_key(out->value[OPTION_SCHEME], "https"))
+        options_set(out, OPTION_SSL, "true");
     if (option_is_on(out, OPTION_SSL) && !out->value[OPTION_PORT])
         out->value[OPTION_PORT] = "15671";
     if (!prefix)

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 
 enum admin_option {
     OPTION_HELP,
@@ -36,6 +37,8 @@ enum admin_option {
     OPTION_DECLARE_VHOST,   /* in files only */
     OPTION_NON_INTERACTIVE, /* of version 2 */
     OPTION_TABLE_STYLE,
+    OPTION_VERBOSE,
+    OPTION_SCHEME,
     OPTION_COUNT,
 };
 
@@ -67,6 +70,13 @@ void options_set(struct admin_options *options, enum admin_option option, const 
 MUST_CHECK bool options_complete(struct admin_options *options);
 void options_fini(struct admin_options *options);
 bool option_is_on(const struct admin_options *options, enum admin_option option);
+
+/* Opens the configuration file for reading, and gives its path. NULL: errno says why. */
+FILE *options_open_file(const struct admin_options *options, char *path, size_t cap);
+/* Returns the name of the section that a line of the file begins, or NULL. It is cut out of `line`. */
+const char *options_section_name(char *line);
+/* Sets the options that are not set yet from a section. False: there is no such section. */
+bool options_read_section(FILE *file, const char *name, struct admin_options *out);
 
 /* Tell what is wrong with the command line. Returns false. */
 PRINTF_LIKE(1, 2) bool refuse_words(const char *format, ...);

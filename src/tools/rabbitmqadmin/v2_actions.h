@@ -12,10 +12,10 @@ int v2_run_request(struct v2_call *call);
 int v2_check_health(struct v2_call *call);
 int v2_declare_user(struct v2_call *call);
 int v2_delete_binding(struct v2_call *call);
-int v2_edit_policies(struct v2_call *call);
 int v2_export(struct v2_call *call);
 int v2_hash_password(struct v2_call *call);
 int v2_import(struct v2_call *call);
+int v2_list_plugins(struct v2_call *call);
 int v2_publish(struct v2_call *call);
 int v2_show_endpoint(struct v2_call *call);
 

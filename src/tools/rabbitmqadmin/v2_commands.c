@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names of commands, options and columns are those of rabbitmqadmin 2.34. */
+/* The names of commands, options and columns are those of rabbitmqadmin 2.35. */
 #include "tools/rabbitmqadmin/v2_commands.h"
 
 #include "tools/rabbitmqadmin/v2_actions.h"
+#include "tools/rabbitmqadmin/v2_bulk.h"
+#include "tools/rabbitmqadmin/v2_config_file.h"
+#include "tools/rabbitmqadmin/v2_line.h"
+#include "tools/rabbitmqadmin/v2_policies.h"
 
 #define IDEMPOTENT " idempotently:flag"
 #define PAGED "page:int page_size:int"
@@ -13,14 +17,16 @@
     "members online memory consumer_count=consumers consumer_utilisation policy operator_policy "  \
     "message_bytes message_count=messages unacknowledged_message_count=messages_unacknowledged"
 #define BINDING "/bindings/{vhost}/e/{source}/{destination_char}/{destination}"
-#define BINDING_OPTIONS "source! destination_type! destination! routing_key! arguments:json={}"
+#define BINDING_OPTIONS "source! destination_type! destination! routing_key! arguments:object={}"
 
-#define POLICY_OPTIONS "name! pattern! apply_to! priority:int=0 definition:json!"
+#define POLICY_OPTIONS "name! pattern! apply_to! priority:int=0 definition:object!"
 #define POLICY_BODY "pattern apply-to=apply_to priority definition"
 #define POLICY_COLUMNS "name vhost pattern apply_to=apply-to priority definition"
 #define NEW_KEY "definition_key! new_value:json!"
-/* Policies and operator policies have the same commands. */
+#define OLD_KEYS "definition_keys:list!"
 /* clang-format off */
+#define EDIT(names, options, at) {names, options, .path = at, .run = v2_edit_policies}
+/* Policies and operator policies have the same commands. */
 #define POLICY_COMMANDS(group, one, at)                                                            \
     {group " list|list " group, "", "GET", at, .columns = POLICY_COLUMNS},                         \
     {group " list_in", "apply_to", "GET", at "/{vhost}", .columns = POLICY_COLUMNS,                \
@@ -28,13 +34,13 @@
     {group " declare|" group " set|" group " update|declare " one, POLICY_OPTIONS, "PUT",          \
      at "/{vhost}/{name}", .body = POLICY_BODY},                                                   \
     {group " delete|delete " one, "name!" IDEMPOTENT, "DELETE", .path = at "/{vhost}/{name}"},     \
-    {group " patch", "name! definition:json!", .path = at, .run = v2_edit_policies},               \
-    {group " update_definition", "name! " NEW_KEY, .path = at, .run = v2_edit_policies},           \
-    {group " update_definitions_of_all_in", NEW_KEY, .path = at, .run = v2_edit_policies},         \
-    {group " delete_definition_keys", "name! definition_keys!", .path = at,                        \
-     .run = v2_edit_policies},                                                                     \
-    {group " delete_definition_keys_from_all_in", "definition_keys!", .path = at,                  \
-     .run = v2_edit_policies}
+    {group " list_matching_object", "name! type!", .path = at "/{vhost}",                          \
+     .columns = POLICY_COLUMNS, .run = v2_list_matching},                                          \
+    EDIT(group " patch", "name! definition:object!", at "/{vhost}/{name}"),                        \
+    EDIT(group " update_definition", "name! " NEW_KEY, at "/{vhost}/{name}"),                      \
+    EDIT(group " update_definitions_of_all_in", NEW_KEY, at "/{vhost}"),                           \
+    EDIT(group " delete_definition_keys", "name! " OLD_KEYS, at "/{vhost}/{name}"),                \
+    EDIT(group " delete_definition_keys_from_all_in", OLD_KEYS, at "/{vhost}")
 /* clang-format on */
 
 #define PARAMETER "/parameters/{component}/{vhost}/{name}"
@@ -50,6 +56,28 @@
     "destination=dest_queue source_address=src_address destination_address=dest_address "          \
     "source_protocol=src_protocol destination_protocol=dest_protocol"
 #define UPSTREAM "/parameters/federation-upstream/{vhost}/{name}"
+#define TLS_FILES                                                                                  \
+    "node_local_ca_certificate_bundle_path! node_local_client_certificate_file_path! "             \
+    "node_local_client_private_key_file_path!"
+/* clang-format off */
+#define VERIFICATION_COMMANDS(group, whose, at, member)                                            \
+    {group " enable_tls_peer_verification_for_all_" whose, TLS_FILES, .path = at, .body = member,  \
+     .run = v2_set_peer_verification},                                                             \
+    {group " disable_tls_peer_verification_for_all_" whose, "", .path = at, .body = member,        \
+     .run = v2_set_peer_verification}
+/* clang-format on */
+
+#define BULK                                                                                       \
+    "name_pattern! approve:flag dry_run:flag strict:flag fail_fast:flag detailed_exit_codes:flag " \
+    "output=table" IDEMPOTENT
+#define EXPORT_OPTIONS "file=- stdout:flag transformations/t:list"
+#define NODE_OPTIONS                                                                               \
+    "node/N=default host/H port/P:int base_uri/U path_prefix username/u password/p scheme/s "      \
+    "vhost/V use_tls:flag tls_ca_cert_file tls_cert_file tls_key_file create_file_if_missing:flag"
+#define NODE_KEYS                                                                                  \
+    "base_uri hostname=host port username password virtual_host=vhost scheme path_prefix "         \
+    "tls=use_tls ca_certificate_bundle_path=tls_ca_cert_file "                                     \
+    "client_certificate_file_path=tls_cert_file client_private_key_file_path=tls_key_file"
 
 #define FEATURE_COLUMNS "name description=desc deprecation_phase doc_url provided_by state"
 #define HEALTH(name, options, path)                                                                \
@@ -65,10 +93,10 @@ const struct v2_command v2_commands[] = {
      .filter = "type='stream"},
     {"queues show|streams show", "name! columns", "GET", QUEUE, .columns = QUEUE_COLUMNS},
     {"queues declare|declare queue",
-     "name! type=classic durable:bool=true auto_delete:bool=false arguments:json={}", "PUT", QUEUE,
-     .body = "durable auto_delete arguments arguments.x-queue-type=type"},
+     "name! type=classic durable:bool=true auto_delete:bool=false arguments:object={}", "PUT",
+     QUEUE, .body = "durable auto_delete arguments arguments.x-queue-type=type"},
     {"streams declare|declare stream",
-     "name! expiration! max_length_bytes:int stream_max_segment_size_bytes:int arguments:json={} "
+     "name! expiration! max_length_bytes:int stream_max_segment_size_bytes:int arguments:object={} "
      "durable:bool=true",
      "PUT", QUEUE,
      .body = "durable arguments arguments.x-queue-type='stream arguments.x-max-age=expiration "
@@ -76,10 +104,12 @@ const struct v2_command v2_commands[] = {
              "arguments.x-stream-max-segment-size-bytes=stream_max_segment_size_bytes"},
     {"queues delete|streams delete|delete queue|delete stream", "name!" IDEMPOTENT, "DELETE",
      .path = QUEUE},
+    {"queues delete_multiple", BULK, .path = "/queues/{vhost}", .columns = "name",
+     .run = v2_delete_multiple},
     {"queues purge|purge queue", "name!", "DELETE", .path = QUEUE "/contents"},
     {"queues rebalance|rebalance queues", "", "POST", "/rebalance/queues", .body = ""},
     {"publish message",
-     "routing_key/k= exchange/e= payload/m=test payload_file/f properties/p:json={}", "POST",
+     "routing_key/k= exchange/e= payload/m=test payload_file/f properties/p:object={}", "POST",
      "/exchanges/{vhost}/{exchange}/publish", "routing_key properties payload payload_encoding",
      .run = v2_publish},
     {"get messages", "queue/q! count/c:int=1 ack_mode/a=ack_requeue_false", "POST",
@@ -91,7 +121,7 @@ const struct v2_command v2_commands[] = {
     {"exchanges list|list exchanges", PAGED, "GET", "/exchanges/{vhost}",
      .columns = "name vhost exchange_type=type durable auto_delete arguments"},
     {"exchanges declare|declare exchange",
-     "name! type=direct durable:bool=true auto_delete:bool=false arguments:json={}", "PUT",
+     "name! type=direct durable:bool=true auto_delete:bool=false arguments:object={}", "PUT",
      "/exchanges/{vhost}/{name}", .body = "type durable auto_delete arguments"},
     {"exchanges delete|delete exchange", "name!" IDEMPOTENT, "DELETE",
      .path = "/exchanges/{vhost}/{name}"},
@@ -113,7 +143,7 @@ const struct v2_command v2_commands[] = {
      .path = "/connections/{name}"},
     {"connections close_of_user|close user_connections", "username/u!" IDEMPOTENT, "DELETE",
      .path = "/connections/username/{username}"},
-    {"channels list|list channels", "", "GET", "/channels",
+    {"channels list|list channels", PAGED, "GET", "/channels",
      .columns = "id=number name vhost state consumer_count has_publisher_confirms_enabled=confirm "
                 "prefetch_count messages_unacknowledged messages_unconfirmed"},
     {"list consumers", "", "GET", "/consumers",
@@ -126,6 +156,8 @@ const struct v2_command v2_commands[] = {
     {"vhosts declare|declare vhost", "name! default_queue_type description tracing:flag", "PUT",
      "/vhosts/{name}", .body = "default_queue_type description tracing"},
     {"vhosts delete|delete vhost", "name!" IDEMPOTENT, "DELETE", .path = "/vhosts/{name}"},
+    {"vhosts delete_multiple", BULK, .path = "/vhosts", .columns = "name",
+     .run = v2_delete_multiple},
     {"vhosts enable_deletion_protection", "name!", "POST", "/vhosts/{name}/deletion/protection",
      .body = ""},
     {"vhosts disable_deletion_protection", "name!", "DELETE",
@@ -157,6 +189,16 @@ const struct v2_command v2_commands[] = {
 
     /* ---- policies and parameters ---- */
     POLICY_COMMANDS("policies", "policy", "/policies"),
+    EDIT("policies update_definitions_of_all", NEW_KEY, "/policies"),
+    EDIT("policies delete_definition_keys_from_all", OLD_KEYS, "/policies"),
+    {"policies declare_override", "name! override_name definition:object!",
+     .path = "/policies/{vhost}/{name}", .run = v2_declare_override},
+    {"policies declare_blanket", "name! apply_to! definition:object!", .path = "/policies/{vhost}",
+     .run = v2_declare_blanket},
+    {"policies list_conflicting", "", .path = "/policies", .columns = POLICY_COLUMNS,
+     .run = v2_list_conflicting},
+    {"policies list_conflicting_in", "", .path = "/policies/{vhost}", .columns = POLICY_COLUMNS,
+     .run = v2_list_conflicting},
     POLICY_COMMANDS("operator_policies", "operator_policy", "/operator-policies"),
     {"parameters list_all", "", "GET", "/parameters", .columns = PARAMETER_COLUMNS},
     {"parameters list|parameters list_in|list parameters", "component", "GET", "/parameters",
@@ -175,9 +217,10 @@ const struct v2_command v2_commands[] = {
     {"shovels list_all", "", "GET", "/shovels", .columns = SHOVEL_COLUMNS},
     {"shovels list", "", "GET", "/shovels/{vhost}", .columns = SHOVEL_COLUMNS},
     {"shovels declare_amqp091",
-     SHOVEL_OPTIONS "source_queue source_exchange source_exchange_routing_key destination_queue "
-                    "destination_exchange destination_exchange_routing_key "
-                    "predeclared_source:flag predeclared_destination:flag",
+     SHOVEL_OPTIONS
+     "source_queue source_exchange source_exchange_routing_key destination_queue "
+     "destination_exchange destination_exchange_routing_key "
+     "predeclared_source:flag predeclared_destination:flag publish_properties:object",
      "PUT", SHOVEL,
      .body = SHOVEL_BODY "value.src-protocol='amqp091 value.dest-protocol='amqp091 "
                          "value.src-queue=source_queue value.src-exchange=source_exchange "
@@ -186,11 +229,15 @@ const struct v2_command v2_commands[] = {
                          "value.dest-exchange=destination_exchange "
                          "value.dest-exchange-key=destination_exchange_routing_key "
                          "value.src-predeclared=predeclared_source "
-                         "value.dest-predeclared=predeclared_destination"},
+                         "value.dest-predeclared=predeclared_destination "
+                         "value.dest-publish-properties=publish_properties"},
     {"shovels declare_amqp10", SHOVEL_OPTIONS "source_address! destination_address!", "PUT", SHOVEL,
      .body = SHOVEL_BODY "value.src-protocol='amqp10 value.dest-protocol='amqp10 "
                          "value.src-address=source_address value.dest-address=destination_address"},
     {"shovels delete|delete shovel", "name!" IDEMPOTENT, "DELETE", .path = SHOVEL},
+    VERIFICATION_COMMANDS("shovels", "source_uris", "/parameters/shovel", "src-uri"),
+    VERIFICATION_COMMANDS("shovels", "destination_uris", "/parameters/shovel", "dest-uri"),
+    VERIFICATION_COMMANDS("federation", "upstreams", "/parameters/federation-upstream", "uri"),
     {"federation list_all_upstreams", "", "GET", "/parameters/federation-upstream",
      .columns = "name vhost uri=value.uri ack_mode=value.ack-mode "
                 "prefetch_count=value.prefetch-count trust_user_id=value.trust-user-id "
@@ -217,9 +264,9 @@ const struct v2_command v2_commands[] = {
      .columns = "node vhost id uri status type upstream consumer_tag"},
 
     /* ---- definitions ---- */
-    {"definitions export|export definitions", "file=- stdout:flag", "GET", "/definitions",
+    {"definitions export|export definitions", EXPORT_OPTIONS, "GET", "/definitions",
      .run = v2_export},
-    {"definitions export_from_vhost", "file=- stdout:flag", "GET", "/definitions/{vhost}",
+    {"definitions export_from_vhost", EXPORT_OPTIONS, "GET", "/definitions/{vhost}",
      .run = v2_export},
     {"definitions import|import definitions", "file stdin:flag", "POST", "/definitions",
      .run = v2_import},
@@ -258,7 +305,15 @@ const struct v2_command v2_commands[] = {
                 "Messages delivered but unacknowledged by consumers (total)="
                 "queue_totals.messages_unacknowledged|"
                 "Publishing (ingress) rate (global)=message_stats.publish_details.rate|"
+                "Publishing confirm rate (global)=message_stats.confirm_details.rate|"
                 "Consumer delivery (egress) rate (global)=message_stats.deliver_get_details.rate|"
+                "Consumer delivery in automatic acknowledgement mode rate (global)="
+                "message_stats.deliver_no_ack_details.rate|"
+                "Consumer acknowledgement rate (global)=message_stats.ack_details.rate|"
+                "Unroutable messages: returned-to-publisher rate (global)="
+                "message_stats.return_unroutable_details.rate|"
+                "Unroutable messages: dropped rate (global)="
+                "message_stats.drop_unroutable_details.rate|"
                 "Cluster tags=cluster_tags|Node tags=node_tags",
      .is_vertical = true},
     {"show churn", "", "GET", "/overview",
@@ -271,6 +326,10 @@ const struct v2_command v2_commands[] = {
                 "Queues and streams deleted=churn_rates.queue_deleted",
      .is_vertical = true},
     {"show endpoint", "", .run = v2_show_endpoint},
+    {"plugins list_all", "", .path = "/nodes", .columns = "node name state",
+     .run = v2_list_plugins},
+    {"plugins list_on_node", "node!", .path = "/nodes/{node}", .columns = "node name state",
+     .run = v2_list_plugins},
     {"auth_attempts stats", "node!", "GET", "/auth/attempts/{node}",
      .columns = "protocol all_attempt_count=auth_attempts failure_count=auth_attempts_failed "
                 "success_count=auth_attempts_succeeded"},
@@ -288,5 +347,19 @@ const struct v2_command v2_commands[] = {
     HEALTH("node_is_quorum_critical", "", "node-is-quorum-critical"),
     HEALTH("port_listener", "port!", "port-listener/{port}"),
     HEALTH("protocol_listener", "protocol!", "protocol-listener/{protocol}"),
+
+    /* ---- the program itself ---- */
+    {"config_file show_path", "", .columns = "Configuration file path=path", .is_vertical = true,
+     .is_local = true, .run = v2_config_show_path},
+    {"config_file show", "reveal_passwords:flag true_or_false:word",
+     .columns = "name hostname port scheme base_uri username password vhost path_prefix",
+     .is_local = true, .run = v2_config_show},
+    {"config_file add_node", NODE_OPTIONS, .body = NODE_KEYS, .is_local = true,
+     .run = v2_config_add_node},
+    {"config_file update_node", NODE_OPTIONS, .body = NODE_KEYS, .is_local = true,
+     .run = v2_config_change_node},
+    {"config_file delete_node", "node/N! create_file_if_missing:flag", .is_local = true,
+     .run = v2_config_change_node},
+    {"shell completions", "shell=bash", .is_local = true, .run = v2_print_completion},
     {0},
 };

@@ -8,7 +8,13 @@
 #include <jansson.h>
 
 /* These are the exit codes of version 2, beside 0. */
-enum v2_exit { V2_EXIT_SYNTAX = 2, V2_EXIT_USAGE = 64, V2_EXIT_DATA = 65, V2_EXIT_UNHEALTHY = 69 };
+enum v2_exit {
+    V2_EXIT_SYNTAX = 2,
+    V2_EXIT_PARTIAL = 3,
+    V2_EXIT_USAGE = 64,
+    V2_EXIT_DATA = 65,
+    V2_EXIT_UNHEALTHY = 69
+};
 
 struct v2_command;
 
@@ -24,7 +30,8 @@ struct v2_command {
     /* The group and the command. Other spellings of the same command follow after '|'. */
     const char *names;
     /* An option is NAME[/LETTER][:TYPE], followed by '!' if it is required or by =DEFAULT. A name has '_' where the command
-     * line has '-'. The types are text (the default), bool, int, json, flag (it takes no value) and word (it is positional). */
+     * line has '-'. The types are text (the default), bool, int, json, object (of JSON), flag (it takes no value),
+     * word (it is positional) and list (its words are joined with commas). */
     const char *options;
     const char *method;
     const char *path; /* {name} is the value of an option */
@@ -37,6 +44,8 @@ struct v2_command {
     const char *filter;
     /* The answer is one object, shown with a row for each column. These columns have '|' between them. */
     bool is_vertical;
+    /* It needs no broker, so the configuration file is not read for it. */
+    bool is_local;
     /* It replaces v2_run_request, and returns the exit code. */
     int (*run)(struct v2_call *call);
 };

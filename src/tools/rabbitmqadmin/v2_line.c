@@ -36,6 +36,7 @@ static const struct general_option {
     {"tls-key-file", NULL, OPTION_KEY_FILE, 0, false},
     {"timeout", "TIMEOUT", OPTION_TIMEOUT, 0, false},
     {"quiet", "QUIET_MODE", OPTION_QUIET, 'q', true},
+    {"verbose", "VERBOSE", OPTION_VERBOSE, 'v', true},
     {"non-interactive", "NON_INTERACTIVE_MODE", OPTION_NON_INTERACTIVE, 0, true},
     {"table-style", "TABLE_STYLE", OPTION_TABLE_STYLE, 0, false},
 };
@@ -95,11 +96,13 @@ static json_t *value_of(const struct own_option *option, struct str text)
 {
     json_t *value;
 
-    if (option->type.len == 0 || str_equals(option->type, STR("word")))
+    if (option->type.len == 0 || str_has_word(STR("word list"), option->type))
         return json_stringn(text.data, text.len);
     value = json_loadb(text.data, text.len, JSON_DECODE_ANY, NULL);
     if (str_equals(option->type, STR("json")) ||
-        (str_equals(option->type, STR("int")) ? json_is_integer(value) : json_is_boolean(value)))
+        (json_is_object(value) && str_equals(option->type, STR("object"))) ||
+        (json_is_integer(value) && str_equals(option->type, STR("int"))) ||
+        (json_is_boolean(value) && str_has_word(STR("bool flag"), option->type)))
         return value;
     json_decref(value);
     return NULL;
@@ -222,6 +225,8 @@ bool v2_line_is_meant(int argc, char **argv)
         if (find_own(command, typed, &own)) {
             has_new_option = true;
             i += !typed.value && !str_equals(own.type, STR("flag"));
+            while (str_equals(own.type, STR("list")) && i + 1 < argc && !is_option(argv[i + 1]))
+                i++;
         } else if ((general = find_general(&typed))) {
             has_new_option |= !is_version_1_option(&typed);
             i += !typed.value && !general->is_flag;
@@ -279,7 +284,10 @@ static void hide_if_secret(const char *name, char *value)
 
 static int set_own(struct reader *self, const struct own_option *option, char *text)
 {
-    json_t *value = value_of(option, str_from_c(text));
+    const char *before = json_string_value(json_object_get(self->call->values, option->name));
+    bool is_list = str_equals(option->type, STR("list"));
+    json_t *value = is_list && before ? json_sprintf("%s,%s", before, text)
+                                      : value_of(option, str_from_c(text));
 
     hide_if_secret(option->name, text);
     if (json_object_set_new(self->call->values, option->name, value) != 0)
@@ -303,8 +311,13 @@ static int read_option(struct reader *self, char *word)
         value = take_value(self, &typed);
     if (!value)
         return refuse("a value is required for", shown);
-    if (is_own)
-        return set_own(self, &own, value);
+    if (is_own) {
+        int code = set_own(self, &own, value);
+        while (code == 0 && str_equals(own.type, STR("list")) && *self->next &&
+               !is_option(*self->next))
+            code = set_own(self, &own, *self->next++);
+        return code;
+    }
     options_set(&self->call->settings, general->setting, value);
     hide_if_secret(general->name, value);
     return 0;
@@ -360,6 +373,8 @@ static int complete_settings(struct v2_call *call)
         if (value && !settings->value[general_options[i].setting])
             options_set(settings, general_options[i].setting, value);
     }
+    if (call->command->is_local)
+        return 0;
     if (!options_complete(settings))
         return V2_EXIT_DATA;
     vhost = settings->value[OPTION_VHOST];
@@ -428,4 +443,29 @@ void v2_print_commands(const char *group)
     for (size_t i = 0; i < ARRAY_LEN(general_options); i++)
         printf("%s--%s", i % 6 == 0 ? "\n  " : " ", general_options[i].name);
     putchar('\n');
+}
+
+/* The script asks the program for its help, so it knows the commands of whatever version is installed. */
+int v2_print_completion(struct v2_call *call)
+{
+    const char *shell = json_string_value(json_object_get(call->values, "shell"));
+
+    if (!str_has_word(STR("bash zsh"), str_from_c(shell)))
+        return refuse("--shell must be bash or zsh, not", str_from_c(shell));
+    if (strcmp(shell, "zsh") == 0)
+        puts("autoload -U +X bashcompinit && bashcompinit");
+    puts("_rabbitmqadmin()\n"
+         "{\n"
+         "  local words=\"$(rabbitmqadmin help v2 | awk -v line=\" ${COMP_LINE:0:COMP_POINT}\" '\n"
+         "    NF == 0 { exit }\n"
+         "    { groups[$1]; gsub(/[][]/, \"\") }\n"
+         "    index(line, \" \" $1 \" \") { commands[$2]; has_group = 1 }\n"
+         "    index(line, \" \" $1 \" \" $2 \" \") { for (i = 3; i <= NF; i++) if ($i ~ /^--/) "
+         "print $i; done = 1 }\n"
+         "    END { if (done) exit; for (w in commands) print w; if (!has_group) for (w in groups) "
+         "print w }')\"\n"
+         "  COMPREPLY=($(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\"))\n"
+         "}\n"
+         "complete -o default -F _rabbitmqadmin rabbitmqadmin");
+    return 0;
 }

@@ -16,5 +16,7 @@ void v2_call_fini(struct v2_call *call);
 
 /* Lists the commands of a group with their options; NULL means all groups. */
 void v2_print_commands(const char *group);
+/* Prints the completion script for --shell, and returns the exit code. */
+int v2_print_completion(struct v2_call *call);
 
 #endif
