@@ -49,6 +49,7 @@ def running_and_stopped():
     }
     with named() as broker:
         assert "rabbitmq_management" in value(broker, "rabbit_plugins:active().")
+        eq(value(broker, "application:get_env(rabbit, plugins_dir)."), "undefined")
         eq(value(broker, "rabbit_misc:version()."), f'"{broker.ctl("version").strip()}"')
         for is_stopped in (False, True):
             eq({each: value(broker, each) for each in answers}, {e: a[is_stopped] for e, a in answers.items()})

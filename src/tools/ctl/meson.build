@@ -68,6 +68,7 @@ ctl_sources += files(
 
 unit_tests += {
   'ctl-pattern': files('eval/pattern_test.c'),
+  'ctl-routes': files('table/routes_test.c'),
   'ctl-rows': files('format/rows_test.c'),
   'ctl-terms': files('format/terms_test.c'),
 }

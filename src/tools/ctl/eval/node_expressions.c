@@ -76,6 +76,13 @@ static int active_plugins(const struct evaluation *self)
     return answer_from_status(self, print_plugins);
 }
 
+/* Puppet asks at each run. Plugins are built in, so there is no such directory. */
+static int plugins_directory(const struct evaluation *self)
+{
+    (void)self;
+    return evaluation_print("undefined");
+}
+
 /* Plugins are built in, so a node that runs has none left to load. */
 static int print_nothing_to_load(const json_t *status)
 {
@@ -273,6 +280,7 @@ const struct expression node_expressions[] = {
      "application:which_applications()) andalso $block.",
      without_mnesia},
     {"rabbit_plugins:active().", active_plugins},
+    {"application:get_env(rabbit, plugins_dir).", plugins_directory},
     {"{ok, EnabledFile} = application:get_env(rabbit, enabled_plugins_file), EnabledPlugins = "
      "rabbit_plugins:read_enabled(EnabledFile), ActivePlugins = rabbit_plugins:active(), "
      "if length(EnabledPlugins) > 0 -> if length(ActivePlugins) == 0 -> erlang:error($text); "

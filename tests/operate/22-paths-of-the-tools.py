@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+# Each request that is written out in the code of the tools has a route. table/routes_test.c does that for their tables.
+import glob
+
+from broker import TESTS
+from configured import Configured
+from harness import *
+
+if not TOKKI:
+    skip("reads the source of TokkiMQ")
+
+REQUEST = re.compile(r'"(GET|PUT|POST|DELETE)",\s+"(/api/[^"?]*)')
+
+
+@check
+def the_node_allows_each_of_them():
+    requests = set()
+    for path in glob.glob(f"{TESTS}/../src/tools/ctl/*/*.c"):
+        with open(path) as file:
+            requests.update(REQUEST.findall(file.read()))
+    assert len(requests) > 15, requests
+    with Configured() as broker:
+        for method, path in sorted(requests):
+            # No route has the method LINK, so nothing is done, and the answer names the methods that there are.
+            address = "http://localhost" + re.sub(r"\$.", "name", path)
+            command = ["curl", "-sSi", "-XLINK", "--unix-socket", f"{broker.data}/admin.sock", address]
+            answer = subprocess.run(command, capture_output=True, check=True, text=True).stdout
+            assert re.search(rf"(?m)^Allow: .*\b{method}\b", answer), f"{method} {path}: {answer}"
+
+
+main()
