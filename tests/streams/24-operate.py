@@ -77,6 +77,13 @@ def listings():
     stranger = api.as_user(server.user(tags="management"), "guest")
     eq([stranger.get(f"/stream/{kind}") for kind in ("connections", "publishers", "consumers")], [[], [], []])
     stranger.put("/stream/super-streams/%2F/s", {"partitions": 1}, 401)
+    bystander = server.amqp().c
+    name = " -> ".join("%s:%d" % end for end in (bystander.sock.getsockname(), bystander.sock.getpeername()))
+    api.delete("/stream/connections/%2F/" + urllib.parse.quote(name), 404)
+    api.delete(one.replace("%2F", "missing"), 404)
+    api.put("/stream/super-streams/%2F/by-http", {"partitions": 1}, 204)
+    api.delete("/stream/super-streams/%2F/by-http", 204)
+    bystander.end()
     api.delete(one)
     c.closed()
 

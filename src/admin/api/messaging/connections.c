@@ -315,9 +315,8 @@ static void end_and_count(struct request *request, const struct connection_filte
         request_answer(request, json_pack("{s:I}", "count", (json_int_t)closed));
 }
 
-static void delete_connection(struct request *request)
+static void end_one(struct request *request, struct connection_filter filter)
 {
-    struct connection_filter filter = {0};
     uint64_t closed;
 
     if (!live_finds_connection(request, &filter.id) || !end_connections(request, &filter, &closed))
@@ -326,6 +325,19 @@ static void delete_connection(struct request *request)
         request_end(request, 0);
     else
         live_refuse_missing(request);
+}
+
+static void delete_connection(struct request *request)
+{
+    end_one(request, (struct connection_filter){0});
+}
+
+static void delete_stream_connection(struct request *request)
+{
+    struct connection_filter filter = {.protocol = "stream"};
+
+    if (live_in_vhost(request, request->names[0], &filter))
+        end_one(request, filter);
 }
 
 static void delete_connections(struct request *request)
@@ -389,7 +401,7 @@ static const struct admin_operation stream_connection_operations[] = {
 const struct route_table stream_connection_routes = ROUTE_TABLE(stream_connection_operations);
 
 static const struct admin_operation stream_close_operations[] = {
-    ROUTE("DELETE", "/api/stream/connections/*/*", delete_connection, FOR_ADMINISTRATORS,
+    ROUTE("DELETE", "/api/stream/connections/*/*", delete_stream_connection, FOR_ADMINISTRATORS,
           .help = "close a stream connection", .reach = REACH_ANY),
 };
 const struct route_table stream_close_routes = ROUTE_TABLE(stream_close_operations);

@@ -77,7 +77,7 @@ static void create(struct request *request, struct str partitions, struct str op
     }
     change.arguments = arguments.table;
     if (make(request, &change))
-        request->status = 201;
+        request_end(request, 0);
 }
 
 static void put_super_stream(struct request *request)
