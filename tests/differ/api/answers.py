@@ -12,7 +12,9 @@ IDENTITY = ("vhost", "component", "name", "user", "source", "destination", "dest
 STABLE = {*IDENTITY, "error", "status", "type", "durable", "auto_delete", "internal", "exclusive", "arguments", "value",
           "pattern", "definition", "priority", "apply-to", "configure", "write", "read", "tags", "description",
           "tracing", "routed", "payload", "payload_bytes", "payload_encoding", "properties", "properties_key",
-          "redelivered", "limits", "protected_from_deletion", "protocol", "protocols_found"}
+          "redelivered", "limits", "protected_from_deletion", "protocol", "protocols_found",
+          "consumer_tag", "ack_required", "prefetch_count", "number", "confirm", "channels", "consumer_count",
+          "connection_name", "reference", "published", "confirmed", "consumed", "format", "auth_mechanism"}
 # The keys of these objects are data, so a missing one is not a missing member.
 MAPS = {"arguments", "value", "definition", "properties", "limits"}
 
@@ -23,12 +25,15 @@ def kind(value):
     return {int: "number", float: "number", str: "text", list: "list", dict: "object"}[type(value)]
 
 
-def identity(row):
-    return tuple(str(row.get(name)) for name in IDENTITY) if isinstance(row, dict) else (str(row),)
+def identity(row, members):
+    return tuple(str(row.get(name)) for name in members) if isinstance(row, dict) else (str(row),)
 
 
 def compare_lists(place, theirs, ours):
-    keys = [list(map(identity, rows)) for rows in (theirs, ours)]
+    """A member that only TokkiMQ's rows have does not tell them apart."""
+    known = {name for row in theirs if isinstance(row, dict) for name in row}
+    members = [name if name in known or not theirs else None for name in IDENTITY]
+    keys = [[identity(row, members) for row in rows] for rows in (theirs, ours)]
     if sorted(keys[0]) != sorted(keys[1]):
         only = [sorted(set(one) - set(other))[:2] for one, other in (keys, keys[::-1])]
         yield f"{place}: other rows", f"only RabbitMQ has {only[0]}, only TokkiMQ has {only[1]}"

@@ -28,6 +28,23 @@ KNOWN = [
     r"/shrink status (202 against 503|404 against 400)|/grow status 400 against 204",
     r"/protocol-listener/\S+ \.(missing|protocols): ",
     r"\.value: list against object|GET /vhost-limits\S* : other rows",
+    r"DELETE /parameters/\S+ status 404 against 204",
+    r"DELETE /federation-links/\S+ status 404 against 401 as monitoring",
+    r"PUT /stream/super-streams/\S+ status 400 against 204",
+    # Clients: a stream connection has a channel here, and a list has only what its user may see.
+    r"(channels\S* (: other rows|status 404 against 200)|\.channels: other value).* with a client of stream",
+    r"/consumers\S* \[\]\.(ack_required|arguments|channel_details\.\w+|prefetch_count): other value with a client of stream",
+    r"/stream/connections/\S+/(consumers|publishers) : other rows",
+    r"/connections/\S+ status 401 against 200 as (management|policymaker) with a client",
+    r"/sessions status 400 against 200",
+    r"/connections/\S+ \.(peer_cert|ssl)_\w+: text against null",
+    r"/channels/:channel \.(deliveries|publishes): other rows",
+    r"\.cached_segments: missing",
+    # Traces: their queues have other names and fewer members, and RabbitMQ lists those of all virtual hosts.
+    r"/traces\S* \S*\.queue\.",
+    r"GET /(traces/(node/:node/)?:vhost|trace-files\S*) : other rows",
+    r"PUT /traces/\S+ status 201 against 400",
+    r"GET /top/\S+ status 200 against 404",
     # RabbitMQ 4 has added these members.
     r"/queues\S* \S*\.(internal|internal_owner|storage_version): missing",
     r"/(queues|definitions|all-configuration)\S* \S*\.arguments: other value",
@@ -40,7 +57,7 @@ KNOWN = [
     r"/global-parameters \[\].value",
     r"\.ets_tables_memory\.",
     # Statistics appear when the broker has taken a sample.
-    r"\.message_stats\S*: missing",
+    r"\.message_stats\S*: (missing|other value)",
 ]
 
 

@@ -37,10 +37,15 @@ NAMES = {
     "port": ["1"],
     "protocols": ["amqp", "amqp091,http", "http", "amqp,mqtt"],
     "pattern": ["q", "^b$"],
+    "connection": ["CLIENT"],
+    "channel": ["CLIENT (1)", "CLIENT (2)"],
 }
 NAMES_IN_ROUTES = {
     "/vhost-limits/": {"name": ["max-queues", "max-connections"]},
     "/user-limits/": {"name": ["max-channels", "max-connections"]},
+    "/connections/username/": {"username": ["guest", "u"]},
+    "/stream/": {"queue": ["stream", *QUEUES]},
+    "/trace-files/": {"name": ["n.log", "b.log"]},
     "/feature-flags/": {"name": ["quorum_queue", "khepri_db"]},
 }
 
@@ -68,6 +73,8 @@ BODIES = {
     r"/queues/.*/actions": {"action": ["sync", "cancel_sync"]},
     r"/queues/quorum/.*/replicas/.*": {"node": ["NODE"]},
     r"/queues/quorum/.*/grow": {"vhost_pattern": [".*"], "queue_pattern": [".*"], "strategy": ["all", "even"]},
+    r"/traces/.*": {"format": ["text", "json"], "pattern": ["#", "deliver.#"], "max_payload_bytes": [100]},
+    r"/stream/super-streams/.*": {"partitions": [2], "arguments": [{}]},
     r"/bindings/.*": {"routing_key": KEYS, "arguments": [{}]},
     r"/vhosts/:vhost": {"description": ["text"], "tags": ["a,b", ["c"]], "default_queue_type": ["classic"],
                         "tracing": [False]},
@@ -77,6 +84,7 @@ BODIES = {
     r"/topic-permissions/.*": {"exchange": ["amq.topic", "x"], "write": [".*"], "read": ["^a"]},
 }
 METHODS = ("GET", "PUT", "POST", "DELETE")
+CLIENT_ROUTES = re.compile(r"connections|channels|consumers|publishers|^/stream/.*tracking|^/overview")
 
 
 def escape(name):
@@ -112,10 +120,10 @@ def make_body(dice, route):
     return body
 
 
-def make_request(dice, routes):
-    """`routes` has the methods of each route. Now and then another method is tried."""
+def make_request(dice, routes, method=None):
+    """`routes` has the methods of each route. Unless `method` is given, another one is tried now and then."""
     route = dice.choice(sorted(routes))
-    method = dice.choice(METHODS if dice.random() < 0.05 else routes[route])
+    method = method or dice.choice(METHODS if dice.random() < 0.05 else routes[route])
     body = make_body(dice, route) if method in ("PUT", "POST") or route.endswith("/replicas/delete") else None
     return Request(method, route, make_path(dice, route), body, dice.choice(TAGS) if dice.random() < 0.15 else "guest")
 

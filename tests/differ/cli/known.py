@@ -7,8 +7,8 @@ KNOWN = [
     r" exit (69|70) against (65|67|69)$",
     # RabbitMQ prints an empty line for a table without rows. Ansible needs that of list_vhost_limits.
     r"^list_(?!vhost_limits)\w+ empty lines$",
-    # With --quiet RabbitMQ still says that the queue was deleted.
-    r"^delete_queue other output$",
+    # With --quiet RabbitMQ still says what was done.
+    r"^(delete_queue|trace_on|trace_off) other output$",
     # RabbitMQ does not look whether the virtual host exists.
     r"^(clear_topic_permissions|list_queues|list_consumers) exit 0 against (65|69)$",
 ]

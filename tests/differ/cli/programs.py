@@ -19,6 +19,8 @@ VALUES = {
     "UPSTREAM": ['{"uri":"amqp://u:p@127.0.0.1:1"}', "{}"],
     "JSON": ['"text"', "1", '{"a":[1,true]}', "{"],
     "KIND": ["queues", "all", "quorum_queues"],
+    "TYPE": ["quorum", "classic", "odd"],
+    "FLAG": ["quorum_queue", "all", ABSENT],
     "NUMBER": ["0", "5"],
 }
 CAN_BE_ABSENT = {"VHOST", "USER", "NAME", "QUEUE"}
@@ -28,6 +30,11 @@ add_vhost VHOST --description NAME --tags TAG
 delete_vhost VHOST
 set_vhost_tags VHOST TAG
 list_vhosts name tags
+list_vhosts name description tracing default_queue_type
+update_vhost_metadata VHOST --description NAME --default-queue-type TYPE
+trace_on -p VHOST
+trace_off -p VHOST
+restart_vhost -p VHOST
 add_user USER PASSWORD
 change_password USER PASSWORD
 authenticate_user USER PASSWORD
@@ -71,6 +78,13 @@ delete_queue -p VHOST QUEUE
 list_exchanges -p VHOST name type
 list_bindings -p VHOST
 list_consumers -p VHOST
+list_unresponsive_queues -p VHOST name
+close_all_connections -p VHOST NAME
+close_all_user_connections USER NAME
+delete_shovel -p VHOST NAME
+restart_shovel -p VHOST NAME
+restart_federation_link NAME
+enable_feature_flag FLAG
 """.strip().splitlines()
 
 
