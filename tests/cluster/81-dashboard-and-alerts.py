@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # A real Prometheus watches three nodes: the shipped dashboard has data, the shipped alerts fire, and so do RabbitMQ's.
 # timeout: 240
+import json
+import re
+
 import metrics
 from broker import free_port
-from harness import *
+from harness import check, eq, main, until
 from prometheus import SHIPPED, Prometheus, need_prometheus
-from replicated import *
+from replicated import PERSISTENT, QUORUM, fill, numbers, send, shows, three_nodes
 
 need_prometheus()
 a, b, c = nodes = three_nodes()
@@ -24,7 +27,9 @@ def on(node):
 
 
 def member(node, name):
-    return metrics.read("/metrics/per-object", node.http_port("metrics")).get(f'rabbitmq_raft_{name}{{vhost="/",queue="q"}}')
+    return metrics.read("/metrics/per-object", node.http_port("metrics")).get(
+        f'rabbitmq_raft_{name}{{vhost="/",queue="q"}}'
+    )
 
 
 def a_healthy_cluster_is_quiet():

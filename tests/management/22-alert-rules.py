@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Each shipped alert is quiet on the broker's own page, and fires when the series that it is about go wrong.
 import json
+import re
 import subprocess
 import tempfile
 
 import metrics
-from harness import *
+from harness import TOKKI, check, eq, main, skip
 from prometheus import SHIPPED, need_prometheus
 
 if not TOKKI:
@@ -37,7 +38,11 @@ CAUSES = {
 
 def firing(minute, *alerts):
     samples = [{"labels": f'{{alertname="TokkiMQ{alert}"}}', "value": 1} for alert in alerts]
-    return {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": f"{minute}m", "exp_samples": samples}
+    return {
+        "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+        "eval_time": f"{minute}m",
+        "exp_samples": samples,
+    }
 
 
 @check

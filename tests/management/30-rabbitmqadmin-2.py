@@ -123,8 +123,13 @@ def many_objects_are_deleted():
         tool("vhosts enable_deletion_protection --name a2")
         assert "failed a2" in tool("vhosts delete_multiple --name-pattern ^a --approve --fail-fast --strict", code=65)
         eq([vhost["name"] for vhost in tool.api.get("/vhosts")], ["/", "a2", "a3", "b"])
-        report = json.loads(tool("vhosts delete_multiple --name-pattern . --approve --output json --detailed-exit-codes", code=3))
-        eq([(row["name"], row["outcome"]) for row in report["results"][:3]], [("/", "skipped"), ("a2", "failed"), ("a3", "succeeded")])
+        report = json.loads(
+            tool("vhosts delete_multiple --name-pattern . --approve --output json --detailed-exit-codes", code=3)
+        )
+        eq(
+            [(row["name"], row["outcome"]) for row in report["results"][:3]],
+            [("/", "skipped"), ("a2", "failed"), ("a3", "succeeded")],
+        )
         eq([report[key] for key in ("attempted", "succeeded", "failed", "skipped")], [4, 2, 1, 1])
         tool("vhosts delete_multiple --name-pattern a2 --approve", code=65)
 
@@ -143,7 +148,10 @@ def policies_are_derived_compared_and_matched():
         tool('policies declare --name q --pattern b$ --apply-to exchanges --definition {"alternate-exchange":"e"}')
         tool('-V v policies declare --name r --pattern . --apply-to all --definition {"expires":9}')
         eq((names("list_conflicting"), names("list_conflicting_in -V v")), (["p", "q"], []))
-        eq([names(f"list_matching_object --name ab --type {kind}") for kind in ("streams", "exchanges")], [["p"], ["q"]])
+        eq(
+            [names(f"list_matching_object --name ab --type {kind}") for kind in ("streams", "exchanges")],
+            [["p"], ["q"]],
+        )
         tool("policies list_matching_object --name ab --type queue", code=2)
         tool('policies declare_override --name p --definition {"max-length":2}')
         eq([policy("overrides.p")[key] for key in ("priority", "definition")], [100, {"max-length": 2, "expires": 9}])
@@ -153,7 +161,10 @@ def policies_are_derived_compared_and_matched():
         tool("policies update_definitions_of_all --definition-key message-ttl --new-value 7")
         eq(policy("r", "v")["definition"], {"expires": 9, "message-ttl": 7})
         tool("policies delete_definition_keys_from_all --definition-keys expires message-ttl")
-        eq((policy("p")["definition"], policy("r", "v")["definition"]), ({"max-length": 1}, {"expires": 9, "message-ttl": 7}))
+        eq(
+            (policy("p")["definition"], policy("r", "v")["definition"]),
+            ({"max-length": 1}, {"expires": 9, "message-ttl": 7}),
+        )
 
 
 @check
@@ -219,7 +230,8 @@ def the_configuration_file_is_changed():
 def bash_completes_groups_commands_and_options():
     script = execute([f"{FOLDER}/rabbitmqadmin", "shell", "completions", "--shell", "bash"])
     for line, word in ("vhost_l", "vhost_limits"), ("-V v queues pu", "purge"), ("queues delete --i", "--idempotently"):
-        ask = f'COMP_LINE="r {line}"; COMP_POINT=99; COMP_WORDS=($COMP_LINE); COMP_CWORD=-1; _rabbitmqadmin; echo $COMPREPLY'
+        ask = f'COMP_LINE="r {line}"; COMP_POINT=99; COMP_WORDS=($COMP_LINE); COMP_CWORD=-1'
+        ask += "; _rabbitmqadmin; echo $COMPREPLY"
         eq(execute(["bash", "-c", script + ask], PATH=f"{FOLDER}:{os.environ['PATH']}"), word + "\n")
 
 
@@ -257,7 +269,7 @@ def settings_from_a_file_and_the_environment():
         program = f"{FOLDER}/rabbitmqadmin"
         tool.api.put("/users/anna", {"password": 'a"b # c', "tags": "administrator"})
         text = f'[shop]\nhostname = "127.0.0.1"\nport = {tool.api.port} # ours\npath_prefix = "/api"\n'
-        path = tool.write("admin.conf", text + "username = 'anna'\npassword = \"a\\\"b # c\"\n")
+        path = tool.write("admin.conf", text + 'username = \'anna\'\npassword = "a\\"b # c"\n')
         for words in (["users", "list"], ["list", "users"]):
             assert "anna" in execute([program, "--config", path, "--node", "shop", *words])
         variables = {"RABBITMQADMIN_CONFIG_FILE_PATH": path, "RABBITMQADMIN_NODE_ALIAS": "shop"}

@@ -5,7 +5,7 @@ from urllib.parse import quote
 import stream_client
 from broker import free_port
 from configured import Configured
-from harness import *
+from harness import TOKKI, check, connect, eq, main, skip, until
 from management import Api
 from stomp_client import dial
 
@@ -38,53 +38,87 @@ PARAMETER = {**of(str, "name component"), "value": dict}
 DECLARED = {"name": str, **of(bool, "durable auto_delete"), "arguments": dict}
 EXCHANGE = {**DECLARED, "type": str}
 BINDING = {**of(str, "source destination routing_key"), "destination_type": one_of("queue exchange"), "arguments": dict}
-OF_VHOST = {"parameters": [PARAMETER], "policies": [POLICY], "queues": [DECLARED], "exchanges": [EXCHANGE], "bindings": [BINDING]}
+OF_VHOST = {
+    "parameters": [PARAMETER],
+    "policies": [POLICY],
+    "queues": [DECLARED],
+    "exchanges": [EXCHANGE],
+    "bindings": [BINDING],
+}
 QUEUE = {
-    **EXCHANGE, **of(str, "vhost node= state= leader? policy? operator_policy? exclusive_consumer_tag?"),
-    **of([str], "members? online?"), "exclusive": bool, "consumers=": U16, "consumer_utilisation=": (int, float),
+    **EXCHANGE,
+    **of(str, "vhost node= state= leader? policy? operator_policy? exclusive_consumer_tag?"),
+    **of([str], "members? online?"),
+    "exclusive": bool,
+    "consumers=": U16,
+    "consumer_utilisation=": (int, float),
     **of(U64, "memory= messages= messages_ram= messages_persistent= messages_unacknowledged= message_bytes="),
     **of(U64, "message_bytes_ram= message_bytes_ready= message_bytes_persistent= message_bytes_unacknowledged="),
     "effective_policy_definition?": dict,
 }
 CONNECTION = {
-    **of(str, "name node protocol user state? host? peer_host?"), "connected_at": U64, **of(U32, "port? peer_port?"),
-    **of(U16, "channel_max? channels="), "client_properties": {"product=": str, "capabilities?": dict},
+    **of(str, "name node protocol user state? host? peer_host?"),
+    "connected_at": U64,
+    **of(U32, "port? peer_port?"),
+    **of(U16, "channel_max? channels="),
+    "client_properties": {"product=": str, "capabilities?": dict},
 }
 CHANNEL = {
-    **of(str, "name vhost state"), "confirm": bool, "connection_details": PEER,
+    **of(str, "name vhost state"),
+    "confirm": bool,
+    "connection_details": PEER,
     **of(U32, "number consumer_count prefetch_count messages_unacknowledged messages_unconfirmed"),
 }
 CONSUMER = {
-    "consumer_tag": str, **of(bool, "active ack_required exclusive"), "prefetch_count": U32, "arguments": dict,
-    "consumer_timeout": U64, "queue": PLACE,
-    "channel_details": lambda value: value == {} or fits(value, {**PEER, "number": U32, **of(str, "connection_name node user")}),
+    "consumer_tag": str,
+    **of(bool, "active ack_required exclusive"),
+    "prefetch_count": U32,
+    "arguments": dict,
+    "consumer_timeout": U64,
+    "queue": PLACE,
+    "channel_details": lambda value: value == {}
+    or fits(value, {**PEER, "number": U32, **of(str, "connection_name node user")}),
 }
 NODE = {
-    **of(str, "name rates_mode"), **of(U32, "uptime run_queue processors fd_total proc_total"), "os_pid": str.isdigit,
-    **of(U64, "mem_limit disk_free_limit"), **of(bool, "mem_alarm disk_free_alarm being_drained"),
-    "enabled_plugins": [str], "applications=": [of(str, "name description version")],
+    **of(str, "name rates_mode"),
+    **of(U32, "uptime run_queue processors fd_total proc_total"),
+    "os_pid": str.isdigit,
+    **of(U64, "mem_limit disk_free_limit"),
+    **of(bool, "mem_alarm disk_free_alarm being_drained"),
+    "enabled_plugins": [str],
+    "applications=": [of(str, "name description version")],
 }
 MEMORY = {
-    **of(U64, """connection_readers connection_writers connection_channels connection_other queue_procs quorum_queue_procs
+    **of(
+        U64,
+        """connection_readers connection_writers connection_channels connection_other queue_procs quorum_queue_procs
         stream_queue_procs stream_queue_replica_reader_procs stream_queue_coordinator_procs plugins metadata_store
-        other_proc metrics mgmt_db mnesia quorum_ets metadata_store_ets other_ets binary msg_index code atom other_system
-        allocated_unused reserved_unallocated"""),
-    "strategy": str, "total": of(U64, "rss allocated erlang"),
+        other_proc metrics mgmt_db mnesia quorum_ets metadata_store_ets other_ets binary msg_index code atom
+        other_system allocated_unused reserved_unallocated""",
+    ),
+    "strategy": str,
+    "total": of(U64, "rss allocated erlang"),
 }
 OVERVIEW = {
-    **of(str, "cluster_name= node= erlang_version= erlang_full_version= rabbitmq_version= product_name= product_version="),
-    **of(dict, "cluster_tags? node_tags?"), "churn_rates=": of(U32, "connection_created= queue_declared= channel_closed="),
-    "queue_totals=": {"messages=": U64, "messages_details=": RATE}, "object_totals=": of(U64, "queues= consumers="),
+    **of(
+        str, "cluster_name= node= erlang_version= erlang_full_version= rabbitmq_version= product_name= product_version="
+    ),
+    **of(dict, "cluster_tags? node_tags?"),
+    "churn_rates=": of(U32, "connection_created= queue_declared= channel_closed="),
+    "queue_totals=": {"messages=": U64, "messages_details=": RATE},
+    "object_totals=": of(U64, "queues= consumers="),
     "message_stats=": of(RATE, "publish_details? deliver_get_details? ack_details?"),
     "listeners=": [{**of(str, "node protocol ip_address"), "port": U32}],
 }
 FLAG = {
-    **of(str, "name desc doc_url provided_by"), "state": one_of("enabled disabled state_changing unavailable"),
+    **of(str, "name desc doc_url provided_by"),
+    "state": one_of("enabled disabled state_changing unavailable"),
     "stability": one_of("required stable experimental"),
 }
 SHOVEL = {
     **of(str, "node name vhost? src_uri? dest_uri? src_queue? dest_queue? src_protocol? dest_protocol?"),
-    "type": one_of("dynamic static"), "state": one_of("starting running terminated unknown"),
+    "type": one_of("dynamic static"),
+    "state": one_of("starting running terminated unknown"),
 }
 LINK = {**of(str, "node vhost id uri status upstream consumer_tag?"), "type": one_of("exchange queue")}
 STREAM_CLIENT = {"connection_details": PEER, "queue": PLACE}
@@ -152,7 +186,9 @@ def misfits(value, shape, place=""):
     elif isinstance(shape, list) and isinstance(value, list):
         for row in value:
             yield from misfits(row, shape[0], place + "[]")
-    elif isinstance(shape, (dict, list)) or not (isinstance(value, shape) if isinstance(shape, (type, tuple)) else shape(value)):
+    elif isinstance(shape, (dict, list)) or not (
+        isinstance(value, shape) if isinstance(shape, (type, tuple)) else shape(value)
+    ):
         yield f"{place} is {value!r}"
 
 
@@ -165,7 +201,10 @@ def furnish(api, broker):
     for name, kind in ("quorum", "quorum"), ("idle", "classic"):
         api.put(f"/queues/%2F/{name}", {"durable": True, "arguments": {"x-queue-type": kind}})
     for name, uri in ("works", "amqp://"), ("fails", closed):
-        api.put(f"/parameters/shovel/%2F/{name}", {"value": {"src-uri": uri, "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b"}})
+        api.put(
+            f"/parameters/shovel/%2F/{name}",
+            {"value": {"src-uri": uri, "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b"}},
+        )
     api.put("/parameters/federation-upstream/%2F/up", {"value": {"uri": closed}})
     api.put("/exchanges/%2F/x", {"type": "topic", "durable": True})
     api.post("/bindings/%2F/e/x/q/idle", {"routing_key": "#"})
@@ -198,7 +237,10 @@ def each_answer_fits_its_structure():
             found.update(misfits(answer, shape, path + " "))
         eq(sorted(found), [])
 
-        api.post("/exchanges/%2F/x/publish", {"routing_key": "k", "properties": {}, "payload": "1", "payload_encoding": "string"})
+        api.post(
+            "/exchanges/%2F/x/publish",
+            {"routing_key": "k", "properties": {}, "payload": "1", "payload_encoding": "string"},
+        )
         (message,) = api.post("/queues/%2F/idle/get", {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"})
         shape = {**of(str, "exchange routing_key payload payload_encoding"), **of(U32, "payload_bytes message_count")}
         eq(list(misfits(message, {**shape, "redelivered": bool, "properties": (dict, list)})), [])

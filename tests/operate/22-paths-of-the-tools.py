@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Each request that is written out in the code of the tools has a route. table/routes_test.c does that for their tables.
 import glob
+import re
+import subprocess
 
 from broker import TESTS
 from configured import Configured
-from harness import *
+from harness import TOKKI, check, main, skip
 
 if not TOKKI:
     skip("reads the source of TokkiMQ")

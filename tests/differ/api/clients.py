@@ -17,7 +17,11 @@ def amqp(ports):
     channel.rpc("confirm.select")
     channel.publish("", "consumed")
     channel.delivery()
-    return connection.sock, {"/connections": "channels", "/channels": "messages_unacknowledged", "/consumers": "channel_details"}
+    return connection.sock, {
+        "/connections": "channels",
+        "/channels": "messages_unacknowledged",
+        "/consumers": "channel_details",
+    }
 
 
 def stream(ports):
@@ -28,8 +32,12 @@ def stream(ports):
     client.publish([b"1"])
     client.subscribe(name)
     client.take(1)
-    return sock, {"/stream/connections": "recv_oct", "/stream/consumers": "consumed", "/stream/publishers": "confirmed",
-                  "/consumers": "channel_details"}
+    return sock, {
+        "/stream/connections": "recv_oct",
+        "/stream/consumers": "consumed",
+        "/stream/publishers": "confirmed",
+        "/consumers": "channel_details",
+    }
 
 
 class Client:

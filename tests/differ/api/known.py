@@ -33,7 +33,8 @@ KNOWN = [
     r"PUT /stream/super-streams/\S+ status 400 against 204",
     # Clients: a stream connection has a channel here, and a list has only what its user may see.
     r"(channels\S* (: other rows|status 404 against 200)|\.channels: other value).* with a client of stream",
-    r"/consumers\S* \[\]\.(ack_required|arguments|channel_details\.\w+|prefetch_count): other value with a client of stream",
+    r"/consumers\S* \[\]\.(ack_required|arguments|channel_details\.\w+|prefetch_count): other value"
+    r" with a client of stream",
     r"/stream/connections/\S+/(consumers|publishers) : other rows",
     r"/connections/\S+ status 401 against 200 as (management|policymaker) with a client",
     r"/sessions status 400 against 200",

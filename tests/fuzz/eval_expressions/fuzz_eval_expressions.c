@@ -49,7 +49,7 @@ static void check_quoted(const char *password)
     (void)fputs("\")).", to);
     BUG_ON(fclose(to) != 0, "out of memory");
     BUG_ON(!pattern_match(patterns[1], expression, &values), "a password is refused");
-    BUG_ON(strcmp(values.all[1], password) != 0, "a password has changed");
+    BUG_ON(!str_equals(str_from_c(values.all[1]), str_from_c(password)), "a password has changed");
     pattern_values_fini(&values);
     free(expression);
 }

@@ -39,11 +39,13 @@ static void assert_routed(const struct command *command, const char *method, con
 static unsigned check_row(const struct command *command)
 {
     struct invocation invocation = {.vhost = "/", .node_name = "rabbit@host"};
+    size_t most = MIN(command->most, 9U);
+    size_t least = command->run ? most : command->least; /* a function has defaults of its own */
     unsigned requests = 0;
 
     if (!command->method || !command->path)
         return 0;
-    for (size_t count = command->least; count <= MIN(command->most, 9U); count++)
+    for (size_t count = least; count <= most; count++)
         for (int is_global = 0; is_global <= 1; is_global++, requests++) {
             invocation.count = count;
             invocation.is_global = is_global;
