@@ -32,6 +32,23 @@ def value(broker, expression, code=0):
 
 
 @check
+def the_commands_of_the_cluster_operator():
+    """It runs them in a pod: as the startup probe, after a change, and before the stop."""
+    lines = """rabbitmq-plugins set rabbitmq_peer_discovery_k8s rabbitmq_prometheus rabbitmq_management rabbitmq_shovel
+        rabbitmqctl enable_feature_flag all
+        rabbitmq-queues rebalance all
+        rabbitmq-upgrade await_online_quorum_plus_one -t 604800
+        rabbitmq-upgrade await_online_synchronized_mirror -t 604800
+        rabbitmq-upgrade drain -t 604800"""
+    with named() as broker:
+        eq(broker.ctl("eval", "rabbit_nodes:reached_target_cluster_size()."), "true\n")
+        for tool, *words in map(str.split, lines.splitlines()):
+            run_tool(tool, "--data-dir", broker.data, *words)
+        assert "rabbitmq_shovel" in value(broker, "rabbit_plugins:active().")
+        assert '"is_under_maintenance":true' in broker.ctl("--formatter", "json", "status")
+
+
+@check
 def running_and_stopped():
     own = f"['{NAME}']"
     answers = {
