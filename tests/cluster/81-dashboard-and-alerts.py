@@ -7,8 +7,9 @@ import re
 import metrics
 from broker import free_port
 from harness import check, eq, main, until
+from management import Api
 from prometheus import SHIPPED, Prometheus, need_prometheus
-from replicated import PERSISTENT, QUORUM, fill, numbers, send, shows, three_nodes
+from replicated import PERSISTENT, QUORUM, fill, numbers, send, shows, stop_threads, three_nodes
 
 need_prometheus()
 a, b, c = nodes = three_nodes()
@@ -26,10 +27,23 @@ def on(node):
     return f'instance="127.0.0.1:{node.http_port("metrics")}"'
 
 
-def member(node, name):
-    return metrics.read("/metrics/per-object", node.http_port("metrics")).get(
-        f'rabbitmq_raft_{name}{{vhost="/",queue="q"}}'
+def member(node):
+    """The figures of its member of the queue. A replica that was cut and filled again has taken messages twice, so only
+    the differences between its indexes are certain."""
+    page = metrics.read("/metrics/per-object", node.http_port("metrics"))
+    names = "last_written_index", "commit_index", "snapshot_index", "term", "commit_latency_seconds"
+    written, committed, gone, term, latency = (
+        page.get(f'rabbitmq_raft_{name}{{vhost="/",queue="q"}}', 0) for name in names
     )
+    return {"length": written - gone, "open": written - committed, "term": term, "latency": latency}
+
+
+def leader_first(some):
+    def name():
+        return Api(some[0].http_port()).get("/queues/%2F/q").get("leader")
+
+    leader = until(lambda: [node for node in some if node.name == name()], "a leader")[0]
+    return [leader, *(node for node in some if node is not leader)]
 
 
 def a_healthy_cluster_is_quiet():
@@ -50,13 +64,10 @@ def each_panel_has_data():
 
 def members_show_their_log():
     for node in nodes:
-        until(lambda: member(node, "last_written_index") == 100, "100 messages on each member")
-        eq((member(node, "commit_index"), member(node, "snapshot_index")), (100, 0))
+        until(lambda: {"length": 100, "open": 0}.items() <= member(node).items(), "100 messages on each member")
     with a.visit() as channel:
         for _ in range(30):
             channel.get("q", no_ack=True)
-    for node in nodes:
-        until(lambda: member(node, "snapshot_index") == 30, "30 messages that have left")
     prometheus.wait("sum(rabbitmq_raft_log_last_written_index - rabbitmq_raft_log_snapshot_index) == 210")
 
 
@@ -81,25 +92,29 @@ def drops_and_broken_links_fire():
 
 
 def a_lost_leader_fires():
-    term = member(b, "term")
-    a.power_off()
+    """Returns the other nodes."""
+    leader, *others = leader_first(nodes)
+    term = member(others[0])["term"]
+    leader.power_off()
     for alert in "NodeUnreachable", "EtcdVoterMissing", "ReplicasOutOfSync":
         fires(alert)
     prometheus.wait("count(erlang_vm_dist_node_state == 3) == 2")
-    until(lambda: member(b, "term") > term, "an election")
-    prometheus.wait(f"rate(rabbitmq_raft_term{{{on(b)}}}[5m]) > 0")
+    until(lambda: member(others[0])["term"] > term, "an election")
+    prometheus.wait(f"rate(rabbitmq_raft_term{{{on(others[0])}}}[5m]) > 0")
+    return others
 
 
-def a_lost_majority_fires():
-    send(b, "q", [b"last"])
-    leader, follower = (b, c) if b.name in b.ctl("list_queues", "leader") else (c, b)
+def a_lost_majority_fires(left):
+    send(left[0], "q", [b"last"])
+    leader, follower = leader_first(left)
     with leader.visit() as channel:
         channel.rpc("confirm.select")
-        follower.power_off()
+        stop_threads(follower)
         for body in numbers(0, 7):
             channel.publish("", "q", body, PERSISTENT)
-        until(lambda: member(leader, "last_written_index") - member(leader, "commit_index") == 7, "open commits")
-        until(lambda: member(leader, "commit_latency_seconds") > 1, "a commit that takes long")
+        until(lambda: member(leader)["open"] == 7, "seven messages that wait for their commit")
+        until(lambda: member(leader)["latency"] > 1, "a commit that takes long")
+        follower.power_off()
         fires("QueuesUnavailable", on(leader))
 
 
@@ -114,8 +129,7 @@ def a_cluster_is_watched():
         members_show_their_log()
         alarms_fire()
         drops_and_broken_links_fire()
-        a_lost_leader_fires()
-        a_lost_majority_fires()
+        a_lost_majority_fires(a_lost_leader_fires())
 
 
 main()

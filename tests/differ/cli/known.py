@@ -5,7 +5,7 @@ import re
 KNOWN = [
     # Both refuse it, but RabbitMQ prints an Erlang term and ends with a general exit code.
     r" exit (69|70) against (65|67|69)$",
-    r"^purge_queue exit 65 against 69$",
+    r"^(purge_queue exit 65|delete_shovel exit 1) against 69$",
     # RabbitMQ prints an empty line for a table without rows. Ansible needs that of list_vhost_limits for one vhost.
     r"^list_(?!vhost_limits empty)\w+( --global)? empty lines$",
     # With --quiet RabbitMQ still says what was done.
