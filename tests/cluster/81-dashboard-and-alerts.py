@@ -6,7 +6,7 @@ import re
 
 import metrics
 from broker import free_port
-from harness import check, eq, main, until
+from harness import check, main, until
 from management import Api
 from prometheus import SHIPPED, Prometheus, need_prometheus
 from replicated import PERSISTENT, QUORUM, fill, numbers, send, shows, stop_threads, three_nodes

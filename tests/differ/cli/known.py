@@ -11,7 +11,8 @@ KNOWN = [
     # With --quiet RabbitMQ still says what was done.
     r"^(delete_queue|trace_on|trace_off) other output$",
     # RabbitMQ does not look whether the virtual host exists.
-    r"^(clear_topic_permissions|list_queues|list_consumers|close_all_connections|trace_on|trace_off) exit 0 against (65|69)$",
+    r"^(clear_topic_permissions|list_queues|list_consumers|close_all_connections|trace_on|trace_off)"
+    r" exit 0 against (65|69)$",
     # There is nothing to clear.
     r"^clear_vhost_limits exit 69 against 0$",
 ]
