@@ -8,7 +8,7 @@ KNOWN = [
     r" status 500 against ",
     r" status 40[015] against 40[045]",
     r"(PUT|POST) .* status 404 against 400",
-    r" status 404 against 405",
+    r" status (404 against 405|405 against 401)",
     # Only one of the brokers looks at the virtual host, or at the user.
     r"GET /(bindings|exchanges|queues)/.*/(bindings|:destination).* (status 200 against 404|: other rows)",
     r"GET /(health/checks/quorum|stream/|vhost-limits/|user-limits).* status 200 against 40[14]",
@@ -44,13 +44,20 @@ KNOWN = [
     # Traces: their queues have other names and fewer members, and RabbitMQ lists those of all virtual hosts.
     r"/traces\S* \S*\.queue\.",
     r"GET /(traces/(node/:node/)?:vhost|trace-files\S*) : other rows",
-    r"PUT /traces/\S+ status 201 against 400",
+    r"PUT /traces/\S+ status (201 against 400|400 against 204)",
+    r"GET /queues\S* \[\]\.exclusive: other value",
     r"GET /top/\S+ status 200 against 404",
     # RabbitMQ 4 has added these members.
     r"/queues\S* \S*\.(internal|internal_owner|storage_version): missing",
     r"/(queues|definitions|all-configuration)\S* \S*\.arguments: other value",
     r"/feature-flags \[\]\.(callbacks|experiment_level|require_level): missing",
     r"/(definitions|all-configuration)\S* \S*\.(explanation|description|tags|limits|metadata\S*): missing",
+    r"/queues\S* \S*\.(messages_ready_(high|normal|returned)|open_files|publishers): missing",
+    # There is no Raft log.
+    r"/queues/quorum/\S+/status \[\]\.(Last \w+( Index)?|Membership): missing",
+    r"/queues/quorum/\S+/status \[\]\.[\w ]+: number against text",
+    # RabbitMQ has a link to each of its tools while that runs.
+    r"/nodes\S* \S*\.cluster_links: other rows",
     # These describe the program, its machine or its installation.
     r"\.(applications|auth_mechanisms|config_files|log_files|contexts|enabled_plugins|exchange_types|ports|protocols)"
     r"(: other rows|\[\].description)",
