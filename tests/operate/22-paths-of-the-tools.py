@@ -14,6 +14,13 @@ if not TOKKI:
 REQUEST = re.compile(r'"(GET|PUT|POST|DELETE)",\s+"(/api/[^"?]*)')
 
 
+def methods_of(broker, path):
+    """No route has the method LINK, so nothing is done, and the answer names the methods that there are."""
+    command = ["curl", "-sSi", "-XLINK", "--unix-socket", f"{broker.data}/admin.sock", f"http://localhost{path}"]
+    answer = subprocess.run(command, capture_output=True, check=True, text=True).stdout
+    return "".join(re.findall(r"(?m)^Allow: (.*)", answer)).split(", ")
+
+
 @check
 def the_node_allows_each_of_them():
     requests = set()
@@ -23,11 +30,10 @@ def the_node_allows_each_of_them():
     assert len(requests) > 15, requests
     with Configured() as broker:
         for method, path in sorted(requests):
-            # No route has the method LINK, so nothing is done, and the answer names the methods that there are.
-            address = "http://localhost" + re.sub(r"\$.", "name", path)
-            command = ["curl", "-sSi", "-XLINK", "--unix-socket", f"{broker.data}/admin.sock", address]
-            answer = subprocess.run(command, capture_output=True, check=True, text=True).stdout
-            assert re.search(rf"(?m)^Allow: .*\b{method}\b", answer), f"{method} {path}: {answer}"
+            # The code appends one name or two to a path that ends with a slash.
+            tails = ("name", "vhost/name") if path.endswith("/") else ("",)
+            allowed = [methods_of(broker, re.sub(r"\$.", "name", path) + tail) for tail in tails]
+            assert any(method in methods for methods in allowed), f"{method} {path}: {allowed}"
 
 
 main()
