@@ -148,13 +148,30 @@ static int choose(struct backup *backup, const char *path, struct backup_failure
     return 0;
 }
 
+static bool has_part_of_cluster(const struct backup *backup)
+{
+    for (size_t i = 0; i < backup->directory_count; i++) {
+        const struct manifest *newest = directory_newest(&backup->directories[i]);
+
+        if (newest && manifest_text(newest, "set")[0] != '\0')
+            return true;
+    }
+    return false;
+}
+
 int backup_open(const char *path, struct backup *out, struct backup_failure *failure)
 {
-    int rc;
+    int rc = 0;
 
-    *out = (struct backup){.is_of_cluster = directory_has(path, CLUSTER_MARKER)};
-    rc = out->is_of_cluster ? add_directories(out, path, failure)
-                            : add_directory(out, path, failure);
+    /* Parts that were copied together by hand have no marker above them. */
+    *out = (struct backup){0};
+    if (!directory_has(path, NODE_MARKER))
+        rc = add_directories(out, path, failure);
+    out->is_of_cluster = directory_has(path, CLUSTER_MARKER) || has_part_of_cluster(out);
+    if (!out->is_of_cluster && (rc == 0 || out->directory_count == 0)) {
+        backup_close(out);
+        rc = add_directory(out, path, failure);
+    }
     if (rc == 0)
         rc = choose(out, path, failure);
     if (rc != 0)
@@ -205,7 +222,7 @@ int backup_check_files(const struct backup_part *part, struct backup_failure *fa
         const struct backup_piece *piece = &part->manifest->pieces[i];
         struct copy_end from = {NULL, part->directory->path, piece->file};
 
-        rc = copy_open(&from, part->directory->disk, DISK_READ_ONLY, failure);
+        rc = copy_open(&from, part->directory->disk, DISK_READ_ONLY | DISK_PRIVATE, failure);
         if (rc == 0)
             rc = copy_checked(&copier, &from, NULL, &piece->ranges, failure);
         disk_close(from.file);

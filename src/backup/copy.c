@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 
+#include <errno.h>
 #include <time.h>
 
 #define STEP_BYTES (4U * 1024U * 1024U)
@@ -85,6 +86,10 @@ static int copy_step(struct copier *copier, const struct copy_end *from, const s
 
     if (!wait_for_turn(copier, bytes))
         return backup_fail(failure, ERR_STOPPED, "it was interrupted");
+    if (copier->alarms && (*copier->alarms & copier->ending_alarms))
+        return backup_fail(failure, -ENOSPC,
+                           "the node has raised a disk alarm, and cannot free files that the "
+                           "backup still needs; make room, or allow a higher rate");
     rc =
         disk_read(from->file, copier->buffer,
                   format_round_up((uint32_t)(skipped + bytes), DISK_ALIGN), offset - skipped, &got);

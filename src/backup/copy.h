@@ -20,6 +20,8 @@ struct copier {
     uint64_t due_ns;
     uint8_t *buffer;
     size_t step_bytes;
+    const _Atomic uint32_t *alarms; /* of the node whose files it reads, or NULL ... */
+    uint32_t ending_alarms;         /* ... and those that make it fail with -ENOSPC */
 };
 
 /* An open file, and what errors call it. */

@@ -145,16 +145,13 @@ void directory_name_file(struct backup_piece *piece, uint64_t generation)
 /* 0: no backup has made this file. */
 static uint64_t generation_of(const char *name)
 {
-    static const char *const stems[] = {
-        MANIFEST, BACKUP_DEFINITIONS, FORMAT_FILE, "checkpoint-", "segment-", "cold-", "stream-"};
     const char *dot = strrchr(name, '.');
     size_t digits = dot ? strspn(dot + 1, "0123456789") : 0;
 
     if (digits == 0 || digits > GENERATION_DIGITS || dot[1 + digits] != '\0')
         return 0;
-    for (size_t i = 0; i < ARRAY_LEN(stems); i++)
-        if (str_starts_with(str_from_c(name), str_from_c(stems[i])))
-            return strtoull(dot + 1, NULL, 10);
+    if (manifest_knows_name(name) || str_starts_with(str_from_c(name), STR(MANIFEST)))
+        return strtoull(dot + 1, NULL, 10);
     return 0;
 }
 

@@ -170,6 +170,17 @@ static bool is_plain_name(const char *name)
     return len > 0 && len < DISK_NAME_MAX && name[len] == '\0' && name[0] != '.';
 }
 
+bool manifest_knows_name(const char *name)
+{
+    static const char *const stems[] = {BACKUP_DEFINITIONS, FORMAT_FILE, "checkpoint-",
+                                        "segment-",         "cold-",     "stream-"};
+
+    for (size_t i = 0; i < ARRAY_LEN(stems); i++)
+        if (str_starts_with(str_from_c(name), str_from_c(stems[i])))
+            return true;
+    return false;
+}
+
 static bool read_ranges(json_t *ranges, struct backup_piece *piece)
 {
     for (size_t i = 0; i < json_array_size(ranges); i++) {
@@ -199,7 +210,8 @@ static bool read_piece(json_t *json, struct manifest *out)
 
     if (json_unpack(json, "{s:s, s:s, s:b, s:I, s:I, s:o}", "name", &name, "file", &file, "head",
                     &is_head, "size", &size, "version", &version, "ranges", &ranges) != 0 ||
-        !is_plain_name(name) || !is_plain_name(file) || size < 0 || size > FILE_BYTES_MAX)
+        !is_plain_name(name) || !is_plain_name(file) || !manifest_knows_name(name) ||
+        !manifest_knows_name(file) || size < 0 || size > FILE_BYTES_MAX)
         return false;
     piece = manifest_add(out, name, (uint64_t)size);
     (void)snprintf(piece->file, sizeof piece->file, "%s", file);

@@ -75,6 +75,9 @@ struct backup_piece *manifest_find(const struct manifest *manifest, const char *
 uint64_t manifest_bytes(const struct manifest *manifest);
 void manifest_fini(struct manifest *manifest);
 
+/* Does it begin like the name of a file that a backup holds? A restore makes no others. */
+bool manifest_knows_name(const char *name);
+
 /* A text of `about`; "" when it has none. */
 const char *manifest_text(const struct manifest *manifest, const char *name);
 /* The member of `left_out` or `epochs` for a queue; NULL: there is none. */

@@ -42,7 +42,7 @@ static int copy_piece(struct restoring *restoring, struct copier *copier, struct
     const struct backup_directory *directory = restoring->part->directory;
     struct copy_end from = {NULL, directory->path, piece->file};
     struct copy_end to = {NULL, restoring->path, piece->name};
-    int rc = copy_open(&from, directory->disk, DISK_READ_ONLY, restoring->failure);
+    int rc = copy_open(&from, directory->disk, DISK_READ_ONLY | DISK_PRIVATE, restoring->failure);
 
     if (rc == 0)
         rc = copy_open(&to, work, DISK_CREATE, restoring->failure);

@@ -10,6 +10,7 @@
 #include "backup/directory.h"
 #include "backup/leaders.h"
 #include "backup/plan.h"
+#include "backup/reading.h"
 #include "backup/view.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -33,6 +34,7 @@ struct taking {
     const struct manifest *base; /* the last backup; or NULL */
     struct manifest manifest; /* the plan, whose pieces get their files and checksums one by one */
     struct copier copier;
+    bool has_found_difference; /* between the node's files and what the last backup has of them */
 };
 
 static json_t *hex_text(uint64_t number)
@@ -295,6 +297,7 @@ static int copy_piece(struct taking *taking, struct backup_piece *piece, struct 
     if (rc == 0 && held && !is_same_run(taking))
         rc = copy_checked(&taking->copier, &from, NULL, &held->ranges, taking->failure);
     if (rc == ERR_CORRUPT) {
+        taking->has_found_difference = true;
         held = NULL;
         rc = 0;
     }
@@ -348,6 +351,27 @@ static int add_definitions(struct taking *taking)
     return rc;
 }
 
+/* A difference may also mean that the node's disk has damaged a file. Then the last backup has the only good copy. */
+static int check_new_messages(struct taking *taking)
+{
+    const struct manifest *manifest = &taking->manifest;
+    struct contents *contents = NULL;
+    int rc = contents_open(view_new(taking->directory.disk, DISK_READ_ONLY, manifest), &contents,
+                           taking->failure);
+
+    for (size_t i = 0; rc == 0 && i < contents->count; i++) {
+        if (taking->copier.progress->must_stop)
+            rc = backup_fail(taking->failure, ERR_STOPPED, "it was interrupted");
+        else if (!manifest_of_queue(manifest, "left_out", contents->queues[i].incarnation))
+            rc = read_queue(contents, &contents->queues[i], taking->failure);
+    }
+    contents_free(contents);
+    if (rc == ERR_CORRUPT)
+        return backup_fail_within(taking->failure, rc,
+                                  "the node's data is damaged, so the previous backup is kept");
+    return rc;
+}
+
 /* ---- all of it ---- */
 
 static int take_state(struct taking *taking)
@@ -393,6 +417,8 @@ static int take_into(struct taking *taking, json_t **left_out)
     directory_sweep(directory);
     taking->base = directory_newest(directory);
     rc = take_state(taking);
+    if (rc == 0 && taking->has_found_difference)
+        rc = check_new_messages(taking);
     if (rc == 0)
         rc = directory_add(directory, &taking->manifest, taking->failure);
     if (rc != 0)
@@ -419,6 +445,9 @@ int backup_take(struct node *node, const struct backup_order *order,
     if (rc != 0)
         return rc;
     copier_init(&taking.copier, order->rate, progress);
+    /* The files that are held for the backup must not stop publishers. An alarm that is on already has other causes. */
+    taking.copier.alarms = &node->alarms;
+    taking.copier.ending_alarms = (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE) & ~node_alarms(node);
     rc = take_into(&taking, left_out);
     copier_fini(&taking.copier);
     manifest_fini(&taking.manifest);

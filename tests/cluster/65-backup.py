@@ -100,6 +100,8 @@ def a_backup_counts_only_with_all_its_parts():
     assert f"the part of node {b.name} is missing" in ctl("nowhere", "verify-backup", mixed, code=65)
     shutil.copytree(f"{a.directory}/old", mixed, dirs_exist_ok=True)
     eq(counts(mixed), LENGTHS)
+    Path(mixed, "tokkimq.cluster-backup").unlink()  # as when only the parts were copied together
+    eq(counts(mixed), LENGTHS)
 
 
 @check

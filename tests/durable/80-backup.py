@@ -8,7 +8,7 @@ from pathlib import Path
 
 import codec
 import streams
-from backups import SMALL_FILES, back_up, counts, ctl, largest, listing, restored
+from backups import SMALL_FILES, back_up, begin, counts, ctl, largest, listing, restored
 from durable import Node, Publisher, bodies, body_of, exists, take
 from harness import TOKKI, check, eq, main, skip, until
 from management import Api
@@ -65,6 +65,8 @@ def every_kind_of_queue_and_the_definitions():
         eq({stat.S_IMODE(file.stat().st_mode) for file in Path(path).iterdir()}, {0o600})
         eq(stat.S_IMODE(os.stat(path).st_mode), 0o700)
         assert "ada" in [user["name"] for user in json.loads(largest(path, "definitions.*").read_text())["users"]]
+        _, warning = begin(node.broker.data, "restore", path, "--queue", "purged").communicate()
+        assert "1 messages that wait in delayed exchanges are not restored" in warning, warning
         with restored(path, options=PAGING) as copy:
             ch = copy.channel()
             ctl(copy.broker.data, "authenticate_user", "ada", "secret")

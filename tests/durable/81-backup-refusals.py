@@ -119,6 +119,12 @@ def an_interrupted_backup_leaves_the_previous_one():
         eq(fingerprint(path), before)
 
         tool = slow_backup()
+        ctl(data, "set_disk_free_limit", 10**18)
+        assert "has raised a disk alarm" in finish(tool, 69)
+        eq(fingerprint(path), before)
+        ctl(data, "set_disk_free_limit", "1MB")
+
+        tool = slow_backup()
         ctl(data, "stop_app")
         finish(tool, 69)
         eq(fingerprint(path), before)
@@ -161,6 +167,7 @@ def damage_is_found_and_nothing_is_restored():
         is_refused(lambda: largest(bad, "segment-*").unlink(), "No such file", code=69)
         is_refused(lambda: largest(bad, "manifest.*").unlink(), "no backup was finished")
         is_refused(lambda: rewrite_manifest(bad, b'"name":"checkpoint', b'"name":"../checkpoint'), "malformed")
+        is_refused(lambda: rewrite_manifest(bad, b'"name":"checkpoint', b'"name":"a'), "malformed")
         is_refused(lambda: rewrite_manifest(bad, b'"format":1', b'"format":2'), "made by a newer version")
         before = fingerprint(bad)
         assert "made by a newer version" in ctl(node.broker.data, "backup", bad, code=69)
@@ -172,13 +179,15 @@ def damage_is_found_and_nothing_is_restored():
             back_up(node.broker, good)
             eq(counts(good), {"q": 2001, "log": 300})
 
-        # What is damaged in the node is damaged in its backup, whose own checksums are right.
+        # Damage in the node does not replace a good backup. A new one has it, although its own checksums are right.
         node.halt()
         segment = min(Path(node.broker.data).glob("segment-*"))
         flip(segment, segment.read_bytes().index(b"<77>") + 10)
         node.up()
-        back_up(node.broker, good)
-        assert "queue 'q' in vhost '/': a message is damaged" in ctl(new, "verify-backup", good, code=65)
+        assert "the previous backup is kept" in ctl(node.broker.data, "backup", good, code=69)
+        eq(counts(good), {"q": 2001, "log": 300})
+        back_up(node.broker, home / "other")
+        assert "queue 'q' in vhost '/': a message is damaged" in ctl(new, "verify-backup", home / "other", code=65)
 
 
 @check

@@ -5,6 +5,7 @@
 
 #include "admin/json/json.h"
 #include "backup/leaders.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 
@@ -13,6 +14,8 @@
 
 #define PART_PATH "/api/backup/part"
 #define LOOK_NS 100000000
+/* A node whose target hangs must not keep this one from stopping. What it leaves goes with the next backup. */
+#define STOP_PATIENCE_MS 30000U
 
 struct coordinator {
     const struct program_access *program;
@@ -187,6 +190,7 @@ static int take_parts(struct coordinator *self, struct node *node)
 static void stop_others(struct coordinator *self)
 {
     struct backup_failure failure;
+    uint64_t until_ms = clock_mono_ms() + STOP_PATIENCE_MS;
     char path[100];
 
     (void)snprintf(path, sizeof path, PART_PATH "?id=%s", self->order->set);
@@ -194,7 +198,8 @@ static void stop_others(struct coordinator *self)
         json_decref(
             ask(self->program, name_at(self->order->nodes, i), "DELETE", path, NULL, &failure));
     for (size_t i = 1; i < self->started; i++)
-        while (look_at(self, name_at(self->order->nodes, i), &failure) == ERR_AGAIN)
+        while (look_at(self, name_at(self->order->nodes, i), &failure) == ERR_AGAIN &&
+               clock_mono_ms() < until_ms)
             pause_briefly();
 }
 

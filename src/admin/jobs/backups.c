@@ -58,6 +58,9 @@ void backups_close(struct backups *backups)
     pthread_mutex_lock(&backups->mutex);
     backups->is_closed = true;
     backups->progress.must_stop = true;
+    if (backups->is_running)
+        log_info("interrupting the backup; the node stops when the backup's disk has answered",
+                 "copied_bytes=%llu", (unsigned long long)backups->progress.written_bytes);
     while (backups->is_running)
         pthread_cond_wait(&backups->ended, &backups->mutex);
     pthread_mutex_unlock(&backups->mutex);

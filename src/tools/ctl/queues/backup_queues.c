@@ -35,6 +35,7 @@ struct transfer {
     struct chosen_queue *queues;
     size_t count;
     size_t capacity;
+    uint64_t delayed; /* messages that wait in delayed exchanges of the chosen virtual hosts */
     struct backup_failure failure;
 };
 
@@ -84,12 +85,11 @@ static int fail_at(struct transfer *transfer, int rc, const struct stored_queue 
 
 /* ---- checks ---- */
 
-static bool is_chosen(const struct transfer *transfer, const struct stored_queue *queue)
+static bool is_in_chosen_vhost(const struct transfer *transfer, const struct stored_queue *queue)
 {
     const struct invocation *invocation = transfer->invocation;
 
-    return !queue_name_is_hidden(queue->name) && pattern_matches(&transfer->pattern, queue->name) &&
-           (!invocation->has_vhost || str_equals(queue->vhost, str_from_c(invocation->vhost)));
+    return !invocation->has_vhost || str_equals(queue->vhost, str_from_c(invocation->vhost));
 }
 
 static int choose_in(struct transfer *transfer, const struct backup *backup, size_t part)
@@ -103,8 +103,14 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
     for (size_t i = 0; rc == 0 && i < contents->count; i++) {
         const struct stored_queue *queue = &contents->queues[i];
 
-        if (!is_chosen(transfer, queue) ||
+        if (!is_in_chosen_vhost(transfer, queue) ||
             !backup_holds(backup, &backup->parts[part], queue->incarnation))
+            continue;
+        if (queue_name_is_hidden(queue->name)) {
+            transfer->delayed += contents_messages(contents, queue);
+            continue;
+        }
+        if (!pattern_matches(&transfer->pattern, queue->name))
             continue;
         rc = read_queue(contents, queue, &transfer->failure);
         ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
@@ -326,6 +332,11 @@ int restore_queues(struct invocation *invocation, const struct command *command,
         (void)backup_fail_within(&transfer.failure, rc, "nothing was restored");
     if (rc == 0)
         rc = send_all(&transfer);
+    if (rc == 0 && transfer.delayed > 0)
+        fprintf(stderr,
+                "Warning: %llu messages that wait in delayed exchanges are not restored; they "
+                "come back only with a whole node\n",
+                (unsigned long long)transfer.delayed);
     for (size_t i = 0; i < backup->count; i++)
         contents_free(transfer.contents[i]);
     mem_free(transfer.contents);
