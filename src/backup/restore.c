@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The files are made in a folder inside the new directory, since that may be a mount point, and moved up when all are
- * whole. Until the last move the directory has a format file that no broker accepts. */
+ * whole. Until the last move the directory has a format file that no broker accepts.
+ *
+ * Root may restore into a directory of the broker's user, who can replace any name in it by a link. So the folder is the
+ * working directory meanwhile, and is never looked up by its name again. */
 #include "backup/restore.h"
 
 #include "backup/plan.h"
@@ -16,13 +19,14 @@
 #include <unistd.h>
 
 #define WORK_FOLDER "restoring"
+#define WORK "."
+#define TARGET ".."
 #define UNFINISHED "A restore into this directory has not finished. Empty it, and restore again.\n"
 
 struct restoring {
     const struct backup *backup;
     const struct backup_part *part;
     const char *path;
-    const char *work; /* the folder in it */
     struct stat owner;
     struct arena texts;
     struct backup_failure *failure;
@@ -157,11 +161,11 @@ static int give_to_owner(const struct restoring *restoring, const char *path)
 
 static void move_file(struct restoring *restoring, const char *name)
 {
-    const char *from = path_in(restoring, restoring->work, name);
+    const char *from = path_in(restoring, WORK, name);
 
     if (restoring->rc == 0)
         restoring->rc = give_to_owner(restoring, from);
-    if (restoring->rc == 0 && rename(from, path_in(restoring, restoring->path, name)) != 0)
+    if (restoring->rc == 0 && rename(from, path_in(restoring, TARGET, name)) != 0)
         restoring->rc = -errno;
 }
 
@@ -173,16 +177,17 @@ static void move_unless_last(void *restoring, const char *name)
 
 static int move_up(struct restoring *restoring)
 {
-    int rc = directory_each(restoring->work, move_unless_last, restoring);
+    const char *folder = TARGET "/" WORK_FOLDER;
+    int rc = directory_each(WORK, move_unless_last, restoring);
 
     if (rc == 0)
-        rc = restoring->rc != 0 ? restoring->rc : file_sync_parent(restoring->work);
+        rc = restoring->rc != 0 ? restoring->rc : file_sync_parent(folder);
     if (rc == 0) {
         move_file(restoring, FORMAT_FILE);
         rc = restoring->rc;
     }
     if (rc == 0)
-        rc = rmdir(restoring->work) == 0 ? file_sync_parent(restoring->work) : -errno;
+        rc = rmdir(folder) == 0 ? file_sync_parent(folder) : -errno;
     return rc;
 }
 
@@ -196,10 +201,10 @@ static int fill(struct restoring *restoring, const struct contents *contents,
                 struct backup_progress *progress)
 {
     struct disk *work = NULL;
-    int rc = file_replace(path_in(restoring, restoring->path, FORMAT_FILE), STR(UNFINISHED), 0640);
+    int rc = file_replace(TARGET "/" FORMAT_FILE, STR(UNFINISHED), 0640);
 
     if (rc == 0)
-        rc = disk_open_directory(restoring->work, &work);
+        rc = disk_open_directory(WORK, &work);
     if (rc != 0)
         return complain(restoring, rc);
     rc = copy_pieces(restoring, work, progress);
@@ -214,9 +219,8 @@ static int fill(struct restoring *restoring, const struct contents *contents,
 
 static void remove_from_work(void *context, const char *name)
 {
-    struct restoring *restoring = context;
-
-    (void)unlink(path_in(restoring, restoring->work, name));
+    (void)context;
+    (void)unlink(name);
 }
 
 /* The directory was empty, and the format file has kept brokers out. */
@@ -224,10 +228,28 @@ static void take_back(struct restoring *restoring)
 {
     const struct manifest *manifest = restoring->part->manifest;
 
-    (void)!directory_each(restoring->work, remove_from_work, restoring);
-    (void)rmdir(restoring->work);
+    (void)!directory_each(WORK, remove_from_work, NULL);
     for (size_t i = 0; i < manifest->count; i++)
-        (void)unlink(path_in(restoring, restoring->path, manifest->pieces[i].name));
+        (void)unlink(path_in(restoring, TARGET, manifest->pieces[i].name));
+    (void)rmdir(TARGET "/" WORK_FOLDER);
+}
+
+/* Nobody else can move a folder of ours to another parent, so TARGET stays what it is. */
+static int enter_new_folder(const char *folder)
+{
+    struct stat made;
+    int fd = mkdir(folder, 0700) == 0
+                 ? open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+                 : -1;
+    int rc;
+
+    if (fd < 0)
+        return -errno;
+    rc = fstat(fd, &made) == 0 && fchdir(fd) == 0 ? 0 : -errno;
+    close(fd);
+    if (rc == 0 && geteuid() == 0 && made.st_uid != 0)
+        rc = -EPERM;
+    return rc == 0 ? directory_check_empty(WORK) : rc;
 }
 
 /* The folder is made first, so that of two restores at once only one goes on. */
@@ -244,8 +266,8 @@ static int prepare(struct restoring *restoring, bool *is_new)
         rc = *is_new ? give_to_owner(restoring, path) : directory_check_empty(path);
     if (rc == 0 && *is_new)
         rc = file_sync_parent(path);
-    if (rc == 0 && mkdir(restoring->work, 0700) != 0)
-        rc = -errno;
+    if (rc == 0)
+        rc = enter_new_folder(path_in(restoring, path, WORK_FOLDER));
     if (rc == ERR_NOT_EMPTY)
         return backup_fail(restoring->failure, rc,
                            "the data directory '%s' is not empty. Move it away, or name a new one "
@@ -259,13 +281,17 @@ int backup_restore(const struct backup *backup, const struct backup_part *part,
                    struct backup_progress *progress, struct backup_failure *failure)
 {
     struct restoring restoring = {.backup = backup, .part = part, .path = path, .failure = failure};
+    int origin = open(".", O_PATH | O_CLOEXEC);
     bool is_new;
-    int rc;
+    int rc = prepare(&restoring, &is_new);
 
-    restoring.work = path_in(&restoring, path, WORK_FOLDER);
-    rc = prepare(&restoring, &is_new);
     if (rc == 0 && (rc = fill(&restoring, contents, progress)) != 0)
         take_back(&restoring);
+    /* Under sudo -u, the first working directory may be one that this user cannot enter. */
+    if (origin >= 0) {
+        (void)!fchdir(origin);
+        close(origin);
+    }
     if (rc != 0 && is_new)
         (void)rmdir(path);
     arena_fini(&restoring.texts);
