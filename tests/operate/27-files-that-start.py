@@ -67,8 +67,10 @@ def a_value_that_means_nothing_is_ignored_and_named():
 @check
 def an_empty_value_never_becomes_a_default_that_lets_clients_in():
     keys = "default_user", "default_pass", "auth_ldap.queries.vhost_access", "ssl_options.cacertfile", "mqtt.vhost"
-    said = assert_refused("must be a text", "".join(f"{key} = ''\n" for key in keys) + "tokkimq.shards = 0\n")
-    for key in *keys, "tokkimq.shards":
+    keys += ("cluster_formation.etcd.cluster_name",)
+    numbers = "tokkimq.shards = 0\nauth_cache.cache_ttl = -1\n"
+    said = assert_refused("must be a text", "".join(f"{key} = ''\n" for key in keys) + numbers)
+    for key in *keys, "tokkimq.shards", "auth_cache.cache_ttl":
         assert f"'{key}' must be" in said, said
 
 
@@ -118,9 +120,30 @@ def the_legacy_listener_opens_beside_one_other():
             eq([answers(port) for port in ports], [False, False])
     legacy, plain, tls = free_port(), free_port(), free_port()
     conf = listener("management.tcp", plain, False) + listener("management.ssl", tls, True)
-    with Configured(conf + listener("management.listener", legacy, False), environment=NO_PORT_OPTION) as broker:
+    with Configured(listener("management.listener", legacy, False) + conf, environment=NO_PORT_OPTION) as broker:
         eq((status_at(plain, False), status_at(tls, True), answers(legacy)), (200, 200, False))
         until(lambda: b"'management.listener.*' has no effect" in broker.log())
+
+
+@check
+def the_plain_ports_of_0_8_stay_open_and_on_their_address():
+    for family in "tcp", "listener":
+        legacy, plain, tls = free_port(), free_port(), free_port()
+        conf = listener("management.tcp", plain, False) + listener("management.ssl", tls, True)
+        conf += listener("management.listener", legacy, False) + f"management.{family}.ip = 127.0.0.1\n"
+        with Configured(conf, environment=NO_PORT_OPTION):
+            eq([status_at(port, False) for port in (plain, legacy)], [200, 200])
+            eq([answers(port, "127.0.0.2") for port in (plain, legacy)], [False, False])
+
+
+@check
+def the_certificate_of_the_legacy_listener_is_checked_too():
+    brief, key = authority.sign("brief", days=2)
+    legacy, tls, plain = free_port(), free_port(), free_port()
+    conf = listener("management.listener", legacy, True).replace(CERTIFICATE, brief).replace(KEY, key)
+    with Configured(conf + listener("management.ssl", tls, True), environment={"TOKKI_MANAGEMENT_PORT": str(plain)}):
+        answer = Api(plain).get("/health/checks/certificate-expiration/1/weeks", 503)
+        eq([row["port"] for row in answer["expired"]], [legacy])
 
 
 @check

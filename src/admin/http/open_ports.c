@@ -86,13 +86,17 @@ struct http_numbers open_ports_second_numbers(struct open_ports *self)
     return numbers;
 }
 
-bool open_ports_certificates(struct open_ports *self, enum http_role role, struct arena *arena,
-                             struct tls_certificates *out)
+bool open_ports_certificates(struct open_ports *self, enum http_role role, uint16_t number,
+                             struct arena *arena, struct tls_certificates *out)
 {
     struct tls_context *tls;
+    struct http_port *port;
 
     pthread_mutex_lock(&self->mutex);
-    tls = self->by_role[role] ? http_port_tls(self->by_role[role]) : NULL;
+    port = self->by_role[role];
+    if (role == HTTP_MANAGEMENT && self->second && self->second_numbers.tls == number)
+        port = self->second;
+    tls = port ? http_port_tls(port) : NULL;
     if (tls)
         tls_certificates_read(tls, arena, out);
     pthread_mutex_unlock(&self->mutex);

@@ -38,9 +38,9 @@ void open_ports_close(struct open_ports *self, enum http_role role);
 /* The numbers of a closed port are 0. */
 struct http_numbers open_ports_numbers(struct open_ports *self, enum http_role role);
 struct http_numbers open_ports_second_numbers(struct open_ports *self);
-/* Reads the certificates of the role's TLS port. False means that it has no such port. */
-bool open_ports_certificates(struct open_ports *self, enum http_role role, struct arena *arena,
-                             struct tls_certificates *out);
+/* Reads the certificates of the role's TLS port with this number. False means that it has no such port. */
+bool open_ports_certificates(struct open_ports *self, enum http_role role, uint16_t number,
+                             struct arena *arena, struct tls_certificates *out);
 /* Reads the certificates again whose files have changed. */
 void open_ports_refresh(struct open_ports *self);
 

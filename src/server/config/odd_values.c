@@ -50,7 +50,8 @@ static bool guards_access(const struct setting_key *key)
 {
     return matches("@(auth_*|anonymous_*|*default_@(user|pass)*|*vhost*|*ssl*|*tls*|*.ip|"
                    "*.interface|config_entry_*|credential_*|trust_store.*|*definitions*|"
-                   "cluster_formation.peer_discovery_backend)",
+                   "cluster_formation.peer_discovery_backend|"
+                   "cluster_formation.*.@(cluster_name|key_prefix|svc))",
                    key) &&
            !matches("*.@(sni|advertised_tls_host)", key);
 }
@@ -63,5 +64,6 @@ bool odd_value_is_ignored(const struct config_item *item, const struct setting_k
         return false;
     if (item->value.len == 0)
         return needs_text(key) && !guards_access(key);
-    return is_too_low(key, item->value);
+    /* Who writes -1 there may mean that no login is to be remembered. */
+    return is_too_low(key, item->value) && !matches("auth_cache.*", key);
 }

@@ -76,12 +76,20 @@ static void take_legacy_as_tls(struct settings *settings)
 /* RabbitMQ opens the legacy listener beside one other listener, but not beside two. Returns why it stays closed, or NULL. */
 static const char *take_legacy_as_second(struct settings *settings)
 {
-    const struct http_setting *management = &settings->management;
-    const struct http_setting *legacy = &settings->second_management;
+    struct http_setting *management = &settings->management;
+    struct http_setting *legacy = &settings->second_management;
+    /* Up to 0.8 the two plain families were one listener, with the last port and the last address. Who relies on that
+     * port keeps it, and no port opens on more addresses than it did. */
+    bool was_open = !legacy->has_tls && management->port == legacy->port;
+    const char *shared_address = legacy->has_tls ? NULL : management->address;
     uint32_t taken;
 
     keep_modern_plain(settings);
-    if (management->has_tls && has_modern_plain_in_file(settings))
+    if (!management->address)
+        management->address = shared_address;
+    if (!legacy->address)
+        legacy->address = shared_address;
+    if (management->has_tls && has_modern_plain_in_file(settings) && !was_open)
         return "management.tcp.* and management.ssl.* are both set";
     taken = legacy->has_tls ? management->tls_port : management->port;
     if (legacy->port != 0 && legacy->port == taken)

@@ -24,9 +24,10 @@ static bool read_certificates(const struct request *request, const json_t *liste
     json_int_t number = json_integer_value(json_object_get(listener, "port"));
 
     if (str_equals(protocol, STR("https")))
-        return open_ports_certificates(request->ports, HTTP_MANAGEMENT, arena, out);
+        return open_ports_certificates(request->ports, HTTP_MANAGEMENT, (uint16_t)number, arena,
+                                       out);
     if (str_equals(protocol, STR("https/prometheus")))
-        return open_ports_certificates(request->ports, HTTP_METRICS, arena, out);
+        return open_ports_certificates(request->ports, HTTP_METRICS, (uint16_t)number, arena, out);
     for (uint32_t i = 0; i < request->node->port_count; i++) {
         const struct port *port = &request->node->ports[i];
         if (port->tls && listener_port(port->listener) == number &&
