@@ -248,6 +248,7 @@ def every_command_without_required_options_succeeds():
         assert [node, "rabbitmq_management", "Enabled"] in tool.rows(f"plugins list_on_node --node {node}")
         eq(tool(f"health_check port_listener --port {tool.port}"), "health check passed\n")
         tool("health_check port_listener --port 1", code=69)
+        tool("--password wrong health_check local_alarms", code=65)
 
 
 @check

@@ -37,7 +37,7 @@ int v2_check_health(struct v2_call *call)
 
     if (code == 0 && !option_is_on(&call->settings, OPTION_QUIET))
         puts("health check passed");
-    return code == 0 ? 0 : V2_EXIT_UNHEALTHY;
+    return code;
 }
 
 int v2_list_plugins(struct v2_call *call)

@@ -112,6 +112,10 @@ static int judge(const struct v2_call *call, const struct v2_answer *answer)
     escape_print_lines(stderr, json_text(words));
     (void)fputc('\n', stderr);
     json_decref(words);
+    /* A script that restarts an unhealthy node must not do so for a wrong password. */
+    if (answer->status == 503 &&
+        str_starts_with(str_from_c(call->command->path), STR("/health/checks/")))
+        return V2_EXIT_UNHEALTHY;
     return V2_EXIT_DATA;
 }
 
