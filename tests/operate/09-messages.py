@@ -55,6 +55,17 @@ def jobs():
 
 
 @check
+def a_message_that_could_not_be_moved_keeps_duplicates_out():
+    source = ch.queue("once", exclusive=False, arguments={"x-message-deduplication": True})
+    full = ch.queue("full", exclusive=False, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+    ch.publish("", source, "first", {"headers": {"x-deduplication-header": "a"}})
+    eq(ch.count(source), 1)
+    ctl("move_messages", source, full, code=69)
+    ch.publish("", source, "again", {"headers": {"x-deduplication-header": "a"}})
+    eq(ch.drain(source), ["first"])
+
+
+@check
 def return_dead_letters():
     ch.queue("dead", exclusive=False)
     home = ch.queue("home", exclusive=False, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})

@@ -81,6 +81,8 @@ struct chosen_message {
         CHOSEN_IS_DONE,
         CHOSEN_MUST_BE_READ, /* it cannot be shared; nothing was done with those behind it */
     } result;
+    struct message_key
+        key; /* messages_change.c: what it had for deduplication before it was picked */
     uint64_t
         publish; /* messages_change.c: its number among the publishes that wait for a confirm; 0: none */
 };

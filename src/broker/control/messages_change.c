@@ -85,10 +85,12 @@ static void finish_message(const struct change_call *ask, struct chosen_message 
         lane_forget(queue_lane(queue, chosen->place.lane), chosen->place.position);
     if (!queue || !picks(ask->change))
         return;
-    if (is_safe)
+    if (is_safe) {
         queue_drop_picked(queue, chosen->place);
-    else
-        queue_return_picked(queue, chosen->place);
+        return;
+    }
+    queue_return_key(queue, chosen->place, &chosen->key);
+    queue_return_picked(queue, chosen->place);
 }
 
 /* The session is still in use, so it ends in the next turn. */
@@ -187,10 +189,13 @@ static bool change_next(struct change_call *ask, struct queue *queue, struct vho
         share_next(ask, queue, vhost);
         return true;
     }
-    if (picks(change) && !ask->is_picked && !queue_pick(queue, chosen->place)) {
-        chosen->result = CHOSEN_IS_GONE;
-        ask->next++;
-        return true;
+    if (picks(change) && !ask->is_picked) {
+        if (!queue_pick(queue, chosen->place)) {
+            chosen->result = CHOSEN_IS_GONE;
+            ask->next++;
+            return true;
+        }
+        chosen->key = queue_take_key(queue, chosen->place);
     }
     ask->is_picked = true;
     if (change->kind != MESSAGES_DELETE &&

@@ -12,8 +12,25 @@ bool queue_pick(struct queue *queue, struct queue_place place)
         return false;
     lane->unacked++;
     lane->dead++;
-    message_keys_forget(lane->entries.keys, place.position); /* its copy may come to this queue */
     return true;
+}
+
+struct message_key queue_take_key(struct queue *queue, struct queue_place place)
+{
+    struct message_keys *keys = queue_lane(queue, place.lane)->entries.keys;
+    const struct message_key *found = message_keys_at(keys, place.position);
+    struct message_key key = found ? *found : (struct message_key){0};
+
+    message_keys_forget(keys, place.position);
+    return key;
+}
+
+void queue_return_key(struct queue *queue, struct queue_place place, const struct message_key *key)
+{
+    struct lane *lane = queue_lane(queue, place.lane);
+
+    if (key->word[0] != 0 || key->word[1] != 0)
+        lane->entries.keys = message_keys_set(lane->entries.keys, place.position, key);
 }
 
 void queue_drop_picked(struct queue *queue, struct queue_place place)

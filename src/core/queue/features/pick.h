@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_QUEUE_PICK_H
 #define TOKKI_CORE_QUEUE_PICK_H
 
+#include "core/message_key.h"
 #include "core/queue/features/browse.h"
 
 /* The entry stays, unacknowledged, as that of a dead letter does (dead.h): a crash loses nothing.
@@ -14,5 +15,9 @@
 bool queue_pick(struct queue *queue, struct queue_place place);
 void queue_drop_picked(struct queue *queue, struct queue_place place);
 void queue_return_picked(struct queue *queue, struct queue_place place);
+
+/* The copy of a picked message may come to the same queue, so its key for deduplication must not count meanwhile. */
+struct message_key queue_take_key(struct queue *queue, struct queue_place place);
+void queue_return_key(struct queue *queue, struct queue_place place, const struct message_key *key);
 
 #endif
