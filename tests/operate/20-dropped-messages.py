@@ -101,6 +101,19 @@ def a_delayed_message_without_a_binding():
 
 
 @check
+def a_direct_reply_whose_requester_has_gone():
+    asker, ch, before = channel(), channel(), dropped()["direct_reply"]
+    requests = declare(ch)
+    asker.consume("amq.rabbitmq.reply-to", no_ack=True)
+    asker.publish("", requests, "?", {"reply_to": "amq.rabbitmq.reply-to"})
+    address = until(lambda: ch.get(requests)).props["reply_to"]
+    asker.close()
+    ch.publish("", address, "!")
+    until(lambda: dropped()["direct_reply"] == before + 1, "the count")
+    until(lambda: b"reason=direct_reply" in broker.log(), "the line in the log")
+
+
+@check
 def a_flood_of_drops_makes_few_lines():
     ch, before = channel(), dropped()["dead_letter_unroutable"]
     queue = declare(ch, to="missing", more={"x-max-length": 0})

@@ -7,6 +7,7 @@
 #include "broker/session/far.h"
 #include "broker/session/mail.h"
 #include "broker/session/places.h"
+#include "broker/state/drops.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
 #include "core/queue/model/consumer.h"
@@ -234,6 +235,8 @@ void deliver_reply(struct broker_shard *here, const struct reply_address *to,
     session = session_find(here, to->session.slot, to->session.generation);
     if (reply_address_lives(here, to) && !(session->gate & GATE_CLOSING))
         session_deliver(session->reply, message, 0);
+    else
+        drops_note(here->node, DROP_DIRECT_REPLY, STR(""), STR("the requester has gone"));
     message_unref(here->shard, &here->queues.descriptors, message);
 }
 

@@ -9,6 +9,7 @@
 #include "broker/session/message_sizes.h"
 #include "broker/session/overflow.h"
 #include "broker/session/publish_internal.h"
+#include "broker/state/drops.h"
 
 /* Up to so many queues answer for a message one by one, so that their consumers can make it safe. */
 #define TICKETS_MAX 8U
@@ -30,8 +31,11 @@ void session_reply(struct session *session, const struct reply_address *to, stru
     struct message reply;
     uint16_t shard;
 
-    if (!reply_address_shard(broker->node, to, &shard))
+    if (!reply_address_shard(broker->node, to, &shard)) {
+        drops_note(broker->node, DROP_DIRECT_REPLY, session->vhost->name,
+                   STR("the node of the requester is not there"));
         return;
+    }
     reply = message_reference(broker->shard, message);
     reply.flags &= (uint8_t) ~(MESSAGE_PERSISTENT | MESSAGE_DELAYED); /* no queue keeps it */
     reply.expires_ms = 0;

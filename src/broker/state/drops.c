@@ -41,6 +41,9 @@ static const struct {
     [DROP_MQTT_WILL] = {"mqtt_will", "error",
                         "an MQTT will message could not be published and is lost; check the "
                         "user's permissions and the queues of its topic"},
+    [DROP_DIRECT_REPLY] = {"direct_reply", "cause",
+                           "a direct reply is dropped, because it has no queue to wait in; use a "
+                           "reply queue for answers that must arrive"},
     [DROP_INTERNAL_OVERFLOW] = {.name = "internal_overflow"},
 };
 

@@ -18,13 +18,14 @@ enum drop_reason {
     DROP_MQTT_TOO_LARGE,         /* the client id */
     DROP_MQTT_INVALID_TOPIC,     /* likewise */
     DROP_MQTT_WILL,              /* the reason of the failure */
+    DROP_DIRECT_REPLY,           /* why the requester does not get it */
     DROP_INTERNAL_OVERFLOW,      /* none: its owner logs it */
     DROP_REASONS,
 };
 
 void drops_init(struct node *node);
 
-/* Counts one message and logs it at a bounded rate. Thread: any. */
+/* Counts one message and logs it at a bounded rate. `vhost` is empty if it is not known. Thread: any. */
 void drops_note(const struct node *node, enum drop_reason reason, struct str vhost,
                 struct str object);
 /* Counts messages without logging them. Thread: any. */

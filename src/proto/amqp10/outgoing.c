@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/session/places.h"
+#include "broker/state/drops.h"
 #include "core/amqp10/convert.h"
 
 #define REPLIES_HELD_MAX 256U
@@ -318,8 +319,12 @@ void outgoing_deliver(struct subscription *subscription, struct message *message
     uint8_t on_stack[PIECE_MAX];
     struct writer w;
 
-    if (link->node == NODE_REPLIES && drops_reply(link))
+    if (link->node == NODE_REPLIES && drops_reply(link)) {
+        drops_note(link->conn->client.broker->node, DROP_DIRECT_REPLY,
+                   subscription->session->vhost->name,
+                   STR("the requester has no credit, or does not read"));
         return;
+    }
     places_use_credit(subscription);
     if (UNLIKELY(message->body_bytes >= BY_REFERENCE_FROM) && !filter_is_set(&link->out.filter) &&
         send_by_reference(link, message, tag))
