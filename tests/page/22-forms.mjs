@@ -115,6 +115,23 @@ check("a whole queue, or all that a filter takes", async ({ open, api }) => {
   for (const [name, count] of [["source", 0], ["copies", 110], ["moved", 55]]) await waitForMessages(api, name, count);
 });
 
+check("a move that would drop messages asks first, and one that is refused says so", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/three", { durable: true });
+  await api("PUT", "queues/%2F/dropping", { durable: true, arguments: { "x-max-length": 1 } });
+  await api("PUT", "queues/%2F/refusing", { durable: true, arguments: { "x-max-length": 1, "x-overflow": "reject-publish" } });
+  for (const payload of ["a", "b", "c"]) await publish(api, "three", payload);
+  const page = await open();
+  await page.goto("/#/queues/%2F/three");
+  await button(page, "Move all").click();
+  await page.getByLabel("Move to queue").fill("dropping");
+  await page.keyboard.press("Enter");
+  await button(page, "Continue and risk losing messages").waitFor();
+  await page.getByLabel("Move to queue").fill("refusing");
+  await page.keyboard.press("Enter");
+  await page.getByText("three: 1 done, but 2 refused and left in place").waitFor();
+  for (const [name, count] of [["three", 2], ["dropping", 0], ["refusing", 1]]) await waitForMessages(api, name, count);
+});
+
 check("get with requeue, ack and reject", async ({ open, api }) => {
   await api("PUT", "queues/%2F/rejected", { durable: true });
   await api("PUT", "queues/%2F/got", { durable: true, arguments: { "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "rejected" } });

@@ -53,13 +53,39 @@ const QueueEntry = (props, { form }) => (
   <NameField what="queues" width="h" value={form.state.values.name} error={form.state.wrong.name} onInput={(text) => form.change("name", text)} {...props} />
 );
 
-// Where moved or copied messages go.
-const Destination = ({ action, words, vhost, send, close }) => (
-  <RequestForm kind="form-inline" start={{ name: "" }} needs={{ name: t("Enter a name") }} blamed="name" button={words[action]} send={({ name }) => send(name)}
-    explain={({ status }, { name }) => status === 404 && { name: t("There is no queue {name} in this virtual host.", { name }) }} onDone={close} onCancel={close}>
-    <QueueEntry vhost={vhost} title={action === "move" ? t("Move to queue") : t("Copy to queue")} hint={words.hint} />
-  </RequestForm>
-);
+// Such a queue confirms a message although it drops that one or an older one.
+async function mayDrop(vhost, name) {
+  const rows = (await get(path`queues/${vhost}/${name}/settings`)).filter((row) => row.in_effect);
+  const value = (setting) => rows.find((row) => row.setting.replace(/^x-/, "") === setting)?.value;
+  const isLimited = value("max-length") !== undefined || value("max-length-bytes") !== undefined;
+  return Boolean(value("message-deduplication")) || (isLimited && (value("overflow") || "drop-head") === "drop-head");
+}
+
+// Where moved or copied messages go. The first try to a queue that may drop them only warns.
+class Destination extends Component {
+  async send({ name }) {
+    if (name !== this.state.warnedOf && await mayDrop(this.props.vhost, name)) {
+      this.setState({ warnedOf: name });
+      throw Object.assign(new Error(), { isWarning: true });
+    }
+    return this.props.send(name);
+  }
+
+  explain({ status, isWarning }, { name }) {
+    if (isWarning) return { name: t("{name} has a length limit or deduplication, so it may drop messages.", { name }) };
+    return status === 404 && { name: t("There is no queue {name} in this virtual host.", { name }) };
+  }
+
+  render({ action, words, vhost, close }, { warnedOf }) {
+    return (
+      <RequestForm kind="form-inline" start={{ name: "" }} needs={{ name: t("Enter a name") }} blamed="name" button={words[action]}
+        loss={({ name }) => name === warnedOf && t("Continue and risk losing messages")} send={(values) => this.send(values)}
+        explain={this.explain} onDone={close} onCancel={close}>
+        <QueueEntry vhost={vhost} title={action === "move" ? t("Move to queue") : t("Copy to queue")} hint={words.hint} />
+      </RequestForm>
+    );
+  }
+}
 
 export class Messages extends Component {
   constructor(props) {

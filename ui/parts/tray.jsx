@@ -46,19 +46,14 @@ const JOB_TEXTS = {
   rewind: "Rewinding {queue}",
 };
 
-const Job = ({ job, onStop }) => {
-  const all = job.messages_read + job.messages_left;
-  return (
-    <li>
-      <span>{t(JOB_TEXTS[job.action], { queue: job.queue })}</span>
-      <small>{all > 0 && t("{done} of {all}", { done: job.messages_read, all })}</small>
-      <button class="btn plain" onClick={onStop}>{t("Stop")}</button>
-      <svg viewBox="0 0 100 4" preserveAspectRatio="none" aria-hidden="true">
-        <rect width="100" height="4" /><rect class="use" width={all ? (100 * job.messages_read) / all : 0} height="4" />
-      </svg>
-    </li>
-  );
-};
+// A job does not know how many messages it has still to read.
+const Job = ({ job, onStop }) => (
+  <li>
+    <span>{t(JOB_TEXTS[job.action], { queue: job.queue })}</span>
+    <small>{job.messages_done > 0 && t("{n} so far", { n: job.messages_done })}</small>
+    <button class="btn plain" onClick={onStop}>{t("Stop")}</button>
+  </li>
+);
 
 const Notice = ({ notice }) => (
   <li role={notice.isBad ? "alert" : null}>
@@ -78,8 +73,9 @@ const DONE = {
   rewind: "Replayed {n} acknowledged {n:message|messages} into {to}",
 };
 
-function tellEnd({ action, state: how, queue, to_queue: toQueue, to_exchange: toExchange, messages_done: n, reason }) {
+function tellEnd({ action, state: how, queue, to_queue: toQueue, to_exchange: toExchange, messages_done: n, messages_left: left, reason }) {
   if (how === "failed") tell(t("{queue}: {reason}", { queue, reason }), { isBad: true });
+  else if (left > 0) tell(t("{queue}: {n} done, but {left} refused and left in place ({reason})", { queue, n, left, reason }), { isBad: true });
   else if (how === "stopped") tell(t("Stopped after {n} {n:message|messages}.", { n }));
   else if (n === 0 && action !== "fork" && action !== "undo") tell(t("No matching messages in {queue}", { queue }));
   else tell(t(DONE[action], { n, queue, to: toQueue || toExchange }));
