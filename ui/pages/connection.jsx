@@ -55,6 +55,7 @@ class Head extends Component {
     const words = [
       clientName(connection) && address(connection), connection.protocol, client(connection),
       connection.user && t("user {name}", { name: connection.user }), connection.vhost && t("virtual host {name}", { name: connection.vhost }),
+      connection.node && t("node {name}", { name: connection.node }),
     ];
     return (
       <div>
@@ -71,11 +72,11 @@ class Head extends Component {
 // ---- why it stands still ----
 
 const STOPS = {
-  blocked: ["need", "The broker has stopped reading from this connection.", "It published while the node was low on memory or disk. It resumes when the alarm clears."],
-  blocking: ["watch", "This connection will be blocked when it next publishes.", "The node is low on memory or disk."],
+  blocked: ["need", "The broker has stopped reading from this connection.", "It published while a node was low on memory or disk. It resumes when the alarm clears."],
+  blocking: ["watch", "This connection will be blocked when it next publishes.", "A node is low on memory or disk."],
   flow: ["watch", "This connection is under flow control.", "It is publishing faster than its queues can accept messages."],
 };
-const BLOCKED_AMQP10 = ["need", "The senders of this connection get no credit.", "The node is low on memory or disk. Receivers are not affected."];
+const BLOCKED_AMQP10 = ["need", "The senders of this connection get no credit.", "A node is low on memory or disk. Receivers are not affected."];
 
 const isAmqp10 = (connection) => "container_id" in connection;
 

@@ -16,13 +16,17 @@ import { missingVoters, ResetStatistics } from "../parts/nodes.jsx";
 
 // ---- what is wrong ----
 
+const alarmsElsewhere = (node, nodes) => nodes.filter((other) => other !== node && (other.mem_alarm || other.disk_free_alarm))
+  .map((other) => ["need", t("Node {name} has an alarm.", other), t("An alarm blocks publishers on every node of the cluster.")]);
+
 const troubles = (node, nodes) => [
   !node.running && ["need", t("This node is not responding."), t("Queues that have no replica on another node are unavailable until it is back.")],
   node.mem_alarm && ["need", t("Memory alarm."), t("Publishers are blocked until memory use falls below {limit}.", { limit: bytes(node.mem_limit) })],
   node.disk_free_alarm && ["need", t("Disk alarm."), t("Publishers are blocked until more than {limit} is free and the node can write.", { limit: bytes(node.disk_free_limit) })],
+  ...(node.running ? alarmsElsewhere(node, nodes) : []),
   node.partitions?.length > 0 && ["need", t("Network partition."), t("This node cannot reach {names}.", { names: node.partitions.join(", ") })],
   node.running && missingVoters(nodes).includes(node.name)
-    && ["need", t("The etcd voter of this node is missing."), t("Without a majority of the voters nothing can be declared, and no queue fails over.")],
+    && ["need", t("The etcd voter of this node is missing."), t("If the voters lose their majority, nothing can be declared and no queue fails over.")],
   node.being_drained && ["watch", t("This node is in maintenance mode."), t("It accepts no clients until you run rabbitmq-upgrade revive.")],
 ].filter(Boolean);
 

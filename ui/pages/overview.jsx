@@ -102,9 +102,9 @@ function Node({ node, overview }) {
 
 const Ports = ({ listeners, isCluster }) => (
   <Section title={t("Ports")}>
-    <table>
+    <table class="ports">
       <thead><tr>{isCluster && <th>{t("Node")}</th>}<th>{t("Protocol")}</th><th>{t("Bound to")}</th><th class="num">{t("Port")}</th></tr></thead>
-      <tbody>{listeners.map(({ node, protocol, ip_address: address, port }) => <tr>{isCluster && <td>{node}</td>}<td>{protocol}</td><td>{address}</td><td class="num">{port}</td></tr>)}</tbody>
+      <tbody>{listeners.map(({ node, protocol, ip_address: address, port }) => <tr>{isCluster && <td>{node}</td>}<td class="nowrap">{protocol}</td><td>{address}</td><td class="num">{port}</td></tr>)}</tbody>
     </table>
   </Section>
 );

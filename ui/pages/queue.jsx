@@ -21,7 +21,7 @@ import { Publish } from "../parts/publish.jsx";
 import { Publishers } from "../parts/publishers.jsx";
 import { QueueControls } from "../parts/queue_controls.jsx";
 import { QueueSettings } from "../parts/queue_settings.jsx";
-import { Replicas } from "../parts/replicas.jsx";
+import { Replicas, ReplicaWarning } from "../parts/replicas.jsx";
 import { Retention, StoredOffsets, StreamClients, StreamFigures } from "../parts/streams.jsx";
 import { act } from "../parts/tray.jsx";
 
@@ -42,6 +42,14 @@ const rightsOf = ({ vhost, name }) => ({
   publish: permits("write", vhost, "amq.default"), purge: permits("read", vhost, name), drop: permits("configure", vhost, name),
 });
 
+const hasCounts = (queue) => queue.messages !== undefined;
+
+// A queue that is down does not tell how many messages it has.
+function lossByDeleting(queue) {
+  if (!hasCounts(queue)) return t("Delete with all its messages");
+  return queue.messages ? t("Delete with {n} {n:message|messages}", { n: queue.messages }) : t("Delete {queue}", { queue: queue.name });
+}
+
 function Actions({ queue, refresh, onPublish }) {
   const may = rightsOf(queue);
   const where = path`queues/${queue.vhost}/${queue.name}`;
@@ -54,7 +62,7 @@ function Actions({ queue, refresh, onPublish }) {
     <div class="acts">
       <button class="btn" disabled={!may.publish} onClick={onPublish}>{t("Publish message")}</button>
       {!isStream(queue) && <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: queue.messages_ready })} disabled={!queue.messages_ready || !may.purge} onClick={purge} />}
-      <Danger title={t("Delete")} loss={queue.messages ? t("Delete with {n} {n:message|messages}", { n: queue.messages }) : t("Delete {queue}", { queue: queue.name })} disabled={!may.drop} onClick={drop} />
+      <Danger title={t("Delete")} loss={lossByDeleting(queue)} disabled={!may.drop} onClick={drop} />
     </div>
   );
 }
@@ -135,8 +143,6 @@ const Gone = ({ names: [vhost, name] }) => (
   <Missing list="#/queues" title={t("Queues and Streams")} name={name}>{t("There is no queue {name} in virtual host {vhost}.", { name, vhost })}</Missing>
 );
 
-const hasCounts = (queue) => queue.messages !== undefined;
-
 function UsersOfStream({ queue }) {
   const { consumer_details: consumers = [] } = queue;
   const others = consumers.filter(({ arguments: all }) => !all["x-stream-chunks"] && !all["x-stream-group"]);
@@ -154,6 +160,7 @@ export const Queue = live(sources, ({ queue, settings, publishers = queue.publis
     <p class="crumb"><a href="#/queues">{t("Queues and Streams")}</a></p>
     <Head queue={queue} refresh={refresh} />
     {hasCounts(queue) && (isStream(queue) ? <StreamFigures queue={queue} /> : <Figures queue={queue} />)}
+    <ReplicaWarning queue={queue} replicas={replicas} />
     <Because queue={queue} />
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
     <QueueSettings queue={queue} settings={settings} />

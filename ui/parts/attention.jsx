@@ -42,22 +42,24 @@ function alarms(overview, node) {
   const soon = (seconds, title) => isAlarmSoon(seconds, node) && found.push({ about: "forecast", title, why: t("At this rate, publishers will be blocked in {time}.", { time: duration(seconds) }) });
   if (node.disk_free_alarm) found.push({ about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("{free} is free, and the limit is {limit}. Free up disk space, or let consumers drain the queues.", { free: bytes(node.disk_free), limit: bytes(node.disk_free_limit) }) });
   else soon(overview.seconds_to_disk_alarm, t("The disk is filling up"));
-  if (node.mem_alarm) found.push({ about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("{used} of {limit} is in use. Publishing resumes when the alarm clears.", { used: bytes(node.mem_used), limit: bytes(node.mem_limit) }) });
+  if (node.mem_alarm) found.push({ about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("{used} is in use, and the limit is {limit}. Publishing resumes when the alarm clears.", { used: bytes(node.mem_used), limit: bytes(node.mem_limit) }) });
   else soon(overview.seconds_to_memory_alarm, t("Memory is filling up"));
   return found;
 }
+
+const openNode = ({ name }) => ({ href: link("nodes", name), action: t("Open node") });
 
 // The overview's forecasts are those of the node that answers.
 function nodeTroubles(overview, nodes) {
   if (nodes.length === 1) return alarms(overview, nodes[0]);
   return nodes.flatMap((node) => (node.running
-    ? alarms(node.name === overview.node ? overview : {}, node).map((alarm) => ({ ...alarm, title: `${alarm.title} (${node.name})` }))
-    : { about: "node", title: t("Node {name} is not responding", node), why: t("Queues that have no replica on another node are unavailable until it is back.") }));
+    ? alarms(node.name === overview.node ? overview : {}, node).map((alarm) => ({ ...alarm, title: `${alarm.title} (${node.name})`, ...openNode(node) }))
+    : { about: "node", title: t("Node {name} is not responding", node), why: t("Queues that have no replica on another node are unavailable until it is back."), ...openNode(node) }));
 }
 
 function voterTroubles(nodes) {
   const names = missingVoters(nodes).join(", ");
-  return names ? [{ about: "voter", title: t("Missing etcd voters: {names}", { names }), why: t("Without a majority of the voters nothing can be declared, and no queue fails over.") }] : [];
+  return names ? [{ about: "voter", title: t("Missing etcd voters: {names}", { names }), why: t("If the voters lose their majority, nothing can be declared and no queue fails over.") }] : [];
 }
 
 // Several listeners may share a file, which is told of once.
@@ -81,7 +83,9 @@ const openQueue = ({ vhost, name }) => ({ href: link("queues", vhost, name), act
 
 function queueTrouble(queue) {
   const why = whyItGrows(queue);
-  return why ? { about: "growth", title: t("{queue} is growing by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }), why: why.join(" "), ...openQueue(queue) }
+  // The cause outlasts the growth by some seconds.
+  const title = growth(queue) >= 0.05 ? t("{queue} is growing by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }) : t("{queue} has been growing", { queue: queue.name });
+  return why ? { about: "growth", title, why: why.join(" "), ...openQueue(queue) }
     : { about: "abandoned", title: t("{queue} has no consumer", { queue: queue.name }), why: t("{n} {n:message is|messages are} waiting.", { n: queue.messages }), ...openQueue(queue) };
 }
 
@@ -93,14 +97,17 @@ function replicaTroubles(degraded) {
     return [{ about, title: many(queues.length), why: `${why} (${names})`, href: "#/queues", action: t("Open queues") }];
   };
   const serving = degraded.filter(({ available }) => available);
-  const nodes = (member) => ({ nodes: [...new Set(serving.flatMap((queue) => queue[member]))].sort().join(", ") });
+  const nodes = (member) => {
+    const names = [...new Set(serving.flatMap((queue) => queue[member]))].sort();
+    return { n: names.length, nodes: names.join(", ") };
+  };
   return [
     ...row("unavailable", degraded.filter(({ available }) => !available), (queue) => t("{queue} is unavailable", { queue }),
       (n) => t("{n} queues are unavailable", { n }), t("Publishing and consuming resume when the nodes that are down are back.")),
     ...row("replica", serving.filter(({ down }) => down.length), (queue) => t("{queue} has a replica down", { queue }),
-      (n) => t("{n} queues have a replica down", { n }), t("Redundancy is reduced until {nodes} is back.", nodes("down"))),
+      (n) => t("{n} queues have a replica down", { n }), t("Redundancy is reduced until {nodes} {n:is|are} back.", nodes("down"))),
     ...row("replica", serving.filter(({ out_of_sync: behind }) => behind.length), (queue) => t("{queue} has a replica out of sync", { queue }),
-      (n) => t("{n} queues have a replica out of sync", { n }), t("The replica on {nodes} does not have all messages yet.", nodes("out_of_sync"))),
+      (n) => t("{n} queues have a replica out of sync", { n }), t("The {n:replica|replicas} on {nodes} {n:does|do} not have all messages yet.", nodes("out_of_sync"))),
   ];
 }
 

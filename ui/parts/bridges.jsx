@@ -38,7 +38,7 @@ export function States({ title, empty, rows, columns, restartPath, refresh }) {
     <EditableList title={title} empty={empty} rows={rows} keyOf={(row) => `${nameOf(row)} ${row.id} ${row.node}`} nameOf={nameOf}
       columns={[nameColumn(nameOf), { title: "State", draw: (row) => <State row={row} /> }, ...columns,
         { title: "Forwarded", isNumber: true, draw: (row) => <Count value={row.forwarded} /> },
-        ...(may.makePolicies() ? [{ title: "Restart", isNumber: true, draw: button }] : [])]} />
+        ...(may.makePolicies() ? [{ title: "Restart", isNumber: true, isAction: true, draw: button }] : [])]} />
   );
 }
 

@@ -16,7 +16,7 @@ const Head = ({ columns, canChange }) => (
 /* Props:
  *   title, hint, empty   texts; `empty` stands there when there are no rows
  *   rows, keyOf(row), nameOf(row)   the name is for the tray
- *   columns     {title, draw(row), isNumber}; the first one is the name
+ *   columns     {title, draw(row), isNumber, isAction}; the first one is the name
  *   add         the words of the button for a new one; null: there are none
  *   start       a new one's values; toForm(row) makes those of one that is there
  *   fields(isNew)   markup in the form
@@ -61,7 +61,7 @@ export class EditableList extends Component {
     const key = keyOf(row);
     return (
       <tr key={key} class={open === key ? "on" : ""}>
-        {columns.map(({ title, isNumber, draw }, i) => <td class={i === 0 ? "name" : isNumber ? "num" : ""} data-title={t(title)}>{draw(row)}</td>)}
+        {columns.map(({ title, isNumber, isAction, draw }, i) => <td class={i === 0 ? "name" : isAction ? "num acts" : isNumber ? "num" : ""} data-title={t(title)}>{draw(row)}</td>)}
         {canChange && (
           <td class="num acts nowrap">
             <button class="btn link" aria-label={t("Edit {name}", { name: nameOf(row) })} onClick={() => this.setState({ open: key })}>{t("Edit")}</button>

@@ -15,7 +15,8 @@ export const missingVoters = (nodes) => [...new Set(nodes.flatMap((node) => node
 
 function State({ node, nodes }) {
   if (!node.running) return <span class="chip need">{t("not responding")}</span>;
-  if (node.mem_alarm || node.disk_free_alarm) return <span class="chip need">{t("Publishers are blocked")}</span>;
+  if (node.mem_alarm) return <span class="chip need">{t("memory alarm")}</span>;
+  if (node.disk_free_alarm) return <span class="chip need">{t("disk alarm")}</span>;
   if (missingVoters(nodes).includes(node.name)) return <span class="chip need">{t("etcd voter is missing")}</span>;
   if (node.being_drained) return <span class="chip watch">{t("maintenance mode")}</span>;
   return t("running");
@@ -29,7 +30,7 @@ export const ResetStatistics = ({ node }) => may.administer() && (
 
 export const Nodes = ({ nodes, end }) => (
   <Section title={t("Nodes")} end={end}>
-    <table class="fold">
+    <table class="fold nodes">
       <thead><tr><th>{t("Node")}</th><th>{t("State")}</th><th class="num">{t("Connections")}</th><th class="num">{t("Memory")}</th><th class="num">{t("Free disk space")}</th></tr></thead>
       <tbody>
         {nodes.map((node) => (

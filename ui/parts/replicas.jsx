@@ -6,6 +6,7 @@ import { link } from "../lib/route.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { Chip, Section } from "./basics.jsx";
+import { Mark } from "./icons.jsx";
 import { act } from "./tray.jsx";
 
 // For a row of the list: a chip when a copy is missing or behind, else null.
@@ -16,6 +17,20 @@ export function replicaTrouble(queue) {
   const online = queue.online || queue.slave_nodes || [];
   if (online.length < all.length) return <Chip kind="watch">{t("a replica is down")}</Chip>;
   return (queue.synchronised_slave_nodes || online).length < online.length ? <Chip kind="watch">{t("not in sync")}</Chip> : null;
+}
+
+// For the top of a queue's page, since the table of replicas stands far below.
+export function ReplicaWarning({ queue, replicas }) {
+  const warn = (kind, what, why) => <div class="because"><Mark kind={kind} /><p class="why"><strong>{what}</strong> {why}</p></div>;
+  const named = (some) => ({ n: some.length, nodes: some.map(({ node }) => node).sort().join(", ") });
+  const down = replicas.filter(({ online }) => !online);
+  const behind = replicas.filter(({ online, leader, synchronised }) => online && !leader && !synchronised);
+  if (queue.state === "down" || queue.state === "minority") {
+    return warn("need", t("This queue is unavailable."), t("Publishing and consuming resume when the nodes that are down are back."));
+  }
+  if (down.length) return warn("watch", t("{n:A replica is|{n} replicas are} down.", named(down)), t("Redundancy is reduced until {nodes} {n:is|are} back.", named(down)));
+  if (!behind.length) return null;
+  return warn("watch", t("{n:A replica is|{n} replicas are} out of sync.", named(behind)), t("The {n:replica|replicas} on {nodes} {n:does|do} not have all messages yet.", named(behind)));
 }
 
 function State({ replica }) {
@@ -37,7 +52,7 @@ function Action({ queue, replica, refresh }) {
 
 export const Replicas = ({ queue, replicas, refresh }) => (replicas.length < 2 && queue.state === "running" ? null : (
   <Section title={t("Replicas")} aside={queue.state !== "running" && t("The queue is waiting for nodes that are down.")}>
-    <table>
+    <table class="replicas">
       <thead><tr><th>{t("Node")}</th><th>{t("State")}</th><td /></tr></thead>
       <tbody>
         {replicas.map((replica) => (

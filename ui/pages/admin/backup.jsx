@@ -5,7 +5,7 @@ import { post, remove } from "../../lib/api.js";
 import { bytes, time } from "../../lib/format.js";
 import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
-import { Facts, Section } from "../../parts/basics.jsx";
+import { Section } from "../../parts/basics.jsx";
 import { Entry, RequestForm } from "../../parts/request_form.jsx";
 import { act } from "../../parts/tray.jsx";
 
@@ -31,15 +31,21 @@ function outcome({ state, reason }) {
   return t("No backup was made, and a previous one is unchanged: {reason}", { reason });
 }
 
+// What a failed backup had written is no backup, so its sizes are left out.
+const details = (backup) => [
+  [t("Directory"), backup.path],
+  [t("Started at"), time(backup.started_at * 1000)],
+  ...(backup.nodes?.length > 1 ? [[t("Nodes"), backup.nodes.join(", ")]] : []),
+  ...(backup.state === "failed" ? [] : [
+    [t("Backed up"), `${bytes(backup.bytes_done)} / ${bytes(backup.bytes)}`],
+    [t("Copied this time"), bytes(backup.bytes_copied)],
+  ]),
+];
+
 const Last = ({ backup, refresh }) => (
   <Section title={t("Last backup")}>
-    <p class={backup.state === "failed" ? "hint bad" : "hint"} role="status">{outcome(backup)}</p>
-    <Facts rows={[
-      [t("Directory"), backup.path],
-      [t("Started at"), time(backup.started_at * 1000)],
-      [t("Backed up"), `${bytes(backup.bytes_done)} / ${bytes(backup.bytes)}`],
-      [t("Copied this time"), bytes(backup.bytes_copied)],
-    ]} />
+    <p class={backup.state === "failed" ? "why need" : "why"} role="status">{outcome(backup)}</p>
+    <dl class="props">{details(backup).map(([title, value]) => [<dt>{title}</dt>, <dd>{value}</dd>])}</dl>
     {backup.state === "running" && <button class="btn" onClick={() => act(() => remove("backup")).then(refresh)}>{t("Stop")}</button>}
   </Section>
 );
