@@ -101,8 +101,9 @@ check("what needs attention, the worst first", async ({ open, api }) => {
   await page.goto("/");
   await page.locator(".attn button").click();
   await button(page, "Show fewer").waitFor();
-  const titles = (await page.locator(".attn strong").allInnerTexts()).filter((title) => !/^z\d /.test(title));
-  [/^Node rabbit@z/, /etcd voters/, /^Shovel broken/, /^any has a replica out of sync/, /disk/, /certificate expires in 3 d/].forEach((title, i) => assert.match(titles[i], title));
+  const wanted = [/^Node rabbit@z/, /etcd voters/, /^Shovel broken/, /^any has a replica out of sync/, /disk/, /certificate expires in 3 d/];
+  const titles = await page.locator(".attn strong").allInnerTexts(); // queues of earlier checks may be among them
+  assert.deepEqual(titles.map((title) => wanted.findIndex((pattern) => pattern.test(title))).filter((at) => at >= 0), [0, 1, 2, 3, 4, 5]);
   await picture(page, "attention");
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
