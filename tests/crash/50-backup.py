@@ -63,7 +63,9 @@ def check_restored(path, promise, publishers, appender):
         found = account(ch, publishers, later | promise.acked)
         entries = appender.numbers_in(streams.read(ch, "log", "first", lengths["log"]))
         assert promise.entries <= set(entries), f"entries are lost: {sorted(promise.entries - set(entries))[:5]}"
-        appender.numbers_in(streams.read(ch, "short", "first", lengths["short"]))
+        # verify-backup has read all of this one. The copy applies its retention at once, so only the end is certain.
+        assert lengths["short"] > 0
+        appender.numbers_in(streams.read(ch, "short", "last", 1))
         first, second = ([message.props["type"] for message in take(ch, queue)] for queue in TOGETHER)
         assert first == second and len(first) >= promise.commits, (len(first), len(second), promise.commits)
         return len(found) + len(entries)

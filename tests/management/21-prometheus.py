@@ -48,7 +48,9 @@ def pages_are_right():
         text = metrics.page("/metrics" + path)[1]
         result = subprocess.run(["promtool", "check", "metrics"], input=text, capture_output=True, text=True, timeout=60)
         assert "error while linting" not in result.stderr, result.stderr
-        eq(result.returncode if TOKKI else 0, 0, result.stderr)
+        # This one is a counter in RabbitMQ, too. It is there while any stream is.
+        complaints = [line for line in result.stderr.splitlines() if "_stream_segments counter" not in line]
+        eq(complaints if TOKKI else [], [])
 
 
 @check
