@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* One for each kind of placeholder. */
 static const char *const patterns[] = {
@@ -56,9 +57,11 @@ static void check_quoted(const char *password)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = strndup(size > 0 ? (const char *)data : "", size);
+    char *text = calloc(size + 1, 1);
 
     BUG_ON(!text, "out of memory");
+    if (size > 0)
+        memcpy(text, data, size);
     check_any_expression(text);
     check_quoted(text);
     free(text);
