@@ -105,11 +105,19 @@ static int take_set(struct backup *backup, const struct manifest *one,
     return check_all_queues(backup, failure);
 }
 
+static bool is_newer(const struct manifest *one, const struct manifest *other)
+{
+    return !other || json_integer_value(json_object_get(one->about, "time_ms")) >
+                         json_integer_value(json_object_get(other->about, "time_ms"));
+}
+
 /* Any directory with a part of the newest complete backup has no later complete one, and one of the backups that are
- * complete was made after all others. */
+ * complete was made after all others. If none is complete, it returns the last that was begun, whose lack is the one to
+ * report. */
 static const struct manifest *find_newest_set(struct backup *backup, struct backup_failure *failure)
 {
     const struct manifest *newest = NULL;
+    const struct manifest *last = NULL;
 
     for (size_t i = 0; i < backup->directory_count; i++) {
         const struct backup_directory *directory = &backup->directories[i];
@@ -117,13 +125,12 @@ static const struct manifest *find_newest_set(struct backup *backup, struct back
 
         while (k < directory->count && take_set(backup, &directory->manifests[k], failure) != 0)
             k++;
-        if (k < directory->count &&
-            (!newest ||
-             json_integer_value(json_object_get(newest->about, "time_ms")) <
-                 json_integer_value(json_object_get(directory->manifests[k].about, "time_ms"))))
+        if (k < directory->count && is_newer(&directory->manifests[k], newest))
             newest = &directory->manifests[k];
+        if (directory->count > 0 && is_newer(&directory->manifests[0], last))
+            last = &directory->manifests[0];
     }
-    return newest;
+    return newest ? newest : last;
 }
 
 static int choose(struct backup *backup, const char *path, struct backup_failure *failure)
@@ -140,11 +147,10 @@ static int choose(struct backup *backup, const char *path, struct backup_failure
     (void)backup_fail(failure, 0, "it has no manifest, so no backup was finished there");
     newest = backup->is_of_cluster ? find_newest_set(backup, failure)
                                    : directory_newest(&backup->directories[0]);
-    if (!newest)
+    if (!newest || (backup->is_of_cluster && take_set(backup, newest, failure) != 0))
         return backup_fail_within(failure, ERR_CORRUPT, "backup '%s' is incomplete", path);
-    if (backup->is_of_cluster)
-        return take_set(backup, newest, failure);
-    add_part(backup, (struct backup_part){&backup->directories[0], newest});
+    if (!backup->is_of_cluster)
+        add_part(backup, (struct backup_part){&backup->directories[0], newest});
     return 0;
 }
 
