@@ -89,6 +89,19 @@ struct str str_valid_utf8(struct str s)
     return str_of(s.data, s.len - left);
 }
 
+struct str str_cut_utf8(struct str s, size_t max)
+{
+    size_t len = MIN(s.len, max);
+
+    for (size_t have = 1; have <= MIN(len, (size_t)3); have++) {
+        unsigned char byte = (unsigned char)s.data[len - have];
+        size_t need = byte >= 0xF0 ? 4 : byte >= 0xE0 ? 3 : byte >= 0xC0 ? 2 : 1;
+        if ((byte & 0xC0) != 0x80)
+            return str_of(s.data, have < need ? len - have : len);
+    }
+    return str_of(s.data, len);
+}
+
 bool str_is_utf8(struct str s)
 {
     return str_valid_utf8(s).len == s.len;

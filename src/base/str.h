@@ -69,6 +69,8 @@ static inline struct str str_place(struct str s, char **at)
 bool str_is_utf8(struct str s);
 /* The longest beginning of `s` that is. */
 struct str str_valid_utf8(struct str s);
+/* The first `max` bytes of `s`, or all that it has, without a last character that is incomplete. Other bytes are not judged. */
+struct str str_cut_utf8(struct str s, size_t max);
 /* The length of the first character of `s`, which is not empty; 0 when it is not well-formed. */
 size_t str_utf8_first(struct str s);
 

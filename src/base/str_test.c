@@ -135,11 +135,22 @@ static void a_copy_is_its_own_and_ends_in_nul(void **state)
     mem_free((char *)copy.data);
 }
 
+static void a_cut_keeps_whole_characters(void **state)
+{
+    const struct str text = STR("a\xC3\xA9\xED\x95\x9C\xF0\x9F\x90\xB0");
+    const size_t kept[] = {0, 1, 1, 3, 3, 3, 6, 6, 6, 6, 10, 10};
+
+    for (size_t max = 0; max < ARRAY_LEN(kept); max++)
+        assert_int_equal(str_cut_utf8(text, max).len, kept[max]);
+    assert_int_equal(str_cut_utf8(STR("\xFF\x80\x80\x80\x80z"), 5).len, 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(utf8_is_that_of_rfc_3629),
         cmocka_unit_test(every_code_point_is_utf8),
+        cmocka_unit_test(a_cut_keeps_whole_characters),
         cmocka_unit_test(comparing_orders_by_bytes_then_by_length),
         cmocka_unit_test(prefixes_are_found),
         cmocka_unit_test(hashes_depend_on_bytes_and_seed_only),

@@ -99,4 +99,11 @@ def long_error_texts_are_cut_to_255_octets(ch):
     ch.send("channel.close-ok")
 
 
+@only("tokkimq")
+def a_cut_text_ends_with_a_whole_character(ch):
+    ch.send("queue.declare", queue="한" * 85, passive=True)
+    eq(ch.wait("channel.close").reply_text, "NOT_FOUND - no queue '" + "한" * 76 + "...")
+    ch.send("channel.close-ok")
+
+
 main()

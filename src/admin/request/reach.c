@@ -70,8 +70,7 @@ static bool write_path(const struct request *request, const char *kind, const ch
     }
     if (request->reason.len > 0) {
         writer_str(&w, STR("&x-reason="));
-        percent_encode(&w,
-                       str_of(request->reason.data, MIN(request->reason.len, (size_t)UINT8_MAX)));
+        percent_encode(&w, str_cut_utf8(request->reason, UINT8_MAX));
     }
     if (request->address[path_len] == '?') {
         writer_u8(&w, '&');

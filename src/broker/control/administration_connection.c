@@ -41,7 +41,7 @@ int connections_end(struct node *node, const struct connection_filter *filter, s
     if (filter->user.data)
         ending->filter.user = str_place(filter->user, &user);
     ending->limit = limit ? limit : UINT64_MAX;
-    memcpy(ending->reason, reason.data, MIN(reason.len, sizeof ending->reason - 1));
+    memcpy(ending->reason, reason.data, str_cut_utf8(reason, sizeof ending->reason - 1).len);
     rc = listing_collect(node, &collector, ending, TIMEOUT_MS, &listing);
     *closed = rc == 0 ? ending->closed : 0;
     listing_free(listing);

@@ -50,10 +50,12 @@ struct str refusal_format(const struct refusal *refusal, char *text, size_t cap)
     const char *name = amqp_reply_name(refusal->code);
     int n = snprintf(text, cap, "%s - %s", name ? name : "INTERNAL_ERROR", refusal->text);
     size_t len = n < 0 ? 0 : MIN((size_t)n, cap - 1);
-    /* A short string holds 255 bytes. RabbitMQ cuts longer texts in the same way. */
+    /* A short string holds 255 bytes. RabbitMQ cuts longer texts in the same way, but also within a
+     * character, which clients then fail to decode. */
     if (len > 255) {
-        memcpy(text + 252, "...", 3);
-        len = 255;
+        len = str_cut_utf8(str_of(text, len), 252).len;
+        memcpy(text + len, "...", 3);
+        len += 3;
     }
     return str_of(text, len);
 }

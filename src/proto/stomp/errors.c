@@ -43,7 +43,8 @@ enum stomp_result stomp_reject(struct stomp_conn *conn, const char *message, con
     va_list args;
 
     va_start(args, format);
-    vsnprintf(detail, sizeof detail, format, args);
+    if (vsnprintf(detail, sizeof detail, format, args) >= (int)sizeof detail)
+        detail[str_cut_utf8(str_from_c(detail), sizeof detail).len] = '\0';
     va_end(args);
     if (conn->client.state == CLIENT_STARTING)
         return stomp_fail(conn, message, detail);
