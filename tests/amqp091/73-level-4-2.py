@@ -164,6 +164,19 @@ def dead_letters_that_wait_are_shown():
 
 
 @check
+def ready_messages_are_counted_by_priority_and_as_returned():
+    ch = channel()
+    queue = quorum(ch)
+    fill(queue, "9a 9b 9c 9d 1e 1f f g h")
+    shows(queue, messages_ready_high=4, messages_ready_normal=5, messages_ready_returned=0)
+    taken = [ch.get(queue, no_ack=False) for _ in range(3)]
+    for one in taken[1:]:
+        ch.send("basic.reject", delivery_tag=one.delivery_tag, requeue=True)
+    shows(queue, messages_ready=8, messages_ready_high=1, messages_ready_normal=5, messages_ready_returned=2)
+    ch.rpc("queue.delete", queue=queue)
+
+
+@check
 def a_message_may_have_16_mib():
     ch = channel()
     ch.publish("", "nowhere", bytes(16 << 20))

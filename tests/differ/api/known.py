@@ -52,7 +52,7 @@ KNOWN = [
     r"/(queues|definitions|all-configuration)\S* \S*\.arguments: other value",
     r"/feature-flags \[\]\.(callbacks|experiment_level|require_level): missing",
     r"/(definitions|all-configuration)\S* \S*\.(explanation|description|tags|limits|metadata\S*): missing",
-    r"/queues\S* \S*\.(messages_ready_(high|normal|returned)|open_files|publishers): missing",
+    r"/queues\S* \S*\.(open_files|publishers): missing",
     # There is no Raft log.
     r"/queues/quorum/\S+/status \[\]\.(Last \w+( Index)?|Membership): missing",
     r"/queues/quorum/\S+/status \[\]\.[\w ]+: number against text",

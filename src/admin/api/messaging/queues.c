@@ -224,9 +224,16 @@ static void describe_counts(const struct request *request, json_t *json,
     row_add_share(request, json, "consumer_utilisation", row->capacity);
 }
 
+static const char *const measured_of_quorum[] = {
+    "message_bytes_dlx", "messages_ready_high", "messages_ready_normal", "messages_ready_returned"};
+
 static void describe_quorum(const struct request *request, json_t *json,
                             const struct queue_row *row, bool is_measured)
 {
+    const uint64_t values[] = {row->measure.dead_bytes, row->measure.ready_high,
+                               row->measure.ready_normal, row->measure.ready_returned};
+    static_assert(ARRAY_LEN(values) == ARRAY_LEN(measured_of_quorum), "a value for each column");
+
     /* A negative limit means none. */
     if (row->delivery_limit > INT64_MAX)
         row_add_word(request, json, "delivery_limit", "unlimited");
@@ -234,8 +241,8 @@ static void describe_quorum(const struct request *request, json_t *json,
         row_add_number(request, json, "delivery_limit", row->delivery_limit);
     row_add_word(request, json, "compatibility", compatibility_of(row->level)->name);
     row_add_number(request, json, "messages_dlx", row->counts.dead);
-    if (is_measured)
-        row_add_number(request, json, "message_bytes_dlx", row->measure.dead_bytes);
+    for (size_t i = 0; is_measured && i < ARRAY_LEN(values); i++)
+        row_add_number(request, json, measured_of_quorum[i], values[i]);
 }
 
 /* All that describing needs. */
@@ -382,6 +389,9 @@ static void add_views(json_t *page, void *context)
 
 static bool wants_measure(const struct request *request)
 {
+    for (size_t i = 0; i < ARRAY_LEN(measured_of_quorum); i++)
+        if (request_wants(request, measured_of_quorum[i]))
+            return true;
     for (size_t i = 0; i < ARRAY_LEN(measured); i++)
         if (request_wants(request, measured[i]))
             return true;

@@ -84,6 +84,43 @@ static void add_page(struct queue_measure *measure, const struct entry_page *pag
     measure->memory += sizeof *page;
 }
 
+/* The ready entries of the chunk at `position`, which may be a page. */
+static struct entry_bits ready_bits(const struct entries *entries, uint64_t position)
+{
+    const struct entry_page *page = entries_page(entries, position);
+    uint64_t filled = entries->tail - position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
+    const struct entry_chunk *chunk;
+    struct entry_bits ready = {0};
+
+    if (page)
+        return bits_without(&page->live, &page->unacked);
+    chunk = entries_chunk(entries, position);
+    for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++)
+        if (chunk->messages[i].state == MESSAGE_READY)
+            bits_set(&ready, i);
+    return ready;
+}
+
+/* A ready message below lane->next has come back. With two priorities, the second lane has the high one. */
+static void add_ready_by_kind(struct queue_measure *measure, const struct lane *lane,
+                              uint64_t position)
+{
+    uint64_t base = position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
+    struct entry_bits ready = ready_bits(&lane->entries, position);
+    uint32_t returned = 0;
+
+    if (lane->next > base) {
+        struct entry_bits delivered = bits_from(base, lane->next);
+        struct entry_bits back = bits_and(&ready, &delivered);
+        returned = bits_count(&back);
+    }
+    measure->ready_returned += returned;
+    if (classic_of(lane->queue)->has_weights && lane->number == 1)
+        measure->ready_high += bits_count(&ready) - returned;
+    else
+        measure->ready_normal += bits_count(&ready) - returned;
+}
+
 /* False: this lane has no more. */
 static bool add_next(struct queue_measure *measure, const struct queue *queue,
                      const struct lane *lane)
@@ -103,6 +140,8 @@ static bool add_next(struct queue_measure *measure, const struct queue *queue,
     } else {
         add_chunk(measure, queue, entries_chunk(entries, position), &retired);
     }
+    if (queue->ref.type == QUEUE_QUORUM)
+        add_ready_by_kind(measure, lane, position);
     measure->position = (position / ENTRIES_PER_CHUNK + 1) * ENTRIES_PER_CHUNK;
     return true;
 }

@@ -19,6 +19,11 @@ struct queue_measure {
     uint64_t memory;         /* of messages and of what finds them */
     uint64_t head_timestamp; /* property of the first message, when that is in memory; 0: none */
 
+    /* The ready messages of a quorum queue. Each is in one of the three. */
+    uint64_t ready_returned; /* they were delivered, and came back */
+    uint64_t ready_high;
+    uint64_t ready_normal;
+
     /* Where the walk is. */
     uint32_t lanes; /* done */
     uint64_t position;
