@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Totals count a replicated message once, and a replica does not catch up during a disk alarm. timeout: 180
+import time
+
 import metrics
 from harness import check, eq, main, until
 from management import Api
@@ -28,6 +30,11 @@ def deleted_queues():
     return Api(a.http_port()).get("/overview")["churn_rates"]["queue_deleted"]
 
 
+def lengths(path):
+    answer = Api(a.http_port()).get(path + "?lengths_age=600&lengths_incr=5")
+    return answer.get("queue_totals", answer).get("messages_details", {})
+
+
 def in_sync(queue):
     rows = Api(a.http_port()).get(f"/queues/%2F/{queue}/replicas")
     return letters(row["node"] for row in rows if row["synchronised"])
@@ -53,6 +60,10 @@ def also_with_another_leader():
         until(lambda: in_sync(name) == "abc", f"the replicas of {name}")
         tool(a, "queues", "transfer_leadership", name, b.name)
         shows(a, name, on="b")
+    # The new leader has no samples of the past, and says from when on it has.
+    until(lambda: lengths("/queues/%2F/quorum").get("samples", [{}])[0].get("sample") == 10, "a sample of the new leader")
+    found = lengths("/queues/%2F/quorum")
+    eq({one["sample"] for one in found["samples"] if one["timestamp"] >= found["complete_since"]}, {10})
     fill(a, "quorum", numbers(10, 12))
     await_totals(c, 31)
 
@@ -74,6 +85,7 @@ def a_node_that_is_low_on_disk_is_not_filled():
         fill(a, name, numbers(0, 50))
     c.ctl("set_disk_free_limit", "1000000GB")
     a.await_log("disk resource limit alarm set on node")
+    until(lambda: Api(a.http_port()).get("/overview").get("seconds_to_disk_alarm") == 0, "the alarm in the overview of a")
     for node in c, b:
         tool(a, "queues", "add_member", "large", node.name)
     mirror(a, "plain", sync_mode="automatic")
@@ -83,7 +95,9 @@ def a_node_that_is_low_on_disk_is_not_filled():
 
 @check
 def unless_the_queue_has_no_majority_without_it():
+    before = int(time.time())
     b.kill()
+    until(lambda: lengths("/overview").get("complete_since", 0) >= (before - 1) * 1000, "that the totals lack the past of b")
     until(lambda: "c" in in_sync("large"))
     eq(a.take("large"), b"0")
     assert "c" not in in_sync("plain")

@@ -46,7 +46,7 @@ def fold_details(shape):
         details = path.removesuffix(".rate")
         if "number" in shape.get(details.removesuffix("_details"), ()):
             inner = [p for p in shape if p.startswith(details + ".")]
-            shape[details.removesuffix("_details")] = {"sampled"} if len(inner) == 5 else {"rated"}
+            shape[details.removesuffix("_details")] = {"sampled"} if len(inner) >= 5 else {"rated"}
             for member in inner:
                 del shape[member]
     return shape

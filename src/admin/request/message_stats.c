@@ -148,6 +148,9 @@ static void add_samples(json_t *details, const struct stat *stat,
                                                  "timestamp", (json_int_t)(at_s * 1000)));
     }
     json_object_set_new_nocheck(details, "samples", samples);
+    if (statistics->complete_s > range->last_s - (uint64_t)(range->count - 1) * range->step_s)
+        json_object_set_new_nocheck(details, "complete_since",
+                                    json_integer((json_int_t)(statistics->complete_s * 1000)));
     if (range->count < 2)
         return;
     json_object_set_new_nocheck(details, "avg", json_real(sum / range->count));

@@ -83,6 +83,7 @@ struct sums *sums_collect_own(struct request *request, enum tally_kind kind)
     sums = mem_alloc_zero(sizeof *sums);
     sums->listing = listing;
     statistics_init(&sums->total, &ranges);
+    sums->total.complete_s = request->node->started_s;
     return sums;
 }
 
@@ -131,6 +132,9 @@ struct sums *sums_collect(struct request *request, enum tally_kind kind)
     if (!sums)
         return NULL;
     add_parts_of_others(request, kind, sums->listing);
+    /* A node that stops takes its part of the past with it, and does not bring it back. */
+    sums->total.complete_s =
+        MAX(sums->total.complete_s, atomic_load(&request->node->peers.changed_s));
     if (sums->listing->sample_count <= LISTED_SAMPLES_MAX)
         return sums;
     sums_free(sums);
@@ -172,7 +176,10 @@ const struct statistics *sums_total(const struct sums *sums)
 
 const struct statistics *sums_find(struct sums *sums, struct str name, uint64_t incarnation)
 {
+    uint64_t complete_s = sums->total.complete_s;
+
     statistics_clear(&sums->total);
+    sums->total.complete_s = complete_s;
     sums_add(sums, name, incarnation);
     return &sums->total;
 }

@@ -75,8 +75,10 @@ void peer_set_up(struct node *node, uint32_t home, bool is_up)
     uint32_t number;
 
     if (find_number(node, home, &number) &&
-        atomic_exchange(&node->peers.is_up[number], is_up) != is_up)
+        atomic_exchange(&node->peers.is_up[number], is_up) != is_up) {
+        atomic_store(&node->peers.changed_s, node_wall_ms(node) / 1000U);
         node_tell_watcher(node);
+    }
 }
 
 void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on)

@@ -173,6 +173,21 @@ static void take_sample(struct sampler *sampler, struct history **history, enum 
     sampler->has_change |= history_add(*history, sampler->tick, now);
 }
 
+/* A follower's samples have no messages and no deliveries. So the history of a new leader begins here, and the messages
+ * that it has found do not count as growth. */
+static void begin_history_anew(struct sampler *sampler, struct queue *queue,
+                               const struct counters *now)
+{
+    struct counters before = *now;
+
+    COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)
+        before.values[counter] = history_last(queue->history, counter);
+    history_free(queue->history);
+    queue->history =
+        history_new(&sampler->histories, HISTORY_HOUR, sampler->tick - sampler->span, &before);
+    queue->has_taken_over = false;
+}
+
 static bool sample_queue(struct broker_shard *here)
 {
     struct list *link = list_pop_front(&sampler_of(here)->queues);
@@ -185,6 +200,8 @@ static bool sample_queue(struct broker_shard *here)
     add_changes(here, &(struct belonging){.vhost = queue->vhost}, queue->history, &now,
                 COUNTER_LEVELS);
     add_to_kind(sampler_of(here), queue, &now);
+    if (queue->has_taken_over)
+        begin_history_anew(sampler_of(here), queue, &now);
     take_sample(sampler_of(here), &queue->history, HISTORY_HOUR, &now);
     arrivals_sample(queue, sampler_of(here)->tick);
     return true;

@@ -65,6 +65,7 @@ struct reading *reading_new(struct listing *listing, counter_set columns)
                               sizeof *reading + (2 * (size_t)width + samples) * sizeof(uint64_t));
     static_assert(sizeof(double) == sizeof(uint64_t), "rates lie among the values");
     reading->columns = columns;
+    reading->complete_s = 0;
     reading->values = (uint64_t *)(reading + 1);
     reading->rates = (double *)(reading->values + width);
     reading->samples = (uint64_t *)(reading->rates + width);
@@ -90,14 +91,14 @@ static void read_samples(struct reading *reading, const struct history *history,
     }
 }
 
-static const struct reading *read_object(struct listing *listing, const struct broker_shard *here,
-                                         const struct history *history, const struct counters *now)
+static struct reading *read_object(struct listing *listing, const struct broker_shard *here,
+                                   const struct history *history, const struct counters *now)
 {
     counter_set columns = counters_in_use(now) | (history ? history->columns : 0);
     struct reading *reading;
     uint32_t i = 0;
 
-    if (columns == 0)
+    if (columns == 0 && !history)
         return NULL;
     reading = reading_new(listing, columns);
     COUNTERS_FOR_EACH (counter, columns) {
@@ -113,10 +114,16 @@ static const struct reading *read_object(struct listing *listing, const struct b
 const struct reading *queue_reading(struct listing *listing, const struct queue *queue)
 {
     const struct broker_shard *here = CONTAINER_OF(queue->host, struct broker_shard, queues);
+    struct reading *reading;
     struct counters now;
 
     queue_read_counters(queue, &now);
-    return read_object(listing, here, queue->history, &now);
+    reading = read_object(listing, here, queue->history, &now);
+    if (reading)
+        reading->complete_s = queue->history && !queue->has_taken_over
+                                  ? history_first_tick(queue->history) * TICK_S
+                                  : node_wall_ms(here->node) / 1000U;
+    return reading;
 }
 
 const struct reading *session_reading(struct listing *listing, const struct session *session)
@@ -168,6 +175,7 @@ void statistics_clear(struct statistics *statistics)
 {
     statistics->known = 0;
     statistics->changed_s = 0;
+    statistics->complete_s = 0;
     memset(statistics->values, 0, sizeof statistics->values);
     memset(statistics->rates, 0, sizeof statistics->rates);
     memset(statistics->samples, 0, statistics->sample_count * sizeof(uint64_t));
@@ -183,6 +191,7 @@ void statistics_add(struct statistics *statistics, const struct reading *reading
     samples = reading->samples;
     statistics->known |= reading->columns;
     statistics->changed_s = MAX(statistics->changed_s, reading->changed_s);
+    statistics->complete_s = MAX(statistics->complete_s, reading->complete_s);
     COUNTERS_FOR_EACH (counter, reading->columns) {
         uint32_t count = statistics_range(&statistics->ranges, counter)->count;
         uint64_t *to = statistics->samples + statistics->first[counter];

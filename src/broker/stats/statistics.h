@@ -49,10 +49,11 @@ MUST_CHECK bool sample_range_set(struct sample_range *range, uint64_t age_s, uin
 struct reading {
     counter_set columns; /* all others are 0 */
     uint64_t
-        changed_s;     /* since 1970: when something was counted last, to 5 s; 0: not sampled yet */
-    uint64_t *values;  /* now, one for each column, like those below */
-    double *rates;     /* per second */
-    uint64_t *samples; /* for each column those of its group */
+        changed_s; /* since 1970: when something was counted last, to 5 s; 0: not sampled yet */
+    uint64_t complete_s; /* of a queue, since 1970: it has no samples of earlier times; or 0 */
+    uint64_t *values;    /* now, one for each column, like those below */
+    double *rates;       /* per second */
+    uint64_t *samples;   /* for each column those of its group */
 };
 
 /* How many samples a reading with these columns has. */
@@ -75,6 +76,7 @@ struct statistics {
     struct sample_ranges ranges;
     counter_set known; /* of these something was ever counted */
     uint64_t changed_s;
+    uint64_t complete_s; /* since 1970: earlier samples lack something, or all; 0: none does */
     uint64_t values[COUNTER_COUNT];
     double rates[COUNTER_COUNT];
     uint64_t *samples;             /* newest first */

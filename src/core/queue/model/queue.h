@@ -188,6 +188,7 @@ struct queue {
     bool tells_consumers;      /* how many it has is in queue_table.consumers, too */
     bool is_urgent;            /* a message must go now or never, so no consumer is awaited */
     bool forgets_acknowledged; /* nothing of a message has to outlive its acknowledgement */
+    bool has_taken_over;       /* as the leader, since its last sample (broker/stats/sampler.c) */
     enum queue_state state;
     const struct confirm_ticket *ticket; /* on offer during queue_enqueue_with_ticket; else NULL */
     struct str name;                     /* heap */

@@ -38,6 +38,10 @@ void queue_copy_lead(struct queue *queue, uint64_t term)
         lead_lane(lane, term, queue->state == QUEUE_LIVE);
     if (queue->type_ops->lead)
         queue->type_ops->lead(queue, term);
+    if (queue->state != QUEUE_LIVE) {
+        queue->has_taken_over = true;
+        queue_note_change(queue);
+    }
     queue->state = QUEUE_LIVE;
     queue_attach(queue);
 }
