@@ -50,6 +50,26 @@ def if_none_match_only_adds() -> None:
         api.put(path, body, 204)
 
 
+def so_it_does_for_permissions_limits_and_traces() -> None:
+    api.put(f"/users/{vhost}", {"password": "secret", "tags": ""})
+    rights, limit = {"configure": "", "write": "", "read": ""}, {"value": 5}
+    for path, body in [
+            (f"/permissions/{vhost}/{vhost}", rights),
+            (f"/topic-permissions/{vhost}/{vhost}", {**rights, "exchange": "one"}),
+            (f"/topic-permissions/{vhost}/{vhost}", {**rights, "exchange": "two"}),
+            (f"/user-limits/{vhost}/max-connections", limit), (f"/user-limits/{vhost}/max-channels", limit),
+            (f"/vhost-limits/{vhost}/max-connections", limit), (f"/vhost-limits/{vhost}/max-queues", {"value": 99}),
+            (f"/message-traces/{vhost}/queue/once", {"sample": 2}),
+            (f"/traces/{vhost}/once", {"format": "text", "pattern": "none"})]:
+        first, second = (api.send("PUT", path, body, {"If-None-Match": "*"})[0] for _ in range(2))
+        eq((first in (201, 204), second), (True, 412), path)
+        api.put(path, body, 204)
+    api.delete(f"/traces/{vhost}/once")
+    api.delete(f"/users/{vhost}")
+    path = f"/stream/super-streams/{vhost}/super"
+    eq([api.send("PUT", path, {"partitions": n}, {"If-None-Match": "*"})[0] for n in (1, 2)], [204, 412])
+
+
 def names_of_dots() -> None:
     for name in ".", "..", "...":
         api.put(f"/queues/{vhost}/{name}..?padded-dots=true", {"durable": True}, 201)
@@ -65,6 +85,6 @@ def idle_queues_can_sort_last() -> None:
 
 
 for each in (settings_and_their_sources, a_policy_wins_for_a_stream, if_none_match_only_adds, names_of_dots,
-             idle_queues_can_sort_last):
+             so_it_does_for_permissions_limits_and_traces, idle_queues_can_sort_last):
     only("tokkimq")(each)
 main()

@@ -57,6 +57,7 @@ def enabled_and_disabled():
     over_http = {row["name"]: row for row in Api(broker.http_port()).get("/plugins")}
     eq([(row["name"], row["enabled"], row["running"]) for row in rows], [(name, row["enabled"], row["running"]) for name, row in over_http.items()])
     eq((over_http["rabbitmq_peer_discovery_aws"]["waits_for"], over_http["rabbitmq_management"]["waits_for"]), ("peer discovery on AWS", None))
+    eq([over_http["rabbitmq_" + name]["always_available"] for name in ("shovel", "mqtt", "top")], [True, False, False])
     output, _ = plugins("disable", "rabbitmq_shovel")
     Api(broker.http_port()).get("/overview")
     assert "disabled:\n  rabbitmq_shovel\n  rabbitmq_shovel_management\n\nstopped 2 plugins.\n" in output, output

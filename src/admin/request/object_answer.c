@@ -4,12 +4,29 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/catalog/catalog.h"
 
 #define ARGUMENTS_MAX 65536U
 
 struct str exchange_of_path(struct str name)
 {
     return str_equals(name, STR("amq.default")) ? STR("") : name;
+}
+
+bool object_is_there(const struct request *request, bool is_queue)
+{
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    bool is = false;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    if (vhost && is_queue)
+        is = view_find_queue(catalog_view(vhost), request->names[1]) != NULL;
+    else if (vhost)
+        is = view_find_exchange(catalog_view(vhost), request->names[1]) != NULL;
+    reclaim_unpin(request->node->reclaim, &pin);
+    return is;
 }
 
 bool object_arguments_read(struct request *request, struct str *out)

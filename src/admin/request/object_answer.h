@@ -8,6 +8,9 @@
 /* In paths the default exchange is called amq.default. */
 struct str exchange_of_path(struct str name);
 
+/* Does the vhost names[0] have a queue, or else an exchange, that is called names[1]? */
+bool object_is_there(const struct request *request, bool is_queue);
+
 /* The body's "arguments" as a table; the caller's (heap). False: they are none, and the request is refused. */
 bool object_arguments_read(struct request *request, struct str *out);
 /* The body's `name`: true, false, "true" or "false"; missing: false. False: it is neither, and the request is refused. */

@@ -86,11 +86,12 @@ plugin_set plugin_of(struct str name)
     return 0;
 }
 
-static plugin_set needs_of(const struct plugin *plugin)
+/* `names` has a space between two. */
+static plugin_set set_of(const char *names)
 {
     plugin_set set = 0;
 
-    for (const char *at = plugin->needs; *at; at += *at == ' ') {
+    for (const char *at = names; *at; at += *at == ' ') {
         size_t len = strcspn(at, " ");
         set |= plugin_of(str_of(at, len));
         at += len;
@@ -106,7 +107,7 @@ plugin_set plugins_with_needs(plugin_set set)
         before = set;
         for (size_t i = 0; i < plugin_count; i++)
             if (before & (1ULL << i))
-                set |= needs_of(&plugins[i]);
+                set |= set_of(plugins[i].needs);
     } while (set != before);
     return set;
 }
@@ -119,6 +120,13 @@ plugin_set plugins_with_dependents(plugin_set set)
         if (plugins_with_needs(1ULL << i) & set)
             all |= 1ULL << i;
     return all;
+}
+
+plugin_set plugins_that_switch(void)
+{
+    return set_of("rabbitmq_event_exchange rabbitmq_management rabbitmq_mqtt rabbitmq_prometheus "
+                  "rabbitmq_stomp rabbitmq_stream rabbitmq_web_amqp rabbitmq_web_mqtt "
+                  "rabbitmq_web_stomp");
 }
 
 plugin_set plugins_that_work(plugin_set set)

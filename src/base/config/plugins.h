@@ -24,6 +24,8 @@ plugin_set plugin_of(struct str name);
 plugin_set plugins_with_needs(plugin_set set);
 /* With all that need one of these. */
 plugin_set plugins_with_dependents(plugin_set set);
+/* Those that open a port or an exchange. The features of all others work whether or not they are enabled. */
+plugin_set plugins_that_switch(void);
 /* Those whose feature is there. */
 plugin_set plugins_that_work(plugin_set set);
 

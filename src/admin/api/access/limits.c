@@ -150,9 +150,24 @@ static bool has_value(struct request *request)
     return false;
 }
 
+/* As request_may_put, for one limit among those of a setting. This takes `rows`, which have the limits as they are. */
+static bool may_put_limit(struct request *request, json_t *rows)
+{
+    const json_t *limits = json_object_get(json_array_get(rows, 0), "value");
+    const json_t *limit = json_object_getn(limits, request->names[1].data, request->names[1].len);
+    bool is_refused = request->must_be_new && limit && json_integer_value(limit) >= 0;
+
+    json_decref(rows);
+    if (is_refused)
+        request_end(request, ERR_EXISTS);
+    return !is_refused;
+}
+
 static void put_user_limit(struct request *request)
 {
-    if (has_value(request))
+    if (has_value(request) &&
+        may_put_limit(request, request_list_settings(request, SETTING_USER_LIMITS, NULL,
+                                                     &request->names[0], describe_user)))
         with_one_limit(request, patch_user_limits);
 }
 
@@ -177,7 +192,9 @@ static void change_vhost_limit(struct request *request)
 
 static void put_vhost_limit(struct request *request)
 {
-    if (request_finds_vhost(request, request->names[0]) && has_value(request))
+    if (request_finds_vhost(request, request->names[0]) && has_value(request) &&
+        may_put_limit(request, request_list_settings(request, SETTING_VHOST_LIMITS,
+                                                     &request->names[0], NULL, describe_vhost)))
         with_one_limit(request, change_vhost_limit);
 }
 

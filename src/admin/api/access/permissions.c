@@ -155,7 +155,9 @@ static void put_permissions(struct request *request)
 
     if (request_text(request, "configure", &patterns.of[PERMISSION_CONFIGURE]) &&
         request_text(request, "write", &patterns.of[PERMISSION_WRITE]) &&
-        request_text(request, "read", &patterns.of[PERMISSION_READ]) && may_grant(request))
+        request_text(request, "read", &patterns.of[PERMISSION_READ]) && may_grant(request) &&
+        request_may_put(request, SETTING_PERMISSION, &request->names[0], request->names[1],
+                        STR("")))
         end_put(request,
                 permissions_put(request->node, caller_identity(&request->caller), request->names[0],
                                 request->names[1], &patterns),
@@ -210,7 +212,9 @@ static void put_topic_permissions(struct request *request)
 
     if (!request_text(request, "exchange", &exchange) ||
         !request_text(request, "write", &patterns.of[PERMISSION_WRITE]) ||
-        !request_text(request, "read", &patterns.of[PERMISSION_READ]) || !may_grant(request))
+        !request_text(request, "read", &patterns.of[PERMISSION_READ]) || !may_grant(request) ||
+        !request_may_put(request, SETTING_TOPIC_PERMISSION, &request->names[0], request->names[1],
+                         exchange))
         return;
     was_there = is_there(request, SETTING_TOPIC_PERMISSION);
     end_put(request,

@@ -56,7 +56,8 @@ static void put_message_trace(struct request *request)
     else if (sample < 1)
         request_refuse(request, REQUEST_BAD,
                        "'sample' must be 1 or more: one in that many messages is traced");
-    else if (request_finds_no_old_node(request))
+    else if (request_finds_no_old_node(request) &&
+             request_may_put(request, rule.kind, &request->names[0], rule.name, rule.second))
         request_end(request, setting_put(request->node, caller_identity(&request->caller),
                                          request->names[0], &rule, NULL));
 }

@@ -7,28 +7,12 @@
 #include "broker/exchange/delayed.h"
 #include "core/catalog/catalog.h"
 
-static bool is_there(const struct request *request, bool is_queue)
-{
-    const struct vhost *vhost;
-    struct reclaim_pin pin;
-    bool is = false;
-
-    reclaim_pin(request->node->reclaim, &pin);
-    vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
-    if (vhost && is_queue)
-        is = view_find_queue(catalog_view(vhost), request->names[1]) != NULL;
-    else if (vhost)
-        is = view_find_exchange(catalog_view(vhost), request->names[1]) != NULL;
-    reclaim_unpin(request->node->reclaim, &pin);
-    return is;
-}
-
 /* For AMQP it is no error to delete what is not there. An administrator may have mistyped the name. */
 static bool finds(struct request *request, bool is_queue)
 {
     if (!request_finds_vhost(request, request->names[0]))
         return false;
-    if (is_there(request, is_queue))
+    if (object_is_there(request, is_queue))
         return true;
     request_refuse(request, REQUEST_NOT_FOUND, is_queue ? "Queue not found" : "Exchange not found");
     return false;
@@ -38,7 +22,7 @@ static bool finds(struct request *request, bool is_queue)
 
 static void declare(struct request *request, struct object_change *change, bool is_queue)
 {
-    bool was_there = is_there(request, is_queue);
+    bool was_there = object_is_there(request, is_queue);
 
     change->name = request->names[1];
     if (!object_flag_read(request, "durable", &change->durable) ||

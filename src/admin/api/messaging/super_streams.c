@@ -2,6 +2,7 @@
 /* Super streams are created and deleted; names are vhost and super stream. */
 #include "admin/api/routes.h"
 #include "admin/request/object_answer.h"
+#include "base/err.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/control/stream_declaration.h"
@@ -88,6 +89,8 @@ static void put_super_stream(struct request *request)
 
     if (mistake)
         request_refuse(request, REQUEST_BAD, "%s", mistake);
+    else if (request->must_be_new && object_is_there(request, false))
+        request_end(request, ERR_EXISTS);
     else if (object_arguments_read(request, &options))
         create(request, writer_text(&partitions), options);
     str_free(options);

@@ -59,6 +59,15 @@ static json_t *read_order(struct request *request)
     return order;
 }
 
+static bool is_running(const struct request *request)
+{
+    json_t *rows = traces_describe(request->traces, &request->names[0], &request->names[1]);
+    bool is_there = json_array_size(rows) > 0;
+
+    json_decref(rows);
+    return is_there;
+}
+
 /* One that is there is replaced. */
 static void put_trace(struct request *request)
 {
@@ -69,6 +78,10 @@ static void put_trace(struct request *request)
 
     if (!request_finds_vhost(request, request->names[0]))
         return;
+    if (request->must_be_new && is_running(request)) {
+        request_end(request, ERR_EXISTS);
+        return;
+    }
     order = read_order(request);
     if (!order)
         return;

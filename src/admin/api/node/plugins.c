@@ -34,15 +34,17 @@ static void get_plugins(struct request *request)
     plugin_set explicitly = read_file(request);
     plugin_set all = plugins_with_needs(explicitly);
     plugin_set running = plugins_that_work(all);
+    plugin_set always = plugins_that_work(~plugins_that_switch());
     json_t *rows = json_array();
 
     for (size_t i = 0; i < plugin_count; i++) {
         plugin_set bit = 1ULL << i;
         const char *enabled = explicitly & bit ? "enabled" : all & bit ? "implicit" : "not_enabled";
-        json_array_append_new(rows, json_pack("{s:s, s:s, s:s, s:b, s:s?}", "name", plugins[i].name,
-                                              "description", plugins[i].description, "enabled",
-                                              enabled, "running", (running & bit) != 0, "waits_for",
-                                              plugins[i].feature));
+        json_array_append_new(rows,
+                              json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?}", "name", plugins[i].name,
+                                        "description", plugins[i].description, "enabled", enabled,
+                                        "running", (running & bit) != 0, "always_available",
+                                        (always & bit) != 0, "waits_for", plugins[i].feature));
     }
     request_answer(request, rows);
 }
