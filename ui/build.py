@@ -95,7 +95,7 @@ def main():
         inputs += [os.path.join(HERE, "index.html"), npm_library.__file__, library]
     write_if_changed(output, c_file(files, has_sign_on))
     with open(depfile, "w", encoding="utf8") as file:
-        file.write(f"{output}: {' '.join(inputs)}\n")
+        file.write(f"{output}: " + " ".join(path.replace(" ", "\\ ") for path in inputs) + "\n")
 
 
 main()

@@ -16,18 +16,27 @@ INTEGRITY = "sha512-l2q8l9CTCTOlbX+AnK4p3M+4CEpKpyQhle6blQkdFhm0IsBqsxm15bYaSa11
 # This file includes the library's one dependency, and defines the variable `oidc`.
 BUNDLE = "package/dist/browser/oidc-client-ts.js"
 PATIENCE_SECONDS = 60
+REASON_LINES = 4
 
 
 def module_path(build_dir: str) -> str:
     return os.path.abspath(os.path.join(build_dir, f"{NAME}-{VERSION}", f"{NAME}.js"))
 
 
+def pack(folder: str, *options: str) -> None:
+    subprocess.run(
+        ["npm", "pack", "--ignore-scripts", "--prefer-offline", "--fetch-retries=0", *options, f"{NAME}@{VERSION}"],
+        cwd=folder, check=True, capture_output=True, text=True, errors="replace", timeout=PATIENCE_SECONDS)
+
+
 def download() -> bytes:
     """Asks npm, so that its mirror, proxy and cache count. No script of the package runs."""
     with tempfile.TemporaryDirectory() as folder:
-        subprocess.run(
-            ["npm", "pack", "--ignore-scripts", "--prefer-offline", "--fetch-retries=0", f"{NAME}@{VERSION}"],
-            cwd=folder, check=True, capture_output=True, timeout=PATIENCE_SECONDS)
+        try:
+            pack(folder)
+        except subprocess.CalledProcessError:
+            # npm gives up when it cannot write its cache: the user has no home, or sudo has left root's files there.
+            pack(folder, f"--cache={folder}/cache")
         with open(os.path.join(folder, f"{NAME}-{VERSION}.tgz"), "rb") as file:
             return file.read()
 
@@ -38,8 +47,10 @@ def fetch(path: str) -> bool:
         return True
     try:
         package = download()
-    except (OSError, subprocess.SubprocessError):
+    except (OSError, subprocess.SubprocessError) as error:
         print(f"note: `npm pack {NAME}@{VERSION}` failed, so the management page is built without single sign-on")
+        said = error.stderr if isinstance(error, subprocess.CalledProcessError) else str(error)
+        print("\n".join(said.splitlines()[:REASON_LINES]))
         return False
     found = "sha512-" + base64.b64encode(hashlib.sha512(package).digest()).decode()
     if found != INTEGRITY:
