@@ -108,6 +108,57 @@ check("what needs attention, the worst first", async ({ open, api }) => {
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
+check("a past that is not known is not drawn as 0", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/young", { durable: true });
+  await publish(api, "young");
+  const page = await open();
+  await page.goto("/#/queues/%2F/young?span=1h");
+  await page.getByRole("img", { name: /^Queued messages\..*\(no data before .*\d\d:\d\d\)$/ }).waitFor();
+  await amend(page, "overview?*", (overview) => {
+    overview.queue_totals.messages_details.samples.at(-1).sample = 5; // as on a node that has outlived another one
+    return overview;
+  });
+  await page.goto("/#/?span=1h");
+  await page.getByRole("img", { name: /^Queued messages\..*\(incomplete before .*\d\d:\d\d\)$/ }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("what a node that is down takes with it", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/gone", { durable: true });
+  await api("POST", "bindings/%2F/e/amq.fanout/q/gone", {});
+  const page = await open();
+  const row = (name, available, node) => ({ vhost: "/", name, available, down: [node], out_of_sync: [] });
+  await amend(page, "nodes", (nodes) => [...nodes, { name: "rabbit@z", running: false }]);
+  await amend(page, "degraded-queues", () => [row("a", true, "rabbit@z"), row("b", false, "rabbit@y"), row("gone", false, "rabbit@z")]);
+  await amend(page, "queues/%2F?*", (list) => ({ ...list, items: list.items.map(({ name }) => ({ name, state: "down" })) }));
+  await page.goto("/#/nodes/rabbit%40z");
+  assert.equal(await words(section(page, "Affected queues").locator("tbody")), "gone / unavailable a / a replica is down");
+  await page.goto("/#/exchanges/%2F/amq.fanout");
+  await page.locator('.route a[href$="/gone"]').getByText("unavailable").waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("a shovel that runs is neither off nor idle", async ({ open, api }) => {
+  await api("PUT", "parameters/shovel/%2F/runs", { value: { "src-uri": "amqp://", "src-queue": "from", "dest-uri": "amqp://", "dest-queue": "to" } });
+  await until(async () => (await api("GET", "connections")).some(({ protocol }) => protocol.startsWith("Direct")), "the shovel's connection");
+  const page = await open();
+  await page.goto("/#/connections");
+  assert.equal(await page.getByRole("row").filter({ hasText: "Direct 0-9-1" }).first().locator(".held").innerText(), "running");
+  await page.goto("/#/plugins");
+  await section(page, "Always available").getByText("rabbitmq_shovel", { exact: true }).waitFor();
+  assert.doesNotMatch(await words(section(page, "Off")), /shovel|federation/);
+});
+
+check("a quorum queue's messages by priority, and those that came back", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/counted", { durable: true, arguments: { "x-queue-type": "quorum" } });
+  for (let i = 0; i < 3; i++) await publish(api, "counted");
+  await api("POST", "queues/%2F/counted/get", { count: 1, ackmode: "reject_requeue_true", encoding: "auto" });
+  await until(async () => (await api("GET", "queues/%2F/counted")).messages_ready === 3, "the message that comes back");
+  const page = await open();
+  await page.goto("/#/queues/%2F/counted");
+  assert.match(await words(section(page, "Details")), /Ready 3 15 B High priority 0 Normal priority 2 Requeued 1 Unacked/);
+});
+
 check("a fault in one part leaves the rest working", async ({ open, api }) => {
   await api("PUT", "queues/%2F/faulty", { durable: true });
   const page = await open();

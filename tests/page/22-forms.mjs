@@ -35,6 +35,34 @@ check("to add is not to overwrite", async ({ open, api }) => {
   await api("DELETE", "parameters/shovel/%2F/taken");
 });
 
+check("nor is it when somebody else has added the same while the form was open", async ({ open, api }) => {
+  const page = await open();
+  page.mayLog = /412/;
+  await page.goto("/");
+  await button(page, "Live").click(); // The lists do not learn of it.
+  const nothing = { configure: "", write: "", read: "" };
+  for (const { where, add, choices = {}, texts = {}, blamed, object, body, list = object } of [
+    { where: "users/taken", add: "Add permission", blamed: "Virtual host", object: "permissions/%2F/taken", body: nothing },
+    { where: "users/taken", add: "Add topic permission", blamed: "Exchange", object: "topic-permissions/%2F/taken", body: { ...nothing, exchange: "amq.topic" } },
+    { where: "limits", add: "Limit a user", choices: { User: "taken" }, texts: { Channels: "9" }, blamed: "User", object: "user-limits/taken/max-channels", body: { value: 1 }, list: "user-limits" },
+    { where: "traces", add: "Start a trace", texts: { Name: "taken" }, blamed: "Name", object: "traces/%2F/taken", body: { format: "json", pattern: "none" }, list: "traces?columns=format" },
+    { where: "biographies", add: "Start a trace", texts: { Name: "taken" }, blamed: "Name", object: "message-traces/%2F/queue/taken", body: { sample: 7 }, list: "message-traces" },
+  ]) {
+    await page.goto(`/#/${where}`);
+    await page.getByRole("heading", { name: new RegExp(where.split("/").pop().replace("traces", "tracing"), "i"), level: 1 }).waitFor({ state: "attached" });
+    await button(page, add).click();
+    for (const [label, value] of Object.entries(choices)) await field(page, label).selectOption(value);
+    for (const [label, text] of Object.entries(texts)) await field(page, label).fill(text);
+    await api("PUT", object, body);
+    const before = await api("GET", list);
+    await button(page, add).and(page.locator("form button")).click();
+    await isBlamed(page, blamed);
+    assert.deepEqual(await api("GET", list), before);
+    await page.keyboard.press("Escape");
+    await api("DELETE", object);
+  }
+});
+
 check("a queue gets the type that was chosen, and any argument", async ({ open, api }) => {
   await api("PUT", "vhosts/%2F", { default_queue_type: "quorum" });
   const page = await open();

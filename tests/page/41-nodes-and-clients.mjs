@@ -31,7 +31,7 @@ check("a node and its churn", async ({ open, api }) => {
   await page.getByRole("heading", { name, level: 1 }).waitFor();
   await page.getByText(directory, { exact: true }).waitFor();
   await page.getByText("In total: 3 created, 1 deleted, 4 declared").waitFor();
-  await page.getByRole("img", { name: /^Memory\. Now: Memory [\d.]+ [kMG]B$/ }).waitFor();
+  await page.getByRole("img", { name: /^Memory\. Now: Memory [\d.]+ [kMG]B( \(.*\))?$/ }).waitFor();
   await picture(page, "node");
   await page.goto("/#/nodes/rabbit%40elsewhere");
   await page.getByText("The cluster has no node with this name.").waitFor();
@@ -72,6 +72,7 @@ check("virtual host and language on a phone", async ({ open, api }) => {
   const page = await open({ size: [360, 740] });
   await page.goto("/#/queues");
   await page.getByRole("link", { name: "here", exact: true }).waitFor();
+  assert.match(await page.locator("td.vhost").first().evaluate((cell) => getComputedStyle(cell, "::before").content), /Virtual host/);
   await page.getByRole("combobox", { name: "Virtual host" }).selectOption(vhost);
   await rowCount(page, 1);
   await button(page, "guest").click();

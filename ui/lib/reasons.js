@@ -6,6 +6,7 @@ import { t } from "./text.js";
 
 // A stream is meant to grow, also without consumers.
 export const isStream = (queue) => queue.type === "stream";
+export const isUnavailable = (queue) => queue.state === "down" || queue.state === "minority";
 export const incoming = (queue) => rateOf(queue.message_stats, "publish");
 export const outgoing = (queue) => rateOf(queue.message_stats, "deliver_get");
 // Without acknowledgements a message is finished when it is sent.

@@ -8,20 +8,28 @@ export const usualSpan = "10m";
 
 export const sampleQuery = (kind, [age, step]) => `${kind}_age=${age}&${kind}_incr=${step}`;
 
-// [[ms, value], ...], oldest first
+/* A point is [ms, value]. Before `complete_since` (docs/api.md) a value may be too low, and 0 means that nothing is known.
+ * Such a point is [ms, value or null, complete_since]. */
+export const point = (at, value, until) => (until ? [at, value || null, until] : [at, value]);
+
+const oldestFirst = (details) => [...(details?.samples || [])].reverse();
+
 export const levels = (details) =>
-  ((details && details.samples) || []).map(({ timestamp, sample }) => [timestamp, sample]).reverse();
+  oldestFirst(details).map(({ timestamp: at, sample }) => point(at, sample, at < details.complete_since && details.complete_since));
 
 // The same of a counter: how fast it grew, per second.
 export function rates(details) {
-  const counts = levels(details);
-  return counts.slice(1).map(([at, count], i) => [at, Math.max(0, (1000 * (count - counts[i][1])) / (at - counts[i][0]))]);
+  const counts = oldestFirst(details);
+  return counts.slice(1).map(({ timestamp: at, sample }, i) => {
+    const speed = Math.max(0, (1000 * (sample - counts[i].sample)) / (at - counts[i].timestamp));
+    return point(at, speed, at <= details.complete_since && details.complete_since);
+  });
 }
 
 // The sum of several lists, which have the same times.
 export const sum = (...lists) => {
   const full = lists.filter((list) => list.length);
-  return full.length ? full[0].map(([at], i) => [at, full.reduce((all, list) => all + (list[i] ? list[i][1] : 0), 0)]) : [];
+  return full.length ? full[0].map(([at, , until], i) => point(at, full.reduce((all, list) => all + (list[i]?.[1] || 0), 0), until)) : [];
 };
 
 const MINUTE_MS = 60000;

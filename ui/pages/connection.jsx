@@ -17,7 +17,7 @@ import { StreamClients } from "../parts/streams.jsx";
 import { Links } from "../parts/links.jsx";
 import { act } from "../parts/tray.jsx";
 import { ChannelState, modeOf } from "./channels.jsx";
-import { client, received, sent } from "./connections.jsx";
+import { client, isDirect, received, sent } from "./connections.jsx";
 
 // ---- its end ----
 
@@ -76,7 +76,7 @@ const STOPS = {
   blocking: ["watch", "This connection will be blocked when it next publishes.", "A node is low on memory or disk."],
   flow: ["watch", "This connection is under flow control.", "It is publishing faster than its queues can accept messages."],
 };
-const BLOCKED_AMQP10 = ["need", "The senders of this connection get no credit.", "A node is low on memory or disk. Receivers are not affected."];
+const BLOCKED_AMQP10 = ["need", "This connection cannot publish: its sending links get no credit.", "A node is low on memory or disk. Receivers are not affected."];
 
 const isAmqp10 = (connection) => "container_id" in connection;
 
@@ -92,7 +92,15 @@ function Because({ connection }) {
 function Charts({ connection, channels, span }) {
   const seconds = spans[span][0];
   const all = (name) => sum(...channels.map(({ message_stats: stats }) => rates((stats || {})[`${name}_details`])));
-  return (
+  const messages = (
+    <Section title={t("Message rates")} aside={<Key into={t("Publish")} out={t("Deliver / get")} />} end={<SpanChoice span={span} />}>
+      <Chart title={t("Message rates")} seconds={seconds} lines={[
+        { title: t("Publish"), samples: all("publish") },
+        { title: t("Deliver / get"), samples: all("deliver_get") },
+      ]} />
+    </Section>
+  );
+  return isDirect(connection) ? messages : (
     <div class="two">
       <Section title={t("Bytes per second")} aside={<Key into={t("From client")} out={t("To client")} />}>
         <Chart title={t("Bytes per second")} seconds={seconds} lines={[
@@ -100,12 +108,7 @@ function Charts({ connection, channels, span }) {
           { title: t("To client"), samples: rates(connection.send_oct_details) },
         ]} />
       </Section>
-      <Section title={t("Message rates")} aside={<Key into={t("Publish")} out={t("Deliver / get")} />} end={<SpanChoice span={span} />}>
-        <Chart title={t("Message rates")} seconds={seconds} lines={[
-          { title: t("Publish"), samples: all("publish") },
-          { title: t("Deliver / get"), samples: all("deliver_get") },
-        ]} />
-      </Section>
+      {messages}
     </div>
   );
 }
@@ -149,8 +152,8 @@ function Client({ connection }) {
     able.length && [t("capabilities"), able.join(", ").replace(/_/g, " ")],
     [t("container id"), connection.container_id],
     [t("auth mechanism"), connection.auth_mechanism],
-    [t("max frame size"), bytes(connection.frame_max)],
-    [t("max channels"), number(connection.channel_max)],
+    connection.frame_max && [t("max frame size"), bytes(connection.frame_max)],
+    !isDirect(connection) && [t("max channels"), number(connection.channel_max)],
     connection.ssl && [t("TLS"), [connection.ssl_protocol, connection.ssl_cipher].filter(Boolean).join(", ") || t("yes")],
     connection.peer_cert_subject && [t("certificate"), connection.peer_cert_subject],
   ];
@@ -180,9 +183,11 @@ export const Connection = live(sources, ({ connection, channels, query }) => (
     <p class="crumb"><a href="#/connections">{t("Connections")}</a></p>
     <Head connection={connection} />
     <Facts rows={[
-      [t("From client"), bytes(received(connection)), "/s"],
-      [t("To client"), bytes(sent(connection)), "/s"],
-      [t("Send buffer"), bytes(connection.send_pend)],
+      ...(isDirect(connection) ? [] : [
+        [t("From client"), bytes(received(connection)), "/s"],
+        [t("To client"), bytes(sent(connection)), "/s"],
+        [t("Send buffer"), bytes(connection.send_pend)],
+      ]),
       [t("Channels"), number(connection.channels)],
       [t("Heartbeat"), connection.timeout ? duration(connection.timeout) : t("off")],
       [t("Connected since"), time(connection.connected_at)],

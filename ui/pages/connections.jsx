@@ -13,16 +13,19 @@ export const received = (connection) => (connection.recv_oct_details || {}).rate
 export const sent = (connection) => (connection.send_oct_details || {}).rate || 0;
 export const client = ({ client_properties: { product, version } = {} }) => [product, version].filter(Boolean).join(" ");
 
+// Shovels and federation links reach their own broker without a socket, so no bytes tell whether they are busy.
+export const isDirect = (connection) => !connection.peer_port;
+
 const STOPS = { blocked: ["need", "blocked"], blocking: ["watch", "blocking"], flow: ["watch", "flow control"] };
 
 export function ConnectionState({ connection }) {
   const [kind, stop] = STOPS[connection.state] || [];
   if (stop) return <Chip kind={kind}>{t(stop)}</Chip>;
-  const isIdle = connection.state === "running" && !received(connection) && !sent(connection);
+  const isIdle = connection.state === "running" && !isDirect(connection) && !received(connection) && !sent(connection);
   return isIdle ? <span class="zero">{t("idle")}</span> : <span class="quiet">{t(connection.state)}</span>;
 }
 
-const Speed = ({ value }) => (value >= 0.5 ? bytes(value) : <span class="zero">0</span>);
+const speed = (read) => (connection) => (isDirect(connection) ? null : read(connection) >= 0.5 ? bytes(read(connection)) : <span class="zero">0</span>);
 
 const overview = "Overview";
 const details = "Details";
@@ -40,9 +43,9 @@ const columns = [
   { name: "mechanism", title: "Auth mechanism", group: details, sort: "auth_mechanism", width: 148, isExtra: true, draw: (c) => c.auth_mechanism },
   { name: "channels", title: "Channels", group: details, isNumber: true, sort: "channels", width: 92, goes: 3, draw: (c) => <Count value={c.channels} /> },
   { name: "from", title: "From client", group: network, isNumber: true, sort: "recv_oct_details.rate", width: 104, isRate: true, fold: "total",
-    draw: (c) => <Speed value={received(c)} /> },
+    draw: speed(received) },
   { name: "to", title: "To client", group: network, isNumber: true, sort: "send_oct_details.rate", width: 92, isRate: true, fold: "chg",
-    draw: (c) => <Speed value={sent(c)} /> },
+    draw: speed(sent) },
   { name: "heartbeat", title: "Heartbeat", group: network, isNumber: true, sort: "timeout", width: 92, isExtra: true,
     draw: (c) => (c.timeout ? t("{n} s", { n: c.timeout }) : t("off")) },
   { name: "since", title: "Connected at", group: network, isNumber: true, sort: "connected_at", width: 148, isExtra: true, draw: (c) => time(c.connected_at) },
@@ -51,7 +54,7 @@ const columns = [
 const Nobody = () => (
   <div>
     <h2 class="sr">{t("None")}</h2>
-    <p class="empty">{may.monitor() ? t("No client is connected.") : t("None of your clients is connected.")} {t("The overview lists the ports to connect to.")} <a href="#/">{t("Overview")}</a></p>
+    <p class="empty">{may.monitor() ? t("No client is connected.") : t("You have no open connections.")} {t("The overview lists the ports to connect to.")} <a href="#/">{t("Overview")}</a></p>
   </div>
 );
 

@@ -96,7 +96,7 @@ export class FirstRun extends Component {
             {navigator.clipboard && <div class="end"><button class="btn plain" onClick={this.copy}>{t("Copy")}</button></div>}
           </div>
           <pre tabIndex="0" aria-label={file}><code>{this.text()}</code></pre>
-          <p class="hint">{t("Install the {language} client first:", { language: title })} <code>{install}</code></p>
+          <p class="hint">{t("Install the {language} client first: {command}", { language: title, command: <code>{install}</code> })}</p>
           <div class="bar gapped"><a class="btn" href="#/queues">{t("Add a queue here instead")}</a><a class="btn" href="#/definitions">{t("Import definitions")}</a></div>
         </div>
       </div>

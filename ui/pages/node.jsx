@@ -3,12 +3,12 @@
 import { h } from "preact";
 import { path } from "../lib/api.js";
 import { bytes, duration, number, rate } from "../lib/format.js";
-import { live } from "../lib/live.jsx";
+import { live, optional } from "../lib/live.jsx";
 import { link } from "../lib/route.js";
 import { levels, rateOf, rates, spans, usualSpan } from "../lib/samples.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
-import { Bar, Facts, Missing, Section } from "../parts/basics.jsx";
+import { Bar, Chip, Facts, Missing, NameLink, Section } from "../parts/basics.jsx";
 import { Chart, SpanChoice } from "../parts/chart.jsx";
 import { Churn, churnQuery } from "../parts/churn.jsx";
 import { Mark } from "../parts/icons.jsx";
@@ -36,10 +36,38 @@ const Troubles = ({ node, nodes }) => (
   </div>
 );
 
+const AFFECTED_SHOWN = 100;
+
+// The queues that miss a node that is down, the unavailable ones first.
+const Affected = live(() => ({ degraded: optional("degraded-queues") }), ({ name, degraded }) => {
+  if (!degraded) return null;
+  const queues = degraded.filter(({ down }) => down.includes(name)).sort((a, b) => a.available - b.available);
+  return (
+    <Section title={t("Affected queues")} aside={number(queues.length)}>
+      {!queues.length && <p class="empty">{t("No durable queue has its messages on this node.")}</p>}
+      {queues.length > 0 && (
+        <table class="cons fold affected">
+          <thead><tr><th>{t("Queue")}</th><th>{t("Virtual host")}</th><th>{t("State")}</th></tr></thead>
+          <tbody>
+            {queues.slice(0, AFFECTED_SHOWN).map((queue) => (
+              <tr key={link(queue.vhost, queue.name)}>
+                <td class="name"><NameLink href={link("queues", queue.vhost, queue.name)} name={queue.name} /></td>
+                <td class="vhost" data-title={t("Virtual host")}>{queue.vhost}</td>
+                <td class="held">{queue.available ? <Chip kind="watch">{t("a replica is down")}</Chip> : <Chip kind="need">{t("unavailable")}</Chip>}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {queues.length > AFFECTED_SHOWN && <p class="hint">{t("and {n} more", { n: queues.length - AFFECTED_SHOWN })}</p>}
+    </Section>
+  );
+});
+
 // ---- charts ----
 
-// The API answers 0 for the time before the node ran, which would look like a full disk.
-const measured = (details) => levels(details).filter(([, value]) => value > 0);
+// The API answers 0 until the node's first sample, which would look like a full disk.
+const measured = (details) => levels(details).map(([at, value, until]) => [at, value || null, until]);
 
 const History = ({ title, aside, samples, span, ...rest }) => (
   <Section title={title} aside={aside}><Chart title={title} seconds={spans[span][0]} lines={[{ title, samples }]} {...rest} /></Section>
@@ -91,7 +119,7 @@ function Details({ node }) {
     [t("Data directory"), node.db_dir],
     [t("Configuration files"), node.config_files.join(", ") || t("None")],
     [t("Log files"), node.log_files.join(", ")],
-    [t("Plugins"), node.enabled_plugins.join(", ") || t("None")],
+    [t("Enabled plugins"), node.enabled_plugins.join(", ") || t("None")],
     [t("Exchange types"), names(node.exchange_types)],
     [t("Authentication mechanisms"), names(node.auth_mechanisms.filter(({ enabled }) => enabled))],
     [t("TLS library"), node.crypto_lib_version],
@@ -141,7 +169,7 @@ export const Node = live(() => ({ nodes: may.monitor() ? "nodes" : null }), ({ n
       </div>
       <OtherNodes nodes={nodes} name={name} />
       <Troubles node={node} nodes={nodes} />
-      {node.running && <Running name={name} span={span} />}
+      {node.running ? <Running name={name} span={span} /> : <Affected name={name} />}
     </div>
   );
 });

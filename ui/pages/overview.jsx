@@ -61,7 +61,7 @@ const Longest = ({ queues, count, hasVhosts }) => (
         {queues.map((queue) => (
           <tr key={`${queue.vhost}/${queue.name}`}>
             <td class="name"><NameLink href={link("queues", queue.vhost, queue.name)} name={queue.name} /></td>
-            {hasVhosts && <td class="vhost">{queue.vhost}</td>}
+            {hasVhosts && <td class="vhost" data-title={t("Virtual host")}>{queue.vhost}</td>}
             <td class="sp"><Spark samples={levels(queue.messages_details)} grows={Boolean(queue.growth_cause)} /></td>
             <td class="num total">{number(queue.messages)}</td>
             <td class="num chg">{signed(growth(queue))}</td>

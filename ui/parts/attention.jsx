@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { path } from "../lib/api.js";
 import { bytes, duration, rate, time } from "../lib/format.js";
 import { optional } from "../lib/live.jsx";
-import { growth, whyItGrows } from "../lib/reasons.js";
+import { growth, isUnavailable, whyItGrows } from "../lib/reasons.js";
 import { link } from "../lib/route.js";
 import { sampleQuery, spans } from "../lib/samples.js";
 import { may, state } from "../lib/store.js";
@@ -33,7 +33,7 @@ export const isAlarmSoon = (seconds, node) => seconds > 0 && seconds < ALARM_SOO
 
 // What users who may not see the node must know all the same.
 const alarmsOnly = (overview) => [
-  overview.seconds_to_disk_alarm === 0 && { about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("The node is low on disk space. Publishing resumes when the alarm clears.") },
+  overview.seconds_to_disk_alarm === 0 && { about: "alarm", title: t("Disk alarm: publishers are blocked"), why: t("A node is low on disk space. Publishing resumes when the alarm clears.") },
   overview.seconds_to_memory_alarm === 0 && { about: "alarm", title: t("Memory alarm: publishers are blocked"), why: t("Publishing resumes when the alarm clears.") },
 ].filter(Boolean);
 
@@ -67,8 +67,9 @@ function certificateTroubles(listeners) {
   const files = new Map(listeners.flatMap(({ node, certfile, cacertfile }) => [certfile, cacertfile].filter(Boolean).map((file) => [`${node} ${file.path}`, { ...file, node }])));
   return [...files.values()].sort((a, b) => a.expires_at - b.expires_at).flatMap((file) => {
     const left = file.expires_at - Date.now() / 1000;
-    const why = t("Replace {path} on {node}. It is valid until {time}.", { ...file, time: time(file.expires_at * 1000) });
-    if (left <= 0) return { about: "expired", title: t("A TLS certificate has expired"), why };
+    const values = { ...file, time: time(file.expires_at * 1000) };
+    const why = t("Replace {path} on {node}. It is valid until {time}.", values);
+    if (left <= 0) return { about: "expired", title: t("A TLS certificate has expired"), why: t("Replace {path} on {node}. It expired at {time}.", values) };
     return left < CERTIFICATE_SOON_S ? { about: "certificate", title: t("A TLS certificate expires in {time}", { time: duration(left) }), why } : [];
   });
 }
@@ -138,7 +139,7 @@ export function attentionSources() {
 export const findTroubles = ({ overview, nodes, troubled, degraded = [], shovels = [], links = [], certificates = [] }) => [
   ...(nodes?.length ? [...nodeTroubles(overview, nodes), ...voterTroubles(nodes)] : alarmsOnly(overview)),
   ...replicaTroubles(degraded.filter(({ vhost }) => !state.vhost || vhost === state.vhost)),
-  ...troubled.items.filter((queue) => queue.state !== "down" && queue.state !== "minority").map(queueTrouble),
+  ...troubled.items.filter((queue) => !isUnavailable(queue)).map(queueTrouble),
   ...bridgeTroubles(shovels, links),
   ...certificateTroubles(certificates),
   ...unreadData(overview),

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { path, post, remove } from "../lib/api.js";
 import { number, rate } from "../lib/format.js";
 import { live, optional } from "../lib/live.jsx";
-import { incoming, shortCause } from "../lib/reasons.js";
+import { incoming, isUnavailable, shortCause } from "../lib/reasons.js";
 import { permits } from "../lib/rights.js";
 import { changeQuery, link, linkWith } from "../lib/route.js";
 import { rateOf } from "../lib/samples.js";
@@ -80,7 +80,7 @@ const escape = (name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 // Only these, and no mistake when one is gone. The API's patterns end at 1,000 bytes.
 const named = (where, names) => {
   const pattern = `^(${[...names].sort().map(escape).join("|")})$`;
-  const columns = "name,messages,messages_ready,consumers,growth_cause,message_stats";
+  const columns = "name,type,state,messages,messages_ready,consumers,growth_cause,message_stats";
   return names.length && new TextEncoder().encode(pattern).length < 900
     ? optional(`${where}?page=1&page_size=${2 * MOST_BOXES}&use_regex=true&name=${encodeURIComponent(pattern)}&columns=${columns}`) : null;
 };
@@ -118,13 +118,15 @@ const Picture = live(pictureSources, ({ kind, object, into, outOf, exchanges, qu
   const { vhost } = object;
   const types = new Map((exchanges ? exchanges.items : []).map(({ name, type }) => [exchangeName(name), type]));
   const found = new Map((queues ? queues.items : []).map((queue) => [queue.name, queue]));
+  const down = { note: t("unavailable"), mark: "need" };
   const tell = (box) => {
     const queue = box.kind === "queue" && found.get(box.name);
     if (box.kind === "exchange") return { ...box, note: types.get(box.name) || (box.name === exchangeName("") ? "direct" : "") };
+    if (queue && isUnavailable(queue)) return { ...box, ...down };
     if (!queue || queue.messages === undefined) return box;
     const cause = shortCause(queue);
     const messages = t("{n} {n:message|messages}", { n: queue.messages });
-    if (cause) return { ...box, note: [`${messages}, ${cause}`, `${number(queue.messages)}: ${cause}`], isWatch: true };
+    if (cause) return { ...box, note: [`${messages}, ${cause}`, `${number(queue.messages)}: ${cause}`], mark: "watch" };
     return { ...box, note: incoming(queue) > 0 ? [`${messages}, ${t("{n}/s in", { n: rate(incoming(queue)) })}`, messages] : messages };
   };
   const feedsOf = (name) => {
@@ -133,7 +135,7 @@ const Picture = live(pictureSources, ({ kind, object, into, outOf, exchanges, qu
   };
   const aside = asideOf(kind, object);
   const speed = kind === "queue" ? incoming(object) : rateOf(object.message_stats, "publish_in");
-  const centre = { kind, name: kind === "queue" ? object.name : exchangeName(object.name), note: t("{n}/s in", { n: rate(speed) }), rate: speed, lines: [] };
+  const centre = { kind, name: kind === "queue" ? object.name : exchangeName(object.name), note: t("{n}/s in", { n: rate(speed) }), rate: speed, lines: [], ...(isUnavailable(object) && down) };
   return (
     <RoutePicture centre={centre}
       into={fold(group(into.items, "source"), into.total_count, vhost).map((box) => ({ ...tell(box), feeds: feedsOf(box.name) }))}
@@ -189,7 +191,7 @@ const Row = ({ binding, isInto, refresh }) => (
     </td>
     <td class="quiet">{isInto ? t("exchange") : t(binding.destination_type)}</td>
     <td class="held mono">{keyOf(binding)}</td>
-    <td class={binding.messages_per_second === undefined ? "" : "num total"}>{binding.messages_per_second === undefined ? "" : rate(binding.messages_per_second)}</td>
+    <td class={binding.messages_per_second === undefined ? "" : "num total rate"}>{binding.messages_per_second === undefined ? "" : rate(binding.messages_per_second)}</td>
     <td class="num time">{binding.source && <button class="btn link" onClick={() => unbind(binding, refresh)}>{t("Unbind")}</button>}</td>
   </tr>
 );

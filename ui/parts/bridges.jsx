@@ -22,7 +22,7 @@ export const sourcesOf = (status, component) => () => ({
 
 export const Place = ({ uri, name }) => <span>{name} <code class="long quiet">{[].concat(hideSecrets(uri)).join(" ")}</code></span>;
 
-const nameColumn = (nameOf) => ({ title: "Name", draw: (row) => <span>{nameOf(row)} <span class="quiet">{row.vhost}</span></span> });
+const nameColumn = (nameOf) => ({ title: "Name", draw: (row) => <span>{nameOf(row)} {row.vhost && <span class="quiet terms">{t("virtual host {name}", { name: row.vhost })}</span>}</span> });
 
 function State({ row }) {
   const state = row.blocked_status || row.state || row.status;

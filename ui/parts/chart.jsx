@@ -5,7 +5,7 @@ import { Component, h } from "preact";
 import Dygraph from "dygraphs/dygraph.min.js";
 import { clockTime, rate, short, time } from "../lib/format.js";
 import { changeQuery } from "../lib/route.js";
-import { spans, spanTitles, usualSpan } from "../lib/samples.js";
+import { point, spans, spanTitles, usualSpan } from "../lib/samples.js";
 import { t } from "../lib/text.js";
 import { Choice } from "./basics.jsx";
 
@@ -62,7 +62,7 @@ export class Chart extends Component {
   // The last line is drawn on top: where both have the same values, what comes in is seen. One without samples is all 0.
   lines() {
     const { samples: times } = this.props.lines.reduce((a, b) => (b.samples.length > a.samples.length ? b : a));
-    return [...this.props.lines].reverse().map((line) => (line.samples.length ? line : { ...line, samples: times.map(([at]) => [at, 0]) }));
+    return [...this.props.lines].reverse().map((line) => (line.samples.length ? line : { ...line, samples: times.map(([at, , until]) => point(at, 0, until)) }));
   }
 
   // A row for each time: [date, value of each line]
@@ -106,7 +106,10 @@ export class Chart extends Component {
         x: { drawGrid: false, axisLabelFormatter: (at) => time(at).slice(-5), pixelsPerLabel: 90 },
         y: { ticker: () => this.ticks(), axisLabelWidth: 40, axisLineColor: "transparent" },
       },
-      underlayCallback: (canvas, area, chart) => this.drawBand(canvas, chart),
+      underlayCallback: (canvas, area, chart) => {
+        this.drawGap(canvas, area, chart);
+        this.drawBand(canvas, chart);
+      },
     };
   }
 
@@ -116,14 +119,36 @@ export class Chart extends Component {
     return values;
   }
 
+  // The part of the past that the broker does not know in full, as {until, text}; or null.
+  gap() {
+    const early = this.props.lines.flatMap(({ samples }) => samples.filter(([, , until]) => until));
+    if (!early.length) return null;
+    const [[, , until]] = early;
+    const values = { time: time(until) };
+    return { until, text: early.some(([, value]) => value) ? t("incomplete before {time}", values) : t("no data before {time}", values) };
+  }
+
+  drawGap(canvas, area, chart) {
+    const gap = this.gap();
+    if (!gap) return;
+    const width = Math.min(area.w, chart.toDomXCoord(gap.until) - area.x);
+    canvas.fillStyle = colour("--sunk");
+    canvas.fillRect(area.x, area.y, Math.max(0, width), area.h);
+    canvas.font = `12px ${colour("--sans")}`;
+    canvas.textAlign = "left";
+    canvas.fillStyle = colour("--ink-2");
+    canvas.fillText(gap.text, area.x + 8, area.y + 16);
+  }
+
   // Between two lines: what came in and did not go out.
   drawBand(canvas, chart) {
     if (!this.props.tellStaying) return;
     const [out, into] = this.lines().map(({ samples }) => samples);
-    if (!into.length) return;
     // Messages also leave unfinished: they expire, or are rejected, dropped or purged. So the band is no wider than the growth.
     const growth = new Map(this.props.growth);
-    const band = into.map(([at, value], i) => [at, value, Math.min(value, Math.max(out[i] ? out[i][1] : value, value - (growth.get(at) || 0)))]);
+    const band = into.map(([at, value], i) => [at, value, Math.min(value, Math.max(out[i] ? out[i][1] : value, value - (growth.get(at) || 0)))])
+      .filter((_, i) => !into[i][2]);
+    if (!band.length) return;
     canvas.fillStyle = colour("--gap");
     canvas.beginPath();
     band.forEach(([at, value]) => canvas.lineTo(...chart.toDomCoords(at, value)));
@@ -146,11 +171,13 @@ export class Chart extends Component {
   }
 
   render({ title, lines, format = rate }, { at, values }) {
-    const now = lines.map(({ title: name, samples }) => `${name} ${samples.length ? format(samples[samples.length - 1][1]) : 0}`).join(", ");
+    const write = (value) => (Number.isFinite(value) ? format(value) : "–");
+    const now = lines.map(({ title: name, samples }) => `${name} ${samples.length ? write(samples[samples.length - 1][1]) : 0}`).join(", ");
+    const gap = this.gap();
     return (
-      <div class="chart" role="img" aria-label={`${title}. ${t("Now:")} ${now}`}>
+      <div class="chart" role="img" aria-label={`${title}. ${t("Now: {values}", { values: now })}${gap ? ` (${gap.text})` : ""}`}>
         <div class="canvas" ref={(place) => { this.place = place; }} />
-        {at && <p class="reading">{clockTime(at).slice(0, 8)}{lines.map((line) => <span><b>{format(values[line.title])}</b> {line.title}</span>)}</p>}
+        {at && <p class="reading">{clockTime(at).slice(0, 8)}{lines.map((line) => <span><b>{write(values[line.title])}</b> {line.title}</span>)}</p>}
       </div>
     );
   }

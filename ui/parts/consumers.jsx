@@ -45,8 +45,8 @@ export const Consumers = ({ consumers, isOfChannel }) => (
               <td class="name">{consumer.consumer_tag} <span class="quiet terms">{terms(consumer)}</span></td>
               <td class="held"><Obstacle consumer={consumer} /></td>
               <td class="nowrap"><Prefetch consumer={consumer} /></td>
-              <td class="num time">{consumer.seconds_per_message ? duration(consumer.seconds_per_message) : "–"}</td>
-              <td class="num total">{consumer.acks_per_second === undefined ? "–" : rate(consumer.acks_per_second)}</td>
+              <td class="num time titled" data-title={t("Time per message")}>{consumer.seconds_per_message ? duration(consumer.seconds_per_message) : "–"}</td>
+              <td class="num total titled" data-title={t("Ack /s")}>{consumer.acks_per_second === undefined ? "–" : rate(consumer.acks_per_second)}</td>
               <td class="pad">{isOfChannel ? <QueueLink queue={consumer.queue} /> : <ChannelLink channel={consumer.channel_details} />}</td>
             </tr>
           ))}

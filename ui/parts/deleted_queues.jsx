@@ -16,9 +16,9 @@ function Row({ row, refresh }) {
   return (
     <tr>
       <td class="name">{row.name} <span class="quiet">{row.state === "deleted" ? t("deleted") : t("purged")}</span></td>
-      <td class="quiet">{row.vhost}</td>
-      <td class="num total">{number(row.messages)}</td>
-      <td class="num">{duration(row.seconds_left)}</td>
+      <td class="quiet vhost" data-title={t("Virtual host")}>{row.vhost}</td>
+      <td class="num total titled" data-title={t("Messages")}>{number(row.messages)}</td>
+      <td class="num time titled" data-title={t("Time left")}>{duration(row.seconds_left)}</td>
       <td class="pad held"><button class="btn" disabled={!permits("read", row.vhost, row.name)} onClick={() => act(undo).then(refresh)}>{t("Bring back")}</button></td>
     </tr>
   );
@@ -30,9 +30,9 @@ const sources = ({ vhost, name }) => ({ rows: name ? path`deleted-queues/${vhost
 export const DeletedQueues = live(sources, ({ rows, refresh }) => rows.length > 0 && (
   <Section title={t("Recently purged or deleted")} aside={number(rows.length)}>
     <table class="cons fold">
-      <thead><tr><th>{t("Name")}</th><th>{t("Virtual host")}</th><th class="num">{t("Messages")}</th><th class="num">{t("Kept for")}</th><td /></tr></thead>
+      <thead><tr><th>{t("Name")}</th><th>{t("Virtual host")}</th><th class="num">{t("Messages")}</th><th class="num">{t("Time left")}</th><td /></tr></thead>
       <tbody>{[...rows].sort((a, b) => b.at - a.at).slice(0, MOST).map((row) => <Row key={row.id} row={row} refresh={refresh} />)}</tbody>
     </table>
-    {rows.length > MOST && <p class="hint">{t("{n} more", { n: rows.length - MOST })}</p>}
+    {rows.length > MOST && <p class="hint">{t("and {n} more", { n: rows.length - MOST })}</p>}
   </Section>
 ));

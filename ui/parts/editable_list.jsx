@@ -17,12 +17,13 @@ const Head = ({ columns, canChange }) => (
  *   title, hint, empty   texts; `empty` stands there when there are no rows
  *   rows, keyOf(row), nameOf(row)   the name is for the tray
  *   columns     {title, draw(row), isNumber, isAction}; the first one is the name
- *   add         the words of the button for a new one; null: there are none
+ *   add         the words of the button for a new one; `isFull`: no more can be added
  *   start       a new one's values; toForm(row) makes those of one that is there
  *   fields(isNew)   markup in the form
  *   needs, check    as in a RequestForm
- *   identifiedBy    the field that is blamed when a new one has the key of a row
- *   save(values, put), take(row)   the requests; for a new one `put` does not overwrite. What was removed comes back by save
+ *   identifiedBy    the field that is blamed when a new one has the key of a row; `isPlural`: a row's name is a plural
+ *   save(values, put), take(row)   the requests; `save` must send by this `put`, which does not overwrite for a new one,
+ *                                  nor when a removed one comes back
  *   remove, taken   other words for "Remove" and "Removed {name}"
  *   canChange, refresh */
 export class EditableList extends Component {
@@ -34,17 +35,19 @@ export class EditableList extends Component {
   async take(row) {
     const { take, taken = "Removed {name}", save, nameOf, refresh, toForm = (one) => one } = this.props;
     const name = nameOf(row);
-    const undo = () => act(() => save(toForm(row), put), t("Restored {name}", { name })).then(refresh);
+    const undo = () => act(() => save(toForm(row), create), t("Restored {name}", { name })).then(refresh);
     if (await act(() => take(row), t(taken, { name }), undo)) this.close();
     refresh();
   }
 
   form(open) {
-    const { rows, keyOf, nameOf, add, start, fields, needs, check, save, refresh, identifiedBy = "name", toForm = (one) => one } = this.props;
+    const { rows, keyOf, nameOf, add, start, fields, needs, check, save, refresh, identifiedBy = "name", isPlural, toForm = (one) => one } = this.props;
     const isNew = open === NEW;
     const row = rows.find((one) => keyOf(one) === open);
     if (!isNew && !row) return null;
-    const exists = (values) => ({ [identifiedBy]: t("{name} already exists. Edit it in the list.", { name: nameOf(values) }) });
+    const exists = (values) => ({
+      [identifiedBy]: isPlural ? t("There already are {name}. Edit them in the list.", { name: nameOf(values) }) : t("{name} already exists. Edit it in the list.", { name: nameOf(values) }),
+    });
     const checkAll = (values) => ({ ...(isNew && rows.some((one) => keyOf(one) === keyOf(values)) && exists(values)), ...(check && check(values)) });
     return (
       <Section title={isNew ? add : t("Edit {name}", { name: nameOf(row) })} key={isNew ? "new" : `of ${open}`}>
@@ -65,18 +68,18 @@ export class EditableList extends Component {
         {canChange && (
           <td class="num acts nowrap">
             <button class="btn link" aria-label={t("Edit {name}", { name: nameOf(row) })} onClick={() => this.setState({ open: key })}>{t("Edit")}</button>
-            <button class="btn link" aria-label={`${t(remove)} ${nameOf(row)}`} onClick={() => this.take(row)}>{t(remove)}</button>
+            <button class="btn link" aria-label={remove === "Stop" ? t("Stop {name}", { name: nameOf(row) }) : t("Remove {key}", { key: nameOf(row) })} onClick={() => this.take(row)}>{t(remove)}</button>
           </td>
         )}
       </tr>
     );
   }
 
-  render({ title, hint, empty, rows: found, keyOf, columns, add, canChange }, { open }) {
+  render({ title, hint, empty, rows: found, keyOf, columns, add, isFull, canChange }, { open }) {
     const rows = [...found].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
     return (
       <div class={open ? "beside" : ""}>
-        <Section title={title} end={canChange && add && open !== NEW && <button class="btn" onClick={() => this.setState({ open: NEW })}>{add}</button>}>
+        <Section title={title} end={canChange && !isFull && open !== NEW && <button class="btn" onClick={() => this.setState({ open: NEW })}>{add}</button>}>
           {hint && <p class="quiet lead">{hint}</p>}
           {rows.length > 0 ? (
             <table class="set"><Head columns={columns} canChange={canChange} /><tbody>{rows.map((row) => this.row(row, open))}</tbody></table>

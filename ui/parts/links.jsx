@@ -15,7 +15,7 @@ function Row({ one, vhost }) {
       <td class="name">{one.link_name}</td>
       <td class="held">{one.queue_name ? <a href={link("queues", vhost, one.queue_name)}>{address}</a> : address}</td>
       <td class="quiet time nowrap">{"source_address" in one ? t("To client") : t("From client")}</td>
-      <td class="num total nowrap">{one.credit ? number(one.credit) : <Chip kind="watch">{t("No credit")}</Chip>}</td>
+      <td class="num total nowrap titled" data-title={t("Credit")}>{one.credit ? number(one.credit) : <Chip kind="watch">{t("No credit")}</Chip>}</td>
       <td class="num">{number(one.delivery_count)}</td>
     </tr>
   );

@@ -38,7 +38,7 @@ export const Nodes = ({ nodes, end }) => (
             <td class="name"><a href={link("nodes", node.name)}>{node.name}</a></td>
             <td class="held"><State node={node} nodes={nodes} /></td>
             <td class="num">{node.running && number(node.sockets_used)}</td>
-            <td class="num total">{node.running && bytes(node.mem_used)}</td>
+            <td class="num total titled" data-title={t("Memory")}>{node.running && bytes(node.mem_used)}</td>
             <td class="num">{node.running && bytes(node.disk_free)}</td>
           </tr>
         ))}

@@ -22,7 +22,7 @@ const Row = ({ publisher, vhost, isOfExchange }) => {
       <td class="name"><ClientLink connection={channel} href={link("connections", channel.connection_name)} /></td>
       {!isOfExchange && <td class="held"><a href={exchangeLink(vhost, exchange)}>{exchangeName(exchange)}</a></td>}
       <td class="quiet">{channel.user}</td>
-      <td class="num total">{rate(speed(publisher))}</td>
+      <td class="num total rate">{rate(speed(publisher))}</td>
       <td class="pad"><a href={link("channels", channel.name)}>{t("Channel {n}", { n: channel.number })}</a></td>
     </tr>
   );
@@ -53,7 +53,7 @@ export function Publishers({ publishers, vhost, arriving, isOfExchange }) {
           <tbody>{rows.slice(0, MOST).map((one) => <Row key={`${one.channel_details.name} ${one.exchange}`} publisher={one} vhost={vhost} isOfExchange={isOfExchange} />)}</tbody>
         </table>
       )}
-      {rows.length > MOST && <p class="hint">{t("{n} more", { n: rows.length - MOST })}</p>}
+      {rows.length > MOST && <p class="hint">{t("and {n} more", { n: rows.length - MOST })}</p>}
       {possible.length > 0 && <p class="hint">{t("These clients publish to an exchange that this queue is bound to. Some of their messages may go elsewhere.")}</p>}
     </Section>
   );

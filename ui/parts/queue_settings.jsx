@@ -58,9 +58,13 @@ function Settings({ queue, settings }) {
 
 // ---- what it holds ----
 
+// Rows without a size split the row above them.
 const PARTS = [
   { title: "Total", count: "messages", size: "message_bytes" },
   { title: "Ready", count: "messages_ready", size: "message_bytes_ready" },
+  { title: "High priority", count: "messages_ready_high" },
+  { title: "Normal priority", count: "messages_ready_normal" },
+  { title: "Requeued", count: "messages_ready_returned" },
   { title: "Unacked", count: "messages_unacknowledged", size: "message_bytes_unacknowledged" },
   { title: "In memory", count: "messages_ram", size: "message_bytes_ram" },
   { title: "Persistent", count: "messages_persistent", size: "message_bytes_persistent" },
@@ -73,7 +77,10 @@ const Contents = ({ queue }) => (
     <thead><tr><td /><th class="num">{t("Messages")}</th><th class="num">{t("Body size")}</th></tr></thead>
     <tbody>
       {PARTS.filter(({ count }) => queue[count] !== undefined).map(({ title, count, size }) => (
-        <tr><td>{t(title)}</td><td class="num"><Count value={queue[count]} /></td><td class="num">{queue[size] ? bytes(queue[size]) : <Count value={0} />}</td></tr>
+        <tr>
+          <td class={size ? "" : "part"}>{t(title)}</td><td class="num"><Count value={queue[count]} /></td>
+          <td class="num">{size && (queue[size] ? bytes(queue[size]) : <Count value={0} />)}</td>
+        </tr>
       ))}
     </tbody>
   </table>

@@ -2,6 +2,7 @@
 // The nodes that have a copy of a mirrored or quorum queue.
 import { h } from "preact";
 import { path, post, put } from "../lib/api.js";
+import { isUnavailable } from "../lib/reasons.js";
 import { link } from "../lib/route.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
@@ -25,7 +26,7 @@ export function ReplicaWarning({ queue, replicas }) {
   const named = (some) => ({ n: some.length, nodes: some.map(({ node }) => node).sort().join(", ") });
   const down = replicas.filter(({ online }) => !online);
   const behind = replicas.filter(({ online, leader, synchronised }) => online && !leader && !synchronised);
-  if (queue.state === "down" || queue.state === "minority") {
+  if (isUnavailable(queue)) {
     return warn("need", t("This queue is unavailable."), t("Publishing and consuming resume when the nodes that are down are back."));
   }
   if (down.length) return warn("watch", t("{n:A replica is|{n} replicas are} down.", named(down)), t("Redundancy is reduced until {nodes} {n:is|are} back.", named(down)));

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { rate } from "../lib/format.js";
 import { t } from "../lib/text.js";
 
-/* A box: {kind: "exchange" | "queue", name, note (or [note, a shorter one]), isWatch (it is a warning), isMore (it stands for others), href} and
+/* A box: {kind: "exchange" | "queue", name, note (or [note, a shorter one]), mark ("watch" or "need": the note is a warning), isMore (it stands for others), href} and
  *   lines   [{key, rate}]: its bindings to the next box; a rate that is not known is left out
  *   isAside its messages come another way than by bindings (dead letters): a dashed line
  *   feeds   boxes that feed this one */
@@ -38,11 +38,11 @@ const cutNote = ({ note }, room) => {
 const Box = ({ box, x, y, width, height, isCentre, children }) => {
   const middle = y + height / 2;
   const shape = (
-    <rect class={isCentre ? "me" : "x"} x={x + 0.5} y={y + 0.5} width={width - 1} height={height - 1} rx={box.kind === "queue" ? 4 : Math.min(24, height / 2)} />
+    <rect class={`${isCentre ? "me" : "x"} ${box.mark || ""}`} x={x + 0.5} y={y + 0.5} width={width - 1} height={height - 1} rx={box.kind === "queue" ? 4 : Math.min(24, height / 2)} />
   );
   const inside = children.length ? children : [
     <text class={box.isMore ? "more" : ""} x={x + width / 2} y={box.note ? middle - 2 : middle + 5} text-anchor="middle">{cut(box.name, "name", width - 20)}</text>,
-    box.note && <text class={box.isWatch ? "q watch" : "q"} x={x + width / 2} y={middle + 15} text-anchor="middle">{cutNote(box, width - 16)}</text>,
+    box.note && <text class={`q ${box.mark || ""}`} x={x + width / 2} y={middle + 15} text-anchor="middle">{cutNote(box, width - 16)}</text>,
   ];
   const whole = [<title>{box.name}</title>, shape, inside];
   return box.href ? <a href={box.href}>{whole}</a> : <g>{whole}</g>;
@@ -157,7 +157,7 @@ function tree(boxes, depth, top) {
 const TallBox = ({ box, x, y, width }) => (
   <Box box={box} x={x} y={y} width={width} height={tallHeight(box)}>
     <text class={box.isMore ? "more" : ""} x={x + 16} y={y + (box.note ? 21 : 29)}>{cut(box.name, "name", width - 32)}</text>
-    <text class={box.isWatch ? "q watch" : "q"} x={x + 16} y={y + 38}>{cutNote(box, width - 32)}</text>
+    <text class={`q ${box.mark || ""}`} x={x + 16} y={y + 38}>{cutNote(box, width - 32)}</text>
     {box.lines.filter(({ key }) => key).map((line, i) => (
       <text class={box.isAside ? "q" : "k"} x={x + 16} y={y + BOX + 8 + i * KEY}>
         {cut(line.key, "key", width - 100)}<tspan class="q"> {tellRate(line)}</tspan>

@@ -40,7 +40,7 @@ const Table = ({ title, rows, columns }) => (rows.length === 0 ? null : (
   <Section title={title} aside={rows.length > ROWS_MAX ? t("{n} of {all}", { n: ROWS_MAX, all: rows.length }) : number(rows.length)}>
     <table class="cons fold">
       <thead><tr>{columns.map(([name, kind]) => <th class={kind.startsWith("num") ? "num" : ""}>{name}</th>)}</tr></thead>
-      <tbody>{rows.slice(0, ROWS_MAX).map((row) => <tr>{columns.map(([, kind, draw]) => <td class={kind}>{draw(row)}</td>)}</tr>)}</tbody>
+      <tbody>{rows.slice(0, ROWS_MAX).map((row) => <tr>{columns.map(([name, kind, draw]) => <td class={kind.includes("total") ? `${kind} titled` : kind} data-title={name}>{draw(row)}</td>)}</tr>)}</tbody>
     </table>
   </Section>
 ));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which messages get a biography, and the search for one.
 import { Component, h } from "preact";
-import { get, path, put, remove } from "../../lib/api.js";
+import { get, path, remove } from "../../lib/api.js";
 import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
 import { readNumber } from "../../lib/units.js";
@@ -14,7 +14,7 @@ const choices = (vhosts) => vhosts.map(({ name }) => [name, name]);
 const scopes = () => ({ queue: t("Queue"), user: t("User"), vhost: t("Virtual host") });
 
 const Rules = ({ rules, vhosts, refresh }) => (
-  <EditableList title={t("Traces")} rows={rules} keyOf={where} nameOf={({ name }) => name} empty={t("No traces are running.")}
+  <EditableList title={t("Traces")} rows={rules} keyOf={where} nameOf={({ vhost, scope, name }) => (scope === "vhost" ? vhost : name)} empty={t("No traces are running.")}
     columns={[
       { title: "Name", draw: ({ name }) => name },
       { title: "Scope", draw: ({ scope }) => scopes()[scope] },
@@ -24,7 +24,7 @@ const Rules = ({ rules, vhosts, refresh }) => (
     add={t("Start a trace")} start={{ vhost: vhosts[0].name, scope: "queue", name: "", sample: "1" }}
     toForm={(rule) => ({ ...rule, sample: String(rule.sample) })}
     check={({ scope, name, sample }) => ({ ...(!name && scope !== "vhost" && { name: t("Enter a name") }), ...(!(readNumber(sample) >= 1) && { sample: t("Enter a number") }) })}
-    save={(rule) => put(where(rule), { sample: readNumber(rule.sample) })} take={(rule) => remove(where(rule))}
+    save={(rule, put) => put(where(rule), { sample: readNumber(rule.sample) })} take={(rule) => remove(where(rule))}
     fields={(isNew) => [
       <Entry name="scope" width="h" title={t("Scope")} disabled={!isNew} choices={Object.entries(scopes())} />,
       <Entry name="name" width="h" title={t("Name")} disabled={!isNew} />,

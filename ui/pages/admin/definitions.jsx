@@ -79,7 +79,7 @@ class Import extends Component {
     const count = mistakes ? mistakes.split("\n").filter(Boolean).length : 0;
     return (
       <Section title={t("Import")}>
-        <p class="quiet lead">{t("RabbitMQ's files work too. If there is any error, nothing is imported.")}</p>
+        <p class="quiet lead">{t("RabbitMQ's files work too. Users, permissions, policies and parameters in the file replace those of the same name. If there is any error, nothing is imported.")}</p>
         <RequestForm start={{ vhost: "" }} button={t("Import")} send={this.send}>
           <div>
             <label class="lab" for="definitions">{t("File")}</label>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // How much virtual hosts and users may have.
 import { h } from "preact";
-import { path, put, remove } from "../../lib/api.js";
+import { create, path, remove } from "../../lib/api.js";
 import { live } from "../../lib/live.jsx";
 import { link } from "../../lib/route.js";
 import { may } from "../../lib/store.js";
@@ -26,12 +26,13 @@ function LimitsOf({ kind, rows, names, refresh }) {
   const { title, whom, limits, empty, add } = KINDS[kind];
   const shown = rows.filter(hasLimits);
   const free = names.filter((name) => !shown.some((row) => row[kind] === name));
-  const toForm = (row) => ({ [kind]: row[kind], ...Object.fromEntries(limits.map(([name]) => [name, String(row.value[name] ?? "")])) });
-  const save = async (values) => {
+  const toForm = (row) => ({ [kind]: row[kind], ...Object.fromEntries(limits.map(([name]) => [name, row.value[name] >= 0 ? String(row.value[name]) : ""])) });
+  // An empty field of a new row clears nothing: somebody else may have set that limit meanwhile.
+  const save = async (values, put) => {
     for (const [name] of limits) {
       const where = path`${`${kind}-limits`}/${values[kind]}/${name}`;
       if (values[name]) await put(where, { value: readNumber(values[name]) });
-      else await remove(where);
+      else if (put !== create) await remove(where);
     }
   };
   const check = (values) => {
@@ -44,7 +45,7 @@ function LimitsOf({ kind, rows, names, refresh }) {
         { title: whom, draw: (row) => <a href={link(`${kind}s`, row[kind])}>{row[kind]}</a> },
         ...limits.map(([name, text]) => ({ title: text, isNumber: true, draw: (row) => drawLimit(row.value[name]) })),
       ]}
-      add={free.length > 0 ? t(add) : null} start={{ [kind]: free[0], ...Object.fromEntries(limits.map(([name]) => [name, ""])) }} toForm={toForm}
+      add={t(add)} isFull={!free.length} identifiedBy={kind} isPlural start={{ [kind]: free[0], ...Object.fromEntries(limits.map(([name]) => [name, ""])) }} toForm={toForm}
       fields={(isNew) => [
         <Entry name={kind} title={t(whom)} disabled={!isNew} choices={(isNew ? free : names).map((name) => [name, name])} />,
         ...limits.map(([name, text]) => <Entry name={name} width="h" title={t(text)} inputmode="numeric" placeholder={t("no limit")} />),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Who may do what where: of one user in all virtual hosts, or of one virtual host for all users.
 import { h } from "preact";
-import { path, put, remove } from "../../lib/api.js";
+import { path, remove } from "../../lib/api.js";
 import { link } from "../../lib/route.js";
 import { t } from "../../lib/text.js";
 import { Entry } from "../../parts/request_form.jsx";
@@ -24,8 +24,8 @@ export function Permissions({ other, owner, rows, names, refresh }) {
     <EditableList title={t("Permissions")} rows={rows} keyOf={(row) => row[other]} nameOf={(row) => t("permissions for {user} in {vhost}", { ...row, ...owner })}
       empty={other === "vhost" ? t("This user has no access to any virtual host.") : t("No user has access to this virtual host.")}
       columns={[whom(other), column("Configure", "configure"), column("Write", "write"), column("Read", "read")]}
-      add={free.length > 0 ? t("Add permission") : null} start={{ [other]: free[0], configure: ".*", write: ".*", read: ".*" }}
-      save={({ configure, write, read, ...row }) => put(where(row), { configure, write, read })} take={(row) => remove(where(row))}
+      add={t("Add permission")} isFull={!free.length} identifiedBy={other} isPlural start={{ [other]: free[0], configure: ".*", write: ".*", read: ".*" }}
+      save={({ configure, write, read, ...row }, put) => put(where(row), { configure, write, read })} take={(row) => remove(where(row))}
       fields={(isNew) => [
         <Whom other={other} names={isNew ? free : names} isNew={isNew} />,
         <Entry name="configure" class="mono" title={t("Configure")} aside={t("(declare, delete)")} />,
@@ -41,11 +41,11 @@ export function TopicPermissions({ other, owner, rows, names, refresh }) {
   return (
     <EditableList title={t("Topic permissions")} rows={rows} keyOf={(row) => `${row[other]}/${row.exchange}`}
       nameOf={(row) => t("topic permissions for {user} on {exchange}", { ...row, ...owner })}
-      identifiedBy="exchange" empty={t("All routing keys are allowed.")}
+      identifiedBy="exchange" isPlural empty={t("All routing keys are allowed.")}
       columns={[whom(other), { title: "Exchange", draw: (row) => row.exchange }, column("Write", "write"), column("Read", "read")]}
       add={t("Add topic permission")} start={{ [other]: names[0], exchange: "amq.topic", write: ".*", read: ".*" }}
       needs={{ exchange: t("Enter the name of a topic exchange") }}
-      save={({ exchange, write, read, ...row }) => put(where(row), { exchange, write, read })} take={(row) => remove(where(row) + path`/${row.exchange}`)}
+      save={({ exchange, write, read, ...row }, put) => put(where(row), { exchange, write, read })} take={(row) => remove(where(row) + path`/${row.exchange}`)}
       fields={(isNew) => [
         <Whom other={other} names={names} isNew={isNew} />,
         <Entry name="exchange" title={t("Exchange")} disabled={!isNew} />,

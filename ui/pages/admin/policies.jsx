@@ -84,9 +84,9 @@ const List = ({ kind, rows, takes, open, end }) => (
             {rows.filter(takes).sort(order).map((policy) => (
               <tr key={keyOf(policy)} class={open === keyOf(policy) ? "on" : ""}>
                 <td class="name"><a href={link(kind.path, policy.vhost, policy.name)} aria-current={open === keyOf(policy) ? "true" : null}>{policy.name}</a></td>
-                <td>{policy.vhost}</td><td class="mono">{policy.pattern}</td><td class="from-mid">{policy["apply-to"].replace("_", " ")}</td>
+                <td class="vhost" data-title={t("Virtual host")}>{policy.vhost}</td><td class="mono">{policy.pattern}</td><td class="from-mid">{policy["apply-to"].replace("_", " ")}</td>
                 <td class="num">{policy.priority}</td><td class="pad held">{tellDefinition(policy.definition)}</td>
-                <td class="num total">{counts[keyOf(policy)] !== undefined && [<Count value={counts[keyOf(policy)]} />, <span class="narrow-only"> {policy["apply-to"] === "exchanges" ? t("{n:exchange|exchanges}", { n: counts[keyOf(policy)] }) : t("{n:queue|queues}", { n: counts[keyOf(policy)] })}</span>]}</td>
+                <td class="num total titled" data-title={t("Matches")}>{counts[keyOf(policy)] !== undefined && <Count value={counts[keyOf(policy)]} />}</td>
               </tr>
             ))}
           </tbody>

@@ -75,7 +75,7 @@ export class PolicyEditor extends Component {
     const { kind, policy, refresh, close } = this.props;
     const { vhost, name, ...rest } = policy;
     const where = path`${kind.path}/${vhost}/${name}`;
-    const undo = () => act(() => put(where, rest), t("Restored {name}", { name })).then(refresh);
+    const undo = () => act(() => create(where, rest), t("Restored {name}", { name })).then(refresh);
     if (await act(() => remove(where), t("Deleted {name}", { name }), undo)) close();
     refresh();
   }

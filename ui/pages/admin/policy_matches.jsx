@@ -94,7 +94,7 @@ export function Matches({ answer, vhost, pattern, name, others, isUnfinished }) 
               ))}
             </tbody>
           </table>
-          {total > matches.length && <p class="hint">{t("{n} more", { n: total - matches.length })}</p>}
+          {total > matches.length && <p class="hint">{t("and {n} more", { n: total - matches.length })}</p>}
         </div>
       )}
     </Section>

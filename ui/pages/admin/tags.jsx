@@ -29,8 +29,8 @@ export const Tags = (_, { form }) => {
           <span>{name} <small class="hint">{included.includes(name) ? t("included") : t(what)}</small></span>
         </label>
       ))}
-      <label class="lab" for={`${form.id}-others`}>{t("Other tags")}</label>
-      <input id={`${form.id}-others`} value={others.join(", ")} onChange={(e) => type(e.target.value)} spellcheck={false} autocapitalize="none" />
+      <label class="lab" for="other-tags">{t("Other tags")}</label>
+      <input id="other-tags" value={others.join(", ")} onChange={(e) => type(e.target.value)} spellcheck={false} autocapitalize="none" />
     </fieldset>
   );
 };

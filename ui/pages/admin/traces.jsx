@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Messages that are written to files while they pass.
 import { h } from "preact";
-import { download, path, put, remove } from "../../lib/api.js";
+import { download, path, remove } from "../../lib/api.js";
 import { bytes } from "../../lib/format.js";
 import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
@@ -30,7 +30,7 @@ const Running = ({ traces, vhosts, refresh }) => (
     toForm={(row) => ({ ...row, max_payload_bytes: String(row.max_payload_bytes ?? "") })}
     needs={{ name: t("Enter a name"), pattern: t("Enter # for all messages") }}
     check={({ max_payload_bytes: most }) => (most && !(readNumber(most) >= 0) ? { max_payload_bytes: t("Enter a number, or leave it empty") } : {})}
-    save={(values) => put(where(values), toOrder(values))} take={(row) => remove(where(row))}
+    save={(values, put) => put(where(values), toOrder(values))} take={(row) => remove(where(row))}
     fields={(isNew) => [
       <Entry name="name" width="h" title={t("Name")} disabled={!isNew} hint={t("Also used as the file name.")} />,
       <Entry name="vhost" width="h" title={t("Virtual host")} disabled={!isNew} choices={vhosts.map(({ name }) => [name, name])} />,

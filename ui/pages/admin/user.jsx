@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One user.
 import { h } from "preact";
-import { patch, path, put, remove } from "../../lib/api.js";
+import { create, patch, path, put, remove } from "../../lib/api.js";
 import { live } from "../../lib/live.jsx";
 import { go, link } from "../../lib/route.js";
 import { state } from "../../lib/store.js";
@@ -16,9 +16,9 @@ import { Tags } from "./tags.jsx";
 
 const LIMITS = ["max-connections", "max-channels"];
 
-// As it was, but for the connections.
+// As it was, but for the connections. A user who has got the name meanwhile is left alone.
 async function restore({ name, password_hash, hashing_algorithm, tags, limits, source_ranges }, permissions, topics) {
-  await put(path`users/${name}`, { password_hash, hashing_algorithm, tags });
+  await create(path`users/${name}`, { password_hash, hashing_algorithm, tags });
   for (const { vhost, user, ...rights } of permissions) await put(path`permissions/${vhost}/${user}`, rights);
   for (const { vhost, user, ...rights } of topics) await put(path`topic-permissions/${vhost}/${user}`, rights);
   for (const [limit, value] of Object.entries(limits || {})) await put(path`user-limits/${name}/${limit}`, { value });
