@@ -61,7 +61,7 @@ def also_with_another_leader():
         tool(a, "queues", "transfer_leadership", name, b.name)
         shows(a, name, on="b")
     # The new leader has no samples of the past, and says from when on it has.
-    until(lambda: lengths("/queues/%2F/quorum").get("samples", [{}])[0].get("sample") == 10, "a sample of the new leader")
+    until(lambda: lengths("/queues/%2F/quorum").get("samples", [{}])[0].get("sample") == 10, "its first sample")
     found = lengths("/queues/%2F/quorum")
     eq({one["sample"] for one in found["samples"] if one["timestamp"] >= found["complete_since"]}, {10})
     fill(a, "quorum", numbers(10, 12))
@@ -85,7 +85,7 @@ def a_node_that_is_low_on_disk_is_not_filled():
         fill(a, name, numbers(0, 50))
     c.ctl("set_disk_free_limit", "1000000GB")
     a.await_log("disk resource limit alarm set on node")
-    until(lambda: Api(a.http_port()).get("/overview").get("seconds_to_disk_alarm") == 0, "the alarm in the overview of a")
+    until(lambda: Api(a.http_port()).get("/overview").get("seconds_to_disk_alarm") == 0, "the alarm of c on a")
     for node in c, b:
         tool(a, "queues", "add_member", "large", node.name)
     mirror(a, "plain", sync_mode="automatic")
@@ -97,7 +97,7 @@ def a_node_that_is_low_on_disk_is_not_filled():
 def unless_the_queue_has_no_majority_without_it():
     before = int(time.time())
     b.kill()
-    until(lambda: lengths("/overview").get("complete_since", 0) >= (before - 1) * 1000, "that the totals lack the past of b")
+    until(lambda: lengths("/overview").get("complete_since", 0) >= (before - 1) * 1000, "the loss of the past of b")
     until(lambda: "c" in in_sync("large"))
     eq(a.take("large"), b"0")
     assert "c" not in in_sync("plain")
