@@ -24,6 +24,8 @@ static void note_found(struct sim *sim, const struct client *auditor, uint8_t fo
         CHECK(sim, delivery->is_redelivered || !(known->flagged >> delivery->queue & 1),
               "message %u of queue %u was delivered, and does not say so", delivery->index,
               delivery->queue);
+        CHECK(sim, !(known->gone >> delivery->queue & 1),
+              "message %u of queue %u is back after a purge", delivery->index, delivery->queue);
         *before = delivery->index;
         found[delivery->index] |= (uint8_t)(1U << delivery->queue);
         promise_counts.found++;

@@ -104,6 +104,8 @@ static uint32_t publish(struct client *client, uint8_t queues, bool is_persisten
     for (uint32_t queue = 0; queue < QUEUES; queue++) {
         if (queues >> queue & 1)
             targets[count++] = sim->machine.queues[queue];
+        if (sim->machine.queues[queue].shard == client->session.ref.shard)
+            known->arrived |= (uint8_t)(1U << queue);
         if (sim->removers[queue] > 0)
             known->released |= (uint8_t)(1U << queue);
     }
@@ -207,7 +209,27 @@ static void settle_one(struct client *client)
           "unknown tag");
 }
 
+void client_requeue_all(struct client *client)
+{
+    if (client->is_busy || client->uses_transactions)
+        return;
+    say(client->sim, "client %td requeues all", client - client->sim->clients);
+    (void)machine_enter(&client->sim->machine, client->session.ref.shard);
+    session_recover(&client->session, QUEUE_SETTLE_REQUEUE);
+    while (client->deliveries.count > 0)
+        ring_pop(&client->deliveries);
+}
+
 /* ---- consuming ---- */
+
+void clients_rest(struct sim *sim, bool rest)
+{
+    say(sim, rest ? "the consumers rest" : "the consumers go on");
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        (void)machine_enter(&sim->machine, sim->clients[i].session.ref.shard);
+        session_set_gate(&sim->clients[i].session, GATE_FLOW_STOPPED, rest);
+    }
+}
 
 /* Clients cannot tell which messages a purge, or a consumer without acknowledgements, is about to take. */
 static void add_remover(struct sim *sim, uint32_t queue)
@@ -283,6 +305,8 @@ void purge_queue(struct sim *sim, uint8_t queue)
 
     say(sim, "queue %u is purged", queue);
     add_remover(sim, queue);
+    for (uint32_t index = 1; index <= sim->count; index++)
+        sim->known[index].purged |= sim->known[index].arrived & (uint8_t)(1U << queue);
     sim->machine.operations++;
     queue_purge_start(machine_enter(&sim->machine, 0), &purge);
 }

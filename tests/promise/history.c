@@ -56,27 +56,70 @@ static void take_turn(struct sim *sim)
     }
 }
 
-/* The clients pause. Every confirm arrives, and the log learns of every delivery. */
+/* The clients pause. Every confirm arrives, and the log learns of every delivery and every purge. */
 static void pause_clients(struct sim *sim)
 {
     say(sim, "pause");
     for (uint32_t index = 1; index <= sim->count; index++)
         sim->known[index].flagged = sim->known[index].delivered;
     machine_settle(sim, &sim->machine);
+    for (uint32_t index = 1; index <= sim->count; index++)
+        sim->known[index].gone |= sim->known[index].purged & (uint8_t)~sim->known[index].delivered;
     for (uint32_t i = 0; i < CLIENTS; i++)
         CHECK(sim, client_unconfirmed(&sim->clients[i]) == 0, "client %u waits for a confirm", i);
+}
+
+/* Consumers that keep up leave no deferred message ready for long. So they rest, while such messages are requeued or
+ * purged. The power is cut before a delivery or a checkpoint can hide a missing record. */
+static void make_lull(struct sim *sim)
+{
+    uint8_t found[MESSAGES_MAX];
+
+    clients_rest(sim, true);
+    if (roll(sim, 2) == 0) {
+        for (uint32_t i = 0; i < CLIENTS; i++)
+            client_requeue_all(&sim->clients[i]);
+    } else {
+        client_act(&sim->clients[0]);
+        purge_queue(sim, (uint8_t)roll(sim, JOB_QUEUES));
+    }
+    pause_clients(sim);
+    audit(sim, machine_crash_copy(sim, &sim->machine), found);
+    clients_rest(sim, false);
 }
 
 static void disturb(struct sim *sim)
 {
     uint32_t what = roll(sim, 10);
 
-    if (what < 6)
+    if (what < 5)
         atomic_store(&sim->machine.node->wants_checkpoint, true);
-    else if (what < 7)
+    else if (what < 6)
         purge_queue(sim, (uint8_t)roll(sim, QUEUES));
+    else if (what < 8)
+        make_lull(sim);
     else
         pause_clients(sim);
+}
+
+static bool is_committing(const struct sim *sim)
+{
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        if (sim->clients[i].is_busy)
+            return true;
+    return false;
+}
+
+/* The disk gets a part of a transaction, confirms go out, and the power is cut before the commit is durable. */
+static void cut_transaction(struct sim *sim)
+{
+    uint8_t found[MESSAGES_MAX];
+
+    say(sim, "sync");
+    machine_sync(&sim->machine);
+    for (uint32_t i = 0; i < 2 * sim->machine.node->shards->count; i++)
+        take_turn(sim);
+    audit(sim, machine_crash_copy(sim, &sim->machine), found);
 }
 
 static void step(struct sim *sim)
@@ -91,6 +134,8 @@ static void step(struct sim *sim)
         client_act(&sim->clients[roll(sim, CLIENTS)]);
     else
         disturb(sim);
+    if (what < 100 && is_committing(sim) && roll(sim, 40) == 0)
+        cut_transaction(sim);
     if (roll(sim, sim->disk_slowness) != 0)
         return;
     say(sim, "sync");
@@ -109,6 +154,7 @@ static void begin_anew(struct sim *sim, const uint8_t found[MESSAGES_MAX])
         *known = (struct known){.number = known->number,
                                 .publisher = known->publisher,
                                 .queues = found[index],
+                                .arrived = found[index],
                                 .is_promised = true};
     }
 }

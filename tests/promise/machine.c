@@ -143,6 +143,15 @@ static struct log *open_log(struct sim *sim, struct disk *disk, uint16_t streams
     return log;
 }
 
+/* With an undo window a purge keeps its messages, and writes another kind of record. */
+static void open_undo_window(struct node *node)
+{
+    struct limits limits = *node_limits(node);
+
+    limits.undo_window_ms = 3600000;
+    node_set_limits(node, &limits);
+}
+
 void machine_start(struct sim *sim, struct machine *machine, struct disk *disk)
 {
     struct node_settings settings = {
@@ -157,6 +166,8 @@ void machine_start(struct sim *sim, struct machine *machine, struct disk *disk)
     settings.log = open_log(sim, disk, settings.shards);
     settings.spill = open_log(sim, disk_memory_new(), settings.shards);
     BUG_ON(node_new(&settings, &machine->node) != 0, "no descriptors");
+    if (roll(sim, 4) != 0)
+        open_undo_window(machine->node);
     CHECK(sim, node_recover(machine->node, &error) == 0, "no start: %s", error.reason);
     node_log_events(machine->node, &events);
     log_set_events(machine->node->log, &events);

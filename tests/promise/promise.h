@@ -23,6 +23,9 @@ struct known {
     uint8_t flagged;      /* here a crash must leave it marked as redelivered */
     uint8_t released;     /* here a client has let it go, in any way */
     uint8_t acknowledged; /* here by an acknowledgement that may count */
+    uint8_t arrived;      /* here it stands, whatever mail is under way */
+    uint8_t purged;       /* here a purge has begun since it arrived */
+    uint8_t gone;         /* here that purge has taken it, and is durable */
     bool is_promised;     /* it was confirmed, or a start has found it */
     bool is_in_transaction;
     uint32_t
@@ -121,6 +124,9 @@ void clock_release(void);
 void client_open(struct sim *sim, struct machine *machine, struct client *client, enum role role);
 void client_close(struct client *client);
 void client_act(struct client *client);
+/* While they rest, clients take no deliveries. */
+void clients_rest(struct sim *sim, bool rest);
+void client_requeue_all(struct client *client);
 void purge_queue(struct sim *sim, uint8_t queue);
 uint32_t client_unconfirmed(const struct client *client);
 
