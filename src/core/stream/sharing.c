@@ -4,8 +4,9 @@
 
 #include "base/mem.h"
 
-/* Of STREAM_DELIVERY_BYTES each: about what the socket buffers of two readers can differ by. */
-#define DELIVERIES_MAX 32U
+/* Of STREAM_DELIVERY_BYTES each. Readers that began together drift apart by the time slices of their clients. With 32,
+ * ten of them read a stream three to seven times; with 128, once. */
+#define DELIVERIES_MAX 128U
 #define KEEP_MS 1000U
 
 /* Owner: the stream host. Freed when its last delivery goes. */
