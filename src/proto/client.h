@@ -104,13 +104,13 @@ struct client {
     uint32_t silence_ms;
     uint32_t heartbeat_ms;
     uint32_t waits;
-    enum client_end_step end_step;
     struct login *login;
     struct inquiry *inquiry;
-    bool awaits_resume; /* its next frame publishes to a paused queue (broker/limits/throttle.h) */
     struct str wanted_vhost; /* heap, during the login */
     const char *mechanism;
+    enum client_end_step end_step;
     uint16_t move_to;
+    bool awaits_resume; /* its next frame publishes to a paused queue (broker/limits/throttle.h) */
     bool is_moving;
     bool is_step_due;
     bool has_input_end;

@@ -29,7 +29,7 @@ void mqtt_acks_add(struct mqtt_conn *conn, enum mqtt_type type, uint16_t id,
 {
     *RING_PUSH(&conn->acks, struct waiting_ack) = (struct waiting_ack){
         .confirm = conn->channel.confirms.next - 1,
-        .commit = mqtt_qos2_needed(&conn->qos2),
+        .commit = mqtt_qos2_needed(conn->qos2),
         .id = id,
         .type = (uint8_t)type,
         .reason = (uint8_t)reason,
@@ -87,10 +87,11 @@ void mqtt_acks_flush(struct mqtt_conn *conn)
 {
     for (; conn->acks.count > 0; ring_pop(&conn->acks)) {
         struct waiting_ack *first = ack_at(conn, 0);
-        if (first->confirm >= conn->channel.confirms.low || first->commit > conn->qos2.committed)
+        if (first->confirm >= conn->channel.confirms.low ||
+            first->commit > mqtt_qos2_committed(conn->qos2))
             return;
         if (first->type == MQTT_PUBREC)
-            share_refusal(&conn->qos2.refused, first);
+            share_refusal(&mqtt_qos2_open(conn)->refused, first);
         send_ack(conn, first);
     }
 }
@@ -121,9 +122,10 @@ static void mark_refused(struct mqtt_conn *conn, struct waiting_ack *ack)
     ack->reason = MQTT_QUOTA_EXCEEDED;
     if (ack->type != MQTT_PUBREC)
         return;
-    id_set_remove(&conn->qos2.received, ack->id); /* the next use of this id is no duplicate */
+    id_set_remove(&mqtt_qos2_open(conn)->received,
+                  ack->id); /* the next use of this id is no duplicate */
     mqtt_qos2_note_change(conn);
-    ack->commit = mqtt_qos2_needed(&conn->qos2);
+    ack->commit = mqtt_qos2_needed(conn->qos2);
 }
 
 void mqtt_acks_find_refused(struct mqtt_conn *conn)

@@ -214,7 +214,7 @@ static void on_end(struct client *client)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
 
-    timer_stop(&client->broker->shard->timers, &conn->sys_timer);
+    mqtt_sys_end(conn);
     mqtt_request_end(conn);
     if (client->base.session_count > 0)
         client_close_session(client, &conn->channel);
@@ -224,7 +224,7 @@ static void on_ended(struct client *client)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
 
-    mqtt_outbox_fini(&conn->outbox, client->broker);
+    mqtt_outbox_fini(conn->outbox, client->broker);
     if (conn->is_connected)
         mqtt_count(conn->shard, MQTT_CONNECTED, -1);
     if (conn->session && !conn->is_connected)
@@ -240,9 +240,8 @@ static void on_free(struct client *client)
     mqtt_filters_fini(&conn->filters);
     mqtt_aliases_fini(&conn->received_aliases);
     mqtt_aliases_fini(&conn->sent_aliases);
-    id_set_fini(&conn->qos2.received);
-    id_set_fini(&conn->qos2.refused);
-    mem_free(conn->qos2.repeats.all);
+    mqtt_qos2_free(conn->qos2);
+    mem_free(conn->outbox);
     mem_free(conn->acks.items);
     str_free(conn->client_properties);
     mem_free(conn);
@@ -268,6 +267,5 @@ void mqtt_accept(struct shard *shard, int fd, const struct sockaddr_storage *pee
     conn->client.ops = &client_ops;
     conn->shard = service->shards[shard->id];
     conn->packet_max_bytes = MQTT_VARINT_MAX;
-    timer_init(&conn->sys_timer, mqtt_sys_on_timer);
     client_accept(&conn->client, shard, fd, peer, port, conn->shard->settings->login_timeout_ms);
 }

@@ -39,7 +39,8 @@ struct mqtt_request {
     uint8_t reasons[];
 };
 
-/* Owner: itself. Thread: its shard. Freed by: client_ops.free. */
+/* A node may have very many that are idle, so what only some of them need is made on first use.
+ * Owner: itself. Thread: its shard. Freed by: client_ops.free. */
 struct mqtt_conn {
     struct client client;
     struct mqtt_shard *shard;
@@ -47,12 +48,13 @@ struct mqtt_conn {
     struct mqtt_session *session; /* from its claim to its release */
     struct mqtt_request *request; /* or NULL */
     struct deferred work;         /* mqtt_schedule */
-    struct timer sys_timer;
+    struct mqtt_sys_watch *sys;   /* heap; NULL until it subscribes to $SYS */
 
     /* What CONNECT said. */
-    enum mqtt_version version;    /* 0 before it */
     struct str client_properties; /* heap: a table for listings */
     struct str client_id;         /* in that table */
+    enum mqtt_version version;    /* 0 before it */
+    uint32_t window;              /* deliveries in flight at a time */
     uint32_t packet_max_bytes;    /* that the client takes */
     uint16_t keepalive_s;
     bool clean_start;
@@ -60,16 +62,16 @@ struct mqtt_conn {
 
     bool is_connected; /* CONNACK was sent */
     bool is_work_due;
-    bool has_retained; /* the PUBLISH in work is stored, and not routed yet */
+    bool has_retained;   /* the PUBLISH in work is stored, and not routed yet */
+    bool met_full_queue; /* with the publish whose acknowledgement is added next */
 
     size_t copied_in_alarm; /* bytes of retained messages */
     struct mqtt_filters filters;
     struct mqtt_aliases received_aliases;
     struct mqtt_aliases sent_aliases;
-    struct ring acks;    /* acks.h */
-    bool met_full_queue; /* with the publish whose acknowledgement is added next */
-    struct mqtt_outbox outbox;
-    struct mqtt_qos2 qos2;
+    struct ring acks;           /* acks.h */
+    struct mqtt_outbox *outbox; /* heap; NULL until mqtt_outbox_open */
+    struct mqtt_qos2 *qos2;     /* heap; NULL until mqtt_qos2_open */
 };
 
 static inline struct mqtt_conn *mqtt_conn_of(struct client *client)

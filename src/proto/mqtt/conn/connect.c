@@ -13,8 +13,8 @@
 #include "proto/mqtt/store/message.h"
 
 #define CONNACK_ROOM 128U
-/* Names and lengths in the table of client properties. */
-#define CLIENT_PROPERTIES_ROOM 64U
+/* The name, its length, a tag and the value's length in the table of client properties. */
+#define CLIENT_PROPERTIES_ROOM (sizeof "client_id" + 5U)
 
 /* ---- before the login ---- */
 
@@ -44,7 +44,7 @@ static void take_wishes(struct mqtt_conn *conn, const struct mqtt_connect *conne
     conn->clean_start = connect->clean_start;
     conn->wants_reasons = mqtt_property_number(properties, MQTT_REQUEST_PROBLEMS, 1);
     conn->packet_max_bytes = MIN(packet_max, MQTT_VARINT_MAX);
-    conn->outbox.window = settings->prefetch > 0 ? MIN(window, settings->prefetch) : window;
+    conn->window = settings->prefetch > 0 ? MIN(window, settings->prefetch) : window;
     conn->sent_aliases.max = (uint16_t)MIN(aliases, settings->aliases_max);
     conn->received_aliases.max = (uint16_t)settings->aliases_max;
 }

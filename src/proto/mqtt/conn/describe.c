@@ -15,11 +15,12 @@ static struct str write_details(const struct mqtt_conn *conn, const struct sessi
     table_put_bool(&w, STR("clean_sess"), conn->clean_start);
     table_put_bool(&w, STR("will_defined"), record->will.len > 0);
     table_put_i64(&w, STR("session_expiry"), record->expiry_s);
-    table_put_i64(&w, STR("prefetch"), conn->outbox.window);
+    table_put_i64(&w, STR("prefetch"), conn->window);
     table_put_i64(&w, STR("subscriptions"),
                   conn->filters.count + (int64_t)table_count(record->shares));
     table_put_i64(&w, STR("messages_unconfirmed"), conn->acks.count);
-    table_put_i64(&w, STR("messages_unacknowledged"), conn->outbox.flights.ring.count);
+    table_put_i64(&w, STR("messages_unacknowledged"),
+                  conn->outbox ? conn->outbox->flights.ring.count : 0);
     return str_of(w.start, writer_len(&w));
 }
 

@@ -26,10 +26,18 @@ struct outgoing {
     bool is_repeat; /* the client has had it */
 };
 
-static bool has_place(const struct mqtt_outbox *outbox)
+struct mqtt_outbox *mqtt_outbox_open(struct mqtt_conn *conn)
 {
-    return outbox->flights.ring.count - outbox->flights.awaiting_message <
-           MIN(outbox->window, FLIGHTS_MAX);
+    if (UNLIKELY(!conn->outbox))
+        conn->outbox = mem_alloc_zero(sizeof *conn->outbox);
+    return conn->outbox;
+}
+
+static bool has_place(const struct mqtt_conn *conn)
+{
+    const struct flights *flights = &conn->outbox->flights;
+
+    return flights->ring.count - flights->awaiting_message < MIN(conn->window, FLIGHTS_MAX);
 }
 
 static void settle(struct mqtt_conn *conn, uint64_t tag, enum queue_settle_how how)
@@ -52,7 +60,7 @@ static void acknowledge(struct mqtt_conn *conn, uint64_t tag)
  * PUBREL frees their ids at the client. */
 static void release_missing(struct mqtt_conn *conn)
 {
-    struct flights *flights = &conn->outbox.flights;
+    struct flights *flights = &conn->outbox->flights;
 
     for (uint32_t i = 0; flights->awaiting_message > 0; i++) {
         struct flight *flight = flight_at(flights, i);
@@ -75,7 +83,7 @@ static void admit_again(struct flights *flights, struct flight *flight, struct o
 /* False: it repeats a message in flight, and waits for the outcome. */
 static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
 {
-    struct flights *flights = &conn->outbox.flights;
+    struct flights *flights = &conn->outbox->flights;
     struct mqtt_delivery delivery;
     struct flight flight = {.tag = outgoing->tag};
     struct flight *earlier;
@@ -84,8 +92,8 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
     flight.token = delivery.marks.qos2_token;
     if (delivery.publish.message.qos == 2 && mqtt_is_in_cluster(conn->shard)) {
         flight.fingerprint = repeats_fingerprint(&outgoing->message, flight.token);
-        outgoing->is_repeat = repeats_have(&conn->qos2.repeats, flight.fingerprint);
-        outgoing->commit = mqtt_qos2_needed(&conn->qos2);
+        outgoing->is_repeat = repeats_have(&mqtt_qos2_open(conn)->repeats, flight.fingerprint);
+        outgoing->commit = mqtt_qos2_needed(conn->qos2);
         if (outgoing->is_repeat || flights_have_fingerprint(flights, flight.fingerprint))
             return outgoing->is_repeat;
     }
@@ -99,7 +107,7 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
     if (outgoing->qos == 2) {
         flight.state = FLIGHT_AWAITS_PUBREC;
         mqtt_qos2_note_change(conn);
-        outgoing->commit = mqtt_qos2_needed(&conn->qos2);
+        outgoing->commit = mqtt_qos2_needed(conn->qos2);
         release_missing(conn);
     }
     if (outgoing->qos > 0)
@@ -111,7 +119,7 @@ static bool admit(struct mqtt_conn *conn, struct outgoing *outgoing)
 
 static void send_outgoing(struct mqtt_conn *conn, struct outgoing *outgoing)
 {
-    struct flights *flights = &conn->outbox.flights;
+    struct flights *flights = &conn->outbox->flights;
     struct mqtt_delivery delivery;
     const struct flight *flight;
     bool is_sent;
@@ -145,9 +153,9 @@ static void drop_first(struct mqtt_outbox *outbox, struct broker_shard *here)
 
 static void settle_received(struct mqtt_conn *conn)
 {
-    for (struct ring *all = &conn->outbox.received; all->count > 0; ring_pop(all)) {
+    for (struct ring *all = &conn->outbox->received; all->count > 0; ring_pop(all)) {
         const struct received *first = RING_AT(all, struct received, 0);
-        if (first->commit > conn->qos2.committed)
+        if (first->commit > mqtt_qos2_committed(conn->qos2))
             return;
         settle(conn, first->tag, QUEUE_SETTLE_ACK);
     }
@@ -155,14 +163,17 @@ static void settle_received(struct mqtt_conn *conn)
 
 void mqtt_outbox_flush(struct mqtt_conn *conn)
 {
-    struct mqtt_outbox *outbox = &conn->outbox;
+    struct mqtt_outbox *outbox = conn->outbox;
 
+    if (!outbox)
+        return;
     settle_received(conn);
     for (;;) {
-        while (outbox->admitted < outbox->waiting.count && has_place(outbox) &&
+        while (outbox->admitted < outbox->waiting.count && has_place(conn) &&
                admit(conn, outgoing_at(outbox, outbox->admitted)))
             outbox->admitted++;
-        if (outbox->admitted == 0 || outgoing_at(outbox, 0)->commit > conn->qos2.committed)
+        if (outbox->admitted == 0 ||
+            outgoing_at(outbox, 0)->commit > mqtt_qos2_committed(conn->qos2))
             return;
         if (outgoing_at(outbox, 0)->is_repeat)
             settle(conn, outgoing_at(outbox, 0)->tag, QUEUE_SETTLE_ACK);
@@ -176,11 +187,11 @@ void mqtt_outbox_flush(struct mqtt_conn *conn)
 /* The usual case of QoS 1. False: the delivery must wait. */
 static bool send_at_once(struct mqtt_conn *conn, struct mqtt_delivery *delivery, uint64_t tag)
 {
-    struct mqtt_outbox *outbox = &conn->outbox;
+    struct mqtt_outbox *outbox = mqtt_outbox_open(conn);
     struct flights *flights = &outbox->flights;
 
     if (delivery->publish.message.qos != 1 || outbox->waiting.count > 0 ||
-        flights->awaiting_message > 0 || !has_place(outbox))
+        flights->awaiting_message > 0 || !has_place(conn))
         return false;
     delivery->publish.id = flights_add(flights, (struct flight){.tag = tag});
     if (mqtt_delivery_send(conn, delivery))
@@ -203,7 +214,7 @@ HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *
     if (subscription->no_ack) {
         mqtt_delivery_send(conn, &delivery);
     } else if (!send_at_once(conn, &delivery, tag)) {
-        *RING_PUSH(&conn->outbox.waiting, struct outgoing) =
+        *RING_PUSH(&conn->outbox->waiting, struct outgoing) =
             (struct outgoing){.message = message_reference(conn->client.broker->shard, message),
                               .source = source,
                               .tag = tag};
@@ -215,10 +226,10 @@ HOT void mqtt_outbox_deliver(struct subscription *subscription, struct message *
 
 static void settle_after_commit(struct mqtt_conn *conn, const struct flight *flight)
 {
-    repeats_add(&conn->qos2.repeats, flight->fingerprint, flight->token,
-                conn->outbox.window + RECENT_ACKS);
-    *RING_PUSH(&conn->outbox.received, struct received) =
-        (struct received){flight->tag, mqtt_qos2_needed(&conn->qos2)};
+    repeats_add(&mqtt_qos2_open(conn)->repeats, flight->fingerprint, flight->token,
+                conn->window + RECENT_ACKS);
+    *RING_PUSH(&conn->outbox->received, struct received) =
+        (struct received){flight->tag, mqtt_qos2_needed(conn->qos2)};
 }
 
 static void on_received(struct mqtt_conn *conn, struct flight *flight, const struct mqtt_ack *ack)
@@ -231,19 +242,19 @@ static void on_received(struct mqtt_conn *conn, struct flight *flight, const str
             settle_after_commit(conn, flight);
         else
             settle(conn, flight->tag, is_refused ? QUEUE_SETTLE_REJECT : QUEUE_SETTLE_ACK);
-        flights_set_state(&conn->outbox.flights, flight, FLIGHT_AWAITS_PUBCOMP);
+        flights_set_state(&conn->outbox->flights, flight, FLIGHT_AWAITS_PUBCOMP);
     }
     if (flight && flight->state != FLIGHT_AWAITS_PUBCOMP)
         return;
     if (!is_refused)
         mqtt_acks_add(conn, MQTT_PUBREL, ack->id, flight ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND);
     else if (flight)
-        flights_remove(&conn->outbox.flights, flight);
+        flights_remove(&conn->outbox->flights, flight);
 }
 
 void mqtt_outbox_on_ack(struct mqtt_conn *conn, enum mqtt_type type, const struct mqtt_ack *ack)
 {
-    struct flight *flight = flights_find(&conn->outbox.flights, ack->id);
+    struct flight *flight = flights_find(&mqtt_outbox_open(conn)->flights, ack->id);
 
     if (type == MQTT_PUBREC) {
         on_received(conn, flight, ack);
@@ -258,20 +269,22 @@ void mqtt_outbox_on_ack(struct mqtt_conn *conn, enum mqtt_type type, const struc
         acknowledge(conn, flight->tag);
     else
         settle(conn, flight->tag, QUEUE_SETTLE_REJECT);
-    flights_remove(&conn->outbox.flights, flight);
+    flights_remove(&conn->outbox->flights, flight);
 }
 
 void mqtt_outbox_resume(struct mqtt_conn *conn)
 {
-    const struct flights *flights = &conn->outbox.flights;
+    const struct flights *flights = conn->outbox ? &conn->outbox->flights : NULL;
 
-    for (uint32_t i = 0; i < flights->ring.count; i++)
+    for (uint32_t i = 0; flights && i < flights->ring.count; i++)
         if (flight_at(flights, i)->state == FLIGHT_AWAITS_PUBCOMP)
             mqtt_acks_add(conn, MQTT_PUBREL, flight_at(flights, i)->id, MQTT_SUCCESS);
 }
 
 void mqtt_outbox_fini(struct mqtt_outbox *outbox, struct broker_shard *here)
 {
+    if (!outbox)
+        return;
     while (outbox->waiting.count > 0)
         drop_first(outbox, here);
     mem_free(outbox->waiting.items);

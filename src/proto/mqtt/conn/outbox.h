@@ -12,15 +12,16 @@ struct mqtt_conn;
 /* Most deliveries are written at once. The others wait here: for a place in the window, for a commit of QoS 2, or
  * because they must be settled, which a queue does not allow while it delivers. The prefetch bounds their number.
  *
- * Owner: the connection. Thread: its shard. Freed by: mqtt_outbox_fini. */
+ * Owner: the connection. Thread: its shard. Freed by: mqtt_outbox_fini, then mem_free. */
 struct mqtt_outbox {
     struct ring waiting;
     uint32_t admitted; /* so many of the first have their packet id, or need none */
-    uint32_t window;   /* flights at a time */
     struct flights flights;
     struct ring received; /* in a cluster: deliveries that are settled after a commit (qos2.h) */
 };
 
+/* The connection's outbox, which is made if it has none. */
+struct mqtt_outbox *mqtt_outbox_open(struct mqtt_conn *conn);
 /* session_events.deliver */
 void mqtt_outbox_deliver(struct subscription *subscription, struct message *message, uint64_t tag);
 void mqtt_outbox_flush(struct mqtt_conn *conn);
@@ -28,6 +29,7 @@ void mqtt_outbox_flush(struct mqtt_conn *conn);
 void mqtt_outbox_on_ack(struct mqtt_conn *conn, enum mqtt_type type, const struct mqtt_ack *ack);
 /* After CONNACK: repeat the PUBRELs of the last connection. */
 void mqtt_outbox_resume(struct mqtt_conn *conn);
+/* Drops what it holds. The struct stays. NULL is fine. */
 void mqtt_outbox_fini(struct mqtt_outbox *outbox, struct broker_shard *here);
 
 #endif

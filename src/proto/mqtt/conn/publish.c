@@ -59,7 +59,7 @@ static int retain(struct mqtt_conn *conn, const struct mqtt_message *message, st
     const struct vhost *vhost = conn->channel.vhost;
     struct operation operation;
 
-    if (conn->qos2.has_transaction) /* the catalog has no part in transactions */
+    if (mqtt_qos2_has_transaction(conn->qos2)) /* the catalog has no part in transactions */
         return ERR_AGAIN;
     if (!retained_has_room(conn->shard, vhost, key, message))
         return refuse(refusal, REFUSAL_RESOURCE_ERROR,
@@ -91,7 +91,7 @@ static int route_message(struct mqtt_conn *conn, const struct mqtt_publish *publ
     struct message image;
     int rc;
 
-    if (UNLIKELY(message->retain || message->qos == 2 || conn->qos2.has_transaction) &&
+    if (UNLIKELY(message->retain || message->qos == 2 || mqtt_qos2_has_transaction(conn->qos2)) &&
         (rc = prepare(conn, message, key, refusal)) != 0)
         return rc;
     if (UNLIKELY(message->qos == 2) &&
@@ -158,7 +158,7 @@ HOT int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet
     if (fault || (fault = resolve_alias(&conn->received_aliases, &publish.message)) ||
         (fault = mqtt_check_message(conn, &publish.message, &key)))
         return mqtt_fail_for(conn, fault);
-    if (publish.message.qos == 2 && id_set_has(&conn->qos2.received, publish.id)) {
+    if (publish.message.qos == 2 && id_set_has(&mqtt_qos2_open(conn)->received, publish.id)) {
         mqtt_acks_add_duplicate(conn, publish.id);
         return 0;
     }

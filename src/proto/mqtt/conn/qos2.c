@@ -16,6 +16,26 @@
 #define STATE_VERSION 2
 #define STATE_MAX (128U * 1024U)
 
+/* A stored state is loaded before CONNACK, so one that is made later has nothing to load. */
+struct mqtt_qos2 *mqtt_qos2_open(struct mqtt_conn *conn)
+{
+    if (!conn->qos2) {
+        conn->qos2 = mem_alloc_zero(sizeof *conn->qos2);
+        conn->qos2->is_loaded = conn->is_connected;
+    }
+    return conn->qos2;
+}
+
+void mqtt_qos2_free(struct mqtt_qos2 *qos2)
+{
+    if (!qos2)
+        return;
+    id_set_fini(&qos2->received);
+    id_set_fini(&qos2->refused);
+    mem_free(qos2->repeats.all);
+    mem_free(qos2);
+}
+
 static bool is_lasting(const struct mqtt_conn *conn)
 {
     return conn->session->record.expiry_s > 0;
@@ -30,7 +50,7 @@ static struct str queue_name(const struct mqtt_conn *conn, struct mqtt_name *out
 static struct operation begin_request(struct mqtt_conn *conn, operation_step done)
 {
     client_wait(&conn->client);
-    conn->qos2.is_busy = true;
+    conn->qos2->is_busy = true;
     return (struct operation){.done = done, .context = conn};
 }
 
@@ -45,7 +65,7 @@ static bool end_request(const struct operation *operation)
                   operation->refusal.text);
         return false;
     }
-    conn->qos2.is_busy = false;
+    conn->qos2->is_busy = false;
     mqtt_schedule(conn);
     return true;
 }
@@ -67,11 +87,11 @@ static void read_state(struct mqtt_conn *conn, struct message *message)
     version = cursor_u8(&in);
     in.failed |= version == 0 || version > STATE_VERSION;
     if (version > 1) {
-        conn->qos2.last_token = cursor_u64(&in);
-        repeats_read(&conn->qos2.repeats, &in);
+        conn->qos2->last_token = cursor_u64(&in);
+        repeats_read(&conn->qos2->repeats, &in);
     }
-    id_set_read(&conn->qos2.received, &in);
-    flights_read(&conn->outbox.flights, &in);
+    id_set_read(&conn->qos2->received, &in);
+    flights_read(&mqtt_outbox_open(conn)->flights, &in);
     if (!cursor_is_done(&in))
         mqtt_fail(conn, MQTT_UNAVAILABLE,
                   "the state of QoS 2 is unreadable; start a clean session");
@@ -84,7 +104,7 @@ static bool take_state(struct mqtt_conn *conn, struct get *get, struct broker_sh
     const struct ledger_run run = {.position = get->position, .queue = get->queue, .count = 1};
     bool is_newest = get->message_count == 0;
 
-    if (is_newest && !conn->qos2.is_loaded)
+    if (is_newest && !conn->qos2->is_loaded)
         read_state(conn, &get->message);
     message_unref(here->shard, &here->queues.descriptors, &get->message);
     session_settle_run(&conn->channel, &run, is_newest ? QUEUE_SETTLE_RETURN : QUEUE_SETTLE_ACK);
@@ -97,7 +117,7 @@ static void on_loaded(struct operation *operation, struct broker_shard *here)
     struct mqtt_conn *conn = operation->context;
 
     if (end_request(operation))
-        conn->qos2.is_loaded = !get->found || !take_state(conn, get, here);
+        conn->qos2->is_loaded = !get->found || !take_state(conn, get, here);
 }
 
 /* A refusal may have changed the ids meanwhile. That must be stored also when the connection ends. */
@@ -122,8 +142,9 @@ static void get_oldest(struct mqtt_conn *conn, operation_step done)
 
 int mqtt_qos2_load(struct mqtt_conn *conn)
 {
-    conn->qos2.is_loaded |= !mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2);
-    if (conn->qos2.is_loaded)
+    if (!conn->qos2 && !mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2))
+        return 0;
+    if (mqtt_qos2_open(conn)->is_loaded)
         return 0;
     get_oldest(conn, on_loaded);
     return ERR_AGAIN;
@@ -142,7 +163,7 @@ static int declare_queue(struct mqtt_conn *conn)
     struct operation operation;
     struct mqtt_name name;
 
-    if (!is_lasting(conn) || conn->qos2.has_transaction ||
+    if (!is_lasting(conn) || conn->qos2->has_transaction ||
         mqtt_queue_find(conn->session, MQTT_QUEUE_QOS2))
         return 0;
     operation = begin_request(conn, on_declared);
@@ -152,22 +173,22 @@ static int declare_queue(struct mqtt_conn *conn)
 
 void mqtt_qos2_note_change(struct mqtt_conn *conn)
 {
-    conn->qos2.is_changed |= is_lasting(conn);
+    mqtt_qos2_open(conn)->is_changed |= is_lasting(conn);
 }
 
 void mqtt_qos2_begin(struct mqtt_conn *conn)
 {
     mqtt_qos2_note_change(conn);
-    if (!conn->qos2.is_changed || conn->qos2.has_transaction)
+    if (!conn->qos2->is_changed || conn->qos2->has_transaction)
         return;
-    conn->qos2.has_transaction = true;
+    conn->qos2->has_transaction = true;
     transaction_begin(&conn->channel);
 }
 
 /* ERR_AGAIN without a request ends the parse, and its commit follows. */
 int mqtt_qos2_begin_publish(struct mqtt_conn *conn, uint16_t id, uint64_t *token)
 {
-    struct mqtt_qos2 *qos2 = &conn->qos2;
+    struct mqtt_qos2 *qos2 = mqtt_qos2_open(conn);
 
     if (declare_queue(conn) != 0 || qos2->is_batch_closed || qos2->batch == REPEATS_BATCH_MAX)
         return ERR_AGAIN;
@@ -183,7 +204,7 @@ int mqtt_qos2_begin_publish(struct mqtt_conn *conn, uint16_t id, uint64_t *token
 
 void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id)
 {
-    struct mqtt_qos2 *qos2 = &conn->qos2;
+    struct mqtt_qos2 *qos2 = mqtt_qos2_open(conn);
 
     id_set_add(&qos2->received, id);
     qos2->has_messages = qos2->has_transaction;
@@ -197,11 +218,12 @@ void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id)
  * our commit does not wait for the transaction that published its message (see end_transaction). */
 static void capture_flights(struct mqtt_conn *conn)
 {
-    size_t room = FLIGHT_BYTES * conn->outbox.flights.ring.count;
+    const struct flights *flights = &mqtt_outbox_open(conn)->flights;
+    size_t room = FLIGHT_BYTES * flights->ring.count;
     struct writer w = writer_of(mem_alloc(room + 1), room);
 
-    flights_write(&conn->outbox.flights, &w);
-    conn->qos2.flights = writer_text(&w);
+    flights_write(flights, &w);
+    conn->qos2->flights = writer_text(&w);
 }
 
 static void publish_state(struct mqtt_conn *conn, const struct queue_record *queue)
@@ -210,16 +232,16 @@ static void publish_state(struct mqtt_conn *conn, const struct queue_record *que
     struct message_draft draft = {.routing_key = queue->name,
                                   .properties = str_of(persistent, sizeof persistent)};
     struct broker_shard *here = conn->client.broker;
-    size_t room = 9 + repeats_size(&conn->qos2.repeats) + id_set_size(&conn->qos2.received) +
-                  conn->qos2.flights.len;
+    size_t room = 9 + repeats_size(&conn->qos2->repeats) + id_set_size(&conn->qos2->received) +
+                  conn->qos2->flights.len;
     struct writer w = writer_of(mem_alloc(room), room);
     struct message image;
 
     writer_u8(&w, STATE_VERSION);
-    writer_u64(&w, conn->qos2.last_token);
-    repeats_write(&conn->qos2.repeats, &w);
-    id_set_write(&conn->qos2.received, &w);
-    writer_str(&w, conn->qos2.flights);
+    writer_u64(&w, conn->qos2->last_token);
+    repeats_write(&conn->qos2->repeats, &w);
+    id_set_write(&conn->qos2->received, &w);
+    writer_str(&w, conn->qos2->flights);
     draft.body = str_of(w.start, writer_len(&w));
     image = image_new(here->shard, &here->queues.descriptors, &draft);
     image.flags |= MESSAGE_PERSISTENT;
@@ -234,8 +256,8 @@ static void store_state(struct mqtt_conn *conn)
 
     if (queue) /* else it was just deleted, and trimming closes the connection */
         publish_state(conn, queue);
-    str_free(conn->qos2.flights);
-    conn->qos2.flights = (struct str){0};
+    str_free(conn->qos2->flights);
+    conn->qos2->flights = (struct str){0};
 }
 
 static void store_state_last(struct barrier *barrier)
@@ -251,7 +273,7 @@ static void on_committed(struct operation *operation, struct broker_shard *here)
     (void)here;
     if (!end_request(operation))
         return;
-    conn->qos2.committed = conn->qos2.written;
+    conn->qos2->committed = conn->qos2->written;
     get_oldest(conn, on_trimmed);
 }
 
@@ -266,17 +288,19 @@ static void on_batch_passed(struct operation *operation, struct broker_shard *he
     struct mqtt_conn *conn = operation->context;
 
     (void)here;
-    if (!end_request(operation) || conn->qos2.has_failed || is_all_confirmed(conn))
+    if (!end_request(operation) || conn->qos2->has_failed || is_all_confirmed(conn))
         return;
     client_wait(&conn->client);
-    conn->qos2.awaits_confirms = true;
+    conn->qos2->awaits_confirms = true;
 }
 
 /* Other queues may have a refused message. Without a new state its retry gets the same token. */
 void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool is_refused)
 {
-    struct mqtt_qos2 *qos2 = &conn->qos2;
+    struct mqtt_qos2 *qos2 = conn->qos2;
 
+    if (!qos2)
+        return;
     if (is_refused && qos2->batch > 0 && !qos2->has_failed) {
         qos2->has_failed = true;
         mqtt_fail(conn, MQTT_QUOTA_EXCEEDED, "a queue is full or its node is down");
@@ -295,19 +319,19 @@ static void end_transaction(struct mqtt_conn *conn, void (*last_step)(struct bar
 {
     struct barrier barrier = {.operation = begin_request(conn, done),
                               .session = &conn->channel,
-                              .is_ordered = conn->outbox.admitted > 0,
+                              .is_ordered = conn->outbox && conn->outbox->admitted > 0,
                               .last_step = last_step};
 
-    conn->qos2.has_transaction = conn->qos2.has_messages = false;
+    conn->qos2->has_transaction = conn->qos2->has_messages = false;
     transaction_end(&conn->channel, &barrier);
     barrier_start(conn->client.broker, &barrier);
 }
 
 void mqtt_qos2_commit(struct mqtt_conn *conn)
 {
-    struct mqtt_qos2 *qos2 = &conn->qos2;
+    struct mqtt_qos2 *qos2 = conn->qos2;
 
-    if (LIKELY(!qos2->is_changed) || qos2->is_busy || declare_queue(conn) != 0)
+    if (LIKELY(!qos2 || !qos2->is_changed) || qos2->is_busy || declare_queue(conn) != 0)
         return;
     if (qos2->batch > 0 && !qos2->is_batch_closed) {
         qos2->is_batch_closed = true;
@@ -328,10 +352,10 @@ void mqtt_qos2_commit(struct mqtt_conn *conn)
 
 void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id)
 {
-    bool is_known = id_set_has(&conn->qos2.received, id);
+    bool is_known = id_set_has(&mqtt_qos2_open(conn)->received, id);
 
     if (is_known)
         mqtt_qos2_note_change(conn);
-    id_set_remove(&conn->qos2.received, id);
+    id_set_remove(&conn->qos2->received, id);
     mqtt_acks_add(conn, MQTT_PUBCOMP, id, is_known ? MQTT_SUCCESS : MQTT_ID_NOT_FOUND);
 }

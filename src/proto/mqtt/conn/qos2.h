@@ -26,7 +26,7 @@
 
 struct mqtt_conn;
 
-/* Owner: the connection. Thread: its shard. */
+/* Owner: the connection. Thread: its shard. Freed by: mqtt_qos2_free. */
 struct mqtt_qos2 {
     struct id_set
         received; /* published by the client and not released; the other direction is in flights.h */
@@ -48,10 +48,24 @@ struct mqtt_qos2 {
     bool has_messages;    /* of QoS 2, in that transaction */
 };
 
+/* The connection's state, which is made if it has none. The four functions below take NULL for that. */
+struct mqtt_qos2 *mqtt_qos2_open(struct mqtt_conn *conn);
+void mqtt_qos2_free(struct mqtt_qos2 *qos2);
+
+static inline uint64_t mqtt_qos2_committed(const struct mqtt_qos2 *qos2)
+{
+    return qos2 ? qos2->committed : 0;
+}
+
 /* The value of `committed` from which on all changes so far are safe. */
 static inline uint64_t mqtt_qos2_needed(const struct mqtt_qos2 *qos2)
 {
-    return qos2->written + qos2->is_changed;
+    return qos2 ? qos2->written + qos2->is_changed : 0;
+}
+
+static inline bool mqtt_qos2_has_transaction(const struct mqtt_qos2 *qos2)
+{
+    return qos2 && qos2->has_transaction;
 }
 
 /* A step (conn.h): read the stored state. */

@@ -141,7 +141,7 @@ int mqtt_queue_consume(struct mqtt_conn *conn, enum mqtt_queue kind)
     if (conn->is_connected)
         mqtt_session_set_queues(conn->session, conn->session->record.queues |
                                                    mqtt_subscription_queues(conn->session));
-    return mqtt_consume(conn, name, kind == MQTT_QUEUE_QOS0 ? 0 : conn->outbox.window);
+    return mqtt_consume(conn, name, kind == MQTT_QUEUE_QOS0 ? 0 : conn->window);
 }
 
 /* ---- bindings ---- */

@@ -128,7 +128,7 @@ int mqtt_share_join(struct mqtt_conn *conn, struct str filter, const struct mqtt
     queue = view_find_queue(broker_view(conn->client.broker, bind->vhost), bind->destination);
     if (queue) {
         if (mqtt_consume(conn, bind->destination,
-                         options->qos > 0 ? conn->outbox.window : QOS0_PREFETCH) != 0)
+                         options->qos > 0 ? conn->window : QOS0_PREFETCH) != 0)
             return ERR_AGAIN;
         set_source(session_find_subscription(&conn->channel, bind->destination), bind->routing_key,
                    options);

@@ -2,10 +2,17 @@
 /* Each subscriber has a timer and gets the figures directly, so they never reach a queue. */
 #include "proto/mqtt/conn/sys.h"
 
+#include "base/mem.h"
 #include "proto/mqtt/codec/topic.h"
 #include "proto/mqtt/conn/conn.h"
 
 #include <stdio.h>
+
+/* Owner: the connection. Thread: its shard. Freed by: mqtt_sys_end. */
+struct mqtt_sys_watch {
+    struct timer timer;
+    struct mqtt_conn *conn;
+};
 
 static const struct mqtt_filter *find_filter(const struct mqtt_conn *conn, struct str topic)
 {
@@ -83,6 +90,11 @@ static bool is_subscribed(const struct mqtt_conn *conn)
     return false;
 }
 
+static void on_timer(struct timer *timer)
+{
+    mqtt_sys_watch(CONTAINER_OF(timer, struct mqtt_sys_watch, timer)->conn);
+}
+
 void mqtt_sys_watch(struct mqtt_conn *conn)
 {
     struct shard *shard = conn->client.broker->shard;
@@ -91,10 +103,19 @@ void mqtt_sys_watch(struct mqtt_conn *conn)
     if (interval_ms == 0 || conn->client.state != CLIENT_OPEN || !is_subscribed(conn))
         return;
     send_figures(conn);
-    timer_start(&shard->timers, &conn->sys_timer, shard->now_ms + interval_ms);
+    if (!conn->sys) {
+        conn->sys = mem_alloc_zero(sizeof *conn->sys);
+        conn->sys->conn = conn;
+        timer_init(&conn->sys->timer, on_timer);
+    }
+    timer_start(&shard->timers, &conn->sys->timer, shard->now_ms + interval_ms);
 }
 
-void mqtt_sys_on_timer(struct timer *timer)
+void mqtt_sys_end(struct mqtt_conn *conn)
 {
-    mqtt_sys_watch(CONTAINER_OF(timer, struct mqtt_conn, sys_timer));
+    if (!conn->sys)
+        return;
+    timer_stop(&conn->client.broker->shard->timers, &conn->sys->timer);
+    mem_free(conn->sys);
+    conn->sys = NULL;
 }

@@ -3,12 +3,11 @@
 #ifndef TOKKI_MQTT_SYS_H
 #define TOKKI_MQTT_SYS_H
 
-#include "io/timer.h"
-
 struct mqtt_conn;
 
 /* The subscriptions have changed: send the figures now and from then on, if any of them asks for that. */
 void mqtt_sys_watch(struct mqtt_conn *conn);
-void mqtt_sys_on_timer(struct timer *timer);
+/* The connection ends. */
+void mqtt_sys_end(struct mqtt_conn *conn);
 
 #endif
