@@ -44,7 +44,7 @@ static void write_line(const struct client *client, enum log_level level, const 
     (void)connection_pid(client->broker->node, base->id, 0, pid);
     if (base->vhost)
         snprintf(user, sizeof user, ", vhost: '%.*s', user: '%s'", STR_ARG(base->vhost->name),
-                 base->identity.name);
+                 identity_text(&base->identity));
     log_text(LOG_CONNECTION, level, "%s%s connection %s (%s%s)%s%s", verb,
              client->title ? client->title : base->port->protocol->title, pid, names.name, user,
              text[0] ? ": " : "", text);

@@ -85,7 +85,7 @@ static void enter_vhost(struct client *client)
         client->state = CLIENT_OPEN;
         client_set_heartbeat(client, client->silence_ms, client->heartbeat_ms);
         client_log(client, LOG_INFO, "user '%s' authenticated and granted access to vhost '%.*s'",
-                   client->base.identity.name, STR_ARG(client->base.vhost->name));
+                   identity_text(&client->base.identity), STR_ARG(client->base.vhost->name));
         client->ops->logged_in(client, CLIENT_ADMITTED, "");
     } else if (refusal.code == REFUSAL_LATER) {
         client_ask(client);
@@ -143,16 +143,20 @@ static void refuse_sasl(struct client *client, enum client_verdict verdict, cons
 /* Takes `identity`. */
 static enum client_verdict take_identity(struct client *client, struct identity identity)
 {
+    struct identity *own = &client->base.identity;
+    bool is_same;
+
     if (client->state == CLIENT_STARTING) {
-        client->base.identity = identity;
-    } else if (strcmp(identity.name, client->base.identity.name) != 0 ||
-               !identity.rights != !client->base.identity.rights) {
-        identity_fini(&identity);
-        return CLIENT_OTHER_USER;
-    } else if (identity.rights) {
-        rights_watch_renew(client->broker, &client->base, &identity);
+        identity_fini(own);
+        *own = identity;
+        return CLIENT_AUTHENTICATED;
     }
-    return CLIENT_AUTHENTICATED;
+    is_same = str_equals(identity_name(&identity), identity_name(own)) &&
+              !identity.rights == !own->rights;
+    if (is_same && identity.rights)
+        rights_watch_renew(client->broker, &client->base, &identity);
+    identity_fini(&identity);
+    return is_same ? CLIENT_AUTHENTICATED : CLIENT_OTHER_USER;
 }
 
 static void on_authenticated(void *context, struct str name, const struct identity *identity,

@@ -350,7 +350,9 @@ static void log_access(const struct http_port *port, const struct arrival *arriv
     char *claimed = MHD_basic_auth_get_username_password(request->connection, &password);
 
     http_peer(request, &entry.peer);
-    entry.user = request->caller.identity.name[0] ? request->caller.identity.name : claimed;
+    entry.user = identity_text(&request->caller.identity)[0]
+                     ? identity_text(&request->caller.identity)
+                     : claimed;
     entry.prefix = arrival->prefix;
     entry.path = path_without_secrets(request->address);
     entry.status = request->status;
@@ -653,7 +655,8 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
         serve(port, arrival); /* else it was refused before */
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         log_info("management API request", "method=%s path=%s status=%u user='%s'", method,
-                 arrival->path, arrival->request.status, arrival->request.caller.identity.name);
+                 arrival->path, arrival->request.status,
+                 identity_text(&arrival->request.caller.identity));
     return send_answer(port, arrival, method, version);
 }
 

@@ -123,7 +123,7 @@ static json_t *describe(const struct job *job)
         "delete", "copy", "move", "requeue", "return-dead-letters", "undo", "rewind", "fork"};
     static const char *const states[] = {"running", "done", "stopped", "failed"};
     json_t *json = json_deep_copy(job->order);
-    const char *user = job->caller.is_local ? "" : job->caller.identity.name;
+    const char *user = job->caller.is_local ? "" : identity_text(&job->caller.identity);
 
     json_object_set_new(json, "id", json_integer((json_int_t)job->id));
     json_object_set_new(json, "action", json_string(actions[job->choice.action]));

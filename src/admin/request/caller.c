@@ -103,7 +103,7 @@ enum login_result caller_log_in(struct node *node, struct str name, struct str p
         result = self->result;
     if (result == LOGIN_DONE) {
         out->identity = self->identity;
-        self->identity.rights = NULL;
+        self->identity = (struct identity){0};
         out->tags = with_included(out->identity.tags);
     }
     login_call_free(self);

@@ -27,7 +27,7 @@ static void take_user(struct caller *caller, const char *text)
     char *end;
 
     caller->tags = (unsigned)strtoul(text, &end, 16);
-    snprintf(caller->identity.name, sizeof caller->identity.name, "%s", *end == ':' ? end + 1 : "");
+    identity_set_name(&caller->identity, str_from_c(*end == ':' ? end + 1 : ""));
 }
 
 void reach_take_caller(struct request *request)
@@ -137,7 +137,7 @@ static json_t *send_on(const struct admin_operation *operation, const struct req
     if (caller->identity.rights)
         return send_relayed(operation, request, node);
     (void)snprintf(kind, sizeof kind, USER "%x:", caller->tags);
-    return send_as(operation, request, node, kind, caller->identity.name);
+    return send_as(operation, request, node, kind, identity_text(&caller->identity));
 }
 
 /* The first that has the thing, or what the last one says. Takes `answers`. */

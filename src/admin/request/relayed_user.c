@@ -57,7 +57,7 @@ void relayed_user_read(const char *text, struct caller *caller)
     const json_t *verdicts = json_object_get(user, "verdicts");
 
     caller->tags = (unsigned)json_count(user, "tags");
-    (void)snprintf(identity->name, sizeof identity->name, "%.*s", STR_ARG(name));
+    identity_set_name(identity, name);
     identity->rights = rights_new_relayed(name, json_count(user, "expires"));
     for (size_t i = 0; i < json_array_size(verdicts); i++) {
         const json_t *verdict = json_array_get(verdicts, i);

@@ -36,6 +36,7 @@ static bool log_in(struct node *node, struct request *request)
         return false;
     }
     http_peer(request, &peer);
+    identity_fini(&request->caller.identity);
     result = caller_log_in(node, str_from_c(name), str_from_c(password), &peer, &request->caller);
     http_forget(name);
     http_forget(password);

@@ -2,10 +2,22 @@
 /* Questions of a connection, answered by its grants. */
 #include "auth/login/identity.h"
 
+#include "base/mem.h"
+
+void identity_set_name(struct identity *identity, struct str name)
+{
+    struct str copy = str_dup(str_of(name.data, MIN(name.len, (size_t)IDENTITY_NAME_MAX)));
+
+    mem_free(identity->user);
+    identity->user = (char *)(uintptr_t)copy.data;
+}
+
 struct identity identity_copy(const struct identity *identity)
 {
     struct identity copy = *identity;
 
+    copy.user = NULL;
+    identity_set_name(&copy, identity_name(identity));
     copy.grants = NULL;
     copy.rights = rights_ref(identity->rights);
     return copy;
@@ -15,6 +27,8 @@ void identity_fini(struct identity *identity)
 {
     rights_unref(identity->rights);
     identity->rights = NULL;
+    mem_free(identity->user);
+    identity->user = NULL;
 }
 
 /* ---- answers of other backends ---- */

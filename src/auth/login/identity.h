@@ -10,18 +10,29 @@
 /* A user who has logged in (login.h). His permissions are in the catalog, or another backend has them.
  * Owner: the connection, by value. Thread: its shard. Freed by: identity_fini. */
 struct identity {
-    char name[256];
-    unsigned tags;         /* enum user_tag */
-    bool is_broker;        /* no user, but a shovel or federation link: it may do everything */
+    char *user;     /* heap; NULL before a login. Read it by identity_name or identity_text */
+    unsigned tags;  /* enum user_tag */
+    bool is_broker; /* no user, but a shovel or federation link: it may do everything */
     struct rights *rights; /* of another backend; NULL: the catalog has them */
     struct str client_id;  /* MQTT's, borrowed from the connection; for topic permissions */
     struct grants *grants; /* in the vhost that the connection is in; NULL: in none */
 };
 
+#define IDENTITY_NAME_MAX 255U
+
+/* The user's name, borrowed; empty before a login. */
+static inline const char *identity_text(const struct identity *identity)
+{
+    return identity->user ? identity->user : "";
+}
+
 static inline struct str identity_name(const struct identity *identity)
 {
-    return str_from_c(identity->name);
+    return str_from_c(identity_text(identity));
 }
+
+/* Copies at most IDENTITY_NAME_MAX bytes. */
+void identity_set_name(struct identity *identity, struct str name);
 
 /* A copy that lives on its own. It is in no vhost. */
 struct identity identity_copy(const struct identity *identity);

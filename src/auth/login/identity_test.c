@@ -30,9 +30,15 @@ static void permit(enum setting_kind kind, const char *user, const char *exchang
 static struct identity log_in(const char *user)
 {
     struct identity identity = {0};
-    snprintf(identity.name, sizeof identity.name, "%s", user);
+    identity_set_name(&identity, str_from_c(user));
     put(SETTING_USER, user, "", str_of(NULL, 0));
     return identity;
+}
+
+static void log_out(struct identity *identity)
+{
+    identity_leave(identity, &table);
+    identity_fini(identity);
 }
 
 static bool may_enter(const struct identity *identity, const struct vhost *vhost)
@@ -82,6 +88,7 @@ static void each_permission_has_its_pattern(void **state)
     identity_leave(&u, &table);
     assert_true(may(&u, f.vhost, PERMISSION_CONFIGURE, STR("mine"))); /* without a table */
     assert_false(may(&u, f.vhost, PERMISSION_CONFIGURE, STR("mine2")));
+    identity_fini(&u);
 }
 
 static void a_change_counts_for_the_next_question(void **state)
@@ -101,7 +108,7 @@ static void a_change_counts_for_the_next_question(void **state)
                                       .setting = {.kind = SETTING_USER, .name = STR("u")}});
     catalog_commit(f.catalog);
     assert_false(may(&u, f.vhost, PERMISSION_WRITE, STR("b")));
-    identity_leave(&u, &table);
+    log_out(&u);
 }
 
 static void connections_of_a_user_share_their_grants(void **state)
@@ -117,7 +124,7 @@ static void connections_of_a_user_share_their_grants(void **state)
     assert_int_equal(table.by_user.count, 50);
     assert_ptr_equal(all[3].grants, all[53].grants);
     for (unsigned i = 0; i < ARRAY_LEN(all); i++)
-        identity_leave(&all[i], &table);
+        log_out(&all[i]);
     assert_int_equal(table.by_user.count, 0);
 }
 
@@ -134,7 +141,7 @@ static void topics_are_free_until_a_permission_says_otherwise(void **state)
     assert_true(may_topic(&u, f.vhost, PERMISSION_WRITE, STR("other"), STR("b.a")));
     permit(SETTING_TOPIC_PERMISSION, "u", "amq.topic", "", "^b\\.", "");
     assert_true(may_topic(&u, f.vhost, PERMISSION_WRITE, STR("amq.topic"), STR("b.a")));
-    identity_leave(&u, &table);
+    log_out(&u);
 }
 
 static void names_in_topic_patterns_stand_for_themselves(void **state)
@@ -150,7 +157,7 @@ static void names_in_topic_patterns_stand_for_themselves(void **state)
     u.client_id = STR("c2"); /* another client of the same user */
     assert_false(may_topic(&u, f.vhost, PERMISSION_WRITE, STR("t"), STR("/u.x-c(1")));
     assert_true(may_topic(&u, f.vhost, PERMISSION_WRITE, STR("t"), STR("/u.x-c2")));
-    identity_leave(&u, &table);
+    log_out(&u);
 }
 
 int main(void)

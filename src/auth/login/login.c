@@ -113,6 +113,14 @@ static const char *read_tags(const struct login *login, struct identity *identit
     return NULL;
 }
 
+/* A backend may know the user by another name than the one that the client gave. */
+static struct str name_of(const struct login *login)
+{
+    const struct attempt *tried = login->tried;
+
+    return tried && tried->answer.user[0] ? str_from_c(tried->answer.user) : login->name;
+}
+
 /* Fill `identity`, or say why there is none. */
 static const char *identify(const struct login *login, struct identity *identity)
 {
@@ -120,10 +128,8 @@ static const char *identify(const struct login *login, struct identity *identity
     struct attempt *tried = login->tried;
     const char *reason = NULL;
 
-    memcpy(identity->name, login->name.data, login->name.len);
-    if (tried && tried->answer.user[0])
-        memcpy(identity->name, tried->answer.user, sizeof identity->name);
-    if (identity->name[0] == '\0')
+    identity_set_name(identity, name_of(login));
+    if (identity_name(identity).len == 0)
         return "has no name";
     if (!rule->authn || !rule->authz)
         reason = read_tags(login, identity);
@@ -140,8 +146,10 @@ static void tell(const struct login *login)
     struct identity identity = {0};
     const char *reason = login->reason ? login->reason : identify(login, &identity);
 
-    login->done(login->context, reason ? login->name : identity_name(&identity),
-                reason ? NULL : &identity, reason);
+    if (reason)
+        identity_fini(&identity);
+    login->done(login->context, reason ? login->name : name_of(login), reason ? NULL : &identity,
+                reason);
 }
 
 static void answer(struct call *call, struct shard *here)

@@ -25,9 +25,15 @@ struct change_call {
     char text[];
 };
 
+static void free_call(struct change_call *ask)
+{
+    identity_fini(&ask->identity);
+    mem_free(ask);
+}
+
 static void on_given_up(struct call *call)
 {
-    mem_free(CONTAINER_OF(call, struct change_call, call));
+    free_call(CONTAINER_OF(call, struct change_call, call));
 }
 
 /* ---- answers ---- */
@@ -199,7 +205,7 @@ static struct change_call *make_call(const struct identity *by, struct str vhost
     ask->call.ended = on_given_up;
     ask->is_tool = !by;
     if (by)
-        ask->identity = *by;
+        ask->identity = identity_copy(by);
     ask->change = *change;
     ask->vhost = str_place(vhost, &at);
     ask->change.name = str_place(change->name, &at);
@@ -224,6 +230,6 @@ int objects_change(struct node *node, const struct identity *by, struct str vhos
     if (dropped)
         *dropped = ask->dropped;
     *refusal = ask->refusal;
-    mem_free(ask);
+    free_call(ask);
     return rc;
 }

@@ -377,7 +377,7 @@ int import_run(struct node *node, const struct identity *by, struct import *impo
         return 0;
     self = mem_alloc_zero(sizeof *self);
     if (by)
-        memcpy(self->by, by->name, sizeof self->by);
+        snprintf(self->by, sizeof self->by, "%s", identity_text(by));
     self->import = *import;
     *import = (struct import){0};
     return run(node, self, begin_step, left_out);

@@ -162,6 +162,8 @@ uint64_t ack_timeout_of_consumer_ms(const struct subscription *subscription)
 void ack_timeout_session_end(struct session *session)
 {
     id_map_free_values(&session->ack_watch.consumers);
+    mem_free(session->ack_watch.clock);
+    session->ack_watch.clock = NULL;
 }
 
 /* ---- looking ---- */
@@ -195,6 +197,13 @@ static bool is_exempt(const struct session *session, const struct ledger_run *de
     return delivery->queue.type == QUEUE_STREAM || lease_covers(session, delivery);
 }
 
+static struct ack_clock *clock_of(struct session *session)
+{
+    if (!session->ack_watch.clock)
+        session->ack_watch.clock = mem_alloc_zero(sizeof *session->ack_watch.clock);
+    return session->ack_watch.clock;
+}
+
 /* These two return the timeout that a delivery has exceeded, or NO_TIMEOUT. */
 static uint64_t check_by_consumer(const struct session *session)
 {
@@ -211,7 +220,7 @@ static uint64_t check_by_consumer(const struct session *session)
 static uint64_t check_by_queue(struct session *session)
 {
     const struct ledger_run oldest = ledger_lowest(&session->ledger);
-    struct ack_clock *clock = &session->ack_watch.clock;
+    struct ack_clock *clock = clock_of(session);
     struct ledger_run at = oldest;
     bool is_found = true;
     uint64_t timeout_ms;

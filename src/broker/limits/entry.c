@@ -58,7 +58,7 @@ static int check_access(const struct connection *connection, const struct vhost 
     if (rc == ERR_AGAIN)
         return refuse(refusal, REFUSAL_LATER, "%s", "");
     return refuse(refusal, REFUSAL_NOT_ALLOWED, "access to vhost '%.*s' refused for user '%s'",
-                  STR_ARG(vhost->name), connection->identity.name);
+                  STR_ARG(vhost->name), identity_text(&connection->identity));
 }
 
 int connection_admit(struct broker_shard *broker, struct connection *connection, struct str name,
@@ -142,7 +142,7 @@ int connection_check_channels(const struct broker_shard *broker,
         return refuse(refusal, REFUSAL_NOT_ALLOWED,
                       "number of channels opened for user '%s' has reached the maximum allowed "
                       "user limit of (%llu)",
-                      identity->name, (unsigned long long)limit);
+                      identity_text(identity), (unsigned long long)limit);
     if (atomic_load_explicit(&broker->node->open_channels, memory_order_relaxed) >= of_node)
         return refuse(refusal, REFUSAL_NOT_ALLOWED,
                       "number of channels opened on node '%.*s' has reached the maximum allowed "

@@ -68,11 +68,12 @@ void rights_watch_stop(struct broker_shard *broker, struct connection *connectio
 }
 
 void rights_watch_renew(struct broker_shard *broker, struct connection *connection,
-                        const struct identity *renewed)
+                        struct identity *renewed)
 {
     rights_watch_stop(broker, connection);
     rights_unref(connection->identity.rights);
     connection->identity.rights = renewed->rights;
+    renewed->rights = NULL;
     connection->identity.tags = renewed->tags;
     rights_watch_start(broker, connection);
 }

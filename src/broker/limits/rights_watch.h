@@ -10,8 +10,8 @@
  * next publish asks again. Nothing is done for users of the catalog. Thread: the connection's shard. */
 void rights_watch_start(struct broker_shard *broker, struct connection *connection);
 void rights_watch_stop(struct broker_shard *broker, struct connection *connection);
-/* The user has logged in again, with a new token. Takes the rights of `renewed`. */
+/* The user has logged in again, with a new token. Takes the rights out of `renewed`. */
 void rights_watch_renew(struct broker_shard *broker, struct connection *connection,
-                        const struct identity *renewed);
+                        struct identity *renewed);
 
 #endif

@@ -24,8 +24,8 @@ struct ack_clock {
 /* Owner: the session. Thread: its shard. Freed by: ack_timeout_session_end. */
 struct ack_watch {
     struct id_map
-        consumers;          /* those with the argument x-consumer-timeout: each has its own clock */
-    struct ack_clock clock; /* for all other deliveries */
+        consumers; /* those with the argument x-consumer-timeout: each has its own clock */
+    struct ack_clock *clock; /* for all other deliveries; heap, NULL until one was open at a look */
 };
 
 #endif

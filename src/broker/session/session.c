@@ -101,12 +101,14 @@ bool session_has_room(const struct session *session)
 struct subscription *session_add_subscription(struct session *session, struct str tag,
                                               struct str queue_name, bool no_ack)
 {
-    struct subscription *subscription = mem_alloc_zero(sizeof *subscription);
-    char *names = mem_alloc(tag.len + queue_name.len + 1);
+    bool is_same = str_equals(tag, queue_name); /* as with MQTT */
+    size_t names_len = tag.len + (is_same ? 0 : queue_name.len);
+    struct subscription *subscription = mem_alloc_zero(sizeof *subscription + names_len);
+    char *names = subscription->names;
 
     subscription->session = session;
     subscription->tag = str_place(tag, &names);
-    subscription->queue_name = str_place(queue_name, &names);
+    subscription->queue_name = is_same ? subscription->tag : str_place(queue_name, &names);
     subscription->id = ++session->next_subscription;
     subscription->no_ack = no_ack;
     subscription->credit = NO_CREDIT;
@@ -127,7 +129,6 @@ void session_free_subscription(struct subscription *subscription)
         subscription->session->broker->observer->consumer_ending(subscription);
     places_leave(subscription);
     subscriptions_remove(subscription);
-    mem_free((void *)(uintptr_t)subscription->tag.data);
     mem_free((void *)(uintptr_t)subscription->arguments.data);
     mem_free(subscription->context);
     mem_free(subscription);

@@ -67,8 +67,8 @@ enum activity { ACTIVITY_UNKNOWN, ACTIVITY_WAITING, ACTIVITY_ACTIVE };
 struct subscription {
     struct list link;
     struct session *session;
-    struct str tag;        /* heap */
-    struct str queue_name; /* behind it */
+    struct str tag;        /* in `names` */
+    struct str queue_name; /* likewise */
     uint32_t id;
     struct queue_ref queue;
     struct consumer_ref consumer;
@@ -94,6 +94,7 @@ struct subscription {
     struct list namesakes;    /* subscriptions.c */
     struct list peers;        /* a ring of the session's subscriptions to the same queue */
     void *context;            /* the protocol's */
+    char names[];
 };
 
 /* How many deliveries a session takes, and who waits for one (places.h). */

@@ -44,7 +44,8 @@ static void delete_user(struct node *node, struct str name)
 static void a_blank_node_has_guest(void **state)
 {
     struct node *node = open_node(NODE_DEFAULTS);
-    struct identity guest = {.name = "guest"};
+    char name[] = "guest";
+    struct identity guest = {.user = name};
     struct vhost *vhost = catalog_find_vhost(node->catalog, STR("/"));
     (void)state;
     assert_non_null(vhost);

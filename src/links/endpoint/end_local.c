@@ -234,6 +234,7 @@ static void free_end(struct local_end *self, struct broker_shard *broker)
     end_fini(&self->end);
     mem_free((void *)(uintptr_t)self->properties.data);
     mem_free(self->arrived.items);
+    identity_fini(&self->connection.identity);
     mem_free(self);
 }
 
@@ -343,8 +344,7 @@ static int enter(struct connection *connection, struct broker_shard *broker, con
     connection->events = &events;
     connection->identity.tags = USER_IMPERSONATOR;
     connection->identity.is_broker = !uri->has_user;
-    snprintf(connection->identity.name, sizeof connection->identity.name, "%s",
-             uri->has_user ? uri->user : "none");
+    identity_set_name(&connection->identity, str_from_c(uri->has_user ? uri->user : "none"));
     broker_add_connection(broker, connection);
     return connection_enter(broker, connection, str_from_c(uri->vhost), refusal);
 }

@@ -45,7 +45,7 @@ static const char *name_conn(const struct amqp_conn *conn, enum detail detail,
 {
     struct str given = detail >= DETAIL_CLIENT_NAME ? client_name(conn) : STR("");
     bool has_vhost = detail >= DETAIL_USER && conn->base.vhost;
-    bool has_user = detail >= DETAIL_USER && conn->base.identity.name[0] != '\0';
+    bool has_user = detail >= DETAIL_USER && identity_text(&conn->base.identity)[0] != '\0';
     char ends[2 * ADDRESS_TEXT_MAX + 8];
     char pid[PID_TEXT_MAX];
 
@@ -55,7 +55,7 @@ static const char *name_conn(const struct amqp_conn *conn, enum detail detail,
              STR_ARG(given), has_vhost ? ", vhost: '" : "",
              has_vhost ? (int)conn->base.vhost->name.len : 0,
              has_vhost ? conn->base.vhost->name.data : "", has_vhost ? "'" : "",
-             has_user ? ", user: '" : "", has_user ? conn->base.identity.name : "",
+             has_user ? ", user: '" : "", has_user ? identity_text(&conn->base.identity) : "",
              has_user ? "'" : "");
     return out;
 }
@@ -89,7 +89,7 @@ void conn_log_opened(const struct amqp_conn *conn)
     if (log_is_on(LOG_CONNECTION, LOG_INFO))
         log_text(LOG_CONNECTION, LOG_INFO,
                  "connection %s): user '%s' authenticated and granted access to vhost '%.*s'",
-                 name_conn(conn, DETAIL_CLIENT_NAME, name), conn->base.identity.name,
+                 name_conn(conn, DETAIL_CLIENT_NAME, name), identity_text(&conn->base.identity),
                  STR_ARG(conn->base.vhost->name));
 }
 

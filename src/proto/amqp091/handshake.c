@@ -333,11 +333,12 @@ static void on_renewed(void *context, struct str name, const struct identity *id
                        const char *reason)
 {
     struct amqp_conn *conn = context;
-    struct identity *own = &conn->base.identity;
+    struct identity renewed = identity ? *identity : (struct identity){0};
 
     conn->login = NULL;
-    if (identity && identity->rights && str_equals(name, identity_name(own))) {
-        rights_watch_renew(conn->broker, &conn->base, identity);
+    if (renewed.rights && str_equals(name, identity_name(&conn->base.identity))) {
+        rights_watch_renew(conn->broker, &conn->base, &renewed);
+        identity_fini(&renewed);
         conn_send(conn, 0, AMQP_CONNECTION_UPDATE_SECRET_OK, NULL);
         if (conn->next_secret.data)
             renew(conn, conn->next_secret);
@@ -346,8 +347,7 @@ static void on_renewed(void *context, struct str name, const struct identity *id
     }
     conn_log_error(conn, "new secret refused: user '%.*s' %s", STR_ARG(name),
                    identity ? "is another one" : reason);
-    if (identity)
-        rights_unref(identity->rights);
+    identity_fini(&renewed);
     conn_fail(conn, REFUSAL_NOT_ALLOWED, AMQP_CONNECTION_UPDATE_SECRET,
               "New secret was refused by one of the backends");
 }

@@ -168,7 +168,7 @@ static bool may_act_as(const struct identity *caller, const struct uri *uri,
 {
     if (caller->rights) /* a link knows only the catalog's permissions */
         return false;
-    if (uri->has_user && strcmp(uri->user, caller->name) == 0)
+    if (uri->has_user && strcmp(uri->user, identity_text(caller)) == 0)
         return grants_exist(catalog_view(vhost), identity_name(caller));
     return has_all_permissions(catalog_view(vhost), identity_name(caller));
 }
@@ -221,7 +221,7 @@ static int put_of_component(struct request *request, const struct component *com
         return refuse(refusal, REFUSAL_ACCESS_REFUSED,
                       "user '%s' may not connect to this vhost or URL; with limited permissions, a "
                       "URI without a host must name the user: amqp://USER@/VHOST",
-                      request->caller.identity.name);
+                      identity_text(&request->caller.identity));
     return setting_put(request->node, caller_identity(&request->caller), names[1], &parameter,
                        was_there);
 }
