@@ -6,6 +6,7 @@ import re
 import shutil
 
 from crash import *
+from damage import crc32c
 from durable import Node, Publisher, bodies
 from harness import *
 
@@ -324,16 +325,6 @@ def the_first_record():
             assert "vhost" in report.read()
         original.must_hold_all("without the vhost's record")
         original.stop()
-
-
-def crc32c(data):
-    """As storage/format/format.c has it: not inverted at the end."""
-    crc = 0xFFFFFFFF
-    for octet in data:
-        crc ^= octet
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return crc
 
 
 @check

@@ -3,6 +3,7 @@
 import re
 
 import kept
+from damage import crc32c
 from durable import *
 from harness import *
 
@@ -47,15 +48,6 @@ def contents(directory):
             with open(os.path.join(directory, name), "rb") as file:
                 found[name] = file.read()
     return found
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc
 
 
 @check

@@ -3,6 +3,7 @@
 import shutil
 
 from broker import TokkiMQ, free_port
+from damage import flip
 from durable import *
 from guard import works
 from harness import *
@@ -135,14 +136,6 @@ def a_directory_that_is_not_there_yet():
     with Node() as node:
         assert os.path.isdir(node.broker.data)
         works(node.broker.port)
-
-
-def flip(path, at):
-    with open(path, "r+b") as file:
-        file.seek(at)
-        octet = file.read(1)[0]
-        file.seek(at)
-        file.write(bytes([octet ^ 1]))
 
 
 @check

@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Damage to stored files, and the checksum that hides it."""
+
+
+def crc32c(data):
+    """As storage/format/format.c has it: begun with all ones, and not inverted at the end."""
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc
+
+
+def flip(path, offset):
+    """Changes one bit of the file."""
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        byte = file.read(1)[0]
+        file.seek(offset)
+        file.write(bytes([byte ^ 1]))
