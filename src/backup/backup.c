@@ -73,13 +73,13 @@ static bool add_part_of(struct backup *backup, const char *set, const char *node
 
 static int check_all_queues(const struct backup *backup, struct backup_failure *failure)
 {
-    json_t *left_outs = json_array();
+    json_t *claims = json_array();
     const char *missing;
 
     for (size_t i = 0; i < backup->count; i++)
-        json_array_append(left_outs, json_object_get(backup->parts[i].manifest->about, "left_out"));
-    missing = leaders_find_missing(left_outs);
-    json_decref(left_outs);
+        json_array_append(claims, backup->parts[i].manifest->about);
+    missing = leaders_find_missing(claims);
+    json_decref(claims);
     return missing ? backup_fail(failure, ERR_CORRUPT, "no part has %s", missing) : 0;
 }
 

@@ -4,7 +4,9 @@
 
 #include "base/array.h"
 #include "base/err.h"
+#include "broker/state/delayed_queue.h"
 #include "core/stream/state.h"
+#include "core/table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,6 +42,24 @@ static int replay(struct contents *contents, struct log_error *error)
     if (rc != 0 && recovery->reason[0] != '\0')
         (void)snprintf(error->reason, sizeof error->reason, "%s", recovery->reason);
     return rc;
+}
+
+/* Without data: the queue is not a delayed exchange's, or that was deleted. */
+static struct str find_exchange(const struct contents *contents, const struct stored_queue *queue)
+{
+    const struct vhost *vhost =
+        catalog_find_working_vhost(contents->recovery.catalog, queue->vhost);
+    const struct exchange *exchange;
+    char name[DELAYED_NAME_MAX];
+    struct table_value value;
+
+    if (!vhost || !queue_name_is_hidden(queue->name) ||
+        !table_find(queue->arguments, STR("x-dead-letter-exchange"), &value) || value.tag != 'S')
+        return (struct str){0};
+    exchange = view_find_exchange(catalog_working_view(vhost), value.bytes);
+    return exchange && str_equals(delayed_queue_name(exchange, name), queue->name)
+               ? value.bytes
+               : (struct str){0};
 }
 
 static void note_queue(void *context, const struct catalog_command *command)
@@ -86,9 +106,11 @@ static int find_queues(struct contents *contents, struct log_error *error)
     catalog_emit(contents->recovery.catalog, note_queue, contents);
     if (contents->count > 0)
         qsort(contents->queues, contents->count, sizeof *contents->queues, compare_queues);
-    for (size_t i = 0; i < contents->count && rc == 0; i++)
+    for (size_t i = 0; i < contents->count && rc == 0; i++) {
+        contents->queues[i].exchange = find_exchange(contents, &contents->queues[i]);
         if (contents->queues[i].type == QUEUE_STREAM)
             rc = replay_tape(contents, &contents->queues[i], error);
+    }
     return rc;
 }
 

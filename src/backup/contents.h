@@ -13,11 +13,18 @@ struct stored_queue {
     struct str vhost;
     struct str name;
     struct str arguments;
+    struct str exchange; /* with data: this is the hidden queue of that delayed exchange */
     uint64_t incarnation;
     enum queue_type type;
     bool auto_delete;
     struct tape *tape; /* of a stream; else NULL */
 };
+
+/* What people call it. */
+static inline struct str stored_queue_name(const struct stored_queue *queue)
+{
+    return queue->exchange.data ? queue->exchange : queue->name;
+}
 
 /* Owner: who opened it. Thread: one. Freed by: contents_free. */
 struct contents {

@@ -13,22 +13,24 @@ struct backup_progress {
     _Atomic bool must_stop;
 };
 
-/* Owner: who embeds it. Thread: one. Freed by: copier_fini. */
-struct copier {
-    struct backup_progress *progress;
-    uint64_t rate; /* bytes that are read in a second; 0: no limit */
-    uint64_t due_ns;
-    uint8_t *buffer;
-    size_t step_bytes;
-    const _Atomic uint32_t *alarms; /* of the node whose files it reads, or NULL ... */
-    uint32_t ending_alarms;         /* ... and those that make it fail with -ENOSPC */
-};
-
 /* An open file, and what errors call it. */
 struct copy_end {
     struct disk_file *file;
     const char *directory;
     const char *name;
+};
+
+/* Owner: who embeds it. Thread: one. Freed by: copier_fini. */
+struct copier {
+    struct backup_progress *progress;
+    uint64_t rate; /* bytes that are read in a second; 0: no limit */
+    uint64_t due_ns;
+    void *memory;        /* mapped */
+    uint8_t *buffers[2]; /* in it; one is read into while the other is written */
+    size_t step_bytes;
+    struct copy_end unsynced;       /* copy_put_away; without a file: there is none */
+    const _Atomic uint32_t *alarms; /* of the node whose files it reads, or NULL ... */
+    uint32_t ending_alarms;         /* ... and those that make it fail with -ENOSPC */
 };
 
 void copier_init(struct copier *copier, uint64_t rate, struct backup_progress *progress);
@@ -39,6 +41,10 @@ MUST_CHECK int copy_open(struct copy_end *end, struct disk *disk, unsigned flags
                          struct backup_failure *failure);
 /* If `rc` is 0 it syncs the file. It closes it in any case. Returns the first error. */
 MUST_CHECK int copy_finish(struct copy_end *end, int rc, struct backup_failure *failure);
+/* The same for the file of the previous call. `end` takes its place, so its texts must stay. After the last file, call it
+ * with NULL. */
+MUST_CHECK int copy_put_away(struct copier *copier, const struct copy_end *end, int rc,
+                             struct backup_failure *failure);
 
 /* Reads `bytes` at the end of `range`, which grows by them, with its checksum. Writes them to the same place of `to`,
  * unless that is NULL. ERR_CORRUPT: `from` ends too early. ERR_STOPPED: it was told to stop. Else -errno. */

@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 /* In a sample, in place of an epoch. */
-#define LED_ELSEWHERE (-2)
 #define ONLY_COPY (-1)
+#define LED_ELSEWHERE (-2) /* minus the epoch, if the queue has one */
 
 static json_int_t role_of(const struct node *node, const struct vhost_view *view,
                           const struct queue_record *queue)
@@ -18,7 +18,7 @@ static json_int_t role_of(const struct node *node, const struct vhost_view *view
     if (!replicated)
         return queue_home(queue) == node->home ? ONLY_COPY : LED_ELSEWHERE;
     if (replicated->group.leader != node->home || replicated->group.leader_run != node->run)
-        return LED_ELSEWHERE;
+        return LED_ELSEWHERE - (json_int_t)replicated->group.epoch;
     return replicated->group.epoch;
 }
 
@@ -74,6 +74,7 @@ void leaders_choose(const json_t *before, const json_t *after, const struct cont
 {
     json_t *left_out = json_object();
     json_t *epochs = json_object();
+    json_t *known = json_object();
     char key[QUEUE_KEY_MAX];
 
     for (size_t i = 0; i < contents->count; i++) {
@@ -81,29 +82,79 @@ void leaders_choose(const json_t *before, const json_t *after, const struct cont
             role_in(before, manifest_queue_key(contents->queues[i].incarnation, key));
         json_int_t last = role_in(after, key);
 
-        if (first == LED_ELSEWHERE || last == LED_ELSEWHERE ||
+        if (first <= LED_ELSEWHERE || last <= LED_ELSEWHERE ||
             (first != last && first != ONLY_COPY && last != ONLY_COPY))
             json_object_set_new(left_out, key, name_for_people(&contents->queues[i]));
         else if (MAX(first, last) != ONLY_COPY)
             json_object_set_new(epochs, key, json_integer(MAX(first, last)));
+        if (last != ONLY_COPY && json_object_get(left_out, key))
+            json_object_set_new(known, key, json_integer(last < 0 ? LED_ELSEWHERE - last : last));
     }
     json_object_set_new(manifest->about, "left_out", left_out);
     json_object_set_new(manifest->about, "epochs", epochs);
+    json_object_set_new(manifest->about, "known_epochs", known);
 }
 
-const char *leaders_find_missing(const json_t *left_outs)
+json_t *leaders_claims(const struct manifest *manifest)
 {
+    const json_t *about = manifest->about;
+
+    return json_pack("{s:O*, s:O*, s:O*}", "left_out", json_object_get(about, "left_out"), "epochs",
+                     json_object_get(about, "epochs"), "known_epochs",
+                     json_object_get(about, "known_epochs"));
+}
+
+/* ---- all parts together ---- */
+
+static const json_t *table_at(const json_t *claims, size_t i, const char *table)
+{
+    return json_object_get(json_array_get(claims, i), table);
+}
+
+static bool is_left_out_by_all(const json_t *claims, const char *key)
+{
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        if (!json_object_get(table_at(claims, i, "left_out"), key))
+            return false;
+    return true;
+}
+
+/* Below 0: no part has an epoch for the queue in that table. */
+static json_int_t highest_epoch(const json_t *claims, const char *table, const char *key)
+{
+    json_int_t highest = -1;
+
+    for (size_t i = 0; i < json_array_size(claims); i++) {
+        const json_t *epoch = json_object_get(table_at(claims, i, table), key);
+
+        if (epoch)
+            highest = MAX(highest, json_integer_value(epoch));
+    }
+    return highest;
+}
+
+/* A leader may not have heard yet that it was replaced, and lacks what its successor has confirmed. */
+static bool is_from_old_leader(const json_t *claims, const char *key)
+{
+    json_int_t epoch = highest_epoch(claims, "epochs", key);
+
+    return epoch >= 0 && epoch < highest_epoch(claims, "known_epochs", key);
+}
+
+const char *leaders_find_missing(const json_t *claims)
+{
+    /* Version 0.9.0 knows no epochs of other leaders. Readers must accept what its coordinator has accepted. */
+    bool has_epochs = true;
     const char *key;
     json_t *name;
 
-    json_object_foreach(json_array_get(left_outs, 0), key, name)
-    {
-        size_t i = 1;
-
-        while (json_object_get(json_array_get(left_outs, i), key))
-            i++;
-        if (i == json_array_size(left_outs))
-            return json_is_string(name) ? json_string_value(name) : key;
-    }
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        has_epochs &= table_at(claims, i, "known_epochs") != NULL;
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        json_object_foreach(json_object_get(json_array_get(claims, i), "left_out"), key, name)
+        {
+            if (is_left_out_by_all(claims, key) || (has_epochs && is_from_old_leader(claims, key)))
+                return json_is_string(name) ? json_string_value(name) : key;
+        }
     return NULL;
 }

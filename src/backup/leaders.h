@@ -10,12 +10,16 @@
 /* Who leads each durable queue now, as this node sees it. The caller's. Thread: any that is no shard. */
 json_t *leaders_sample(const struct node *node);
 
-/* Adds `left_out` and `epochs` to what the manifest is about. The samples are from before and after the pin. */
+/* Adds `left_out`, `epochs` and `known_epochs` to what the manifest is about. The samples are from before and after the pin. */
 void leaders_choose(const json_t *before, const json_t *after, const struct contents *contents,
                     struct manifest *manifest);
 
-/* `left_outs` is an array with the `left_out` of each part. Returns what people call a queue that all have left out;
- * NULL: there is none. A queue that a part does not know was declared or deleted while the backup ran. */
-const char *leaders_find_missing(const json_t *left_outs);
+/* These three members as an object; the caller's. */
+json_t *leaders_claims(const struct manifest *manifest);
+
+/* `claims` is an array with such an object for each part. Returns what people call a queue that all have left out, or that
+ * only a replaced leader has; NULL: there is none. A queue that a part does not know was declared or deleted while the
+ * backup ran. */
+const char *leaders_find_missing(const json_t *claims);
 
 #endif

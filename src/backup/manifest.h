@@ -47,7 +47,8 @@ struct manifest {
      * and in the part of a cluster's backup:
      *     set nodes              a text that all parts have, and the names of their nodes
      *     left_out               queues that another node leads: by incarnation, what people call them
-     *     epochs                 replicated queues that this node leads: by incarnation, the epoch */
+     *     epochs                 replicated queues that this node leads: by incarnation, the epoch
+     *     known_epochs           replicated queues that it leaves out: the epoch that it knew after the pin */
     json_t *about;
     struct backup_piece *pieces; /* sorted by manifest_sort */
     size_t count;

@@ -15,3 +15,7 @@ sources += files(
   'take.c',
   'view.c',
 )
+
+unit_tests += {
+  'backup-leaders': files('leaders_test.c'),
+}

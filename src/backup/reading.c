@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "broker/control/browse.h"
 
+#include <stdlib.h>
+
 #define CHUNK_READ_BYTES (1024U * 1024U)
 
 static int complain(const struct contents *contents, uint64_t id, const char *what,
@@ -79,8 +81,10 @@ struct message_reader {
     const struct recovered_queue *lane;
     struct browsed_message batch[BROWSE_BATCH];
     uint64_t ids[BROWSE_BATCH]; /* of the batch as it was before it was read */
+    uint64_t due_ms[BROWSE_BATCH];
     uint32_t count;
     uint64_t bytes;
+    struct recovered_hold *holds; /* of a delayed exchange's lane, by position; heap, or NULL */
     reading_message_fn *each;
     void *context;
     struct backup_failure *failure;
@@ -101,13 +105,41 @@ static int read_batch(struct message_reader *reader)
         if (i >= browsing.count || message->body != reader->ids[i] || !message->copy)
             rc = complain(reader->contents, reader->ids[i], "a message", reader->failure);
         else if (reader->each)
-            rc = reader->each(reader->context, message->copy);
+            rc = reader->each(reader->context, message->copy, reader->due_ms[i]);
     }
     for (uint32_t i = 0; i < browsing.count; i++)
         mem_free(reader->batch[i].copy);
     reader->count = 0;
     reader->bytes = 0;
     return rc;
+}
+
+static int compare_holds(const void *left, const void *right)
+{
+    const struct recovered_hold *a = left;
+    const struct recovered_hold *b = right;
+
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+/* A delayed exchange gives each message its time once. */
+static struct recovered_hold *sorted_holds(const struct recovered_queue *lane)
+{
+    struct recovered_hold *holds = mem_alloc(lane->hold_count * sizeof *holds);
+
+    memcpy(holds, lane->holds, lane->hold_count * sizeof *holds);
+    qsort(holds, lane->hold_count, sizeof *holds, compare_holds);
+    return holds;
+}
+
+static uint64_t find_due(const struct message_reader *reader, uint64_t position)
+{
+    const struct recovered_hold *hold =
+        reader->holds ? bsearch(&(struct recovered_hold){.position = position}, reader->holds,
+                                reader->lane->hold_count, sizeof *hold, compare_holds)
+                      : NULL;
+
+    return hold ? hold->until_ms : 0;
 }
 
 /* A batch ends with the message that fills it, so browse_read_bodies leaves nothing out. */
@@ -121,6 +153,7 @@ static int add_entry(void *context, uint64_t position, const struct record_page_
     if (entry->body & SPILLED)
         return complain(reader->contents, entry->body, "a message", reader->failure);
     reader->ids[reader->count] = entry->body;
+    reader->due_ms[reader->count] = find_due(reader, position);
     reader->batch[reader->count++] = (struct browsed_message){
         .place.position = position, .body = entry->body, .body_bytes = entry->body_bytes};
     reader->bytes += entry->body_bytes;
@@ -137,8 +170,13 @@ int read_messages(struct contents *contents, const struct stored_queue *queue,
 
     for (uint64_t i = 0; first && i <= first->last_lane && rc == 0; i++) {
         reader.lane = recovery_find(&contents->recovery, queue->incarnation | i << LANE_SHIFT);
-        if (reader.lane)
-            rc = read_entries(contents, reader.lane, add_entry, &reader, failure);
+        if (!reader.lane)
+            continue;
+        reader.holds = queue_name_is_hidden(queue->name) && reader.lane->hold_count > 0
+                           ? sorted_holds(reader.lane)
+                           : NULL;
+        rc = read_entries(contents, reader.lane, add_entry, &reader, failure);
+        mem_free(reader.holds);
     }
     return rc == 0 ? read_batch(&reader) : rc;
 }

@@ -12,7 +12,8 @@
 /* A result other than 0 ends the walk, and is its result. What they get is borrowed. */
 typedef int reading_entry_fn(void *context, uint64_t position,
                              const struct record_page_entry *entry);
-typedef int reading_message_fn(void *context, const struct message_copy *message);
+/* `due_ms`, by the wall clock: when a delayed exchange lets it go; 0 in other queues. */
+typedef int reading_message_fn(void *context, const struct message_copy *message, uint64_t due_ms);
 typedef int reading_chunk_fn(void *context, const uint8_t *chunk);
 
 /* All entries of a lane in their order, retired ones too. It reads pages, and no bodies. ERR_CORRUPT: a page is

@@ -57,7 +57,7 @@ static int copy_piece(struct restoring *restoring, struct copier *copier, struct
     if (rc == 0)
         rc = copy_checked(copier, &from, &to, &piece->ranges, restoring->failure);
     disk_close(from.file);
-    return copy_finish(&to, rc, restoring->failure);
+    return copy_put_away(copier, &to, rc, restoring->failure);
 }
 
 static int copy_pieces(struct restoring *restoring, struct disk *work,
@@ -71,21 +71,12 @@ static int copy_pieces(struct restoring *restoring, struct disk *work,
     for (size_t i = 0; i < manifest->count && rc == 0; i++)
         if (strcmp(manifest->pieces[i].name, BACKUP_DEFINITIONS) != 0)
             rc = copy_piece(restoring, &copier, work, &manifest->pieces[i]);
+    rc = copy_put_away(&copier, NULL, rc, restoring->failure);
     copier_fini(&copier);
     return rc;
 }
 
 /* ---- queues that other parts hold ---- */
-
-static int pass_over(void *context, uint64_t id, const struct record_header *header,
-                     const uint8_t *payload)
-{
-    (void)context;
-    (void)id;
-    (void)header;
-    (void)payload;
-    return 0;
-}
 
 /* The size of the segment that the log goes on in. */
 static uint64_t segment_bytes(const struct manifest *manifest)
@@ -98,28 +89,64 @@ static uint64_t segment_bytes(const struct manifest *manifest)
     return bytes;
 }
 
-static void stage_deletions(const struct restoring *restoring, const struct contents *contents,
-                            struct log *log)
+struct renewal {
+    const struct restoring *restoring;
+    struct stage stage;
+    uint64_t last_incarnation;
+};
+
+static bool is_held(const struct renewal *renewal, uint64_t incarnation)
 {
-    struct stage stage = {.stream = log_stream(log, 0)};
-
-    for (size_t i = 0; i < contents->count; i++) {
-        const struct stored_queue *queue = &contents->queues[i];
-        const struct catalog_queue_id id = {queue->name, queue->incarnation};
-        const struct catalog_command command = {.version = CATALOG_COMMAND_VERSION,
-                                                .kind = CATALOG_QUEUES_DELETE,
-                                                .vhost = queue->vhost,
-                                                .queues_delete = {&id, 1}};
-
-        if (!backup_holds(restoring->backup, restoring->part, queue->incarnation))
-            (void)stage_catalog(&stage, &command);
-    }
-    log_submit(stage.stream);
+    return backup_holds(renewal->restoring->backup, renewal->restoring->part, incarnation);
 }
 
-/* The checkpoint still names their messages, which were not copied. So the log goes on with their deletion. Takes `work`. */
-static int delete_other_queues(struct restoring *restoring, const struct contents *contents,
-                               struct disk *work)
+/* A delayed exchange makes its own queue when it needs one. */
+static void renew_queue(struct renewal *renewal, const struct catalog_command *declaration)
+{
+    const struct catalog_queue_id id = {declaration->queue_declare.name,
+                                        declaration->queue_declare.incarnation};
+    const struct catalog_command deletion = {.version = CATALOG_COMMAND_VERSION,
+                                             .kind = CATALOG_QUEUES_DELETE,
+                                             .vhost = declaration->vhost,
+                                             .queues_delete = {&id, 1}};
+    struct catalog_command again = *declaration;
+
+    (void)stage_catalog(&renewal->stage, &deletion);
+    again.queue_declare.incarnation = ++renewal->last_incarnation;
+    if (!queue_name_is_hidden(id.name))
+        (void)stage_catalog(&renewal->stage, &again);
+}
+
+/* Bindings come behind their queues. One that is still there stays as it is. */
+static void renew(void *context, const struct catalog_command *command)
+{
+    struct renewal *renewal = context;
+
+    if (command->kind == CATALOG_QUEUE_DECLARE &&
+        !is_held(renewal, command->queue_declare.incarnation))
+        renew_queue(renewal, command);
+    else if (command->kind == CATALOG_BIND)
+        (void)stage_catalog(&renewal->stage, command);
+}
+
+static void stage_renewal(const struct restoring *restoring, const struct recovery *recovery,
+                          struct log *log)
+{
+    struct renewal renewal = {
+        .restoring = restoring,
+        .stage.stream = log_stream(log, 0),
+        .last_incarnation =
+            MAX(recovery->last_incarnation, catalog_last_incarnation(recovery->catalog)),
+    };
+
+    catalog_emit(recovery->catalog, renew, &renewal);
+    log_submit(renewal.stage.stream);
+}
+
+/* The checkpoint still names their messages, which were not copied. So the log goes on with their deletion. They are declared
+ * and bound anew, so that dead letters and delayed messages find them. Takes `work`. */
+static int empty_other_queues(struct restoring *restoring, const struct contents *contents,
+                              struct disk *work)
 {
     struct log_settings settings = contents_log_settings(segment_bytes(restoring->part->manifest));
     struct log_error error = {0};
@@ -136,11 +163,11 @@ static int delete_other_queues(struct restoring *restoring, const struct content
     else
         disk_free(work);
     if (rc == 0)
-        rc = log_replay(log, pass_over, NULL, &error);
+        rc = log_replay(log, NULL, NULL, &error);
     if (rc == 0)
         rc = log_start(log, &error);
     if (rc == 0) {
-        stage_deletions(restoring, contents, log);
+        stage_renewal(restoring, &contents->recovery, log);
         rc = log_step(log);
     }
     if (log)
@@ -209,7 +236,7 @@ static int fill(struct restoring *restoring, const struct contents *contents,
         return complain(restoring, rc);
     rc = copy_pieces(restoring, work, progress);
     if (rc == 0 && manifest_text(restoring->part->manifest, "set")[0] != '\0')
-        rc = delete_other_queues(restoring, contents, work);
+        rc = empty_other_queues(restoring, contents, work);
     else
         disk_free(work);
     if (rc == 0 && (rc = move_up(restoring)) != 0)

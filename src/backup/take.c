@@ -54,14 +54,14 @@ static void note_pinned(void *pinned, const struct log_extent *extent)
 
 /* A new checkpoint keeps the replay short, and acknowledged messages out. A node whose disk is too full for one can do
  * with the last, unless it is in a cluster: its log may not know yet what the others changed while it was down. */
-static int pin(struct taking *taking, struct manifest *pinned, uint64_t *end)
+static int await_checkpoint(struct taking *taking)
 {
     struct log *log = taking->node->log;
     uint64_t until_ms = clock_mono_ms() + CHECKPOINT_PATIENCE_MS;
     uint64_t checkpoint = log_ask_for_checkpoint(log);
     int rc;
 
-    while ((rc = log_pin(log, checkpoint, PIN_LOOK_MS, note_pinned, pinned, end)) == ERR_AGAIN) {
+    while ((rc = log_await_checkpoint(log, checkpoint, PIN_LOOK_MS)) == ERR_AGAIN) {
         if (taking->copier.progress->must_stop)
             return backup_fail(taking->failure, ERR_STOPPED, "it was interrupted");
         if (clock_mono_ms() < until_ms) {
@@ -74,9 +74,22 @@ static int pin(struct taking *taking, struct manifest *pinned, uint64_t *end)
         checkpoint = 0;
         until_ms = clock_mono_ms() + CHECKPOINT_PATIENCE_MS;
     }
-    return rc == 0
-               ? 0
-               : backup_fail(taking->failure, rc, "the message store has failed: %s", err_text(rc));
+    return rc;
+}
+
+static int pin(struct taking *taking, struct manifest *pinned, uint64_t *end)
+{
+    const struct backup_meeting *meeting = taking->order->meeting;
+    int rc = await_checkpoint(taking);
+
+    if (rc == 0 && meeting)
+        rc = meeting->before_pin(meeting->context, taking->failure);
+    if (rc != 0)
+        return rc;
+    rc = log_pin(taking->node->log, meeting ? meeting->pause_ms : 0, note_pinned, pinned, end);
+    if (rc != 0)
+        return backup_fail(taking->failure, rc, "the message store has failed: %s", err_text(rc));
+    return meeting ? meeting->after_pin(meeting->context, taking->failure) : 0;
 }
 
 static int measure_whole_files(struct taking *taking, struct manifest *pinned)
@@ -266,6 +279,16 @@ static int copy_missing(struct taking *taking, const struct copy_end *from,
     return rc;
 }
 
+/* Past the page cache a write costs next to no CPU, and pushes nothing out of that cache. Small steps are better off in it. */
+static unsigned flags_for_writing(const struct taking *taking, const struct backup_ranges *ranges)
+{
+    bool is_direct = taking->order->rate == 0;
+
+    for (size_t i = 0; i < ranges->count; i++)
+        is_direct &= (ranges->all[i].offset | ranges->all[i].bytes) % DISK_ALIGN == 0;
+    return DISK_CREATE | DISK_PRIVATE | (is_direct ? DISK_DIRECT : 0U);
+}
+
 static int fill_piece(struct taking *taking, struct backup_piece *piece,
                       const struct copy_end *from, const struct backup_ranges *held)
 {
@@ -277,11 +300,12 @@ static int fill_piece(struct taking *taking, struct backup_piece *piece,
     taking->copier.progress->done_bytes += ranges_bytes(&piece->ranges) - ranges_bytes(&missing);
     piece->ranges.count = 0;
     if (missing.count > 0)
-        rc = copy_open(&to, taking->directory.disk, DISK_CREATE | DISK_PRIVATE, taking->failure);
+        rc = copy_open(&to, taking->directory.disk, flags_for_writing(taking, &missing),
+                       taking->failure);
     if (rc == 0)
         rc = copy_missing(taking, from, &to, held, &missing, &piece->ranges);
     if (missing.count > 0)
-        rc = copy_finish(&to, rc, taking->failure);
+        rc = copy_put_away(&taking->copier, &to, rc, taking->failure);
     mem_free(missing.all);
     return rc;
 }
@@ -329,7 +353,7 @@ static int copy_pieces(struct taking *taking)
         rc = copy_piece(taking, &manifest->pieces[i], log_disk(node->log));
         log_unpin_file(node->log, manifest->pieces[i].name);
     }
-    return rc;
+    return copy_put_away(&taking->copier, NULL, rc, taking->failure);
 }
 
 static int add_definitions(struct taking *taking)
@@ -406,7 +430,7 @@ static int open_directory(const struct backup_order *order, bool claims,
     return rc;
 }
 
-static int take_into(struct taking *taking, json_t **left_out)
+static int take_into(struct taking *taking, json_t **claims)
 {
     struct backup_directory *directory = &taking->directory;
     uint64_t generation = directory->last_generation + 1;
@@ -424,19 +448,19 @@ static int take_into(struct taking *taking, json_t **left_out)
     if (rc != 0)
         directory_sweep(directory);
     else if (taking->order->set)
-        *left_out = json_incref(json_object_get(directory_newest(directory)->about, "left_out"));
+        *claims = leaders_claims(directory_newest(directory));
     else
         directory_keep_only(directory, generation);
     return rc;
 }
 
 int backup_take(struct node *node, const struct backup_order *order,
-                struct backup_progress *progress, json_t **left_out, struct backup_failure *failure)
+                struct backup_progress *progress, json_t **claims, struct backup_failure *failure)
 {
     struct taking taking = {.node = node, .order = order, .failure = failure};
     int rc;
 
-    *left_out = NULL;
+    *claims = NULL;
     if (order->set && agreed_lacks_majority(node))
         return backup_fail(failure, ERR_REFUSED,
                            "it does not reach a majority of the cluster, so it cannot know which "
@@ -448,7 +472,7 @@ int backup_take(struct node *node, const struct backup_order *order,
     /* The files that are held for the backup must not stop publishers. An alarm that is on already has other causes. */
     taking.copier.alarms = &node->alarms;
     taking.copier.ending_alarms = (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE) & ~node_alarms(node);
-    rc = take_into(&taking, left_out);
+    rc = take_into(&taking, claims);
     copier_fini(&taking.copier);
     manifest_fini(&taking.manifest);
     directory_close(&taking.directory);

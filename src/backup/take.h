@@ -6,6 +6,15 @@
 #include "backup/copy.h"
 #include "broker/state/node.h"
 
+/* How the nodes of a cluster come to pin one state (README.md, invariant 12). A result other than 0 ends the backup. */
+struct backup_meeting {
+    /* The node has its checkpoint. It pins when this returns. */
+    int (*before_pin)(void *context, struct backup_failure *failure);
+    int (*after_pin)(void *context, struct backup_failure *failure);
+    void *context;
+    uint32_t pause_ms; /* for log_pin */
+};
+
 /* All is borrowed. */
 struct backup_order {
     const char *path;      /* absolute */
@@ -15,15 +24,16 @@ struct backup_order {
     struct str definitions; /* as they are exported */
     const char *set;        /* NULL: the backup of this node alone. Else of a cluster ... */
     json_t *nodes;          /* ... and the names of the nodes that take part */
+    const struct backup_meeting *meeting; /* NULL: it pins as soon as it can */
 };
 
 /* Returns when the backup is on the disk. That of one node has then replaced the one before. The part of a cluster's stands
- * beside it until backup_settle, and `*left_out` is the caller's (manifest.h). After an error the directory holds the
+ * beside it until backup_settle, and `*claims` is the caller's (leaders_claims). After an error the directory holds the
  * backups that it held before.
  *
  * One at a time on a node, which must not stop meanwhile. Thread: any that is no shard. */
 MUST_CHECK int backup_take(struct node *node, const struct backup_order *order,
-                           struct backup_progress *progress, json_t **left_out,
+                           struct backup_progress *progress, json_t **claims,
                            struct backup_failure *failure);
 
 /* When all parts of order->set are there, each node `keeps` its own and removes the earlier ones. Else it removes its own. */

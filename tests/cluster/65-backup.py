@@ -46,16 +46,22 @@ def each_queue_once_from_its_leader():
 
 
 @check
-def a_restored_node_is_alone_and_has_the_queues_that_it_led():
+def a_restored_node_is_alone_and_has_the_messages_of_the_queues_that_it_led():
     assert "--from-node" in ctl(f"{a.directory}/new", "restore", PATH, code=64)
     with restored(PATH, "--from-node", c.name) as copy:
         for _ in range(2):
             rows = json.loads(ctl(copy.broker.data, "list_queues", "--formatter", "json", "name", "messages"))
-            eq({row["name"]: row["messages"] for row in rows}, dict.fromkeys(["plain-c", "quorum-b", "mirrored"], 300))
+            led = dict.fromkeys(["plain-c", "quorum-b", "mirrored"], 300)
+            eq({row["name"]: row["messages"] for row in rows}, {**dict.fromkeys(HOMES, 0), **led})
             copy.again()
         for name in "plain-c", "quorum-b", "mirrored":
             durable.Publisher(copy).put(name, "new")
             assert bodies(durable.take(copy.channel(), name)) == [*BODIES, b"new"]
+        for name in "plain-a", "quorum-a", "log":
+            durable.Publisher(copy).put(name, "new")
+        channel = copy.again()
+        eq([durable.bodies(channel, name) for name in ("plain-a", "quorum-a")], [["new"], ["new"]])
+        eq([body for _, body in streams.read(channel, "log", "first", 1)], [b"new"])
 
 
 @check

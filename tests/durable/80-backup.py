@@ -192,4 +192,31 @@ def chosen_queues_come_into_a_running_broker():
         eq(ch.count("orders.a"), 10)
 
 
+@check
+def delayed_messages_come_into_a_running_broker_with_their_times():
+    with Node(SMALL_FILES) as node, Node(SMALL_FILES) as other:
+        path, ch, publisher = f"{node.broker.directory}/backup", node.channel(), Publisher(node)
+        declare(ch, "q")
+        ch.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "direct"})
+        ch.bind("q", "later", "key")
+        ch.rpc("exchange.bind", destination="later", source="amq.direct", routing_key="key")
+        publisher.put("key", *["tomorrow"] * 300, exchange="later", headers={"x-delay": 86_400_000})
+        publisher.put("key", "soon", exchange="amq.direct", headers={"x-delay": 2000})
+        back_up(node.broker, path)
+        until(lambda: ch.count("q") == 1, "the end of the delay")
+        original = ch.get("q")
+
+        _, warning = begin(other.broker.data, "restore", path, "--queue", "later").communicate()
+        assert "messages that wait in delayed exchanges are not restored" in warning, warning
+        ctl(other.broker.data, "import_definitions", largest(path, "definitions.*"))
+        rows = json.loads(ctl(other.broker.data, "restore", path, "--queue", ".", "--formatter", "json"))
+        eq({row["name"] for row in rows}, {"later", "q"})
+        other.kill()
+        ch = other.up()
+        message = until(lambda: ch.get("q"), "the message that is due")
+        eq((message.body, message.exchange, message.props), (b"soon", original.exchange, original.props))
+        api = Api(other.broker.http_port())
+        until(lambda: api.get("/exchanges/%2F/later")["messages_delayed"] == 300, "the others wait")
+
+
 main()

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import broker
 import streams
-from backups import SMALL_FILES, back_up, begin, counts, ctl, fingerprint, finish, largest
+from backups import SMALL_FILES, back_up, begin, counts, ctl, fingerprint, finish, holding_up, largest
+from damage import crc32c, flip
 from durable import Node, Publisher
-from harness import TOKKI, check, eq, main, skip, until
+from harness import TOKKI, check, eq, lacks, main, skip, until
 from management import Api
 from mount import Mount
 from replicated import stop_threads
@@ -24,30 +25,12 @@ def fill(node, count=2000):
     Publisher(node).put("q", *streams.entries(0, count))
 
 
-def crc32c(data):
-    """As the manifest has it: begun with all ones, and not inverted at the end."""
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc
-
-
 def rewrite_manifest(path, old, new):
     file = largest(path, "manifest.*")
     text = file.read_bytes().rpartition(b',"crc"')[0]
     assert old in text
     text = text.replace(old, new, 1)
     file.write_bytes(text + b',"crc":"%08x"}\n' % crc32c(text))
-
-
-def flip(file, offset):
-    with open(file, "r+b") as opened:
-        opened.seek(offset)
-        byte = opened.read(1)[0]
-        opened.seek(offset)
-        opened.write(bytes([byte ^ 1]))
 
 
 @check
@@ -188,6 +171,38 @@ def damage_is_found_and_nothing_is_restored():
         eq(counts(good), {"q": 2001, "log": 300})
         back_up(node.broker, home / "other")
         assert "queue 'q' in vhost '/': a message is damaged" in ctl(new, "verify-backup", home / "other", code=65)
+
+
+@check
+def root_follows_no_link_that_the_directory_s_owner_makes_during_a_restore():
+    if os.geteuid() != 0:
+        lacks("needs root")
+    with Node(SMALL_FILES) as node:
+        home = Path(node.broker.directory)
+        path, new, private = home / "backup", home / "new", home / "private"
+        fill(node, 10)
+        streams.append(node.channel(), streams.declare(node.channel(), "log", segment=100_000), streams.entries(0, 300))
+        until(lambda: len(streams.files(node.broker)) > 1, "the stream's files")
+        Publisher(node).put("q", "last")
+        back_up(node.broker, path)
+        private.mkdir()
+        (private / "secret").write_text("root's")
+        before = fingerprint(private)
+        new.mkdir()
+        os.chown(new, 1234, 1234)
+
+        with holding_up(min(path.glob("stream-*"))) as is_waiting:
+            tool = begin(new, "restore", path)
+            until(is_waiting, "the middle of the restore")
+            copied = os.listdir(new / "restoring")
+            assert copied
+            (new / "restoring").rename(new / "aside")
+            (new / "restoring").symlink_to(private)
+            for name in copied:
+                (new / name).symlink_to(private / "secret")
+        assert "cannot make the data directory" in finish(tool, 69)
+        eq(fingerprint(private), before)
+        eq({file.stat().st_uid for file in (private, private / "secret")}, {0})
 
 
 @check

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backups with messages: the tool's commands, and brokers that start from what is restored."""
+import contextlib
+import fcntl
 import hashlib
 import json
 import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -60,3 +63,12 @@ def fingerprint(path):
 
 def largest(path, pattern):
     return max(Path(path).glob(pattern), key=lambda file: file.stat().st_size)
+
+
+@contextlib.contextmanager
+def holding_up(file):
+    """Whoever opens the file waits for this lease until the block ends. The function says whether somebody does."""
+    signal.signal(signal.SIGIO, signal.SIG_IGN)
+    with open(file, "rb") as held:
+        fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        yield lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) != fcntl.F_WRLCK

@@ -29,16 +29,6 @@ static struct log_settings settings_of(struct sim *sim)
     };
 }
 
-static int nothing(void *context, uint64_t id, const struct record_header *header,
-                   const uint8_t *payload)
-{
-    (void)context;
-    (void)id;
-    (void)header;
-    (void)payload;
-    return 0;
-}
-
 /* ---- what happens to its disk ---- */
 
 static void plan_fault(struct sim *sim)
@@ -81,7 +71,7 @@ static void open_spill(struct sim *sim)
     if (rc == 0)
         rc = log_open(disk, &settings, &spill->log, &error);
     if (rc == 0)
-        rc = log_replay(spill->log, nothing, NULL, &error);
+        rc = log_replay(spill->log, NULL, NULL, &error);
     CHECK(sim, rc == 0, "the spill cannot be opened: '%s': %s (%d)", error.file, error.reason, rc);
     for (uint16_t i = 0; i < sim->shard_count; i++) {
         spill->stages[i] = (struct stage){.wall_offset_ms = SIM_WALL_OFFSET};

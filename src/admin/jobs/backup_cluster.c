@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The backup of a cluster has two phases. Each node writes its part beside the previous one. Only when all parts are there,
- * and together have every queue, the nodes remove the previous ones. So whoever fails, one whole backup is left. */
+ * and together have every queue, the nodes remove the previous ones. So whoever fails, one whole backup is left.
+ *
+ * The parts are one state: when all have their checkpoints, the others pin and pause, this node pins, and the others resume. */
 #include "admin/jobs/backups.h"
 
 #include "admin/json/json.h"
@@ -13,7 +15,10 @@
 #include <time.h>
 
 #define PART_PATH "/api/backup/part"
+#define PIN_PATH "/api/backup/part/pin"
 #define LOOK_NS 100000000
+/* A pause may run out on a machine that is busy for a moment. */
+#define TRIES 3
 /* A node whose target hangs must not keep this one from stopping. What it leaves goes with the next backup. */
 #define STOP_PATIENCE_MS 30000U
 
@@ -23,7 +28,12 @@ struct coordinator {
     struct backup_progress *progress;
     json_t *request; /* what every node is told of the backup */
     size_t started;  /* nodes; the first is this one */
-    json_t *left_outs;
+    json_t
+        *waiting;  /* names of the others that pin when they are told; those of 0.9.0 do not wait */
+    size_t paused; /* the first so many of them may have paused */
+    bool was_too_slow;     /* a pause has run out */
+    bool has_other_failed; /* `failure` names that node */
+    json_t *claims;
     struct backup_failure *failure;
 };
 
@@ -113,18 +123,25 @@ void backup_cluster_add_figures(const struct program_access *program, const json
 static int start_others(struct coordinator *self)
 {
     while (self->started < json_array_size(self->order->nodes)) {
-        json_t *part = ask(self->program, name_at(self->order->nodes, self->started++), "POST",
-                           PART_PATH, self->request, self->failure);
+        const char *node = name_at(self->order->nodes, self->started++);
+        json_t *part = ask(self->program, node, "POST", PART_PATH, self->request, self->failure);
 
         if (!part)
             return ERR_REFUSED;
+        if (json_is_true(json_object_get(part, "waits")))
+            json_array_append_new(self->waiting, json_string(node));
+        else
+            log_warn("a node of an older version takes its part of the backup at another moment, "
+                     "so a message that moves between nodes may be missing. Upgrade it",
+                     "node=%s", node);
         json_decref(part);
     }
     return 0;
 }
 
-/* ERR_AGAIN: its part still runs. */
-static int look_at(struct coordinator *self, const char *node, struct backup_failure *failure)
+/* 0: its part is done, or if `is_before_pin` ready to pin. ERR_AGAIN: not yet. */
+static int look_at(struct coordinator *self, const char *node, bool is_before_pin,
+                   struct backup_failure *failure)
 {
     json_t *part = ask(self->program, node, "GET", PART_PATH "?left-out=true", NULL, failure);
     const char *state = json_string_in(part, "state");
@@ -136,11 +153,11 @@ static int look_at(struct coordinator *self, const char *node, struct backup_fai
         rc = backup_fail(failure, ERR_REFUSED, "node %s has restarted, or begun another backup",
                          node);
     else if (strcmp(state, "running") == 0)
-        rc = ERR_AGAIN;
+        rc = is_before_pin && json_is_true(json_object_get(part, "is_ready")) ? 0 : ERR_AGAIN;
     else if (strcmp(state, "done") != 0)
         rc = backup_fail(failure, ERR_REFUSED, "node %s: %s", node, json_string_in(part, "reason"));
     else
-        json_array_append(self->left_outs, json_object_get(part, "left_out"));
+        json_array_append(self->claims, part);
     json_decref(part);
     return rc;
 }
@@ -150,33 +167,91 @@ static void pause_briefly(void)
     (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
 }
 
-static int await_others(struct coordinator *self)
+static int await_part(struct coordinator *self, const char *node, bool is_before_pin)
 {
+    int rc;
+
+    while ((rc = look_at(self, node, is_before_pin, self->failure)) == ERR_AGAIN) {
+        if (self->progress->must_stop)
+            return backup_fail(self->failure, ERR_STOPPED, "it was interrupted");
+        pause_briefly();
+    }
+    return rc;
+}
+
+/* This node pins last, so it needs no pause. */
+static int pin_others(void *context, struct backup_failure *failure)
+{
+    struct coordinator *self = context;
     int rc = 0;
 
-    for (size_t i = 1; i < self->started && rc == 0; i++)
-        while ((rc = look_at(self, name_at(self->order->nodes, i), self->failure)) == ERR_AGAIN) {
-            if (self->progress->must_stop)
-                return backup_fail(self->failure, ERR_STOPPED, "it was interrupted");
-            pause_briefly();
+    for (size_t i = 0; i < json_array_size(self->waiting) && rc == 0; i++)
+        rc = await_part(self, name_at(self->waiting, i), true);
+    while (self->paused < json_array_size(self->waiting) && rc == 0) {
+        json_t *answer = ask(self->program, name_at(self->waiting, self->paused++), "POST",
+                             PIN_PATH, self->request, failure);
+
+        rc = answer ? 0 : ERR_REFUSED;
+        json_decref(answer);
+    }
+    self->has_other_failed = rc != 0;
+    return rc;
+}
+
+/* Each node is told, whatever the one before has answered. */
+static int resume_others(void *context, struct backup_failure *failure)
+{
+    struct coordinator *self = context;
+    int rc = 0;
+
+    for (size_t i = 0; i < self->paused; i++) {
+        const char *node = name_at(self->waiting, i);
+        json_t *answer = ask(self->program, node, "PUT", PIN_PATH, self->request, failure);
+
+        if (!answer) {
+            rc = ERR_REFUSED;
+        } else if (!json_is_true(json_object_get(answer, "was_paused"))) {
+            self->was_too_slow = true;
+            rc = backup_fail(failure, ERR_REFUSED,
+                             "node %s could not hold back its confirms until all nodes had taken "
+                             "their states; check the network and the load of the nodes",
+                             node);
         }
+        json_decref(answer);
+    }
+    self->paused = 0;
+    self->has_other_failed |= rc != 0;
+    return rc;
+}
+
+static int take_own_part(struct coordinator *self, struct node *node)
+{
+    const struct backup_meeting meeting = {pin_others, resume_others, self, 0};
+    struct backup_order order = *self->order;
+    struct backup_failure later;
+    json_t *claims = NULL;
+    int rc;
+
+    order.meeting = &meeting;
+    rc = backup_take(node, &order, self->progress, &claims, self->failure);
+    if (rc == 0)
+        json_array_append_new(self->claims, claims);
+    else if (!self->has_other_failed)
+        (void)backup_fail_within(self->failure, rc, "node %s", order.node_name);
+    (void)resume_others(self, &later); /* if it has failed while some were paused */
     return rc;
 }
 
 static int take_parts(struct coordinator *self, struct node *node)
 {
     const char *missing;
-    json_t *left_out = NULL;
     int rc = start_others(self);
 
-    if (rc != 0)
-        return rc;
-    rc = backup_take(node, self->order, self->progress, &left_out, self->failure);
-    if (rc != 0)
-        return backup_fail_within(self->failure, rc, "node %s", self->order->node_name);
-    json_array_append_new(self->left_outs, left_out);
-    rc = await_others(self);
-    missing = rc == 0 ? leaders_find_missing(self->left_outs) : NULL;
+    if (rc == 0)
+        rc = take_own_part(self, node);
+    for (size_t i = 1; i < self->started && rc == 0; i++)
+        rc = await_part(self, name_at(self->order->nodes, i), false);
+    missing = rc == 0 ? leaders_find_missing(self->claims) : NULL;
     if (!missing)
         return rc;
     return backup_fail(self->failure, ERR_NOT_FOUND,
@@ -198,7 +273,7 @@ static void stop_others(struct coordinator *self)
         json_decref(
             ask(self->program, name_at(self->order->nodes, i), "DELETE", path, NULL, &failure));
     for (size_t i = 1; i < self->started; i++)
-        while (look_at(self, name_at(self->order->nodes, i), &failure) == ERR_AGAIN &&
+        while (look_at(self, name_at(self->order->nodes, i), false, &failure) == ERR_AGAIN &&
                clock_mono_ms() < until_ms)
             pause_briefly();
 }
@@ -222,19 +297,21 @@ static void settle(struct coordinator *self, bool keeps)
     }
 }
 
-int backup_cluster_take(const struct program_access *program, struct node *node,
-                        const struct backup_order *order, struct backup_progress *progress,
-                        struct backup_failure *failure)
+/* ERR_AGAIN: a pause has run out. */
+static int try_once(const struct program_access *program, struct node *node,
+                    const struct backup_order *order, struct backup_progress *progress,
+                    struct backup_failure *failure)
 {
     struct coordinator self = {
         .program = program,
         .order = order,
         .progress = progress,
-        .request = json_pack("{s:o, s:s, s:s, s:I, s:O}", "cluster", backup_cluster_id(node), "id",
-                             order->set, "path", order->path, "rate", (json_int_t)order->rate,
-                             "nodes", order->nodes),
+        .request = json_pack("{s:o, s:s, s:s, s:I, s:O, s:b}", "cluster", backup_cluster_id(node),
+                             "id", order->set, "path", order->path, "rate", (json_int_t)order->rate,
+                             "nodes", order->nodes, "waits", true),
         .started = 1,
-        .left_outs = json_array(),
+        .waiting = json_array(),
+        .claims = json_array(),
         .failure = failure,
     };
     int rc = take_parts(&self, node);
@@ -243,6 +320,22 @@ int backup_cluster_take(const struct program_access *program, struct node *node,
         stop_others(&self);
     settle(&self, rc == 0);
     json_decref(self.request);
-    json_decref(self.left_outs);
+    json_decref(self.waiting);
+    json_decref(self.claims);
+    if (self.was_too_slow)
+        return ERR_AGAIN;
+    return rc == ERR_AGAIN ? ERR_REFUSED : rc;
+}
+
+int backup_cluster_take(const struct program_access *program, struct node *node,
+                        const struct backup_order *order, struct backup_progress *progress,
+                        struct backup_failure *failure)
+{
+    int rc = try_once(program, node, order, progress, failure);
+
+    for (int i = 1; i < TRIES && rc == ERR_AGAIN && !progress->must_stop; i++) {
+        log_info("the backup begins again", "reason=\"%s\"", failure->text);
+        rc = try_once(program, node, order, progress, failure);
+    }
     return rc;
 }

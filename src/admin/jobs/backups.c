@@ -9,15 +9,27 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "storage/log/pin.h"
 
 #include <stdlib.h>
+
+/* So long may confirms wait for the pins of the other nodes. After 3 s a leader would give its queues away. */
+#define PAUSE_MS 2000U
+/* A part waits so long for the checkpoints of the other nodes, which give up sooner. */
+#define READY_NS 90000000000ULL
+
+/* Of a part whose order says that it waits. */
+enum part_step { PART_PREPARES, PART_IS_READY, PART_MAY_PIN, PART_HAS_PINNED };
 
 struct backups {
     const struct program_access *program;
     struct str data_dir; /* heap */
     pthread_mutex_t mutex;
-    pthread_cond_t ended;
+    pthread_cond_t changed;
     struct backup_progress progress;
+
+    /* Under the mutex. */
+    enum part_step step;
 
     /* Under the mutex. While a backup runs, only its thread changes them. */
     bool is_closed;
@@ -29,7 +41,7 @@ struct backups {
     uint64_t ended_s;
     int rc;
     struct backup_failure failure;
-    json_t *left_out; /* of a finished part */
+    json_t *claims; /* of a finished part */
 };
 
 struct backups *backups_new(const struct program_access *program, const char *data_dir)
@@ -39,16 +51,16 @@ struct backups *backups_new(const struct program_access *program, const char *da
     backups->program = program;
     backups->data_dir = str_dup(str_from_c(data_dir));
     pthread_mutex_init(&backups->mutex, NULL);
-    pthread_cond_init(&backups->ended, NULL);
+    pthread_cond_init(&backups->changed, NULL);
     return backups;
 }
 
 void backups_free(struct backups *backups)
 {
     json_decref(backups->order);
-    json_decref(backups->left_out);
+    json_decref(backups->claims);
     str_free(backups->data_dir);
-    pthread_cond_destroy(&backups->ended);
+    pthread_cond_destroy(&backups->changed);
     pthread_mutex_destroy(&backups->mutex);
     mem_free(backups);
 }
@@ -58,11 +70,12 @@ void backups_close(struct backups *backups)
     pthread_mutex_lock(&backups->mutex);
     backups->is_closed = true;
     backups->progress.must_stop = true;
+    pthread_cond_broadcast(&backups->changed);
     if (backups->is_running)
         log_info("interrupting the backup; the node stops when the backup's disk has answered",
                  "copied_bytes=%llu", (unsigned long long)backups->progress.written_bytes);
     while (backups->is_running)
-        pthread_cond_wait(&backups->ended, &backups->mutex);
+        pthread_cond_wait(&backups->changed, &backups->mutex);
     pthread_mutex_unlock(&backups->mutex);
 }
 
@@ -71,6 +84,73 @@ void backups_open(struct backups *backups)
     pthread_mutex_lock(&backups->mutex);
     backups->is_closed = false;
     pthread_mutex_unlock(&backups->mutex);
+}
+
+/* ---- the pin of a part ---- */
+
+static int await_pin_request(void *context, struct backup_failure *failure)
+{
+    struct backups *backups = context;
+    uint64_t until_ns = clock_mono_ns() + READY_NS;
+    bool has_time = true;
+    bool may_pin;
+
+    pthread_mutex_lock(&backups->mutex);
+    backups->step = PART_IS_READY;
+    while (backups->step == PART_IS_READY && !backups->progress.must_stop && has_time)
+        has_time = thread_wait_until(&backups->changed, &backups->mutex, until_ns);
+    may_pin = backups->step == PART_MAY_PIN;
+    pthread_mutex_unlock(&backups->mutex);
+    if (may_pin)
+        return 0;
+    return has_time ? backup_fail(failure, ERR_STOPPED, "it was interrupted")
+                    : backup_fail(failure, ERR_REFUSED,
+                                  "the node that began the backup has not gone on with it");
+}
+
+static int tell_pinned(void *context, struct backup_failure *failure)
+{
+    struct backups *backups = context;
+
+    (void)failure;
+    pthread_mutex_lock(&backups->mutex);
+    backups->step = PART_HAS_PINNED;
+    pthread_cond_broadcast(&backups->changed);
+    pthread_mutex_unlock(&backups->mutex);
+    return 0;
+}
+
+/* Under the mutex. */
+static bool has_id(const struct backups *backups, const char *id)
+{
+    return strcmp(id, json_string_in(backups->order, "id")) == 0;
+}
+
+bool backups_pin(struct backups *backups, const char *id)
+{
+    bool has_pinned;
+
+    pthread_mutex_lock(&backups->mutex);
+    if (has_id(backups, id) && backups->step == PART_IS_READY) {
+        backups->step = PART_MAY_PIN;
+        pthread_cond_broadcast(&backups->changed);
+    }
+    while (backups->is_running && backups->step == PART_MAY_PIN)
+        pthread_cond_wait(&backups->changed, &backups->mutex);
+    has_pinned = has_id(backups, id) && backups->step == PART_HAS_PINNED;
+    pthread_mutex_unlock(&backups->mutex);
+    return has_pinned;
+}
+
+/* The pause belongs to the log, so it may outlast a small part. */
+bool backups_resume(struct backups *backups, struct node *node, const char *id)
+{
+    bool was_paused;
+
+    pthread_mutex_lock(&backups->mutex);
+    was_paused = has_id(backups, id) && backups->step == PART_HAS_PINNED && log_resume(node->log);
+    pthread_mutex_unlock(&backups->mutex);
+    return was_paused;
 }
 
 /* ---- the thread ---- */
@@ -92,11 +172,12 @@ static int take_of_cluster(struct backups *backups, struct backup_order *order,
 }
 
 /* `asked` is the thread's own copy of the order. */
-static int take(struct backups *backups, const json_t *asked, json_t **left_out,
+static int take(struct backups *backups, const json_t *asked, json_t **claims,
                 struct backup_failure *failure)
 {
     json_t *definitions = definitions_describe(backups->node, NULL);
     char *text = json_dumps(definitions, JSON_COMPACT);
+    const struct backup_meeting meeting = {await_pin_request, tell_pinned, backups, PAUSE_MS};
     struct backup_order order = {
         .path = json_string_in(asked, "path"),
         .node_name = backups->program->node_name.data,
@@ -105,6 +186,7 @@ static int take(struct backups *backups, const json_t *asked, json_t **left_out,
         .definitions = str_from_c(text ? text : "{}"),
         .set = backups->scope == BACKUP_OF_NODE ? NULL : json_string_in(asked, "id"),
         .nodes = json_object_get(asked, "nodes"),
+        .meeting = json_is_true(json_object_get(asked, "waits")) ? &meeting : NULL,
     };
     int rc;
 
@@ -113,7 +195,7 @@ static int take(struct backups *backups, const json_t *asked, json_t **left_out,
     if (backups->scope == BACKUP_OF_CLUSTER)
         rc = take_of_cluster(backups, &order, failure);
     else
-        rc = backup_take(backups->node, &order, &backups->progress, left_out, failure);
+        rc = backup_take(backups->node, &order, &backups->progress, claims, failure);
     if (rc == 0)
         log_info("backup finished", "path='%s' bytes=%llu copied_bytes=%llu", order.path,
                  (unsigned long long)backups->progress.total_bytes,
@@ -131,22 +213,22 @@ static void *backup_main(void *arg)
 {
     struct backups *backups = arg;
     struct backup_failure failure = {0};
-    json_t *left_out = NULL;
+    json_t *claims = NULL;
     json_t *asked;
     int rc;
 
     pthread_mutex_lock(&backups->mutex);
     asked = json_deep_copy(backups->order);
     pthread_mutex_unlock(&backups->mutex);
-    rc = take(backups, asked, &left_out, &failure);
+    rc = take(backups, asked, &claims, &failure);
     json_decref(asked);
     pthread_mutex_lock(&backups->mutex);
     backups->rc = rc;
     backups->failure = failure;
-    backups->left_out = left_out;
+    backups->claims = claims;
     backups->ended_s = clock_wall_s();
     backups->is_running = false;
-    pthread_cond_broadcast(&backups->ended);
+    pthread_cond_broadcast(&backups->changed);
     pthread_mutex_unlock(&backups->mutex);
     return NULL;
 }
@@ -190,11 +272,12 @@ static void begin(struct backups *backups, struct node *node, enum backup_scope 
                   const json_t *order)
 {
     json_decref(backups->order);
-    json_decref(backups->left_out);
+    json_decref(backups->claims);
     backups->order = json_deep_copy(order);
-    backups->left_out = NULL;
+    backups->claims = NULL;
     backups->node = node;
     backups->scope = scope;
+    backups->step = PART_PREPARES;
     backups->started_s = backups->ended_s = clock_wall_s();
     backups->progress.total_bytes = 0;
     backups->progress.done_bytes = 0;
@@ -224,7 +307,7 @@ json_t *backups_start(struct backups *backups, struct node *node, enum backup_sc
     return description;
 }
 
-json_t *backups_describe(struct backups *backups, bool is_for_node)
+json_t *backups_describe(struct backups *backups)
 {
     json_t *description;
     bool has_asked;
@@ -232,19 +315,32 @@ json_t *backups_describe(struct backups *backups, bool is_for_node)
     pthread_mutex_lock(&backups->mutex);
     description = describe(backups);
     has_asked = backups->scope == BACKUP_OF_CLUSTER;
-    if (is_for_node && backups->left_out)
-        json_object_set_new(description, "left_out", json_deep_copy(backups->left_out));
     pthread_mutex_unlock(&backups->mutex);
-    if (has_asked && !is_for_node)
+    if (has_asked)
         backup_cluster_add_figures(backups->program, json_object_get(description, "nodes"),
                                    description);
+    return description;
+}
+
+json_t *backups_describe_part(struct backups *backups, bool with_claims)
+{
+    json_t *description;
+
+    pthread_mutex_lock(&backups->mutex);
+    description = describe(backups);
+    if (backups->is_running && backups->step == PART_IS_READY)
+        json_object_set_new(description, "is_ready", json_true());
+    if (with_claims && backups->claims)
+        json_object_update_new(description, json_deep_copy(backups->claims));
+    pthread_mutex_unlock(&backups->mutex);
     return description;
 }
 
 void backups_stop(struct backups *backups, const char *id)
 {
     pthread_mutex_lock(&backups->mutex);
-    if (backups->is_running && (!id || strcmp(id, json_string_in(backups->order, "id")) == 0))
+    if (backups->is_running && (!id || has_id(backups, id)))
         backups->progress.must_stop = true;
+    pthread_cond_broadcast(&backups->changed);
     pthread_mutex_unlock(&backups->mutex);
 }

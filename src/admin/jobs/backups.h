@@ -22,13 +22,20 @@ enum backup_scope {
     BACKUP_OF_PART,    /* another node has asked */
 };
 
-/* `order` is an object with `path` and `rate`, and for a part with the `id` and the `nodes` of the whole. Its values were
- * checked. Returns what backups_describe would, the caller's; NULL: one runs already, or the node stops. */
+/* `order` is an object with `path` and `rate`, and for a part with the `id` and the `nodes` of the whole, and `waits`
+ * if it pins only at backups_pin. Its values were checked.
+ * Returns what backups_describe would, the caller's; NULL: one runs already, or the node stops. */
 json_t *backups_start(struct backups *backups, struct node *node, enum backup_scope scope,
                       const json_t *order);
-/* The running or last backup, with the figures of all nodes that it has asked; the caller's. `is_for_node`: with only this
- * node's figures, and with the `left_out` of a finished part. */
-json_t *backups_describe(struct backups *backups, bool is_for_node);
+/* The running or last backup, with the figures of all nodes that it has asked; the caller's. */
+json_t *backups_describe(struct backups *backups);
+/* The same for another node: with only this node's figures, and with `is_ready` while a part waits for backups_pin.
+ * `with_claims`: and with the members of leaders_claims, if it is a finished part. */
+json_t *backups_describe_part(struct backups *backups, bool with_claims);
+/* The part `id` pins its state, and the log pauses. False: it was not ready, or has failed. */
+MUST_CHECK bool backups_pin(struct backups *backups, const char *id);
+/* Ends that pause. False: it had run out before. */
+MUST_CHECK bool backups_resume(struct backups *backups, struct node *node, const char *id);
 /* It ends soon. `id` NULL: whichever runs. */
 void backups_stop(struct backups *backups, const char *id);
 

@@ -74,7 +74,8 @@ struct chosen_message {
     struct queue_place place;
     struct message_draft draft;   /* what is published; of one to be deleted: nothing */
     struct logged_message logged; /* instead: `queue` is to share its record */
-    struct str queue; /* it goes to this queue; without data: wherever draft.exchange sends it */
+    struct str queue;  /* it goes to this queue; without data: wherever draft.exchange sends it */
+    uint32_t delay_ms; /* not 0: `queue` names a delayed exchange, which keeps it so long */
     enum {
         CHOSEN_IS_GONE, /* somebody else had it first */
         CHOSEN_STAYS,   /* no queue took it */

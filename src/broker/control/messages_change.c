@@ -125,6 +125,31 @@ static bool find_target(const struct change_call *ask, const struct chosen_messa
     return queue != NULL;
 }
 
+/* It was routed to that exchange before, by whatever way. Its header x-delay stays as its publisher set it. */
+static bool publish_delayed(struct change_call *ask, struct chosen_message *chosen,
+                            struct vhost *vhost, struct message *message)
+{
+    struct session *session = &ask->session;
+    const struct exchange *exchange =
+        view_find_exchange(broker_route_view(session->broker, vhost), chosen->queue);
+    struct publication publication = {0};
+
+    if (!exchange || exchange->type != EXCHANGE_DELAYED ||
+        publication_read(session, NULL, message, &publication, &ask->change->refusal) != 0) {
+        message_unref(session->broker->shard, &session->broker->queues.descriptors, message);
+        return false;
+    }
+    publication.delay_ms = chosen->delay_ms;
+    publication.has_replies = false;
+    session_set_route(session, vhost,
+                      &(struct queue_ref){.incarnation = exchange->incarnation, .slot = DELAY_SLOT},
+                      1);
+    chosen->publish = session->confirms.next;
+    ask->waiting++;
+    publication_send(session, &publication, message);
+    return true;
+}
+
 /* False: no queue takes it. */
 static bool publish(struct change_call *ask, struct chosen_message *chosen, struct vhost *vhost)
 {
@@ -135,6 +160,8 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
 
     session->vhost = vhost;
     session->identity = ask->change->by;
+    if (chosen->delay_ms != 0)
+        return publish_delayed(ask, chosen, vhost, &message);
     intake_init(&intake, ORIGIN_JOB, true);
     intake.only_queue = chosen->queue;
     if (intake_check(session, &intake, &message, &ask->change->refusal) != INTAKE_ADMITTED ||

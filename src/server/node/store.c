@@ -158,16 +158,6 @@ static int open_disk(const struct settings *settings, struct disk **disk, struct
     return rc;
 }
 
-static int nothing(void *context, uint64_t id, const struct record_header *header,
-                   const uint8_t *payload)
-{
-    (void)context;
-    (void)id;
-    (void)header;
-    (void)payload;
-    return 0;
-}
-
 static struct log_settings log_settings_of(const struct settings *settings, uint16_t streams)
 {
     struct log_settings out = {
@@ -212,7 +202,7 @@ static int open_spill(const struct settings *settings, uint16_t streams, struct 
     if (rc == 0)
         rc = log_open(disk, &log_settings, out, &error);
     if (rc == 0)
-        rc = log_replay(*out, nothing, NULL, &error);
+        rc = log_replay(*out, NULL, NULL, &error);
     if (rc != 0)
         lines_add(errors, "cannot set up '%s/%s': %s", settings->data_dir, SPILL_DIRECTORY,
                   error.reason[0] ? error.reason : err_text(rc));

@@ -144,7 +144,7 @@ MUST_CHECK int log_open(struct disk *disk, const struct log_settings *settings, 
 typedef int (*log_replay_fn)(void *context, uint64_t id, const struct record_header *header,
                              const uint8_t *payload);
 
-/* Read the newest checkpoint and then the log behind it, in order. Errors as log_open. */
+/* Read the newest checkpoint and then the log behind it, in order. `fn` may be NULL. Errors as log_open. */
 MUST_CHECK int log_replay(struct log *log, log_replay_fn fn, void *context,
                           struct log_error *error);
 

@@ -278,10 +278,21 @@ static int read_checkpoint(struct log *log, log_replay_fn fn, void *context,
     return 0;
 }
 
+static int skip_record(void *context, uint64_t id, const struct record_header *header,
+                       const uint8_t *payload)
+{
+    (void)context;
+    (void)id;
+    (void)header;
+    (void)payload;
+    return 0;
+}
+
 int log_replay(struct log *log, log_replay_fn fn, void *context, struct log_error *error)
 {
-    struct replay replay = {.log = log, .fn = fn, .context = context, .error = error};
-    int rc = read_checkpoint(log, fn, context, error);
+    struct replay replay = {
+        .log = log, .fn = fn ? fn : skip_record, .context = context, .error = error};
+    int rc = read_checkpoint(log, replay.fn, context, error);
 
     if (rc == 0)
         rc = find_beginning(&replay);

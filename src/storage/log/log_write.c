@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "storage/log/batch.h"
 
 #include <errno.h>
@@ -76,12 +77,22 @@ static int zero_ahead(struct log *log, uint64_t end)
     return rc;
 }
 
+/* A pause that runs out is over, and log_resume reports that. Thread: under the mutex. */
+static void sit_out_pause(struct log *log)
+{
+    while (UNLIKELY(log->paused_until_ns != 0))
+        if (!thread_wait_until(&log->changed, &log->mutex, log->paused_until_ns) &&
+            clock_mono_ns() >= log->paused_until_ns)
+            log->paused_until_ns = 0;
+}
+
 /* After the sync: where the parts are, and where the next batch begins. */
 static void note_places(struct log *log, const struct batch *batch)
 {
     bool wants_spare;
 
     pthread_mutex_lock(&log->mutex);
+    sit_out_pause(log);
     batch_note_places(batch, log, log->current, log->position.offset);
     log->position.offset += batch->whole;
     log->position.sequence++;

@@ -46,7 +46,21 @@ uint64_t log_ask_for_checkpoint(struct log *log)
     return number;
 }
 
-/* Thread: under log->mutex, while no checkpoint is under way. Only a checkpoint lets go of files. */
+int log_await_checkpoint(struct log *log, uint64_t checkpoint, uint32_t wait_ms)
+{
+    uint64_t until_ns = clock_mono_ns() + wait_ms * 1000000ULL;
+    bool has_time = true;
+    bool is_ready;
+
+    pthread_mutex_lock(&log->mutex);
+    while (!(is_ready = !log->is_checkpointing && log->checkpoint >= checkpoint) && has_time)
+        has_time = thread_wait_until(&log->changed, &log->mutex, until_ns);
+    pthread_mutex_unlock(&log->mutex);
+    return is_ready || log_failure(log) != 0 ? 0 : ERR_AGAIN;
+}
+
+/* A checkpoint may be under way. It lets go of files only when log->checkpoint is its own number, and never of one that
+ * it needs. Thread: under log->mutex. */
 static void pin_files(struct log *log, log_extent_fn *each, void *context)
 {
     BUG_ON(log->pinned_checkpoint != 0, "a second pin at a time");
@@ -61,23 +75,31 @@ static void pin_files(struct log *log, log_extent_fn *each, void *context)
     }
 }
 
-int log_pin(struct log *log, uint64_t checkpoint, uint32_t wait_ms, log_extent_fn *each,
-            void *context, uint64_t *end)
+int log_pin(struct log *log, uint32_t pause_ms, log_extent_fn *each, void *context, uint64_t *end)
 {
-    uint64_t until_ns = clock_mono_ns() + wait_ms * 1000000ULL;
-    bool has_time = true;
-    bool is_ready;
     int rc;
 
     pthread_mutex_lock(&log->mutex);
-    while (!(is_ready = !log->is_checkpointing && log->checkpoint >= checkpoint) && has_time)
-        has_time = thread_wait_until(&log->changed, &log->mutex, until_ns);
     rc = log_failure(log);
-    if (rc == 0 && is_ready)
+    if (rc == 0)
         pin_files(log, each, context);
+    if (rc == 0 && pause_ms > 0)
+        log->paused_until_ns = clock_mono_ns() + pause_ms * 1000000ULL;
     *end = log->position.sequence;
     pthread_mutex_unlock(&log->mutex);
-    return rc == 0 && !is_ready ? ERR_AGAIN : rc;
+    return rc;
+}
+
+bool log_resume(struct log *log)
+{
+    bool was_paused;
+
+    pthread_mutex_lock(&log->mutex);
+    was_paused = log->paused_until_ns != 0;
+    log->paused_until_ns = 0;
+    pthread_cond_broadcast(&log->changed);
+    pthread_mutex_unlock(&log->mutex);
+    return was_paused;
 }
 
 void log_unpin_file(struct log *log, const char *name)

@@ -20,13 +20,19 @@ typedef void log_extent_fn(void *context, const struct log_extent *extent);
 /* Asks for a checkpoint. Returns the number that the first one will have that begins from now on. */
 uint64_t log_ask_for_checkpoint(struct log *log);
 
+/* ERR_AGAIN: within `wait_ms` there was no moment between two checkpoints, the first of which has at least the number
+ * `checkpoint`. A log that has failed ends the wait. */
+MUST_CHECK int log_await_checkpoint(struct log *log, uint64_t checkpoint, uint32_t wait_ms);
+
 /* Pins the state that a power cut would leave now: the newest checkpoint, and all segments up to the durable end. `each`
  * gets every file of it, under the log's mutex. `*end` is what log_end says after a replay of these files.
  *
- * ERR_AGAIN: within `wait_ms` there was no moment between two checkpoints, the first of which has at least the number
- * `checkpoint`. Else the log's failure. One pin at a time. */
-MUST_CHECK int log_pin(struct log *log, uint64_t checkpoint, uint32_t wait_ms, log_extent_fn *each,
-                       void *context, uint64_t *end);
+ * Then the log pauses until log_resume, but at most for `pause_ms`: nothing behind the pin is reported as durable, so nothing
+ * is confirmed that the pin lacks. The error is the log's failure. One pin at a time. */
+MUST_CHECK int log_pin(struct log *log, uint32_t pause_ms, log_extent_fn *each, void *context,
+                       uint64_t *end);
+/* Ends the pause. False: it had run out, and the log has gone on. */
+MUST_CHECK bool log_resume(struct log *log);
 /* This file is not needed any more. A name that is no pinned segment's is fine. */
 void log_unpin_file(struct log *log, const char *name);
 void log_unpin(struct log *log);

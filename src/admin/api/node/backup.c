@@ -4,6 +4,7 @@
 #include "admin/jobs/backups.h"
 #include "admin/request/message_json.h"
 #include "backup/reading.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/escape.h"
 #include "base/mem.h"
@@ -65,7 +66,7 @@ static void start_backup(struct request *request)
 
 static void get_backup(struct request *request)
 {
-    request_answer(request, backups_describe(request->backups, false));
+    request_answer(request, backups_describe(request->backups));
 }
 
 static void stop_backup(struct request *request)
@@ -99,17 +100,40 @@ static void start_part(struct request *request)
         return;
     json_object_set_new(order, "id", json_of_text(id));
     json_object_set(order, "nodes", nodes);
+    json_object_set_new(order, "waits",
+                        json_boolean(json_is_true(json_object_get(request->body, "waits"))));
     start(request, BACKUP_OF_PART, order);
 }
 
 static void get_part(struct request *request)
 {
-    json_t *description = backups_describe(request->backups, true);
+    json_t *description =
+        backups_describe_part(request->backups, request_has_flag(request, "left-out"));
 
     json_object_set_new(description, "cluster", backup_cluster_id(request->node));
-    if (!request_has_flag(request, "left-out"))
-        json_object_del(description, "left_out");
     request_answer(request, description);
+}
+
+static void pin_part(struct request *request)
+{
+    struct str id;
+
+    if (!request_text(request, "id", &id))
+        return;
+    if (backups_pin(request->backups, id.data))
+        request_answer(request, json_object());
+    else
+        request_refuse(request, REQUEST_UNAVAILABLE, "Its part of the backup has ended");
+}
+
+static void resume_after_pin(struct request *request)
+{
+    struct str id;
+
+    if (request_text(request, "id", &id))
+        request_answer(request,
+                       json_pack("{s:b}", "was_paused",
+                                 backups_resume(request->backups, request->node, id.data)));
 }
 
 static void settle_part(struct request *request)
@@ -166,7 +190,16 @@ static void answer_added(struct request *request, int rc, uint32_t count,
                                           json_of_text(str_from_c(refusal->text))));
 }
 
-static void add_messages(struct request *request, const json_t *messages)
+/* A message that is due still passes the exchange's queue, so that it arrives as the others do. */
+static uint32_t read_delay(const json_t *message)
+{
+    json_int_t due_ms = json_integer_value(json_array_get(message, 4));
+    json_int_t now_ms = (json_int_t)clock_wall_ms();
+
+    return due_ms > now_ms ? (uint32_t)MIN(due_ms - now_ms, (json_int_t)UINT32_MAX) : 1;
+}
+
+static void add_messages(struct request *request, const json_t *messages, bool are_delayed)
 {
     struct chosen_message list[RESTORE_BATCH_MAX] = {0};
     struct message_change change = {.kind = MESSAGES_ADD,
@@ -178,8 +211,11 @@ static void add_messages(struct request *request, const json_t *messages)
     int rc;
 
     for (; is_right && change.count < json_array_size(messages); change.count++) {
+        const json_t *message = json_array_get(messages, change.count);
+
         list[change.count].queue = request->names[1];
-        is_right = read_draft(json_array_get(messages, change.count), &list[change.count].draft);
+        list[change.count].delay_ms = are_delayed ? read_delay(message) : 0;
+        is_right = read_draft(message, &list[change.count].draft);
     }
     rc = is_right ? messages_change(request->node, &change) : 0;
     for (uint32_t i = 0; i < change.count; i++) {
@@ -219,7 +255,16 @@ static void restore_messages(struct request *request)
     else if (entries)
         add_entries(request, json_text(entries));
     else
-        add_messages(request, json_object_get(request->body, "messages"));
+        add_messages(request, json_object_get(request->body, "messages"), false);
+}
+
+/* The same for a delayed exchange. Behind its four texts each message has the time when it is due, in Unix milliseconds. */
+static void restore_delayed(struct request *request)
+{
+    if (node_alarms(request->node) != 0)
+        request_answer(request, json_pack("{s:b}", "is_blocked", true));
+    else
+        add_messages(request, json_object_get(request->body, "messages"), true);
 }
 
 /* ---- routes ---- */
@@ -237,6 +282,10 @@ static const struct admin_operation backup_operations[] = {
     ROUTE("GET", "/api/backup/part", get_part, FOR_TOOLS),
     ROUTE("PUT", "/api/backup/part", settle_part, FOR_TOOLS, .is_parallel = true),
     ROUTE("DELETE", "/api/backup/part", stop_backup, FOR_TOOLS, .is_parallel = true),
+    ROUTE("POST", "/api/backup/part/pin", pin_part, FOR_TOOLS, .is_parallel = true),
+    ROUTE("PUT", "/api/backup/part/pin", resume_after_pin, FOR_TOOLS, .is_parallel = true),
+    ROUTE("POST", "/api/backup/delayed/*/*", restore_delayed, FOR_TOOLS, .vhost = 1,
+          .is_parallel = true),
     ROUTE("POST", "/api/backup/messages/*/*", restore_messages, FOR_TOOLS, .vhost = 1,
           .is_parallel = true),
 };

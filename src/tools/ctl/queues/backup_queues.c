@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* restore --queue: the tool reads messages from a backup, and a running node adds them to the queues of the same names.
+ * A delayed exchange counts as a queue of its name.
  * All that can be checked is checked before the first change: the files, every chosen message, and the queues of the node. */
 #include "tools/ctl/queues/backup.h"
 
@@ -35,7 +36,8 @@ struct transfer {
     struct chosen_queue *queues;
     size_t count;
     size_t capacity;
-    uint64_t delayed; /* messages that wait in delayed exchanges of the chosen virtual hosts */
+    uint64_t
+        delayed; /* messages of delayed exchanges in the chosen virtual hosts that stay behind */
     struct backup_failure failure;
 };
 
@@ -79,8 +81,9 @@ static long ask_about(struct transfer *transfer, const char *method, const char 
 
 static int fail_at(struct transfer *transfer, int rc, const struct stored_queue *queue)
 {
-    return backup_fail_within(&transfer->failure, rc, "queue '%.*s' in vhost '%.*s'",
-                              STR_ARG(queue->name), STR_ARG(queue->vhost));
+    return backup_fail_within(&transfer->failure, rc, "%s '%.*s' in vhost '%.*s'",
+                              queue->exchange.data ? "exchange" : "queue",
+                              STR_ARG(stored_queue_name(queue)), STR_ARG(queue->vhost));
 }
 
 /* ---- checks ---- */
@@ -106,12 +109,12 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
         if (!is_in_chosen_vhost(transfer, queue) ||
             !backup_holds(backup, &backup->parts[part], queue->incarnation))
             continue;
-        if (queue_name_is_hidden(queue->name)) {
-            transfer->delayed += contents_messages(contents, queue);
+        if (queue_name_is_hidden(queue->name) && !queue->exchange.data)
+            continue;
+        if (!pattern_matches(&transfer->pattern, stored_queue_name(queue))) {
+            transfer->delayed += queue->exchange.data ? contents_messages(contents, queue) : 0;
             continue;
         }
-        if (!pattern_matches(&transfer->pattern, queue->name))
-            continue;
         rc = read_queue(contents, queue, &transfer->failure);
         ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
         transfer->queues[transfer->count++] = (struct chosen_queue){contents, queue, false};
@@ -136,7 +139,22 @@ static int check_can_be_declared(struct transfer *transfer, const struct stored_
     return status == 200 ? 0 : ERR_STOPPED;
 }
 
-static int check_target(struct transfer *transfer, struct chosen_queue *chosen)
+/* An exchange is not declared: without its bindings it would drop the messages when they are due. */
+static int check_exchange(struct transfer *transfer, struct chosen_queue *chosen)
+{
+    const struct stored_queue *queue = chosen->stored;
+    json_t *answer;
+    long status = ask_about(transfer, "GET", "/api/exchanges/", queue->vhost, &queue->exchange,
+                            NULL, &answer);
+
+    chosen->is_missing = strcmp(json_string_in(answer, "type"), "x-delayed-message") != 0;
+    if (chosen->is_missing)
+        transfer->delayed += contents_messages(chosen->contents, queue);
+    json_decref(answer);
+    return status == 200 || status == 404 ? 0 : ERR_STOPPED;
+}
+
+static int check_queue(struct transfer *transfer, struct chosen_queue *chosen)
 {
     const struct stored_queue *queue = chosen->stored;
     json_t *answer;
@@ -166,9 +184,14 @@ static int check_all(struct transfer *transfer, const struct backup *backup,
     if (rc == 0 && transfer->count == 0)
         return backup_fail(&transfer->failure, ERR_NOT_FOUND,
                            "no queue of the backup matches; verify-backup lists them");
-    for (size_t i = 0; i < transfer->count && rc == 0; i++)
-        if ((rc = check_target(transfer, &transfer->queues[i])) != 0)
-            (void)fail_at(transfer, rc, transfer->queues[i].stored);
+    for (size_t i = 0; i < transfer->count && rc == 0; i++) {
+        struct chosen_queue *chosen = &transfer->queues[i];
+
+        rc = chosen->stored->exchange.data ? check_exchange(transfer, chosen)
+                                           : check_queue(transfer, chosen);
+        if (rc != 0)
+            (void)fail_at(transfer, rc, chosen->stored);
+    }
     return rc;
 }
 
@@ -177,10 +200,14 @@ static int check_all(struct transfer *transfer, const struct backup *backup,
 /* While an alarm blocks publishers, it waits as they do. Returns the answer; NULL: there is none. */
 static json_t *post(struct sending *sending, const json_t *body)
 {
+    const struct stored_queue *queue = sending->queue;
+    const char *route = queue->exchange.data ? "/api/backup/delayed/" : "/api/backup/messages/";
+    struct str name = stored_queue_name(queue);
+
     for (;;) {
         json_t *answer;
-        long status = ask_about(sending->transfer, "POST", "/api/backup/messages/",
-                                sending->queue->vhost, &sending->queue->name, body, &answer);
+        long status =
+            ask_about(sending->transfer, "POST", route, queue->vhost, &name, body, &answer);
 
         if (status == 200 && !json_is_true(json_object_get(answer, "is_blocked")))
             return answer;
@@ -224,14 +251,15 @@ static int flush(struct sending *sending)
     return 0;
 }
 
-static int add_message(void *context, const struct message_copy *message)
+static int add_message(void *context, const struct message_copy *message, uint64_t due_ms)
 {
     struct sending *sending = context;
 
     json_array_append_new(sending->messages,
-                          json_pack("[o, o, o, o]", base64_json(message->exchange),
+                          json_pack("[o, o, o, o, I]", base64_json(message->exchange),
                                     base64_json(message->routing_key),
-                                    base64_json(message->properties), base64_json(message->body)));
+                                    base64_json(message->properties), base64_json(message->body),
+                                    (json_int_t)due_ms));
     sending->bytes += message->properties.len + message->body.len;
     return ++sending->waiting < RESTORE_BATCH_MAX && sending->bytes < BATCH_BYTES ? 0
                                                                                   : flush(sending);
@@ -290,14 +318,15 @@ static int send_queue(struct transfer *transfer, const struct chosen_queue *chos
     if (rc == 0)
         rc = flush(&sending);
     json_array_append_new(rows, json_pack("{s:o, s:o, s:I}", "vhost", json_of_text(queue->vhost),
-                                          "name", json_of_text(queue->name), "messages_restored",
-                                          (json_int_t)sending.sent));
+                                          "name", json_of_text(stored_queue_name(queue)),
+                                          "messages_restored", (json_int_t)sending.sent));
     json_decref(sending.messages);
     mem_free(sending.entries);
     return rc == 0 ? 0 : fail_at(transfer, rc, queue);
 }
 
-/* The table says how far it has come, also after an error. */
+/* The table says how far it has come, also after an error. Delayed messages come last, because some may be due, and then
+ * their queues must be there. */
 static int send_all(struct transfer *transfer)
 {
     struct columns columns = {0};
@@ -305,7 +334,11 @@ static int send_all(struct transfer *transfer)
     int rc = 0;
 
     for (size_t i = 0; i < transfer->count && rc == 0; i++)
-        rc = send_queue(transfer, &transfer->queues[i], rows);
+        if (!transfer->queues[i].stored->exchange.data)
+            rc = send_queue(transfer, &transfer->queues[i], rows);
+    for (size_t i = 0; i < transfer->count && rc == 0; i++)
+        if (transfer->queues[i].stored->exchange.data && !transfer->queues[i].is_missing)
+            rc = send_queue(transfer, &transfer->queues[i], rows);
     columns_read("vhost name messages_restored", &columns);
     rows_print(rows, &columns, transfer->invocation, !transfer->invocation->is_silent);
     (void)fflush(stdout);
@@ -334,8 +367,9 @@ int restore_queues(struct invocation *invocation, const struct command *command,
         rc = send_all(&transfer);
     if (rc == 0 && transfer.delayed > 0)
         fprintf(stderr,
-                "Warning: %llu messages that wait in delayed exchanges are not restored; they "
-                "come back only with a whole node\n",
+                "Warning: %llu messages that wait in delayed exchanges are not restored. "
+                "Import the backup's definitions if the broker lacks such an exchange, and give "
+                "--queue its name\n",
                 (unsigned long long)transfer.delayed);
     for (size_t i = 0; i < backup->count; i++)
         contents_free(transfer.contents[i]);

@@ -31,7 +31,7 @@ static const struct command commands[] = {
      .run = restore_backup,
      .help =
          "make a new data directory (--data-dir) of a backup; with --queue, add the messages of "
-         "the matching queues to the running broker instead"},
+         "the matching queues and delayed exchanges to the running broker instead"},
 };
 
 const struct command_table backup_commands = {"Backups", commands, ARRAY_LEN(commands)};
