@@ -10,9 +10,9 @@
  * as the network path (physical-limits 8.10), so a busy shard keeps 16 MiB at hand. */
 #define FREE_RECEIVE_MAX 16
 /* The heap gets a block of this size from the kernel each time, and the page faults cost more than the message's way through
- * the network. So the last ones that were freed are kept, too. */
+ * the network. So the last ones that were freed are kept, too, and as much of them as of receive blocks. */
 #define LARGE_FROM (192U * 1024U)
-#define FREE_LARGE_BYTES (4U * 1024U * 1024U)
+#define FREE_LARGE_BYTES (16U * 1024U * 1024U)
 
 static struct block *block_init(struct shard *shard, struct block *block, uint32_t capacity)
 {
