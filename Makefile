@@ -131,13 +131,15 @@ differ-cli: build ## random commands for the tools of RabbitMQ 4.2 and TokkiMQ, 
 
 bench: build ## rates and CPU per message, next to RabbitMQ in the same run; PEERS='NAME=URI,PID ...' adds running brokers
 	@tools/install-deps bench
-	$(if $(ARGS),,@tools/rabbitmq 4 install || echo "Streams and AMQP 1.0 are measured without RabbitMQ.")
+	@tools/rabbitmq 4 install || echo "TokkiMQ is measured without RabbitMQ."
 	bench/run $(ARGS)
-	$(if $(ARGS),,@$(COMPILE) $(BUILD)/release bench-relay)
+	$(if $(ARGS),,@$(COMPILE) $(BUILD)/release bench-relay bench-stream-floor)
 	$(if $(ARGS),,bench/everyday $(foreach peer,$(PEERS),--peer $(peer)))
 	$(if $(ARGS),,bench/cluster)
 	$(if $(ARGS),,bench/streams)
+	$(if $(ARGS),,$(BUILD)/release/bench-stream-floor $(BUILD))
 	$(if $(ARGS),,bench/amqp10)
+	$(if $(ARGS),,bench/mqtt)
 	$(if $(ARGS),,bench/growth)
 
 bench-cluster: build ## only the rows with three nodes; ARGS='--list'
@@ -150,6 +152,7 @@ bench-kill: build ## kill -9 under load, 50 rounds, every confirmed message acco
 
 bench-backlog: build ## long queues: memory, start, rates, reads, latency beside them, expiry; ARGS='--list'
 	@tools/install-deps bench
+	@tools/rabbitmq 4 install
 	bench/backlog $(ARGS)
 
 lint: ## layers, headers, format, sizes, SPDX, banned calls; gcc and clang with -Werror

@@ -1,12 +1,64 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rates and broker CPU of TokkiMQ and then RabbitMQ 4.2, as medians in one table."""
+"""TokkiMQ, RabbitMQ 4.2 and other running brokers take turns, and their medians stand in one table."""
+import argparse
 import contextlib
 import os
+import signal
 import statistics
-import subprocess
-import sys
+import time
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from urllib.parse import urlsplit
 
-from broker import Oracle
+from broker import Oracle, has_rabbitmq
+
+Result = tuple[float, float]  # a rate, and the broker's CPU ns for each message
+
+
+@dataclass
+class Broker:
+    name: str
+    uri: str
+    pid: int
+    is_ours: bool = False  # It rests while the others are measured.
+
+    @property
+    def port(self) -> int:
+        return urlsplit(self.uri).port or 5672
+
+    @contextlib.contextmanager
+    def awake(self) -> Iterator[None]:
+        if self.is_ours:
+            os.kill(self.pid, signal.SIGCONT)
+            time.sleep(0.5)  # Its timers catch up first.
+        try:
+            yield
+        finally:
+            if self.is_ours:
+                os.kill(self.pid, signal.SIGSTOP)
+
+
+def parse_peer(text: str) -> Broker:
+    try:
+        name, rest = text.split("=", 1)
+        uri, pid = rest.rsplit(",", 1)
+        return Broker(name, uri, int(pid))
+    except ValueError:
+        raise argparse.ArgumentTypeError("expected NAME=URI,PID") from None
+
+
+def parse_with_brokers(parser: argparse.ArgumentParser, rows: Iterable[str]) -> argparse.Namespace:
+    """Adds the options that choose rows and brokers. Without a row, all are chosen."""
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=" ".join(rows))
+    parser.add_argument("--peer", type=parse_peer, action="append", default=[], metavar="NAME=URI,PID",
+                        help="another broker that runs on this machine; may be repeated")
+    parser.add_argument("--no-oracle", action="store_true", help="without RabbitMQ")
+    parser.add_argument("--runs", type=int, default=3)
+    options = parser.parse_args()
+    if unknown := set(options.rows) - set(rows):
+        parser.error(f"there is no row {', '.join(sorted(unknown))}")
+    options.rows = options.rows or list(rows)
+    return options
 
 
 @contextlib.contextmanager
@@ -19,22 +71,36 @@ def rabbitmq(listener):
         oracle.stop()
 
 
-def measure(run_once, options, port, pid):
-    """`run_once` yields rate and CPU for each row. Returns their medians."""
-    runs = [list(run_once(options, port, pid)) for _ in range(options.runs)]
-    return [[statistics.median(values) for values in zip(*row)] for row in zip(*runs)]
+@contextlib.contextmanager
+def brokers_beside(options: argparse.Namespace, listener: str, port: int, pid: int) -> Iterator[list[Broker]]:
+    """The TokkiMQ with this port and pid, then RabbitMQ if it is wanted and installed, then the peers."""
+    with contextlib.ExitStack() as stack:
+        started = [("TokkiMQ", port, pid)]
+        if not options.no_oracle and has_rabbitmq("rabbitmq4"):
+            started.append(("RabbitMQ 4.2", *stack.enter_context(rabbitmq(listener))))
+        ours = [Broker(name, f"{listener}://127.0.0.1:{port}", pid, is_ours=True) for name, port, pid in started]
+        for broker in ours:
+            stack.callback(os.kill, broker.pid, signal.SIGCONT)
+            os.kill(broker.pid, signal.SIGSTOP)
+        yield ours + options.peer
 
 
-def compare(rows, own, run_once, options, listener):
-    """Measures RabbitMQ and prints the table. A row begins with its title and ends with its goal."""
-    others = [None] * len(rows)
-    try:
-        if not options.no_oracle:
-            with rabbitmq(listener) as (port, pid):
-                others = measure(run_once, options, port, pid)
-    except (RuntimeError, subprocess.CalledProcessError) as error:
-        print("without RabbitMQ:", error, file=sys.stderr)
-    print("| | goal | TokkiMQ | CPU ns each | RabbitMQ | CPU ns each | CPU ratio |\n" + "|---" * 7 + "|")
-    for (title, *_, goal), (rate, cpu), other in zip(rows, own, others):
-        beside = f"{other[0]:,.0f} | {other[1]:,.0f} | {other[1] / cpu:.1f}" if other else " | | "
-        print(f"| {title} | {f'{goal:,.0f}' if goal else ''} | {rate:,.0f} | {cpu:,.0f} | {beside} |")
+def compare(options: argparse.Namespace, rows: dict[str, tuple[str, str]], brokers: list[Broker],
+            run_once: Callable[[argparse.Namespace, Broker], Iterable[Result]]) -> dict[str, list[Result]]:
+    """`rows` has the title and the goal of each row, and `run_once` a result for each chosen row. Prints and returns
+    the medians, which are in the order of `brokers`."""
+    runs: list[list[list[Result]]] = [[] for _ in brokers]
+    for _ in range(options.runs):
+        for broker, own in zip(brokers, runs):
+            with broker.awake():
+                own.append(list(run_once(options, broker)))
+    print("| | goal |", " | ".join(broker.name for broker in brokers), "| our share of their CPU |")
+    print("|---" * (len(brokers) + 3) + "|")
+    table = {}
+    for i, name in enumerate(options.rows):
+        table[name] = [(statistics.median(run[i][0] for run in own), statistics.median(run[i][1] for run in own))
+                       for own in runs]
+        cells = [f"{rate:,.0f}, {cpu:,.0f} ns" for rate, cpu in table[name]]
+        shares = ", ".join(f"{table[name][0][1] / cpu:.2f}" for _, cpu in table[name][1:])
+        print("|", " | ".join([*rows[name], *cells, shares]), "|")
+    return table

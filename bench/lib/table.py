@@ -100,7 +100,7 @@ def ratio_cell(row, tokki, rabbit):
 
 
 def print_table(rows, results):
-    print("| row | load | goal | TokkiMQ | reached | RabbitMQ 3.10.8 | times better |")
+    print("| row | load | goal | TokkiMQ | reached | RabbitMQ 4.2 | times better |")
     print("|---|---|---|---|---|---|---|")
     for row in rows:
         result = results.get(row.name)

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The least that it costs to send a stream's file to one reader over loopback, with and without a check of its bytes.
+ * bench/streams has the same for brokers.
+ *
+ * usage: bench-stream-floor DIRECTORY */
+#include "base/attr.h"
+#include "base/bug.h"
+#include "base/mem.h"
+
+#include <fcntl.h>
+#include <isa-l/crc.h>
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define READ_BYTES (1024L * 1024L)
+#define CHUNK_BYTES (128L * 1024L)
+#define FILE_BYTES (300L * READ_BYTES)
+#define ENTRY_BYTES 104.0
+
+struct way {
+    const char *title;
+    bool is_cold;
+    bool is_checked;
+    bool uses_sendfile; /* else the file is read past the page cache */
+};
+
+static double cpu_ns(void)
+{
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now);
+    return (double)now.tv_sec * 1e9 + (double)now.tv_nsec;
+}
+
+/* Returns a socket to a child process that drops all it gets. */
+static int connect_reader(uint8_t *buffer)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    struct sockaddr *generic = (struct sockaddr *)&address;
+    socklen_t size = sizeof address;
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    int fd;
+
+    BUG_ON(listener < 0 || bind(listener, generic, size) != 0 || listen(listener, 1) != 0 ||
+               getsockname(listener, generic, &size) != 0,
+           "cannot listen");
+    if (fork() == 0) {
+        fd = socket(AF_INET, SOCK_STREAM, 0);
+        BUG_ON(fd < 0 || connect(fd, generic, size) != 0, "cannot connect");
+        while (read(fd, buffer, READ_BYTES) > 0)
+            continue;
+        _exit(0);
+    }
+    fd = accept(listener, NULL, NULL);
+    BUG_ON(fd < 0, "cannot accept");
+    close(listener);
+    return fd;
+}
+
+static void send_part(const struct way *way, int file, int reader, uint8_t *buffer, off_t offset)
+{
+    if (way->is_checked) {
+        BUG_ON(pread(file, buffer, READ_BYTES, offset) != READ_BYTES, "cannot read");
+        (void)crc32_gzip_refl(0, buffer, READ_BYTES);
+    }
+    for (off_t at = 0; at < READ_BYTES; at += CHUNK_BYTES) {
+        ssize_t sent = way->uses_sendfile ? sendfile(reader, file, &offset, CHUNK_BYTES)
+                                          : write(reader, buffer + at, CHUNK_BYTES);
+        BUG_ON(sent != CHUNK_BYTES, "cannot send");
+    }
+}
+
+static double measure(const struct way *way, int file, uint8_t *buffer)
+{
+    int reader = connect_reader(buffer);
+    double ns;
+
+    BUG_ON(fcntl(file, F_SETFL, way->uses_sendfile ? 0 : O_DIRECT) != 0, "no O_DIRECT here");
+    if (way->is_cold)
+        (void)posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
+    ns = cpu_ns();
+    for (off_t offset = 0; offset < FILE_BYTES; offset += READ_BYTES)
+        send_part(way, file, reader, buffer, offset);
+    ns = cpu_ns() - ns;
+    close(reader);
+    (void)wait(NULL);
+    return ns * ENTRY_BYTES / (double)FILE_BYTES;
+}
+
+int main(int count, char **words)
+{
+    /* The last two find the file in the page cache, where the one before them has left it. */
+    static const struct way ways[] = {
+        {"read past the page cache, check, send", true, true, false},
+        {"read through the page cache, check, sendfile", true, true, true},
+        {"the same from a warm cache", false, true, true},
+        {"sendfile from a warm cache, without a check", false, false, true},
+    };
+    int file = count == 2 ? open(words[1], O_TMPFILE | O_RDWR | O_DIRECT, 0600) : -1;
+    uint8_t *buffer;
+
+    if (file < 0) {
+        (void)fputs("usage: bench-stream-floor DIRECTORY, which is on a disk\n", stderr);
+        return 2;
+    }
+    buffer = memset(mem_alloc_aligned(4096, READ_BYTES), 1, READ_BYTES);
+    for (off_t offset = 0; offset < FILE_BYTES; offset += READ_BYTES)
+        BUG_ON(write(file, buffer, READ_BYTES) != READ_BYTES, "cannot write");
+    printf("| a bare program | CPU ns for each entry |\n|---|---|\n");
+    for (size_t i = 0; i < ARRAY_LEN(ways); i++)
+        printf("| %s | %.0f |\n", ways[i].title, measure(&ways[i], file, buffer));
+    mem_free(buffer);
+    return 0;
+}
