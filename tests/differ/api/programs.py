@@ -15,7 +15,7 @@ VHOSTS = ["v", ODD]
 USERS = ["u", ODD]
 QUEUES = ["q", "b", ODD]
 EXCHANGES = ["x", "b", ODD]
-KEYS = ["k", "", "a.#", "~", ODD]
+KEYS = ["k", "", "a.#", "~", "a/~", ODD]
 EVERYTHING = {"configure": ".*", "write": ".*", "read": ".*"}
 
 # The values for each variable of a route. The first is the most likely one.
@@ -28,7 +28,7 @@ NAMES = {
     "exchange": [*EXCHANGES, "amq.topic", "amq.default"],
     "source": [*EXCHANGES, "amq.topic"],
     "dtype": ["q", "e"],
-    "props": [key or "~" for key in KEYS],
+    "props": [*(key or "~" for key in KEYS), "a/%7E"],
     "name": ["n", "b", ODD],
     "component": ["federation-upstream", "federation-upstream-set", "vhost-limits"],
     "node": ["NODE"],

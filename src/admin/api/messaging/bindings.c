@@ -4,9 +4,17 @@
 #include "admin/json/binding_key.h"
 #include "admin/request/object_answer.h"
 #include "admin/views/binding_rates.h"
+#include "base/percent.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "core/catalog/catalog.h"
+
+/* How a client has written a properties_key. */
+enum key_form {
+    KEY_AS_LISTED,
+    KEY_UNQUOTED,
+    KEY_PARTLY_QUOTED, /* The topology operator quotes '~' and nothing else. */
+};
 
 /* Which are meant. A NULL string: any. */
 struct binding_filter {
@@ -15,7 +23,7 @@ struct binding_filter {
     bool has_kind;
     enum destination_kind kind;
     struct str key; /* its properties_key */
-    bool is_key_unquoted;
+    enum key_form key_form;
 };
 
 /* What is bound to the default exchange, by its name, is stored nowhere. */
@@ -28,18 +36,26 @@ struct binding_row {
     const struct exchange *exchange; /* NULL: the default one */
 };
 
-static bool is_meant(const struct binding_filter *filter, const struct binding_row *row)
+static bool has_key(const struct binding_filter *filter, const struct binding_row *row)
 {
     char key[BINDING_KEY_MAX];
+    char given[BINDING_KEY_MAX];
+    struct writer w = writer_of(given, sizeof given);
+    struct str wanted =
+        filter->key_form == KEY_PARTLY_QUOTED ? percent_decode(&w, filter->key) : filter->key;
 
+    if (filter->key_form == KEY_AS_LISTED)
+        return str_equals(wanted, binding_key(row->routing_key, row->arguments, key));
+    return !w.failed &&
+           str_equals(wanted, binding_key_unquoted(row->routing_key, row->arguments, key));
+}
+
+static bool is_meant(const struct binding_filter *filter, const struct binding_row *row)
+{
     return (!filter->source.data || str_equals(filter->source, row->source)) &&
            (!filter->destination.data || str_equals(filter->destination, row->destination)) &&
            (!filter->has_kind || filter->kind == row->kind) &&
-           (!filter->key.data ||
-            str_equals(filter->key,
-                       filter->is_key_unquoted
-                           ? binding_key_unquoted(row->routing_key, row->arguments, key)
-                           : binding_key(row->routing_key, row->arguments, key)));
+           (!filter->key.data || has_key(filter, row));
 }
 
 static json_t *describe(const struct request *request, struct str vhost,
@@ -239,7 +255,7 @@ static void note_found(void *context, const struct vhost *vhost, const struct bi
     *(bool *)context = true;
 }
 
-/* A key as it is listed wins over a routing key of the same text. "~" always stands for the empty routing key. */
+/* The first form of the key that names a binding counts. "~" always stands for the empty routing key. */
 static struct binding_filter between(const struct request *request, enum destination_kind kind)
 {
     struct binding_filter filter = {.source = exchange_of_path(request->names[1]),
@@ -249,16 +265,18 @@ static struct binding_filter between(const struct request *request, enum destina
                                     .key = request->names[3]};
     const struct vhost *vhost;
     struct reclaim_pin pin;
-    bool is_listed = false;
+    bool is_found = false;
 
     if (!filter.key.data || str_equals(filter.key, STR("~")))
         return filter;
     reclaim_pin(request->node->reclaim, &pin);
     vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
-    if (vhost)
-        walk(vhost, &filter, note_found, &is_listed);
+    for (; vhost && filter.key_form != KEY_PARTLY_QUOTED; filter.key_form++) {
+        walk(vhost, &filter, note_found, &is_found);
+        if (is_found)
+            break;
+    }
     reclaim_unpin(request->node->reclaim, &pin);
-    filter.is_key_unquoted = !is_listed;
     return filter;
 }
 
