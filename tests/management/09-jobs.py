@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Messages of a queue are deleted, copied, moved, requeued and returned by jobs, while the queue works.
+from configured import run_tool
 from durable import *
 from harness import *
 from management import Api
@@ -108,6 +109,38 @@ def full_and_missing_targets():
     run("none", 404, action="delete")
     run(source, 400, action="move")
     run(source, 400, action="burn")
+
+
+@check
+def a_target_that_may_drop_messages_is_named():
+    def warning(target, **order):
+        source = durable()
+        publisher.put(source, b"1", b"2", b"3")
+        return run(source, **{"action": "move", "destination": target, **order})["warning"]
+
+    short, by_policy, unique_only = durable(**{"x-max-length": 2}), durable(), durable(**{"x-message-deduplication": True})
+    api.put("/policies/%2F/short", {"pattern": f"^{by_policy}$", "definition": {"max-length-bytes": 2}})
+    ch.bind(durable(), "amq.fanout", "")
+    ch.bind(short, "amq.fanout", "")
+    assert f"'{short}' has a length limit" in warning(short)
+    eq(ch.drain(short), ["2", "3"])
+    assert f"'{by_policy}' has a length limit" in warning(by_policy, action="copy")
+    assert f"'{short}' has a length limit" in warning({"exchange": "amq.fanout"})
+    assert f"'{unique_only}' deduplicates" in warning(unique_only)
+    eq(warning(durable()), "")
+    eq(warning(durable(**{"x-max-length": 2, "x-overflow": "reject-publish"})), "")
+    eq(warning(short, filter="nothing"), "")
+    eq(run(short, action="requeue")["warning"], "")
+
+
+@check
+def the_tool_warns_when_dead_letters_return_to_a_full_queue():
+    dead = durable()
+    home = durable(**{"x-max-length": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
+    publisher.put(home, b"1", b"2")
+    until(lambda: ch.count(dead) == 1, "a dead letter")
+    said = run_tool("rabbitmqctl", "--data-dir", node.broker.data, "return_dead_letters", dead)
+    assert "1 messages done, 0 left" in said and f"Warning: queue '{home}' has a length limit" in said, said
 
 
 @check

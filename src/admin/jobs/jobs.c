@@ -39,6 +39,7 @@ struct job {
     uint64_t done;
     uint64_t left; /* chosen, but no queue took them */
     char reason[REFUSAL_TEXT_MAX];
+    struct drop_risk risk;
 };
 
 /* ---- the list ---- */
@@ -117,6 +118,19 @@ void jobs_stop(struct jobs *jobs, uint64_t id)
 
 /* ---- as JSON ---- */
 
+static json_t *describe_risk(const struct drop_risk *risk)
+{
+    char text[sizeof risk->queue + 100] = "";
+
+    if (risk->kind != DROPS_NOTHING)
+        (void)snprintf(
+            text, sizeof text, "queue '%s' %s", risk->queue,
+            risk->kind == DROPS_OLDEST
+                ? "has a length limit, and may have dropped its oldest messages to make room"
+                : "deduplicates, and may have dropped messages that it had already");
+    return json_of_text(str_from_c(text));
+}
+
 static json_t *describe(const struct job *job)
 {
     static const char *const actions[] = {
@@ -132,6 +146,7 @@ static json_t *describe(const struct job *job)
     json_object_set_new(json, "messages_done", json_integer((json_int_t)job->done));
     json_object_set_new(json, "messages_left", json_integer((json_int_t)job->left));
     json_object_set_new(json, "reason", json_of_text(str_from_c(job->reason)));
+    json_object_set_new(json, "warning", describe_risk(&job->risk));
     json_object_set_new(json, "started_by", json_of_text(str_from_c(user)));
     return json;
 }
@@ -178,6 +193,8 @@ static void note_results(struct job *job, const struct message_change *change)
         job->done += change->list[i].result == CHOSEN_IS_DONE;
         job->left += change->list[i].result == CHOSEN_STAYS;
     }
+    if (job->risk.kind == DROPS_NOTHING && job->done > 0)
+        job->risk = change->risk;
     if (job->left > 0)
         snprintf(job->reason, sizeof job->reason, "%s",
                  change->refusal.code ? change->refusal.text
@@ -312,6 +329,10 @@ static void note_end(struct job *job, int rc, const struct refusal *refusal)
     log_info("message job finished", "id=%llu done=%llu left=%llu reason=\"%s\"",
              (unsigned long long)job->id, (unsigned long long)job->done,
              (unsigned long long)job->left, job->reason);
+    if (job->risk.kind != DROPS_NOTHING)
+        log_warn("the destination of a message job may have dropped messages; check its length "
+                 "limit and deduplication",
+                 "id=%llu queue=\"%s\"", (unsigned long long)job->id, job->risk.queue);
 }
 
 static void *job_main(void *arg)

@@ -96,6 +96,16 @@ enum message_change_kind {
     MESSAGES_ADD,     /* copy some that are in no queue; of `queue` only the shard counts */
 };
 
+/* A queue that confirms a copy although it may drop that one, or an older message. */
+struct drop_risk {
+    enum {
+        DROPS_NOTHING,
+        DROPS_OLDEST, /* it has a length limit, and the overflow drop-head */
+        DROPS_DUPLICATES,
+    } kind;
+    char queue[UINT8_MAX + 1]; /* the first such queue that got a copy */
+};
+
 /* Owner: who asks, on its stack. Strings are borrowed. */
 struct message_change {
     enum message_change_kind kind;
@@ -106,7 +116,8 @@ struct message_change {
     struct chosen_message *list;
     uint32_t count;
     struct refusal
-        refusal; /* why the last one stays; code 0: a queue was full, or there was none */
+        refusal;           /* why the last one stays; code 0: a queue was full, or there was none */
+    struct drop_risk risk; /* It is filled. */
 };
 
 /* Change all of them, and wait until the copies are safe. A moved message leaves its queue only then: a crash in between may

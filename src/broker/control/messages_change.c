@@ -10,6 +10,9 @@
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
 #include "broker/session/deliver.h"
+#include "broker/state/queue_names.h"
+
+#include <stdio.h>
 
 /* When the log has failed no confirm comes: look for that. */
 #define WATCH_MS 200U
@@ -150,6 +153,45 @@ static bool publish_delayed(struct change_call *ask, struct chosen_message *chos
     return true;
 }
 
+static void note_risk_of(struct change_call *ask, const struct vhost *vhost, struct str name)
+{
+    struct broker_shard *here = ask->session.broker;
+    const struct vhost_view *view = broker_route_view(here, vhost);
+    const struct queue_record *queue = view_find_queue(view, name);
+    struct drop_risk *risk = &ask->change->risk;
+    struct queue_effective rules;
+
+    /* The limit of a stream is its retention, and a message that is requeued makes its own room. */
+    if (!queue || risk->kind != DROPS_NOTHING || queue->ref.type == QUEUE_STREAM ||
+        (picks(ask->change) && queue->ref.incarnation == ask->change->queue.incarnation))
+        return;
+    rules = policy_queue_effective(&here->policies, view, queue->name, queue->arguments);
+    if (rules.overflow == OVERFLOW_DROP_HEAD &&
+        (rules.max_length != QUEUE_NO_LIMIT || rules.max_bytes != QUEUE_NO_LIMIT))
+        risk->kind = DROPS_OLDEST;
+    else if (rules.deduplicates)
+        risk->kind = DROPS_DUPLICATES;
+    (void)snprintf(risk->queue, sizeof risk->queue, "%.*s", STR_ARG(name));
+}
+
+/* A confirm does not tell what a queue has dropped, and the queue may be on another node. Its settings are known here. */
+static void note_risk(struct change_call *ask, const struct chosen_message *chosen,
+                      const struct vhost *vhost)
+{
+    const struct route_cache *route = ask->session.route;
+    struct str name;
+
+    if (ask->change->kind == MESSAGES_ADD) /* No job does that, so nobody asks. */
+        return;
+    if (chosen->queue.data) {
+        note_risk_of(ask, vhost, chosen->queue);
+        return;
+    }
+    for (uint32_t i = 0; i < route->count; i++)
+        if (queue_names_find(ask->session.broker, vhost, route->targets[i], &name))
+            note_risk_of(ask, vhost, name);
+}
+
 /* False: no queue takes it. */
 static bool publish(struct change_call *ask, struct chosen_message *chosen, struct vhost *vhost)
 {
@@ -169,6 +211,7 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
         message_unref(here->shard, &here->queues.descriptors, &message);
         return false;
     }
+    note_risk(ask, chosen, vhost);
     chosen->publish = session->confirms.next;
     ask->waiting++;
     (void)intake_publish(session, &intake, &message);

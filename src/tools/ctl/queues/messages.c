@@ -2,6 +2,8 @@
 /* The node answers in parts: who looks for one message in millions waits for several. */
 #include "tools/ctl/queues/messages.h"
 
+#include "admin/json/json.h"
+#include "base/escape.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
 
@@ -235,6 +237,8 @@ int run_job(struct invocation *invocation, const struct command *command)
     reason = json_string_value(json_object_get(job, "reason"));
     printf("%lld messages done, %lld left\n", number_of(job, "messages_done"),
            number_of(job, "messages_left"));
+    if (*json_string_in(job, "warning"))
+        escape_print_line(stderr, "Warning: %s", json_string_in(job, "warning"));
     if (reason && *reason) {
         print_error(reason);
         code = EXIT_UNAVAILABLE;

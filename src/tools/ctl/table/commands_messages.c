@@ -70,7 +70,7 @@ static const struct command commands[] = {
      .path = "/api/jobs",
      .columns = "id state action vhost queue messages_done messages_left",
      .more_columns = "id state action vhost queue filter to_queue to_exchange rate messages_read "
-                     "messages_done messages_left reason started_by",
+                     "messages_done messages_left reason warning started_by",
      .help = "list running and recent jobs that move, copy or delete messages"},
     {.name = "stop_job",
      .usage = "<id>",
