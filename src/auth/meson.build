@@ -23,6 +23,7 @@ sources += files(
   'user/address_range.c',
   'user/attempts.c',
   'user/grants.c',
+  'user/loopback_users.c',
   'user/pace.c',
   'user/password.c',
   'user/password_rules.c',

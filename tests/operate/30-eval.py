@@ -5,8 +5,10 @@ import os
 import signal
 import subprocess
 
+from broker import free_port
 from configured import Configured, run_tool
 from harness import TOKKI, check, eq, main, skip, until
+from stomp_client import dial
 from stream_client import Server, pack
 from wire import connect
 
@@ -175,6 +177,61 @@ def what_test_suites_change():
         assert "marked for maintenance" in server.ctl("cluster_status")
         evaluate("rabbit_maintenance:revive().")
         server.client().create()
+
+
+@check
+def loopback_users_change_until_the_next_start():
+    """The address in a load balancer's header stands for another machine."""
+
+    def logs_in(user):
+        with dial(port, before=f"PROXY TCP4 192.0.2.1 127.0.0.1 1000 {port}\r\n".encode()) as client:
+            client.sendall(f"CONNECT\nlogin:{user}\npasscode:guest\n\n\0".encode())
+            return client.makefile("rb").readline() == b"CONNECTED\n"
+
+    def state():
+        listed = value(broker, "{ok, V} = application:get_env(rabbit, loopback_users), V.")
+        return listed, logs_in("guest"), logs_in("test")
+
+    def replace(names, code=0):
+        return value(broker, f"application:set_env(rabbit, loopback_users, {names}\n).", code)
+
+    port = free_port()
+    conf = f"stomp.listeners.tcp.1 = {port}\nstomp.proxy_protocol = true\n"
+    with Configured(conf, plugins="[rabbitmq_stomp].") as broker:
+        broker.ctl("add_user", "test", "guest")
+        broker.ctl("set_permissions", "test", ".*", ".*", ".*")
+        configured = ('[<<"guest">>]', False, True)
+        eq(state(), configured)
+        for wanted in (("[]", True, True), configured, ('[<<"a, b">>,<<"test">>]', True, False)):
+            eq(replace(wanted[0]), "ok")
+            eq(state(), wanted)
+        replace("[" + ",".join(['<<"u">>'] * 17) + "]", code=69)
+        eq(state(), wanted)
+        broker.halt()
+        broker.start()
+        eq(state(), configured)
+
+
+@check
+def the_commands_of_the_bitnami_image_and_chart():
+    """They come at the first start, as probes, and before the stop. None of them is an expression."""
+    with named() as broker:
+        lines = f"""rabbitmqctl wait --pid {broker.pid} --timeout 5
+            rabbitmqctl await_startup -n {NAME}
+            rabbitmqctl change_password -- guest -secret
+            rabbitmqctl add_vhost --default-queue-type quorum -- shop
+            rabbitmqctl set_permissions --vhost shop guest .* .* .*
+            rabbitmq-plugins --node {NAME} is_enabled rabbitmq_management
+            rabbitmq-diagnostics -q ping
+            rabbitmq-diagnostics -q check_running
+            rabbitmq-diagnostics -q check_local_alarms
+            rabbitmqctl cluster_status
+            rabbitmq-diagnostics -q check_if_node_is_mirror_sync_critical
+            rabbitmq-diagnostics -q check_if_node_is_quorum_critical"""
+        for tool, *words in map(str.split, lines.splitlines()):
+            run_tool(tool, "--data-dir", broker.data, *words)
+        broker.ctl("authenticate_user", "--", "guest", "-secret")
+        assert "shop\tquorum" in broker.ctl("list_vhosts", "name", "default_queue_type")
 
 
 main()

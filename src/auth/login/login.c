@@ -53,6 +53,7 @@ struct lane {
 
 struct login_service {
     struct login_settings settings;
+    struct loopback_users only_local;
     struct auth_chain chain;
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -448,11 +449,14 @@ int login_service_start(const struct login_settings *settings, struct login_serv
            "getrandom");
     pthread_mutex_init(&service->mutex, NULL);
     attempts_init(&service->attempts);
+    loopback_users_init(&service->only_local, settings->loopback_users,
+                        settings->loopback_user_count);
     pthread_cond_init(&service->changed, NULL);
     rc = thread_start(&service->thread, "login", run, service);
     if (rc != 0) {
         auth_chain_stop(&service->chain);
         auth_chain_close(&service->chain);
+        loopback_users_fini(&service->only_local);
         mem_free(service);
         snprintf(error, AUTH_ERROR_MAX, "cannot start a thread");
         return rc;
@@ -482,6 +486,7 @@ void login_service_free(struct login_service *service)
     pthread_cond_destroy(&service->changed);
     pthread_mutex_destroy(&service->mutex);
     attempts_fini(&service->attempts);
+    loopback_users_fini(&service->only_local);
     auth_chain_close(&service->chain);
     mem_free(service);
 }
@@ -499,9 +504,14 @@ struct attempts *login_attempts(struct login_service *service)
 
 /* ---- asking ---- */
 
-bool login_is_only_local(const struct login_service *service, struct str name)
+struct loopback_users *login_loopback_users(struct login_service *service)
 {
-    return login_check_is_local(&service->settings, name);
+    return &service->only_local;
+}
+
+bool login_is_only_local(struct login_service *service, struct str name)
+{
+    return loopback_users_has(&service->only_local, name);
 }
 
 /* `given` NULL: the client has a certificate. */
@@ -523,7 +533,7 @@ static struct login *make_login(struct login_service *service, struct shard *her
     login->context = context;
     login->peer = *peer;
     login->unknown = unknown;
-    login->reason = login_check_place(&service->settings, name, peer);
+    login->reason = login_check_place(&service->settings, &service->only_local, name, peer);
     (void)address_host(peer, login->address);
     login->is_certified = !given;
     login->user.hashing = user.hashing;

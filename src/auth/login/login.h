@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 struct login;
+struct loopback_users;
 
 /* A thread that compares passwords, since a digest must not hold a shard. Other backends have threads of their own
  * (chain.h).
@@ -19,8 +20,7 @@ struct login_service;
 
 struct login_settings {
     const struct catalog *catalog;
-    const struct str
-        *loopback_users; /* who may connect from this machine only; borrowed for good */
+    const struct str *loopback_users; /* who may connect from this machine only; they are copied */
     size_t loopback_user_count;
     const struct auth_settings *backends; /* borrowed for good; NULL: the catalog alone */
 };
@@ -57,7 +57,9 @@ MUST_CHECK struct login *login_start_certified(struct login_service *service, st
                                                struct str name, const struct sockaddr_storage *peer,
                                                login_done *done, void *context);
 /* May this user connect from this machine only? Any thread. */
-bool login_is_only_local(const struct login_service *service, struct str name);
+bool login_is_only_local(struct login_service *service, struct str name);
+/* All such users; at first those of the settings. Any thread. */
+struct loopback_users *login_loopback_users(struct login_service *service);
 /* The client is gone: `done` is not called any more. Before that, on the same shard. */
 void login_forget(struct login *login);
 

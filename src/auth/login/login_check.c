@@ -6,14 +6,6 @@
 #include "core/table.h"
 #include "io/listener.h"
 
-bool login_check_is_local(const struct login_settings *settings, struct str name)
-{
-    for (size_t i = 0; i < settings->loopback_user_count; i++)
-        if (str_equals(settings->loopback_users[i], name))
-            return true;
-    return false;
-}
-
 /* No ranges: from everywhere. */
 static bool may_come_from(const struct setting_set *settings, struct str user,
                           const struct sockaddr_storage *peer)
@@ -61,12 +53,13 @@ const char *login_check_user(const struct login_settings *settings, struct str n
     return password && password->len == 0 ? "attempted to log in with a blank password" : NULL;
 }
 
-const char *login_check_place(const struct login_settings *settings, struct str name,
+const char *login_check_place(const struct login_settings *settings,
+                              struct loopback_users *only_local, struct str name,
                               const struct sockaddr_storage *peer)
 {
     if (!has_room(name))
         return "- invalid credentials (invalid user name)";
-    if (!address_is_loopback(peer) && login_check_is_local(settings, name))
+    if (!address_is_loopback(peer) && loopback_users_has(only_local, name))
         return "can only connect via localhost";
     if (!may_come_from(catalog_settings(settings->catalog), name, peer))
         return "may not connect from this address";

@@ -4,14 +4,14 @@
 #define TOKKI_AUTH_LOGIN_CHECK_H
 
 #include "auth/login/login.h"
+#include "auth/user/loopback_users.h"
 
 /* Fill `user`, or say why the catalog does not let him in. `password` NULL: none is needed. */
 const char *login_check_user(const struct login_settings *settings, struct str name,
                              const struct str *password, struct user *user);
 /* Why nobody of this name may come from there, whoever knows him; or NULL. */
-const char *login_check_place(const struct login_settings *settings, struct str name,
+const char *login_check_place(const struct login_settings *settings,
+                              struct loopback_users *only_local, struct str name,
                               const struct sockaddr_storage *peer);
-/* May he connect from this machine only? Any thread. */
-bool login_check_is_local(const struct login_settings *settings, struct str name);
 
 #endif

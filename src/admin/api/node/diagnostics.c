@@ -2,6 +2,7 @@
 /* What only the command-line tools ask of a node, for diagnosis and for the test suites of clients. */
 #include "admin/api/routes.h"
 #include "auth/login/login.h"
+#include "auth/user/loopback_users.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -93,6 +94,42 @@ static void put_channel_max(struct request *request)
     request_end(request, 0);
 }
 
+static void add_name(void *names, struct str name)
+{
+    json_array_append_new(names, json_of_text(name));
+}
+
+static void get_loopback_users(struct request *request)
+{
+    json_t *names = json_array();
+
+    loopback_users_each(login_loopback_users(request->node->logins), add_name, names);
+    request_answer(request, names);
+}
+
+static void put_loopback_users(struct request *request)
+{
+    const json_t *given = json_object_get(request->body, "users");
+    size_t count = json_array_size(given);
+    struct str *names = mem_alloc_zero((count + 1) * sizeof *names);
+    bool is_valid = json_is_array(given);
+
+    for (size_t i = 0; i < count; i++) {
+        is_valid &= json_is_string(json_array_get(given, i));
+        names[i] = json_text(json_array_get(given, i));
+    }
+    if (is_valid) {
+        loopback_users_replace(login_loopback_users(request->node->logins), names, count);
+        log_warn("an administrator has replaced loopback_users; the configured list applies again "
+                 "when the node starts next",
+                 "users=%zu", count);
+        request_end(request, 0);
+    } else {
+        request_refuse(request, REQUEST_BAD, "'users' must be an array of strings");
+    }
+    mem_free(names);
+}
+
 static void clear_auth_cache(struct request *request)
 {
     login_clear_caches(request->node->logins);
@@ -107,6 +144,8 @@ static const struct admin_operation diagnostic_operations[] = {
     ROUTE("PUT", "/api/node/alarms/*", put_alarm, FOR_TOOLS),
     ROUTE("DELETE", "/api/node/alarms/*", delete_alarm, FOR_TOOLS),
     ROUTE("PUT", "/api/node/channel-max/*", put_channel_max, FOR_TOOLS),
+    ROUTE("GET", "/api/node/loopback-users", get_loopback_users, FOR_TOOLS),
+    ROUTE("PUT", "/api/node/loopback-users", put_loopback_users, FOR_TOOLS),
     ROUTE("DELETE", "/api/auth/cache", clear_auth_cache, FOR_TOOLS, .reach = REACH_ALL,
           .is_parallel = true),
 };

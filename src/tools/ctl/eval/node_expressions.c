@@ -213,6 +213,34 @@ static int login(const struct evaluation *self)
     return code;
 }
 
+static int loopback_users(const struct evaluation *self)
+{
+    json_t *names;
+    int code = evaluation_ask(self, "GET", "/api/node/loopback-users", NULL, NULL, &names);
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    term_print(names, stdout);
+    json_decref(names);
+    return evaluation_print("");
+}
+
+static int set_loopback_users(const struct evaluation *self)
+{
+    json_t *names = json_array();
+    json_t *body = json_pack("{s:o}", "users", names);
+    int code = EXIT_DATA;
+
+    for (unsigned i = 0; i < self->values.count; i++)
+        json_array_append_new(names, json_string(self->values.all[i]));
+    if (json_array_size(names) == self->values.count)
+        code = evaluation_ask(self, "PUT", "/api/node/loopback-users", NULL, body, NULL);
+    else
+        print_error("a user's name is not valid UTF-8");
+    json_decref(body);
+    return code == EXIT_SUCCESS ? evaluation_print("ok") : code;
+}
+
 /* ---- changes ---- */
 
 /* The first value of the expression is $1 of the path. */
@@ -296,6 +324,8 @@ const struct expression node_expressions[] = {
     {"rabbit_alarm:set_alarm({{resource_limit, $atom, node()}, []}).", set_alarm},
     {"rabbit_alarm:clear_alarm({resource_limit, $atom, node()}).", clear_alarm},
     {"application:set_env(rabbit, channel_max, $number).", set_channel_max},
+    {"{ok, V} = application:get_env(rabbit, loopback_users), V.", loopback_users},
+    {"application:set_env(rabbit, loopback_users, $texts).", set_loopback_users},
     {"rabbit_maintenance:drain().", drain},
     {"rabbit_maintenance:revive().", revive},
     {"rabbit_stream:kill_connection($text).", kill_stream_connection},

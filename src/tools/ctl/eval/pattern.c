@@ -118,6 +118,19 @@ static bool take_text(const char **at, struct pattern_values *values)
     return take_quoted(at, '"', values);
 }
 
+static bool take_texts(const char **at, struct pattern_values *values)
+{
+    if (!skip_tokens(at, "["))
+        return false;
+    if (skip_tokens(at, "]"))
+        return true;
+    do {
+        if (values->count == PATTERN_VALUES_MAX || !take_text(at, values))
+            return false;
+    } while (skip_tokens(at, ","));
+    return skip_tokens(at, "]");
+}
+
 static bool take_atom(const char **at, struct pattern_values *values)
 {
     const char *ahead = *at;
@@ -168,6 +181,8 @@ static bool match_token(struct str wanted, const char **at, struct pattern_value
 {
     if (str_equals(wanted, STR("$text")))
         return take_text(at, values);
+    if (str_equals(wanted, STR("$texts")))
+        return take_texts(at, values);
     if (str_equals(wanted, STR("$atom")))
         return take_atom(at, values);
     if (str_equals(wanted, STR("$number")))

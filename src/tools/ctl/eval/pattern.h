@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-#define PATTERN_VALUES_MAX 2U
+#define PATTERN_VALUES_MAX 16U
 
 /* What stood in the placeholders of a pattern, in their order, without quotes and escapes.
  * Owner: the caller of pattern_match. Freed by: pattern_values_fini. */
@@ -18,6 +18,7 @@ struct pattern_values {
 
 /* White space and comments do not count. A pattern is Erlang with these placeholders:
  *   $text    "a", <<"a">>, <<"a"/utf8>> or list_to_binary("a")
+ *   $texts   a list of them, which gives a value for each; it must be the last placeholder
  *   $atom    a, 'a' or list_to_atom("a")
  *   $number  decimal digits
  *   $block   begin, case, fun or if, up to its end; it gives no value
