@@ -4,6 +4,7 @@
 import base64
 import hashlib
 import json
+import urllib.request
 
 from configured import Configured, run_tool
 from harness import TOKKI, check, eq, main, skip, until
@@ -31,6 +32,33 @@ def health_checks():
         broker.ctl("stop_app")
         for name in checks:
             broker.diagnostics(name, code=64)
+
+
+@check
+def what_the_comparison_with_rabbitmq_4_has_found():
+    with Configured(plugins="[rabbitmq_stream_management].", conf="stream.listeners.tcp = none") as broker:
+
+        def tool(name, *words, code=0):
+            return run_tool(f"rabbitmq-{name}", "--data-dir", broker.data, *words, code=code)
+
+        for description in ("first", "second"):
+            broker.ctl("add_vhost", "v", "--description", description)
+        assert "v\tfirst\n" in broker.ctl("list_vhosts", "name", "description")
+        broker.ctl("enable_vhost_deletion_protection", "v")
+        assert "protected from deletion" in broker.ctl("delete_vhost", "v", code=65)
+        eq(broker.ctl("authenticate_user", "guest", "guest"), "Success\n")
+        eq(broker.ctl("close_all_connections", "why"), "Closed 0 connections\n")
+        eq(as_json(broker, "resolver_info")["resolver"]["hosts_file"], "/etc/hosts")
+        broker.diagnostics("list_policies_that_match", "absent", code=65)
+        tool("plugins", "set", "absent", code=65)
+        api = Api(broker.http_port())
+        node = api.get("/overview")["node"]
+        tool("queues", "delete_member", "absent", node, code=65)
+        api.put("/queues/%2F/s", {"durable": True, "arguments": {"x-queue-type": "stream"}})
+        eq(tool("streams", "-q", "restart_stream", "s"), node + "\n")
+        for path in ("/mgmt", "/mgmt/", "/cli", "/stats", "/doc/stats.html"):
+            with urllib.request.urlopen(f"http://127.0.0.1:{api.port}{path}") as page:
+                eq(page.headers.get_content_type(), "text/html")
 
 
 @check

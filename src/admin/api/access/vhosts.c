@@ -199,9 +199,17 @@ static void patch_vhost(struct request *request)
 
 static void delete_vhost(struct request *request)
 {
-    if (request_finds_vhost(request, request->names[0]))
-        request_end(request, vhosts_delete(request->node, caller_identity(&request->caller),
-                                           request->names[0]));
+    int rc;
+
+    if (!request_finds_vhost(request, request->names[0]))
+        return;
+    rc = vhosts_delete(request->node, caller_identity(&request->caller), request->names[0]);
+    if (rc == ERR_REFUSED)
+        request_refuse(request, REQUEST_NOT_ALLOWED,
+                       "Cannot delete this virtual host: it is protected from deletion. "
+                       "'rabbitmqctl disable_vhost_deletion_protection' lifts the protection");
+    else
+        request_end(request, rc);
 }
 
 static void set_protection(struct request *request, bool is_protected)

@@ -93,11 +93,42 @@ static void get_web_file(struct request *request)
     request_add_header(request, "Cache-Control", "public, max-age=31536000, immutable");
 }
 
+/* ---- addresses of RabbitMQ's pages that people have bookmarked ---- */
+
+/* The address is relative, so that it holds behind a proxy that adds a prefix. */
+static void move_to(struct request *request, const char *page)
+{
+    size_t len = strcspn(request->address, "?");
+
+    request->status = 301;
+    request_add_header(request, "Location", "%s%s", request->address[len - 1] == '/' ? "../" : "./",
+                       page);
+}
+
+static void move_to_web_page(struct request *request)
+{
+    move_to(request, "");
+}
+
+static void move_to_reference(struct request *request)
+{
+    move_to(request, "api/index.html");
+}
+
+static void move_up_to_reference(struct request *request)
+{
+    move_to(request, "../api/index.html");
+}
+
 /* ---- routes ---- */
 
 static const struct admin_operation web_page_operations[] = {
     ROUTE("GET", "/", get_web_page, FOR_EVERYBODY, .need = NEEDS_NOTHING),
     ROUTE("GET", "/index.html", get_web_page, FOR_EVERYBODY, .need = NEEDS_NOTHING),
     ROUTE("GET", "/assets/*", get_web_file, FOR_EVERYBODY, .need = NEEDS_NOTHING),
+    ROUTE("GET", "/mgmt", move_to_web_page, FOR_EVERYBODY, .need = NEEDS_NOTHING),
+    ROUTE("GET", "/cli", move_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING),
+    ROUTE("GET", "/stats", move_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING),
+    ROUTE("GET", "/doc/stats.html", move_up_to_reference, FOR_EVERYBODY, .need = NEEDS_NOTHING),
 };
 const struct route_table web_page_routes = ROUTE_TABLE(web_page_operations);

@@ -31,6 +31,7 @@ struct command {
     /* Instead of sending the request and printing the answer as the rest of the row says; returns the exit code. */
     int (*run)(struct invocation *invocation, const struct command *command);
     bool must_be_new;
+    bool may_exist;       /* with must_be_new: what is there stays as it is, and that is no error */
     bool is_grant;        /* a missing vhost has another exit code */
     bool may_be_gone;     /* to end what is not there is no error */
     int refused;          /* the exit code when the node will not do it; 0: EXIT_UNAVAILABLE */
@@ -40,6 +41,7 @@ struct command {
     bool has_password;    /* the second argument is a password, read when it is missing */
     bool has_secrets;     /* its arguments, URIs or an expression, may hold passwords */
     const char *done;     /* printed after success; NULL: nothing */
+    bool is_never_quiet;  /* `done` is its result, which --quiet and --silent do not hide */
     const char *failed;   /* what `run` says when its check fails */
     const struct command *for_all; /* what it is with --global; NULL: the same */
     /* A listing: the columns shown when no others are named, and those that may be (rows.h). NULL: no listing. */

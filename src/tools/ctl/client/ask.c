@@ -68,6 +68,7 @@ static void print_term_result(const char *line)
 void print_result(const struct invocation *invocation, const struct command *command)
 {
     bool only_looks = command->method && strcmp(command->method, "GET") == 0;
+    bool is_hidden = only_looks ? invocation->is_silent : invocation->is_quiet;
     char line[3000];
 
     if (command->done)
@@ -76,7 +77,7 @@ void print_result(const struct invocation *invocation, const struct command *com
         print_json_result(invocation, command->done && !only_looks ? line : NULL);
     else if (command->done && invocation->format == FORMAT_ERLANG)
         print_term_result(line);
-    else if (command->done && (only_looks ? !invocation->is_silent : !invocation->is_quiet))
+    else if (command->done && (command->is_never_quiet || !is_hidden))
         print_expanded(invocation, command->done);
 }
 

@@ -38,8 +38,9 @@ int ask_node(struct invocation *invocation, const struct command *command, json_
 int ask_path(const struct invocation *invocation, const struct command *command, const char *method,
              const char *path, const json_t *body, json_t **answer);
 
-/* "Error:" and one line, on stderr. */
-void print_error(const char *line);
+/* "Error:" and one line, on stderr. The linker knows it by another name, or it would replace cmocka's print_error in
+ * unit tests, and swallow their reports. */
+void print_error(const char *line) __asm__("ctl_print_error");
 /* What an import has left out, on stderr. */
 void print_notes(const char *notes);
 

@@ -409,11 +409,14 @@ int show_resolver(struct invocation *invocation, const struct command *command)
     json_t *resolver = json_pack("{s:[s], s:s, s:s, s:[]}", "lookup", "native", "hosts_file",
                                  "/etc/hosts", "resolv_conf", "/etc/resolv.conf", "hosts");
     int code = begin_command(invocation, command);
+    json_t *answer = json_pack("{s:s, s:s, s:o}", "result", "ok", "node", invocation->node_name,
+                               "resolver", resolver);
 
-    if (code == EXIT_SUCCESS && !print_as_data(invocation, resolver))
+    json_object_update(answer, resolver); /* Scripts for earlier releases read them there. */
+    if (code == EXIT_SUCCESS && !print_as_data(invocation, answer))
         puts("Runtime Hostname Resolver (inetrc) Settings\n\nLookup order: native\n"
              "Hosts file: /etc/hosts\nResolver conf file: /etc/resolv.conf\nCache size: \n\n"
              "inetrc File Host Entries\n\n(none)");
-    json_decref(resolver);
+    json_decref(answer);
     return code;
 }

@@ -77,6 +77,7 @@ int stop_program(struct invocation *invocation, const struct command *command)
     int pid;
 
     if (invocation_option(invocation, "idempotent") && !node_answers(invocation)) {
+        print_remark(invocation, command->banner);
         print_remark(invocation, "Node $N is no longer running");
         return EXIT_SUCCESS;
     }

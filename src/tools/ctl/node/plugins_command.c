@@ -324,7 +324,7 @@ static int change_plugins(struct invocation *invocation, const char *banner, cha
     for (size_t i = 0; i < invocation->count; i++)
         print_remark(invocation, invocation->arguments[i]);
     if (change != without && !are_known(invocation))
-        code = EXIT_SOFTWARE;
+        code = change == only ? EXIT_DATA : EXIT_SOFTWARE;
     else
         code = store(invocation, &file, change(file.explicitly, named));
     if (code == EXIT_SUCCESS && change != without)
@@ -378,7 +378,8 @@ int check_plugins(struct invocation *invocation, const struct command *command)
         fprintf(stderr, "Error:\nPlugin%s %s %s not enabled on node %s.\n", count > 1 ? "s" : "",
                 missing, count > 1 ? "are" : "is", invocation->node_name);
     else if (count == 0)
-        print_remark(invocation, command->done);
+        print_remark(invocation,
+                     invocation->count > 1 ? "Plugins $a are enabled on node $N" : command->done);
     arena_fini(&file.arena);
     return count > 0 ? EXIT_UNAVAILABLE : EXIT_SUCCESS;
 }

@@ -3,6 +3,7 @@
 #include "tools/ctl/queues/streams.h"
 
 #include "admin/json/json.h"
+#include "base/escape.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
@@ -73,7 +74,33 @@ int reset_offset(struct invocation *invocation, const struct command *command)
 
     if (code == EXIT_SUCCESS)
         code = ask_path(invocation, command, command->method, command->path, body, NULL);
+    if (code == EXIT_SUCCESS)
+        print_remark(invocation, command->done);
     json_decref(body);
+    return code;
+}
+
+/* ---- restarts ---- */
+
+int restart_stream(struct invocation *invocation, const struct command *command)
+{
+    json_t *answer;
+    int code = ask_node(invocation, command, &answer);
+
+    json_decref(answer);
+    if (code != EXIT_SUCCESS)
+        return code;
+    if (invocation->format == FORMAT_JSON) {
+        print_result(invocation, command);
+        return code;
+    }
+    code = ask_path(invocation, command, "GET", "/api/stream/$p/$1/status", NULL, &answer);
+    for (size_t i = 0; i < json_array_size(answer); i++) {
+        const json_t *member = json_array_get(answer, i);
+        if (strcmp(json_string_in(member, "role"), "writer") == 0)
+            escape_print_line(stdout, "%s", json_string_in(member, "node"));
+    }
+    json_decref(answer);
     return code;
 }
 

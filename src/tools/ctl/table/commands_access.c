@@ -107,6 +107,7 @@ static const struct command commands[] = {
      .has_password = true,
      .missing = EXIT_DATA,
      .done = "Success",
+     .is_never_quiet = true,
      .help = "check a user's password"},
     {.name = "clear_password",
      .usage = "<username>",

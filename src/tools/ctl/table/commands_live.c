@@ -139,6 +139,7 @@ static const struct command commands[] = {
      .one_path = "/api/connections/$1",
      .reason = 1,
      .done = "Closed $n connections",
+     .is_never_quiet = true,
      .help = "close the connections in a virtual host, or all"},
     {.name = "close_all_user_connections",
      .usage = "<username> <explanation>",

@@ -95,6 +95,7 @@ static const struct command commands[] = {
      .options = "preferred-leader-node=",
      .body = restart_body,
      .missing = EXIT_DATA,
+     .run = restart_stream,
      .help = "move the leader of a stream to another replica, if there is one"},
     {.name = "coordinator_status",
      .usage = "",
@@ -118,7 +119,7 @@ static const struct command commands[] = {
      .tools = TOOL_STREAMS | TOOL_CTL,
      .least = 1,
      .most = 1,
-     .banner = "Adding a super stream ...",
+     .banner = "Adding a super stream...",
      .method = "PUT",
      .path = "/api/stream/super-streams/$p/$1",
      .options = "partitions= binding-keys= routing-keys= max-age= max-length-bytes= "
@@ -132,7 +133,7 @@ static const struct command commands[] = {
      .tools = TOOL_STREAMS | TOOL_CTL,
      .least = 1,
      .most = 1,
-     .banner = "Deleting a super stream ...",
+     .banner = "Deleting a super stream...",
      .method = "DELETE",
      .path = "/api/stream/super-streams/$p/$1",
      .done = "Super stream $1 has been deleted",
@@ -218,6 +219,7 @@ static const struct command commands[] = {
      .path = "/api/stream/$p/$s/reset-offset",
      .options = "stream= reference=",
      .run = reset_offset,
+     .done = "Done",
      .help = "set a consumer's stored offset to 0"},
 };
 

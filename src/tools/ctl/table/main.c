@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tokkictl, also called rabbitmqctl: runs one command and ends with RabbitMQ's exit code. */
+#include "admin/json/json.h"
 #include "base/config/environment_file.h"
 #include "base/mem.h"
 #include "tools/ctl/cli/help.h"
@@ -73,6 +74,8 @@ static int send_command(struct invocation *invocation, const struct command *com
     invocation->counted = json_integer_value(json_object_get(answer.body, "count"));
     if (answer.status == 404 && command->may_be_gone)
         code = EXIT_SUCCESS;
+    else if (command->may_exist && strcmp(json_string_in(answer.body, "error"), "exists") == 0)
+        print_result(invocation, command);
     else if (answer.status < 200 || answer.status > 299 || answer.error[0])
         code = refuse_answer(invocation, command, &answer);
     else if (command->columns)

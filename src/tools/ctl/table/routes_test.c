@@ -28,11 +28,8 @@ static void assert_routed(const struct command *command, const char *method, con
     path[strcspn(path, "?")] = '\0';
     if (str_has_word(STR(APPENDING), str_from_c(command->name)))
         (void)snprintf(path + strlen(path), sizeof path - strlen(path), "/one/two");
-    if (operation_find(admin_routes, method, path, text, names, methods))
-        return;
-    /* cmocka's fail_msg would call the tools' own print_error. */
-    (void)fprintf(stderr, "%s: there is no route for %s %s\n", command->name, method, path);
-    fail();
+    if (!operation_find(admin_routes, method, path, text, names, methods))
+        fail_msg("%s: there is no route for %s %s", command->name, method, path);
 }
 
 /* An argument that is left out changes the path, and so does --global. Returns how many requests the row can make. */
