@@ -125,7 +125,7 @@ differ-api: build ## random requests to the HTTP APIs of RabbitMQ 4.2 and TokkiM
 	@tools/rabbitmq 4 install
 	tests/differ/api/run --bin $(BUILD)/release/tokkimq $(ARGS)
 
-differ-cli: build ## random commands for the tools of RabbitMQ 4.2 and TokkiMQ, compared; ARGS='policy --seeds 1-3'
+differ-cli: build ## all commands of the tools of RabbitMQ 4.2 and TokkiMQ, compared; ARGS='replicas seed-3'
 	@tools/rabbitmq 4 install
 	tests/differ/cli/run --bin $(BUILD)/release/tokkimq $(ARGS)
 

@@ -9,6 +9,9 @@ KNOWN = [
     r" status 40[015] against 40[045]",
     r"(PUT|POST) .* status 404 against 400",
     r" status (404 against 405|405 against 401)",
+    r"^(PUT|POST|DELETE) page /(cli|mgmt|stats|doc/stats\.html) status 200 text/html against 405$",
+    # It is a part of RabbitMQ's own UI.
+    r" page /js/oidc-oauth/bootstrap\.js status 200 text/javascript against 404$",
     # Only one of the brokers looks at the virtual host, or at the user.
     r"GET /(bindings|exchanges|queues)/.*/(bindings|:destination).* (status 200 against 404|: other rows)",
     r"GET /(health/checks/quorum|stream/|vhost-limits/|user-limits).* status 200 against 40[14]",

@@ -1,20 +1,64 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The differences that are meant. Each pattern matches "command kind". docs/differences.md has their rows."""
+"""The differences that are meant. Each pattern matches "command: difference". docs/differences.md has their rows."""
 import re
 
+ERLANG_MEMORY = (r"allocated_unused|atom|code|connection_(channels|readers|writers)|metadata_store\w*|metrics|mgmt_db"
+                 r"|mnesia|msg_index|other_(ets|proc)|plugins|quorum_\w+|reserved_unallocated|stream_queue_\w+")
 KNOWN = [
-    # Both refuse it, but RabbitMQ prints an Erlang term and ends with a general exit code.
-    r" exit (69|70) against (65|67|69)$",
-    r"^(purge_queue exit 65|delete_shovel exit 1) against 69$",
+    # Both refuse it, but RabbitMQ prints an Erlang term and ends with a general exit code, or its tool crashes.
+    r": exit (69|70) against (65|67|69)$",
+    r"^(purge_queue: exit 65|(delete|restart)_shovel: exit 1) against (65|69)$",
     # RabbitMQ prints an empty line for a table without rows. Ansible needs that of list_vhost_limits for one vhost.
-    r"^list_(?!vhost_limits empty)\w+( --global)? empty lines$",
-    # With --quiet RabbitMQ still says what was done.
-    r"^(delete_queue|trace_on|trace_off) other output$",
-    # RabbitMQ does not look whether the virtual host exists.
-    r"^(clear_topic_permissions|list_queues|list_consumers|close_all_connections|trace_on|trace_off)"
-    r" exit 0 against (65|69)$",
-    # There is nothing to clear.
-    r"^clear_vhost_limits exit 69 against 0$",
+    r"^(list_(?!vhost_limits:)\w+( --global)?|consume_event_stream): empty line$",
+    # RabbitMQ does not look whether the virtual host or the user exists.
+    r"^(clear_(topic_)?permissions|list_queues|list_consumers|close_all_connections|trace_on|trace_off):"
+    r" exit 0 against (65|67|69)$",
+    r"^delete_queue: exit 64 against 65$",
+    # An empty set of limits.
+    r"^clear_vhost_limits: exit 69 against 0$",
+    r"^list_parameters: (lacks|adds) vhost-limits\tlimits\t(\[\]|\{\})$",
+    # RabbitMQ 4.2 has given these up, and TokkiMQ's do what they did before.
+    r"^(\w+_classic_queue_mirroring\w*|rotate_logs|force_reset): exit 69 against 0$",
+    r"^(change_cluster_node_type|update_cluster_nodes|rename_cluster_node): exit 0 against 6[49]$",
+    r"^(check_if_node_is_mirror_sync_critical|node_health_check): (lacks|adds) ",
+    # Other words for what is being done, or for a success.
+    r"^(ping|hash_password|reclaim_quorum_memory): (lacks|adds) (Will|Reclaim) ",
+    r"^(encode|decode|log_tail_stream|list_deprecated_features): (lacks|adds) (Encrypting|Decrypting|Streaming|Listing) ",
+    r"^check_port_connectivity: (lacks|adds) (Testing|Will connect|Successfully connected) ",
+    r"^check_for_quorum_queues_without_an_elected_leader: (lacks|adds) (Checking|Node NODE reported all) ",
+    r"^check_if_new_quorum_queue_replicas_have_finished_initial_sync: (lacks|adds) Node NODE (reported no|seems) ",
+    r"^wait: (lacks|adds) (Waiting|Applications) ",
+    r"^import_definitions: (lacks|adds) Successfully started ",
+    r"^(resolve_hostname: lacks Asking|reconcile_vhosts: adds Will|clear_auth_backend_cache: lacks :ok)",
+    r"^activate_stream_consumer: (lacks OK|adds Nothing to do)",
+    # These describe the program, its machine or its installation.
+    r"^(help|report|environment|os_env|command_line_arguments|cipher_suites|list_ciphers|list_hashes): (lacks|adds) ",
+    r"^erlang_cookie_sources: (lacks|adds) (Cookie file size|Effective|Env variable|RABBITMQ_ERLANG_COOKIE value)",
+    r"^(log_tail|log_tail_stream): (lacks|adds) TIME ",
+    r"^directories: (lacks|adds) Plugin (archives|expansion) ",
+    r"^(enable|disable): lacks +rabbitmq_(exchange_federation|queue_federation|federation_common)$",
+    r"^discover_peers: (lacks \[:NODE\]|adds No peers)",
+    # Members of JSON that are about Erlang or Raft.
+    rf"^(status: lacks int \.memory|memory_breakdown: lacks dict )\.({ERLANG_MEMORY}|total\.erlang)$",
+    r"^(status|cluster_status): lacks \w+ \S*\.(erlang_version|net_ticktime|processes|raft_data_directory|run_queue)$",
+    r"^quorum_status: lacks \w+ \[\]\.(Last .*|\w+ Index|Term|Machine Version|Membership)$",
+    r"^(metadata_store_status: lacks dict \[\]|coordinator_status: lacks list )$",
+    r"^(shovel_status|federation_status|resolver_info): lacks str \S*\.(remaining_unacked|local_connection|dnssec_ok)$",
+    # Other members and forms of JSON.
+    r"^(status|cluster_status): lacks \w+ \S*\.(tags|cluster_tags|relative|cpu_cores|feature_flags)$",
+    r"^list_network_interfaces: lacks str \S*\.(addr|hwaddr|netmask|message)$",
+    r"^(resolver_info: lacks str \.resolver\.lookup|rebalance: lacks dict )$",
+    # RabbitMQ prints Erlang's or Elixir's form of a value.
+    r"^(certificates|list_deprecated_features): (lacks|adds) (#\{\}|\[|\]|\[\]|Output)$",
+    r"^(tls_versions: (lacks|adds) tlsv1|decode: (lacks <<|adds text$))",
+    r"^force_checkpoint: (lacks|adds) .*\t\{?ok\}?$",
+    r"^shrink: (lacks|adds) .*\terror: (the last node cannot be removed|last_node)$",
+    r"^list_policies_that_match: (lacks|adds) /\tp\t\^down\$\tall\t\{.*\}\t0$",
+    r"^list_stomp_connections: (lacks|adds) .*STOMP_PORT\t\"?1\.2\"?$",
+    r"^list_stream_group_consumers: (lacks|adds) .*STREAM_PORT\tactive( \(connected\))?$",
+    # The default columns.
+    r"^list_stream_connections: (lacks|adds) ((node|NODE)\t)?(conn_name|\S+CLIENT_1 -> \S+STREAM_PORT)$",
+    r"^list_stream_(consumers|publishers): (lacks (\w+_id|0)|adds (connection_pid|PID))\t",
 ]
 
 

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes random command lines that read and change what a node stores."""
+import random
 
-ODD = "a/b é%#"
+from side import Scene
+from stages import ODD, odd_names
+
 ABSENT = "absent"
 # A word in capitals stands for one of these values.
 VALUES = {
@@ -88,10 +91,14 @@ enable_feature_flag FLAG
 """.strip().splitlines()
 
 
-def make_command(dice, commands):
+def make_program(seed):
+    """It has each command once. Those that delete come late, so that most of the others find their objects."""
+    dice = random.Random(seed)
+
     def value(word):
         if word in CAN_BE_ABSENT and dice.random() < 0.1:
             return ABSENT
         return dice.choice(VALUES.get(word, [word]))
 
-    return [value(word) for word in dice.choice(commands).split()]
+    lines = sorted(COMMANDS, key=lambda line: dice.random() + 0.7 * line.startswith("delete_"))
+    return Scene(f"seed-{seed}", odd_names, [["ctl", "-q", *map(value, line.split())] for line in lines])
