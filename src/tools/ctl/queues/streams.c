@@ -82,6 +82,22 @@ int reset_offset(struct invocation *invocation, const struct command *command)
 
 /* ---- restarts ---- */
 
+/* The restart has worked, so it is no error if the leader cannot be named at this moment. */
+static void print_leader(const struct invocation *invocation)
+{
+    struct answer status = {0};
+    char path[3000];
+
+    command_expand(invocation, "/api/stream/$p/$1/status", true, path, sizeof path);
+    client_request(invocation, "GET", path, NULL, false, &status);
+    for (size_t i = 0; i < json_array_size(status.body); i++) {
+        const json_t *member = json_array_get(status.body, i);
+        if (strcmp(json_string_in(member, "role"), "writer") == 0)
+            escape_print_line(stdout, "%s", json_string_in(member, "node"));
+    }
+    json_decref(status.body);
+}
+
 int restart_stream(struct invocation *invocation, const struct command *command)
 {
     json_t *answer;
@@ -94,13 +110,7 @@ int restart_stream(struct invocation *invocation, const struct command *command)
         print_result(invocation, command);
         return code;
     }
-    code = ask_path(invocation, command, "GET", "/api/stream/$p/$1/status", NULL, &answer);
-    for (size_t i = 0; i < json_array_size(answer); i++) {
-        const json_t *member = json_array_get(answer, i);
-        if (strcmp(json_string_in(member, "role"), "writer") == 0)
-            escape_print_line(stdout, "%s", json_string_in(member, "node"));
-    }
-    json_decref(answer);
+    print_leader(invocation);
     return code;
 }
 
