@@ -55,7 +55,6 @@ def wrong_orders_are_refused():
     a.declare("classic")
     for words, text in (
         (["add_member", "classic", b.name], "Cannot add members to a classic queue"),
-        (["add_member", "none", b.name], "not_found"),
         (["add_member", "old", "no@body"], "not in the cluster"),
         (["transfer_leadership", "old", c.name], "not_a_member"),
         (["grow", c.name, "all", "--queue-pattern", "("], "not a valid regular expression"),
@@ -63,6 +62,7 @@ def wrong_orders_are_refused():
         (["grow_to_count", "x", "all"], "greater than 0"),
     ):
         assert text in tool(b, "queues", *words, code=69), words
+    assert "not_found" in tool(b, "queues", "add_member", "none", b.name, code=65)
     a.ctl("add_user", "watcher", "secret")
     a.ctl("set_user_tags", "watcher", "monitoring")
     Api(a.http_port(), "watcher", "secret").delete(f"/queues/quorum/replicas/on/{b.name}/shrink", 401)

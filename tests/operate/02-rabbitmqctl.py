@@ -100,7 +100,7 @@ def what_is_said_of_a_virtual_host():
     eq(ctl("set_vhost_tags", "typed", "c"), 'Setting tags for virtual host "typed" to [c] ...\n')
     ctl("update_vhost_metadata", "typed", "--protected-from-deletion", "true")
     assert "typed\ttext\t[c]\ttrue\n" in ctl("list_vhosts", "name", "description", "tags", "protected_from_deletion")
-    ctl("delete_vhost", "typed", code=69)
+    ctl("delete_vhost", "typed", code=65)
     ctl("update_vhost_metadata", "typed", "--protected-from-deletion", "false")
     ctl("delete_vhost", "typed")
 

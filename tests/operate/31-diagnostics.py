@@ -53,7 +53,8 @@ def what_the_comparison_with_rabbitmq_4_has_found():
         tool("plugins", "set", "absent", code=65)
         api = Api(broker.http_port())
         node = api.get("/overview")["node"]
-        tool("queues", "delete_member", "absent", node, code=65)
+        for command in ("add_member", "delete_member"):
+            tool("queues", command, "absent", node, code=65)
         api.put("/queues/%2F/s", {"durable": True, "arguments": {"x-queue-type": "stream"}})
         eq(tool("streams", "-q", "restart_stream", "s"), node + "\n")
         for path in ("/mgmt", "/mgmt/", "/cli", "/stats", "/doc/stats.html"):

@@ -35,6 +35,7 @@ struct command {
     bool is_grant;        /* a missing vhost has another exit code */
     bool may_be_gone;     /* to end what is not there is no error */
     int refused;          /* the exit code when the node will not do it; 0: EXIT_UNAVAILABLE */
+    int forbidden;        /* the exit code when the object is protected; 0: as `refused` */
     int missing;          /* the exit code when it is not there; 0: EXIT_UNAVAILABLE */
     unsigned reason;      /* the argument that tells clients why; 0: none does */
     const char *one_path; /* for --per-connection-delay: where one row of `path`, $1, is closed */

@@ -254,6 +254,8 @@ int refuse_answer(const struct invocation *invocation, const struct command *com
     for (size_t i = 0; word && i < ARRAY_LEN(codes); i++)
         if (strcmp(codes[i].word, word) == 0)
             return codes[i].code;
+    if (command->forbidden && word && strcmp(word, "not_allowed") == 0)
+        return command->forbidden;
     if (answer->is_late)
         return EXIT_TIMEOUT;
     return word && command->refused ? command->refused : EXIT_UNAVAILABLE;

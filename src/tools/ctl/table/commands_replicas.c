@@ -87,6 +87,7 @@ static const struct command commands[] = {
      .method = "POST",
      .path = "/api/queues/quorum/$p/$1/replicas/add",
      .body = member_body,
+     .missing = EXIT_DATA,
      .help = "add a replica of a quorum queue on a node"},
     {.name = "delete_member",
      .usage = "[-p <vhost>] <queue> <node>",
