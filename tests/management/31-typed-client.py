@@ -248,6 +248,45 @@ def each_answer_fits_its_structure():
 
 
 @check
+def what_it_writes_is_taken_twice():
+    """Its bodies repeat the names that are in the path, and a request without a body has none at all."""
+    everything = {"user": "u", "vhost": "v", "read": ".*", "write": ".*"}
+    policy = {"vhost": "v", "name": "p", "pattern": "^q", "apply-to": "queues", "priority": 0}
+    upstream = {"name": "up", "vhost": "v", "component": "federation-upstream", "value": {"uri": "amqp://127.0.0.1:1"}}
+    durable = {"durable": True, "auto_delete": False}
+    objects = {
+        "/vhosts/v": {"name": "v", "tags": ["a"], "default_queue_type": "classic", "tracing": False},
+        "/vhost-limits/v/max-queues": {"value": 9},
+        "/users/u": {"name": "u", "password_hash": "", "tags": "management"},
+        "/user-limits/u/max-channels": {"value": 9},
+        "/permissions/v/u": {**everything, "configure": ".*"},
+        "/exchanges/v/x": {**durable, "type": "topic"},
+        "/topic-permissions/v/u": {**everything, "exchange": "x"},
+        "/queues/v/q": {**durable, "exclusive": False, "arguments": {"x-queue-type": "quorum"}},
+        "/policies/v/p": {**policy, "definition": {"max-length": 9}},
+        "/operator-policies/v/p": {**policy, "definition": {"max-length": 8}},
+        "/parameters/federation-upstream/v/up": upstream,
+        "/global-parameters/g": {"name": "g", "value": {"a": 1}},
+    }
+    with Configured(plugins="[rabbitmq_federation_management].") as broker:
+        api, exports = Api(broker.http_port()), []
+        for _ in range(2):
+            for path, body in objects.items():
+                api.put(path, body)
+            api.post("/bindings/v/e/x/q/q", {"routing_key": "a/#"})
+            api.post("/rebalance/queues", {})
+            api.call("POST", "/vhosts/v/deletion/protection")
+            exports.append(api.get("/definitions"))
+        eq(exports[1], exports[0])
+        eq([len(exports[0][kind]) for kind in ("queues", "bindings", "policies", "topic_permissions")], [1] * 4)
+        api.delete("/vhosts/v", 412)
+        api.delete("/vhosts/v/deletion/protection")
+        api.delete("/queues/v/q/contents")
+        for path in reversed(objects):
+            api.delete(path, 204)
+
+
+@check
 def each_failed_check_fits_its_structure():
     failures = {
         "alarms": {"reason": str, "alarms": [of(str, "node resource")]},

@@ -10,7 +10,8 @@ from management import Api
 LIST_ADDRESSES = """
 [{_, _, Routes}] = rabbit_mgmt_dispatcher:build_dispatcher([]),
 [io:format("/~s~n", [lists:join("/", Parts)])
- || {Parts, _, _, _} <- Routes, lists:all(fun is_binary/1, Parts), not (length(Parts) > 1 andalso hd(Parts) == <<"api">>)],
+ || {Parts, _, _, _} <- Routes, lists:all(fun is_binary/1, Parts),
+    not (length(Parts) > 1 andalso hd(Parts) == <<"api">>)],
 ok."""
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 REQUESTS = [("GET", None), ("PUT", b""), ("DELETE", None), ("POST", b""), ("POST", b"access_token=wrong"),

@@ -23,7 +23,8 @@ KNOWN = [
     r"^(check_if_node_is_mirror_sync_critical|node_health_check): (lacks|adds) ",
     # Other words for what is being done, or for a success.
     r"^(ping|hash_password|reclaim_quorum_memory): (lacks|adds) (Will|Reclaim) ",
-    r"^(encode|decode|log_tail_stream|list_deprecated_features): (lacks|adds) (Encrypting|Decrypting|Streaming|Listing) ",
+    r"^(encode|decode|log_tail_stream|list_deprecated_features): (lacks|adds) "
+    r"(Encrypting|Decrypting|Streaming|Listing) ",
     r"^check_port_connectivity: (lacks|adds) (Testing|Will connect|Successfully connected) ",
     r"^check_for_quorum_queues_without_an_elected_leader: (lacks|adds) (Checking|Node NODE reported all) ",
     r"^check_if_new_quorum_queue_replicas_have_finished_initial_sync: (lacks|adds) Node NODE (reported no|seems) ",
