@@ -7,6 +7,9 @@
 /* Of STREAM_DELIVERY_BYTES each. Readers that began together drift apart by the time slices of their clients. With 32,
  * ten of them read a stream three to seven times; with 128, once. */
 #define DELIVERIES_MAX 128U
+#define DELIVERIES_MIN 32U
+/* Between these two they take as much as so many passes of the copier, which are small on a node with little memory. */
+#define MEMORY_PASSES 2U
 #define KEEP_MS 1000U
 
 /* Owner: the stream host. Freed when its last delivery goes. */
@@ -21,6 +24,13 @@ static bool takes_part(const struct stream_reader *reader)
 {
     return reader->wants_chunks && reader->filter_count == 0 && reader->from_ms == 0 &&
            reader->cursor.seek == SEEK_POSITION && reader->cursor.stream->queue.consumer_count > 1;
+}
+
+static uint32_t ring_length(const struct stream_host *host)
+{
+    uint64_t affordable = MEMORY_PASSES * host->pass_bytes / STREAM_DELIVERY_BYTES;
+
+    return (uint32_t)MIN(MAX(affordable, (uint64_t)DELIVERIES_MIN), (uint64_t)DELIVERIES_MAX);
 }
 
 static void drop(const struct stream_host *host, struct shared_delivery *delivery)
@@ -74,7 +84,7 @@ void sharing_offer(const struct shared_delivery *delivery)
         host->shared->host = host;
         timer_init(&host->shared->timer, on_timer);
     }
-    kept = &host->shared->all[host->shared->next++ % DELIVERIES_MAX];
+    kept = &host->shared->all[host->shared->next++ % ring_length(host)];
     drop(host, kept);
     *kept = *delivery;
     kept->message = message_reference(shard, &message);
