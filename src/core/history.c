@@ -250,6 +250,14 @@ uint64_t history_first_tick(const struct history *history)
     return row_at(history, 0)[0];
 }
 
+bool history_lacks_beginning(const struct history *history)
+{
+    COUNTERS_FOR_EACH (counter, history->columns & ~COUNTER_LEVELS)
+        if (row_at(history, 0)[1 + counter_place(history->columns, counter)] != 0)
+            return true;
+    return false;
+}
+
 uint64_t history_value(const struct history *history, counter_set counter, uint64_t tick)
 {
     if (!(history->columns & COUNTER_BIT(counter)))

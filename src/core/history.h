@@ -63,6 +63,8 @@ uint64_t history_last_tick(const struct history *history);
 const uint64_t *history_at(const struct history *history, uint64_t tick);
 /* The tick of the first sample. */
 uint64_t history_first_tick(const struct history *history);
+/* Was anything counted before the first sample? Then older samples were dropped, and rates of that time are not known. */
+bool history_lacks_beginning(const struct history *history);
 /* A counter at `tick`; 0 when it was never above. */
 uint64_t history_value(const struct history *history, counter_set counter, uint64_t tick);
 /* How much a counter changed with the last sample. One that begins anew was 0 before. */

@@ -162,7 +162,9 @@ static void an_object_idle_for_long_keeps_its_last_sample(void **state)
 
     run(f, HISTORY_HOUR, 100);
     assert_false(history_store_expire(&f->store, BEGIN + 800));
+    assert_false(history_lacks_beginning(f->history));
     assert_true(history_store_expire(&f->store, BEGIN + 833));
+    assert_true(history_lacks_beginning(f->history));
     assert_false(history_store_expire(&f->store, BEGIN + 833));
     assert_int_equal(f->history->count, 1);
     assert_int_equal(f->history->capacity, 1);

@@ -106,6 +106,8 @@ static struct reading *read_object(struct listing *listing, const struct broker_
         reading->rates[i++] = sampler_rate(sampler_of(here), history, counter);
     }
     reading->changed_s = history ? history_last_tick(history) * TICK_S : 0;
+    if (history && history_lacks_beginning(history))
+        reading->complete_s = history_first_tick(history) * TICK_S;
     if (listing->sample_count <= LISTED_SAMPLES_MAX) /* else nobody gets to see them */
         read_samples(reading, history, &listing->ranges);
     return reading;

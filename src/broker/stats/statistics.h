@@ -50,7 +50,7 @@ struct reading {
     counter_set columns; /* all others are 0 */
     uint64_t
         changed_s; /* since 1970: when something was counted last, to 5 s; 0: not sampled yet */
-    uint64_t complete_s; /* of a queue, since 1970: it has no samples of earlier times; or 0 */
+    uint64_t complete_s; /* since 1970: it has no samples of earlier times; or 0 */
     uint64_t *values;    /* now, one for each column, like those below */
     double *rates;       /* per second */
     uint64_t *samples;   /* for each column those of its group */
