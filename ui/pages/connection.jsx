@@ -54,7 +54,7 @@ class Head extends Component {
     const open = (on) => () => this.setState({ isClosing: on });
     const words = [
       clientName(connection) && address(connection), connection.protocol, client(connection),
-      connection.user && t("user {name}", { name: connection.user }), connection.vhost && t("virtual host {name}", { name: connection.vhost }),
+      connection.user && !(isDirect(connection) && connection.user === "none") && t("user {name}", { name: connection.user }), connection.vhost && t("virtual host {name}", { name: connection.vhost }),
       connection.node && t("node {name}", { name: connection.node }),
     ];
     return (

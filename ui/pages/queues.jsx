@@ -102,7 +102,7 @@ const Views = ({ counts, open }) => (
   <div class="views" role="group" aria-label={t("Show")}>
     {VIEWS.map(([view, title]) => (
       <button aria-pressed={String(view === open)} onClick={() => changeQuery({ view, page: "" })}>
-        {t(title)} <span>{counts[view || "all"]}</span>
+        {t(title)} <span>{counts.all === undefined ? "" : number(counts[view || "all"])}</span>
       </button>
     ))}
   </div>

@@ -22,7 +22,7 @@ export const sourcesOf = (status, component) => () => ({
 
 export const Place = ({ uri, name }) => <span>{name} <code class="long quiet">{[].concat(hideSecrets(uri)).join(" ")}</code></span>;
 
-const nameColumn = (nameOf) => ({ title: "Name", draw: (row) => <span>{nameOf(row)} {row.vhost && <span class="quiet terms">{t("virtual host {name}", { name: row.vhost })}</span>}</span> });
+const nameColumns = (nameOf) => [{ title: "Name", draw: nameOf }, { title: "Virtual host", draw: (row) => row.vhost }];
 
 function State({ row }) {
   const state = row.blocked_status || row.state || row.status;
@@ -36,7 +36,7 @@ export function States({ title, empty, rows, columns, restartPath, refresh }) {
   const button = (row) => <button class="btn link" aria-label={t("Restart {name}", { name: nameOf(row) })} onClick={() => restart(row)}>{t("Restart")}</button>;
   return (
     <EditableList title={title} empty={empty} rows={rows} keyOf={(row) => `${nameOf(row)} ${row.id} ${row.node}`} nameOf={nameOf}
-      columns={[nameColumn(nameOf), { title: "State", draw: (row) => <State row={row} /> }, ...columns,
+      columns={[...nameColumns(nameOf), { title: "State", draw: (row) => <State row={row} /> }, ...columns,
         { title: "Forwarded", isNumber: true, draw: (row) => <Count value={row.forwarded} /> },
         ...(may.makePolicies() ? [{ title: "Restart", isNumber: true, isAction: true, draw: button }] : [])]} />
   );
@@ -90,8 +90,8 @@ export function Definitions({ component, keys, start, vhosts, columns, ...list }
   const where = (row) => path`parameters/${component}/${row.vhost}/${row.name}`;
   const uris = keys.filter(({ key }) => key.endsWith("uri")).map(({ key }) => [key, t("Enter a URI")]);
   return (
-    <EditableList {...list} empty={t("None.")} hint={t("amqp:// is this broker, amqp:///name one of its virtual hosts.")} canChange={vhosts.length > 0}
-      keyOf={where} nameOf={(row) => row.name} columns={[nameColumn((row) => row.name), ...columns]}
+    <EditableList {...list} empty={t("None.")} hint={t("The URI amqp:// means this broker, and amqp:///name its virtual host “name”.")} canChange={vhosts.length > 0}
+      keyOf={where} nameOf={(row) => row.name} columns={[...nameColumns((row) => row.name), ...columns]}
       start={toForm(keys, { name: "", vhost: firstVhost(vhosts), value: start })} toForm={(row) => toForm(keys, row)}
       needs={{ name: t("Enter a name"), ...Object.fromEntries(uris) }}
       check={(form) => check(keys, form)}

@@ -43,7 +43,7 @@ export const Consumers = ({ consumers, isOfChannel }) => (
           {consumers.map((consumer) => (
             <tr key={consumer.consumer_tag + consumer.channel_details.name}>
               <td class="name">{consumer.consumer_tag} <span class="quiet terms">{terms(consumer)}</span></td>
-              <td class="held"><Obstacle consumer={consumer} /></td>
+              <td class="held titled" data-title={t("Limited by")}><Obstacle consumer={consumer} /></td>
               <td class="nowrap"><Prefetch consumer={consumer} /></td>
               <td class="num time titled" data-title={t("Time per message")}>{consumer.seconds_per_message ? duration(consumer.seconds_per_message) : "–"}</td>
               <td class="num total titled" data-title={t("Ack /s")}>{consumer.acks_per_second === undefined ? "–" : rate(consumer.acks_per_second)}</td>

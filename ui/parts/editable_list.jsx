@@ -64,7 +64,7 @@ export class EditableList extends Component {
     const key = keyOf(row);
     return (
       <tr key={key} class={open === key ? "on" : ""}>
-        {columns.map(({ title, isNumber, isAction, draw }, i) => <td class={i === 0 ? "name" : isAction ? "num acts" : isNumber ? "num" : ""} data-title={t(title)}>{draw(row)}</td>)}
+        {columns.map(({ title, isNumber, isAction, draw }, i) => <td class={i === 0 ? (title === "Name" ? "name" : "name titled") : isAction ? "num acts" : isNumber ? "num" : ""} data-title={t(title)}>{draw(row)}</td>)}
         {canChange && (
           <td class="num acts nowrap">
             <button class="btn link" aria-label={t("Edit {name}", { name: nameOf(row) })} onClick={() => this.setState({ open: key })}>{t("Edit")}</button>

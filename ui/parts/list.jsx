@@ -17,7 +17,7 @@ const SIZE_USUAL = 100;
  *   isNumber   stands right
  *   sort       what the API sorts by; without it nobody can
  *   isExtra    is shown only to who asks for it
- *   fold       its place in a row of a phone: name, total, sp, held, chg, time or vhost
+ *   fold       its place in a row of a phone: name, total, sp, held, chg, time or vhost; with " titled" its title precedes it
  *   width      in pixels; the first column has none and gets the rest
  *   isQuiet    stands back
  *   isRate     "/s" follows where no head says so: on a phone

@@ -29,7 +29,7 @@ const Row = ({ message, isOpen, isPicked, onOpen, onPick }) => (
     </td>
     <td class="num quiet">{message.position}</td>
     <td class="pad"><button class="pick" aria-pressed={String(isOpen)}>{message.routing_key || "–"}</button></td>
-    <td class="quiet">{message.properties && message.properties.timestamp ? time(message.properties.timestamp * 1000) : isReady(message) ? "" : t("unacked")}</td>
+    <td class="quiet">{!isReady(message) ? t("unacked") : message.properties?.timestamp ? time(message.properties.timestamp * 1000) : ""}</td>
     <td class="num nowrap">{bytes(message.payload_bytes || 0)}</td>
   </tr>
 );
@@ -183,7 +183,7 @@ export class Messages extends Component {
           <table>
             <thead><tr>
               <th><input type="checkbox" aria-label={t("Select all shown")} checked={count > 0 && picked.size === count} disabled={!count} onChange={(e) => this.pickAll(e.target.checked)} /></th>
-              <th class="num">#</th><th class="pad">{t("Routing key")}</th><th>{t("State")}</th><th class="num">{t("Size")}</th>
+              <th class="num">#</th><th class="pad">{t("Routing key")}</th><th>{messages.some((one) => isReady(one) && one.properties?.timestamp) ? t("Timestamp") : t("State")}</th><th class="num">{t("Size")}</th>
             </tr></thead>
             <tbody>
               {messages.map((message, i) => (

@@ -20,7 +20,7 @@ const Row = ({ publisher, vhost, isOfExchange }) => {
   return (
     <tr>
       <td class="name"><ClientLink connection={channel} href={link("connections", channel.connection_name)} /></td>
-      {!isOfExchange && <td class="held"><a href={exchangeLink(vhost, exchange)}>{exchangeName(exchange)}</a></td>}
+      {!isOfExchange && <td class="held titled" data-title={t("Via exchange")}><a href={exchangeLink(vhost, exchange)}>{exchangeName(exchange)}</a></td>}
       <td class="quiet">{channel.user}</td>
       <td class="num total rate">{rate(speed(publisher))}</td>
       <td class="pad"><a href={link("channels", channel.name)}>{t("Channel {n}", { n: channel.number })}</a></td>

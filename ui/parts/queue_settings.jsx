@@ -73,7 +73,7 @@ const PARTS = [
 ];
 
 const Contents = ({ queue }) => (
-  <table>
+  <table class="contents">
     <thead><tr><td /><th class="num">{t("Messages")}</th><th class="num">{t("Body size")}</th></tr></thead>
     <tbody>
       {PARTS.filter(({ count }) => queue[count] !== undefined).map(({ title, count, size }) => (

@@ -15,6 +15,7 @@ const scopes = () => ({ queue: t("Queue"), user: t("User"), vhost: t("Virtual ho
 
 const Rules = ({ rules, vhosts, refresh }) => (
   <EditableList title={t("Traces")} rows={rules} keyOf={where} nameOf={({ vhost, scope, name }) => (scope === "vhost" ? vhost : name)} empty={t("No traces are running.")}
+    hint={t("A trace records each step in the life of the messages of a queue, a user or a virtual host. Look a message up below.")}
     columns={[
       { title: "Name", draw: ({ name }) => name },
       { title: "Scope", draw: ({ scope }) => scopes()[scope] },

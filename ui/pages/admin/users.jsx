@@ -19,7 +19,7 @@ const group = "User";
 const columns = (permissions) => [
   { name: "name", title: "Name", group, sort: "name", fold: "name", draw: (user) => <a href={link("users", user.name)}>{user.name}</a> },
   { name: "tags", title: "Tags", group, fold: "total", width: 180, draw: (user) => user.tags.join(", ") || <span class="zero">{t("none")}</span> },
-  { name: "vhosts", title: "Virtual hosts", group, fold: "held", width: 180, draw: (user) => <Access vhosts={vhostsOf(permissions, user)} /> },
+  { name: "vhosts", title: "Virtual hosts", group, fold: "held titled", width: 180, draw: (user) => <Access vhosts={vhostsOf(permissions, user)} /> },
   { name: "password", title: "Has password", group, width: 110, goes: 1, draw: (user) => yesNo(user.password_hash) },
   { name: "limits", title: "Limits", group, width: 180, goes: 2, draw: (user) => tellLimits(user.limits) },
   { name: "from", title: "May connect from", group, width: 180, goes: 2,
