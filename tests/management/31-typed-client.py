@@ -262,7 +262,7 @@ def what_it_writes_is_taken_twice():
         "/permissions/v/u": {**everything, "configure": ".*"},
         "/exchanges/v/x": {**durable, "type": "topic"},
         "/topic-permissions/v/u": {**everything, "exchange": "x"},
-        "/queues/v/q": {**durable, "exclusive": False, "arguments": {"x-queue-type": "quorum"}},
+        "/queues/v/q": {**durable, "name": "q", "exclusive": False, "arguments": {"x-queue-type": "quorum"}},
         "/policies/v/p": {**policy, "definition": {"max-length": 9}},
         "/operator-policies/v/p": {**policy, "definition": {"max-length": 8}},
         "/parameters/federation-upstream/v/up": upstream,

@@ -7,11 +7,11 @@ ERLANG_MEMORY = (r"allocated_unused|atom|code|connection_(channels|readers|write
 KNOWN = [
     # Both refuse it, but RabbitMQ prints an Erlang term and ends with a general exit code, or its tool crashes.
     r": exit (69|70) against (65|67|69)$",
-    r"^(purge_queue: exit 65|(delete|restart)_shovel: exit 1) against (65|69)$",
+    r"^((purge_queue|update_vhost_metadata): exit 65|(delete|restart)_shovel: exit 1) against (65|69)$",
     # RabbitMQ prints an empty line for a table without rows. Ansible needs that of list_vhost_limits for one vhost.
     r"^(list_(?!vhost_limits:)\w+( --global)?|consume_event_stream): empty line$",
     # RabbitMQ does not look whether the virtual host or the user exists.
-    r"^(clear_(topic_)?permissions|list_queues|list_consumers|close_all_connections|trace_on|trace_off):"
+    r"^(clear_(topic_)?permissions|list_(unresponsive_)?queues|list_consumers|close_all_connections|trace_o\w+):"
     r" exit 0 against (65|67|69)$",
     r"^delete_queue: exit 64 against 65$",
     # An empty set of limits.
@@ -46,7 +46,8 @@ KNOWN = [
     r"^(metadata_store_status: lacks dict \[\]|coordinator_status: lacks list )$",
     r"^(shovel_status|federation_status|resolver_info): lacks str \S*\.(remaining_unacked|local_connection|dnssec_ok)$",
     # Other members and forms of JSON.
-    r"^(status|cluster_status): lacks \w+ \S*\.(tags|cluster_tags|relative|cpu_cores|feature_flags)$",
+    r"^(status|cluster_status): lacks \w+ \S*\.(tags|cluster_tags|relative|cpu_cores)$",
+    r"^cluster_status: lacks \w+ \.feature_flags\[\]\.(callbacks|experiment_level|require_level)$",
     r"^list_network_interfaces: lacks str \S*\.(addr|hwaddr|netmask|message)$",
     r"^(resolver_info: lacks str \.resolver\.lookup|rebalance: lacks dict )$",
     # RabbitMQ prints Erlang's or Elixir's form of a value.

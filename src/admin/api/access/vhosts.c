@@ -101,11 +101,24 @@ static json_t *stored_metadata(const struct request *request)
     return metadata;
 }
 
+/* With an unknown type, no client could declare a durable queue without naming one. Exports have "undefined". */
+static bool is_queue_type(struct str name)
+{
+    return name.len == 0 || str_has_word(STR("classic quorum stream undefined rabbit_classic_queue "
+                                             "rabbit_quorum_queue rabbit_stream_queue"),
+                                         name);
+}
+
 /* What is set already, changed by what the body names. False: the request was refused. */
 static bool read_metadata(struct request *request, json_t **out)
 {
     json_t *value;
 
+    if (!is_queue_type(json_text(json_object_get(request->body, "default_queue_type")))) {
+        request_refuse(request, REQUEST_BAD,
+                       "The default queue type must be classic, quorum or stream");
+        return false;
+    }
     *out = stored_metadata(request);
     for (size_t i = 0; i < ARRAY_LEN(metadata_keys); i++)
         if ((value = json_object_get(request->body, metadata_keys[i])))

@@ -330,6 +330,17 @@ static void print_cluster(const json_t *nodes, const char *cluster_name, json_t 
     json_decref(alarms);
 }
 
+/* The status is shown without them if the node cannot list them now. */
+static void add_feature_flags(const struct invocation *invocation, json_t *cluster)
+{
+    struct answer flags = {0};
+
+    client_request(invocation, "GET", "/api/feature-flags", NULL, false, &flags);
+    if (json_is_array(flags.body))
+        json_object_set(cluster, "feature_flags", flags.body);
+    json_decref(flags.body);
+}
+
 int show_cluster_status(struct invocation *invocation, const struct command *command)
 {
     json_t *status;
@@ -350,6 +361,8 @@ int show_cluster_status(struct invocation *invocation, const struct command *com
     add_if_any(cluster, "online_etcd_voters", voters_of(nodes, "online"));
     add_if_any(cluster, "missing_etcd_voters", voters_of(nodes, "missing"));
     add_if_any(cluster, "warnings", warnings_of(nodes));
+    if (invocation->format == FORMAT_JSON)
+        add_feature_flags(invocation, cluster);
     if (!print_as_data(invocation, cluster))
         print_cluster(nodes, name, json_object_get(cluster, "cluster_tags"));
     json_decref(cluster);
