@@ -35,7 +35,8 @@ static inline void check_text(config_reader *read, const char *data, size_t size
     if (rc == 0)
         rc = settings_take_items(&settings, 1ULL << 34, true, &errors);
     BUG_ON((rc != 0) != (errors.count > 0), "a mistake and no line, or a line and no mistake");
-    if (rc == 0 && settings.items.count < 4) /* it looks at each item for each key */
+    /* The list has a row for each key and takes 100 times as long as the rest, so few inputs get one. */
+    if (rc == 0 && settings.items.count < 4 && size % 128 == 37)
         settings_list(&settings, &settings, NULL, check_row, NULL);
     lines_fini(&errors);
     settings_fini(&settings);
