@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 import codec
-from clusters import cpu_ns
+from clusters import cpu_ns, written_bytes
 from rows import Metric, Row, cpu, rate
 from wire import connect
 
@@ -130,6 +130,26 @@ def failover(count):
     return load
 
 
+def subscribe_and_leave(port, vhost, pids, count):
+    """Returns the CPU time and the bytes written to the disk, for each client."""
+    before = sum(map(cpu_ns, pids)), sum(map(written_bytes, pids))
+    for _ in range(count):
+        channel = connect(port=port, vhost=vhost).channel()
+        channel.bind(channel.queue(), "amq.fanout")
+        channel.c.end()
+    return (sum(map(cpu_ns, pids)) - before[0]) / count, (sum(map(written_bytes, pids)) - before[1]) / count
+
+
+def subscribers(run):
+    count = min(run.declares // 5, 2000)
+    cpu_time, written = subscribe_and_leave(run.cluster.ports[0], run.vhost, run.cluster.pids, count)
+    result = {"server_cpu_ns_per_msg": cpu_time, "written_bytes": written}
+    if run.cluster.single:
+        with run.cluster.single() as node:
+            result["single_cpu_ns"] = subscribe_and_leave(node.port, "/", [node.pid], count)[0]
+    return result
+
+
 def row(name, title, load, *metrics, **more):
     return Row(name, title, [], list(metrics), load=load, **more)
 
@@ -146,6 +166,8 @@ ROWS = [
     row("declare-channels", "the same on 100 channels at once", pipelines(100), DECLARED, cpu()),
     row("declare-import", "the same by import_definitions", imported, DECLARED, cpu(), has_rabbit=False,
         notes=["RabbitMQ's command may return before its import has ended"]),
+    row("exclusive", "connect, declare an exclusive queue, bind, close: CPU, bytes written, CPU of a single node",
+        subscribers, cpu(), Metric("written_bytes", "bytes"), Metric("single_cpu_ns", "ns")),
     row("quorum", "one quorum queue, clients on A: 1 KiB, 256 outstanding, acks",
         messages(f"{SAFELY} -c 256 -q 1000 -A 100", 1, QUORUM, 0), rate(60e3), cpu(15e3)),
     row("quorum-latency", "the same at 5,000 msg/s: p99 of delivery, p99 of confirm",

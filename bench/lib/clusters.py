@@ -11,6 +11,19 @@ from broker import free_port, rabbitmq_command
 from cluster import Node
 
 
+def children_of(pid):
+    return subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, text=True).stdout.split()
+
+
+def written_bytes(pid):
+    """What a process and its children have sent to the disk."""
+    try:
+        counters = dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())
+    except OSError:
+        return 0
+    return int(counters["write_bytes"]) + sum(map(written_bytes, children_of(pid)))
+
+
 def cpu_ns(pid):
     """Of a process and those that it has started, such as etcd."""
     try:
@@ -18,8 +31,7 @@ def cpu_ns(pid):
     except OSError:
         return 0  # it has just ended
     total = (int(fields[11]) + int(fields[12])) * 1e9 / os.sysconf("SC_CLK_TCK")
-    children = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, text=True).stdout
-    return total + sum(cpu_ns(child) for child in children.split())
+    return total + sum(map(cpu_ns, children_of(pid)))
 
 
 class TokkiCluster:
@@ -29,6 +41,7 @@ class TokkiCluster:
             node.join(nodes[0])
         self.ports, self.pids, self.ctl = [node.port for node in nodes], [node.pid for node in nodes], nodes[0].ctl
         self.first = nodes[0]
+        self.single = lambda: Node("s", binary=binary, options=options)
 
     @contextlib.contextmanager
     def without_first(self):
@@ -53,7 +66,7 @@ class RabbitNode:
         self.pid = int((directory / "node.pid").read_text())
 
     def call(self, *words):
-        done = subprocess.run([*rabbitmq_command("rabbitmq3"), *words], env=self.environment, capture_output=True, text=True)
+        done = subprocess.run([*rabbitmq_command("rabbitmq4"), *words], env=self.environment, capture_output=True, text=True)
         if done.returncode != 0:
             raise RuntimeError(f"{self.name} {' '.join(words)}: {done.stderr}")
         return done.stdout
@@ -63,6 +76,8 @@ class RabbitNode:
 
 
 class RabbitCluster:
+    single = None
+
     def __init__(self, stack):
         cookie, epmd_port = secrets.token_hex(16), free_port()  # the first node's epmd serves all
         nodes = [RabbitNode(stack, letter, cookie, epmd_port) for letter in "abc"]

@@ -58,6 +58,8 @@ sources += files(
   'metadata/agreed_follow.c',
   'metadata/agreed_pending.c',
   'metadata/agreed_timeout.c',
+  'metadata/ephemeral.c',
+  'metadata/ephemeral_learn.c',
   'metadata/propose.c',
   'metadata/slots.c',
   'node/catalog_turn.c',

@@ -27,6 +27,7 @@ sources += files(
   'metadata/agreement_reader.c',
   'metadata/agreement_saver.c',
   'metadata/agreement_writer.c',
+  'metadata/ephemeral_change.c',
   'metadata/proposal.c',
   'net/authority.c',
   'net/client_hello.c',

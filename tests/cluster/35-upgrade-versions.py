@@ -60,7 +60,7 @@ def an_upgraded_cluster_refuses_an_old_node_also_after_a_restart_without_one_nod
     a.wait_ready()
     stranger.ctl("stop_app")
     code, _, error = stranger.tool("join_cluster", a.name)
-    assert code != 0 and "older than 0.8.0" in error and "upgrade it before it joins" in error, error
+    assert code != 0 and "older than 0.10.0" in error and "upgrade it before it joins" in error, error
     eq(a.nodes()[0], "abc")
 
 

@@ -21,12 +21,12 @@
 #define PERSISTENT STR("\x10\x00\x02") /* properties: delivery-mode 2 */
 #define KEY_BYTES 24U
 
-static struct broker_shard *enter(struct machine *machine)
+struct broker_shard *client_enter(struct machine *machine)
 {
     return machine_enter(machine, (uint16_t)(machine->node->settings.shards - 1));
 }
 
-static struct vhost *vhost_of(const struct machine *machine)
+struct vhost *client_vhost(const struct machine *machine)
 {
     return catalog_find_vhost(machine->node->catalog, STR("/"));
 }
@@ -39,7 +39,7 @@ static struct machine *machine_of(const struct broker_shard *here)
 const struct queue_record *client_find(const struct machine *machine,
                                        const struct queue_model *queue)
 {
-    return view_find_queue(catalog_working_view(vhost_of(machine)), str_from_c(queue->name));
+    return view_find_queue(catalog_working_view(client_vhost(machine)), str_from_c(queue->name));
 }
 
 /* If it is gone already, it may have been on any machine. */
@@ -49,14 +49,13 @@ static void note_home(const struct machine *machine, struct queue_model *queue)
     queue->homes |= record ? 1U << queue_home(record) : UINT32_MAX;
 }
 
-static struct operation ask(struct machine *machine, operation_step done, void *context)
+struct operation client_ask(struct machine *machine, operation_step done, void *context)
 {
     machine->unanswered++;
     return (struct operation){.done = done, .context = context};
 }
 
-/* False: it was refused, or the machine has crashed before. */
-static bool take_answer(const struct operation *operation, const struct broker_shard *here)
+bool client_take_answer(const struct operation *operation, const struct broker_shard *here)
 {
     struct machine *machine = machine_of(here);
     bool is_done = machine->has_session && operation->refusal.code == 0;
@@ -73,7 +72,7 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
 {
     struct queue_model *queue = operation->context;
 
-    if (!take_answer(operation, here))
+    if (!client_take_answer(operation, here))
         return;
     queue->in_doubt--;
     queue->is_declared = true;
@@ -83,20 +82,20 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
 void client_declare(struct machine *machine, struct queue_model *queue)
 {
     struct queue_declare request = {
-        .vhost = vhost_of(machine), .name = str_from_c(queue->name), .durable = true};
+        .vhost = client_vhost(machine), .name = str_from_c(queue->name), .durable = true};
 
     if (queue->may_be_deleted)
         return;
     queue->in_doubt++;
-    request.operation = ask(machine, on_declared, queue);
-    queue_declare_start(enter(machine), &request);
+    request.operation = client_ask(machine, on_declared, queue);
+    queue_declare_start(client_enter(machine), &request);
 }
 
 static void on_bound(struct operation *operation, struct broker_shard *here)
 {
     struct queue_model *queue = operation->context;
 
-    if (!take_answer(operation, here))
+    if (!client_take_answer(operation, here))
         return;
     queue->is_bound = true;
     note_home(machine_of(here), queue);
@@ -105,30 +104,30 @@ static void on_bound(struct operation *operation, struct broker_shard *here)
 void client_bind(struct machine *machine, struct queue_model *queue)
 {
     struct bind request = {
-        .vhost = vhost_of(machine), .source = EXCHANGE, .destination = str_from_c(queue->name)};
+        .vhost = client_vhost(machine), .source = EXCHANGE, .destination = str_from_c(queue->name)};
     char key[KEY_BYTES];
 
     (void)snprintf(key, sizeof key, "%s.*", queue->name);
     note_home(machine, queue);
     request.routing_key = str_from_c(key);
-    request.operation = ask(machine, on_bound, queue);
-    bind_start(enter(machine), &request);
+    request.operation = client_ask(machine, on_bound, queue);
+    bind_start(client_enter(machine), &request);
 }
 
 static void on_deleted(struct operation *operation, struct broker_shard *here)
 {
-    ((struct queue_model *)operation->context)->is_deleted |= take_answer(operation, here);
+    ((struct queue_model *)operation->context)->is_deleted |= client_take_answer(operation, here);
 }
 
 void client_delete(struct machine *machine, struct queue_model *queue)
 {
-    struct queue_delete request = {.vhost = vhost_of(machine), .name = str_from_c(queue->name)};
+    struct queue_delete request = {.vhost = client_vhost(machine), .name = str_from_c(queue->name)};
 
     queue->may_be_deleted = true;
     queue->may_return |= queue->in_doubt > 0;
     note_home(machine, queue);
-    request.operation = ask(machine, on_deleted, queue);
-    queue_delete_start(enter(machine), &request);
+    request.operation = client_ask(machine, on_deleted, queue);
+    queue_delete_start(client_enter(machine), &request);
 }
 
 /* ---- messages ---- */
@@ -155,7 +154,7 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
 static bool publish(struct machine *machine, struct str key)
 {
     const struct message_draft draft = {EXCHANGE, key, PERSISTENT, key};
-    struct broker_shard *here = enter(machine);
+    struct broker_shard *here = client_enter(machine);
     struct draft_parts parts = {0};
     struct intake intake;
     struct refusal refusal;
@@ -224,10 +223,10 @@ static void on_got(struct operation *operation, struct broker_shard *here)
 void client_drain(struct machine *machine, struct queue_model *queue)
 {
     struct get request = {
-        .vhost = vhost_of(machine), .queue_name = str_from_c(queue->name), .no_ack = true};
+        .vhost = client_vhost(machine), .queue_name = str_from_c(queue->name), .no_ack = true};
 
-    request.operation = ask(machine, on_got, queue);
-    get_start(enter(machine), &request);
+    request.operation = client_ask(machine, on_got, queue);
+    get_start(client_enter(machine), &request);
 }
 
 /* ---- members ---- */
@@ -236,7 +235,7 @@ static void on_joined(struct operation *operation, struct broker_shard *here)
 {
     struct machine *other = operation->context;
 
-    if (take_answer(operation, here) && !other->is_member) {
+    if (client_take_answer(operation, here) && !other->is_member) {
         other->is_member = true;
         other->world->totals->joins++;
     }
@@ -244,28 +243,28 @@ static void on_joined(struct operation *operation, struct broker_shard *here)
 
 void client_join(struct machine *machine, struct machine *other)
 {
-    const struct setting_change request = {.operation = ask(machine, on_joined, other),
+    const struct setting_change request = {.operation = client_ask(machine, on_joined, other),
                                            .setting = machine_setting(other)};
 
-    setting_change_start(enter(machine), &request);
+    setting_change_start(client_enter(machine), &request);
     mem_free((char *)request.setting.value.data);
 }
 
 static void on_forgotten(struct operation *operation, struct broker_shard *here)
 {
-    current_world->totals->forgets += take_answer(operation, here);
+    current_world->totals->forgets += client_take_answer(operation, here);
 }
 
 void client_forget(struct machine *machine, struct machine *other)
 {
     const struct setting_change request = {
-        .operation = ask(machine, on_forgotten, other),
+        .operation = client_ask(machine, on_forgotten, other),
         .setting = {.kind = SETTING_CLUSTER_NODE, .name = str_from_c(other->name)},
         .is_deletion = true};
 
     machine->world->model.forgotten |= 1U << other->index;
     queues_forget_lost(machine_enter(machine, CATALOG_SHARD), other->index);
-    setting_change_start(enter(machine), &request);
+    setting_change_start(client_enter(machine), &request);
 }
 
 /* ---- the session ---- */
@@ -274,7 +273,8 @@ void client_open(struct machine *machine)
 {
     static const struct session_events events = {.confirm = on_confirm};
 
-    session_open(&machine->session, enter(machine), NULL, vhost_of(machine), NULL, &events);
+    session_open(&machine->session, client_enter(machine), NULL, client_vhost(machine), NULL,
+                 &events);
     machine->session.is_confirming = true;
     machine->has_session = true;
     machine->published = 0;
@@ -288,7 +288,7 @@ static void on_closed(struct broker_shard *here, void *context)
 
 void client_close(struct machine *machine)
 {
-    (void)enter(machine);
+    (void)client_enter(machine);
     machine->has_session = false;
     machine->unconfirmed = 0;
     machine->unanswered++;

@@ -11,12 +11,16 @@
 #define TICKS 200U
 /* Below what a shard takes for a freeze (broker/metadata/agreed_catch_up.c): it would wait for other threads. */
 #define TICK_MS_MAX 500U
+#define QUICK_TICK_MS_MAX 40U
 /* Clients work on so many queues at a time, so that they meet. */
 #define WINDOW 4U
 
 void world_tick(struct world *world)
 {
-    world->now_ms += world->is_calm ? TICK_MS_MAX / 2 : 1 + world_roll(world, TICK_MS_MAX);
+    uint32_t most_ms = world->is_quick ? QUICK_TICK_MS_MAX : TICK_MS_MAX;
+
+    world->now_ms += world->is_calm ? TICK_MS_MAX / 2 : 1 + world_roll(world, most_ms);
+    world->is_quick ^= world_roll(world, 30) == 0;
     network_step(world);
     for (uint32_t i = 0; i < MACHINES; i++) {
         struct machine *machine = &world->machines[i];
@@ -121,6 +125,10 @@ static void play(struct world *world, uint32_t tick)
         administer(world, any_machine(world));
     for (uint32_t n = world_roll(world, 4); n > 0; n--)
         work(world, any_machine(world), tick);
+    for (uint32_t n = world_roll(world, 3); n > 0; n--)
+        subscribers_work(any_machine(world),
+                         &world->model.subscribers[tick * (SUBSCRIBERS - WINDOW) / TICKS +
+                                                   world_roll(world, WINDOW)]);
     world_tick(world);
 }
 

@@ -138,6 +138,7 @@ void machine_step(struct machine *machine, bool syncs)
     const struct shard_set *set = machine->node->shards;
     uint32_t first = world_roll(machine->world, set->count);
 
+    subscribers_leave(machine);
     for (uint32_t i = 0; i < set->count; i++)
         shard_step(set->shards[(first + i) % set->count]);
     BUG_ON(syncs && log_step(machine->node->log) != 0, "the log of %s has failed", machine->name);

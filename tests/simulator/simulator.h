@@ -11,6 +11,7 @@
 #define MACHINES 4U
 #define QUEUES 24U
 #define MESSAGES 512U
+#define SUBSCRIBERS 24U
 
 /* ---- etcd ---- */
 
@@ -114,13 +115,34 @@ struct message_model {
     bool is_received;
 };
 
+/* A connection with one ephemeral queue. Bit i of a mask stands for binding i of ephemeral.c. */
+struct subscriber {
+    struct machine *machine; /* NULL: it has not begun */
+    struct connection connection;
+    char name[16];
+    bool is_busy;
+    bool is_leaving;
+    bool has_left;
+    uint32_t binding; /* of its last request */
+    uint32_t bound;
+    uint32_t in_doubt; /* a request was refused, and may still take effect */
+};
+
 struct model {
+    struct subscriber subscribers[SUBSCRIBERS];
     struct queue_model queues[QUEUES];
     struct message_model messages[MESSAGES];
     uint32_t message_count;
     uint32_t forgotten; /* bit i: machine i, and its queues with it */
 };
 
+/* This thread goes on as the shard of the machine's clients. */
+struct broker_shard *client_enter(struct machine *machine);
+struct vhost *client_vhost(const struct machine *machine);
+/* Begins a request, whose `done` calls client_take_answer. */
+struct operation client_ask(struct machine *machine, operation_step done, void *context);
+/* False: it was refused, or the machine has crashed before. */
+bool client_take_answer(const struct operation *operation, const struct broker_shard *here);
 void client_open(struct machine *machine);
 void client_close(struct machine *machine);
 void client_declare(struct machine *machine, struct queue_model *queue);
@@ -134,18 +156,26 @@ void client_forget(struct machine *machine, struct machine *other);
 const struct queue_record *client_find(const struct machine *machine,
                                        const struct queue_model *queue);
 
+/* The subscriber makes a request. If it has not begun yet, it connects to `machine`. */
+void subscribers_work(struct machine *machine, struct subscriber *self);
+/* Closes the connections that are to end and wait for no answer. */
+void subscribers_leave(struct machine *machine);
+void subscribers_verify(const struct machine *machine);
+
 /* ---- a history ---- */
 
 /* Over all histories: shows that the interesting things have happened. */
 struct totals {
     unsigned long answered, refused, confirmed, nacked, crashes, joins, forgets;
+    unsigned long ephemeral_binds, promoted;
 };
 
 /* Owner: history_run. */
 struct world {
     struct chance chance;
     uint64_t now_ms;
-    bool is_calm; /* nothing is delayed */
+    bool is_calm;  /* nothing is delayed */
+    bool is_quick; /* ticks are short, so that answers of other nodes come before a timeout */
     struct store store;
     struct network network;
     struct machine machines[MACHINES];

@@ -95,6 +95,8 @@ void world_verify(struct world *world)
     for (uint32_t i = 1; i < count; i++)
         BUG_ON(digest_of(running[i]) != digest_of(running[0]), "the catalog of %s differs",
                running[i]->name);
+    for (uint32_t i = 0; i < count; i++)
+        subscribers_verify(running[i]);
     for (uint32_t i = 0; i < QUEUES; i++)
         verify_queue(running[world_roll(world, count)], &world->model.queues[i]);
     settle(world, 0);

@@ -42,7 +42,8 @@ struct operation {
     struct refusal refusal; /* code 0: it has worked */
 
     /* On the way (operation.c). */
-    uint64_t place; /* of its change in the cluster's agreement; 0: nobody else need have it */
+    /* Of its change in the cluster's agreement, or among this node's ephemeral changes; 0: nobody else need have it. */
+    uint64_t place;
     operation_step
         await_place;    /* waits on the catalog shard until all nodes have reached `place` */
     uint16_t origin;    /* the shard that asked */

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/metadata/agreed_internal.h"
+#include "broker/metadata/ephemeral.h"
 #include "broker/state/peers.h"
 #include "cluster/metadata/proposal.h"
 #include "core/catalog/command_codec.h"
@@ -164,6 +165,7 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
     }
     if (may_store_messages(&command) && agreed_applied_entry(here->node, &applied))
         applied_entry_stage(&here->stage, &applied);
+    ephemeral_note_agreed(here->node, &command);
     if (is_own)
         apply_own(here, agreed, entry, &command);
     else

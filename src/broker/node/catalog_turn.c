@@ -3,6 +3,7 @@
 #include "broker/node/catalog_turn.h"
 
 #include "broker/commit/durable.h"
+#include "broker/metadata/ephemeral.h"
 #include "broker/ops/remote_changes.h"
 #include "broker/state/service.h"
 
@@ -66,10 +67,12 @@ void catalog_turn(struct broker_shard *broker)
     if (broker->shard->id != CATALOG_SHARD)
         return;
     agreed_follow(broker, &remote_change_effects);
+    ephemeral_follow(broker);
     while (broker->catalog_changed || broker->after_commit) {
         commit(broker);
         run_after_commit(broker);
     }
+    ephemeral_tell(broker);
     /* With nothing staged a commit only frees what all readers have passed. */
     if (catalog_uncollected(broker->node->catalog) > 0)
         catalog_commit(broker->node->catalog);
@@ -79,7 +82,7 @@ void catalog_turn(struct broker_shard *broker)
 bool catalog_turn_is_due(const struct broker_shard *here)
 {
     return here->after_commit || here->catalog_changed ||
-           (here->shard->id == CATALOG_SHARD && agreed_is_due(here));
+           (here->shard->id == CATALOG_SHARD && (agreed_is_due(here) || ephemeral_is_due(here)));
 }
 
 void catalog_turn_init(struct broker_shard *here)

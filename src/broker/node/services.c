@@ -17,6 +17,7 @@
 #include "broker/limits/lease.h"
 #include "broker/limits/throttle.h"
 #include "broker/metadata/agreed.h"
+#include "broker/metadata/ephemeral.h"
 #include "broker/node/catalog_turn.h"
 #include "broker/node/checkpoint.h"
 #include "broker/node/connections.h"
@@ -178,6 +179,7 @@ static const struct service services[] = {
     {.node_init = listeners_init, .node_free = listeners_free},
     {.node_init = biographies_init, .node_free = biographies_free},
     {.node_init = drops_init},
+    {.node_init = ephemeral_node_init, .node_free = ephemeral_node_free},
     {.node_init = forecast_init},
     {.node_init = undo_init},
     {.init = agreed_shard_init},

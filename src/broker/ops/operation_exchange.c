@@ -10,6 +10,7 @@
 #include "broker/exchange/exchange_memory.h"
 #include "broker/limits/room.h"
 #include "broker/metadata/agreed.h"
+#include "broker/metadata/ephemeral.h"
 #include "broker/policy/arguments.h"
 #include "broker/policy/policy.h"
 #include "broker/state/peers.h"
@@ -212,7 +213,14 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
     struct catalog_command command = {.kind = CATALOG_EXCHANGE_DELETE,
                                       .vhost = delete->vhost->name,
                                       .vhost_incarnation = delete->vhost->incarnation};
+    const struct exchange *exchange =
+        view_find_exchange(catalog_working_view(delete->vhost), delete->name);
 
+    /* The agreed command cannot count these bindings. This node has each one that a client was told of. */
+    if (delete->if_unused && exchange && exchange->ephemeral_binding_count > 0) {
+        delete_applied(operation, here, &(struct catalog_result){.status = CATALOG_IN_USE});
+        return;
+    }
     command.exchange_delete = (struct catalog_exchange_delete){delete->name, delete->if_unused};
     catalog_propose(operation, here, &command, delete_applied);
 }
@@ -326,9 +334,8 @@ static bool bind_has_both_ends(const struct bind *bind)
     return bind->follows_queue || view_find_queue(view, bind->destination);
 }
 
-static void bind_propose(struct operation *operation, struct broker_shard *here)
+static struct catalog_command bind_command(const struct bind *bind)
 {
-    struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
     struct catalog_command command = {.kind = bind->is_unbind ? CATALOG_UNBIND : CATALOG_BIND,
                                       .vhost = bind->vhost->name,
                                       .vhost_incarnation = bind->vhost->incarnation};
@@ -340,13 +347,88 @@ static void bind_propose(struct operation *operation, struct broker_shard *here)
         .routing_key = bind->routing_key,
         .arguments = bind->arguments,
     };
+    return command;
+}
+
+/* NULL: the destination is an exchange, or does not exist. */
+static const struct queue_record *bind_queue(const struct bind *bind)
+{
+    return bind->is_to_exchange
+               ? NULL
+               : view_find_queue(catalog_working_view(bind->vhost), bind->destination);
+}
+
+/* ---- to a queue that was declared as an ephemeral one ---- */
+
+static void bind_agree(struct operation *operation, struct broker_shard *here)
+{
+    struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
+    struct catalog_command command = bind_command(bind);
+
+    if (!bind->is_unbind)
+        ephemeral_promote(here->node, bind->vhost, bind_queue(bind));
+    catalog_propose(operation, here, &command, bind_applied);
+}
+
+static void bind_await_nodes(struct operation *operation, struct broker_shard *here)
+{
+    ephemeral_await(operation, here, bind_agree);
+}
+
+/* The others act on their bindings: they end with the last one, replay messages to a new one, or pass it upstream. */
+static bool takes_ephemeral_bindings(struct broker_shard *here, const struct vhost_view *view,
+                                     const struct exchange *source)
+{
+    return !source->auto_delete && !source->ops->has_memory &&
+           source->type != EXCHANGE_FEDERATION_UPSTREAM &&
+           !policy_federates(&here->policies, view, source->name);
+}
+
+/* These are never promised, since a request that takes one way could overtake an earlier one that takes the other. */
+static void bind_own_ephemeral(struct bind *bind, struct broker_shard *here,
+                               struct catalog_command *command)
+{
+    const struct vhost_view *view = catalog_working_view(bind->vhost);
+    const struct exchange *source = view_find_exchange(view, bind->source);
+    const struct binding *old =
+        catalog_find_binding(here->node->catalog, bind->vhost, &command->binding);
+    bool is_direct = (!old || old->is_ephemeral) && bind->arguments.len <= EPHEMERAL_ARGUMENTS_MAX;
+
+    if (is_direct && bind->is_unbind) {
+        ephemeral_decide(&bind->operation, here, command, bind_applied, NULL);
+    } else if (is_direct && source && takes_ephemeral_bindings(here, view, source) &&
+               ephemeral_is_possible(here->node)) {
+        command->binding.source_incarnation = source->incarnation;
+        ephemeral_decide(&bind->operation, here, command, bind_applied, bind_await_nodes);
+    } else {
+        bind_agree(&bind->operation, here);
+    }
+}
+
+/* ---- to anything ---- */
+
+static bool is_bound_everywhere(const struct node *node, const struct vhost *vhost,
+                                const struct catalog_binding *wanted)
+{
+    const struct binding *binding = catalog_find_binding(node->catalog, vhost, wanted);
+
+    return binding && (!binding->is_ephemeral || ephemeral_bindings_are_known(node));
+}
+
+static void bind_propose(struct operation *operation, struct broker_shard *here)
+{
+    struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
+    struct catalog_command command = bind_command(bind);
+
     /* Clients that reconnect bind again, and what is declared must keep working without a majority. */
     if (!bind->is_unbind && agreed_lacks_majority(here->node) &&
-        catalog_has_binding(here->node->catalog, bind->vhost, &command.binding)) {
+        is_bound_everywhere(here->node, bind->vhost, &command.binding)) {
         operation_return(operation, here);
         return;
     }
-    if (bind_has_both_ends(bind) && !has_history(bind))
+    if (ephemeral_is_own(here->node, bind_queue(bind)))
+        bind_own_ephemeral(bind, here, &command);
+    else if (bind_has_both_ends(bind) && !has_history(bind))
         catalog_propose_checked(operation, here, &command, bind_applied);
     else
         catalog_propose(operation, here, &command, bind_applied);

@@ -6,6 +6,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
+#include "broker/metadata/ephemeral.h"
 #include "broker/policy/arguments.h"
 #include "broker/exchange/divided.h"
 #include "broker/commit/durable.h"
@@ -176,6 +177,44 @@ static uint8_t level_of_new_queue(const struct queue_declare *declare, const str
     return (uint8_t)node_limits(node)->level;
 }
 
+static void declare_promoted(struct operation *operation, struct broker_shard *here,
+                             const struct catalog_result *result)
+{
+    ephemeral_promoted(here->node, CONTAINER_OF(operation, struct queue_declare, operation)->vhost,
+                       result);
+    operation_return(operation, here);
+}
+
+/* Some node has not acknowledged the ephemeral queue, and will find it in the agreed catalog. */
+static void declare_promote(struct operation *operation, struct broker_shard *here)
+{
+    const struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
+    const struct queue_record *queue =
+        view_find_queue(catalog_working_view(declare->vhost), declare->name);
+    struct catalog_command command;
+
+    if (!ephemeral_is_own(here->node, queue)) {
+        operation_return(operation, here);
+        return;
+    }
+    command = ephemeral_promotion(declare->vhost, queue);
+    catalog_propose(operation, here, &command, declare_promoted);
+}
+
+static void declare_await_nodes(struct operation *operation, struct broker_shard *here)
+{
+    ephemeral_await(operation, here, declare_promote);
+}
+
+/* Under a limit of queues, the nodes have to agree on who gets the last places. */
+static bool can_be_ephemeral(const struct queue_declare *declare, const struct node *node)
+{
+    return declare->exclusive && declare->is_server_named && ephemeral_is_possible(node) &&
+           declare->arguments.len <= EPHEMERAL_ARGUMENTS_MAX &&
+           node_limits(node)->queues_max == NO_LIMIT &&
+           vhost_limit(catalog_working_view(declare->vhost), STR("max-queues")) == NO_LIMIT;
+}
+
 static void declare_propose(struct operation *operation, struct broker_shard *here)
 {
     struct queue_declare *declare = CONTAINER_OF(operation, struct queue_declare, operation);
@@ -223,7 +262,12 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         .shard = declare->placement,
         .slot = declare->slot,
     };
-    catalog_propose_checked(operation, here, &command, declare_applied);
+    if (can_be_ephemeral(declare, here->node)) {
+        command.queue_declare.incarnation = ephemeral_new_incarnation(here->node);
+        ephemeral_decide(operation, here, &command, declare_applied, declare_await_nodes);
+    } else {
+        catalog_propose_checked(operation, here, &command, declare_applied);
+    }
 }
 
 /* ---- declared by another node of the cluster ---- */
@@ -247,6 +291,13 @@ void queue_declare_by_others(struct broker_shard *here, struct catalog_command *
         wanted->shard = node_link_shard(node);
         wanted->slot = peer_of(node, wanted->home);
         catalog_apply(node->catalog, command, &result);
+        return;
+    }
+    if (incarnation_is_ephemeral(wanted->incarnation)) { /* a promotion, which makes no queue */
+        wanted->shard = CATALOG_SHARD;
+        wanted->slot = LOST_SLOT;
+        catalog_apply(node->catalog, command, &result);
+        ephemeral_promoted(node, request.vhost, &result);
         return;
     }
     slot_take_any(node, wanted->name, &wanted->shard, &wanted->slot);

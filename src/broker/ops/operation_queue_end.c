@@ -9,6 +9,7 @@
  * without a majority step 2 can take any time, so clients are detached from it (agreed_timeout.c). */
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
+#include "broker/metadata/ephemeral.h"
 #include "broker/exchange/delayed.h"
 #include "broker/exchange/divided.h"
 #include "broker/commit/durable.h"
@@ -133,7 +134,7 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
 
     command.queues_delete = (struct catalog_queues_delete){&id, 1};
     operation->detach = delete_detach;
-    catalog_propose(operation, here, &command, delete_applied);
+    ephemeral_propose_deletion(operation, here, &command, delete_applied);
 }
 
 /* Step 1 is done: go on with 2. */
@@ -590,7 +591,7 @@ static void delete_all_propose(struct operation *operation, struct broker_shard 
 
     command.queues_delete = (struct catalog_queues_delete){delete->ids, delete->count};
     operation->detach = delete_all_detach;
-    catalog_propose(operation, here, &command, delete_all_applied);
+    ephemeral_propose_deletion(operation, here, &command, delete_all_applied);
 }
 
 /* Step 1 for the first `count` of them. */

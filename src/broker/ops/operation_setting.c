@@ -2,7 +2,7 @@
 /* Changes of settings; the end of a deleted user's connections; queues follow a changed policy. */
 #include "broker/ops/operation_setting.h"
 
-#include "broker/metadata/propose.h"
+#include "broker/metadata/ephemeral.h"
 #include "broker/limits/entry.h"
 #include "broker/ops/policy_walk.h"
 
@@ -139,6 +139,8 @@ static void change_propose(struct operation *operation, struct broker_shard *her
     };
 
     change->was_there = is_there(here, change);
+    if (!change->is_deletion && change->setting.kind == SETTING_QUEUE)
+        ephemeral_promote_for_setting(here->node, change->vhost, change->setting.name);
     catalog_propose(operation, here, &command, change_applied);
 }
 

@@ -380,6 +380,23 @@ bool policies_divide(struct policy_cache *cache, const struct vhost_view *view)
     return UNLIKELY(policies->entries.count > 0) && find_list(cache, policies, NULL)->divides;
 }
 
+bool policy_federates(struct policy_cache *cache, const struct vhost_view *view,
+                      struct str exchange)
+{
+    struct policy_match match;
+    struct table_value value;
+    struct table_iter iter;
+    struct str key;
+
+    if (!policy_find(cache, view, TYPE_EXCHANGE, exchange, &match))
+        return false;
+    table_iter_init(&iter, match.definition);
+    while (table_next(&iter, &key, &value))
+        if (str_starts_with(key, STR("federation-upstream")))
+            return true;
+    return false;
+}
+
 bool policy_divides(struct policy_cache *cache, const struct vhost_view *view, struct str exchange,
                     struct division *out)
 {

@@ -88,6 +88,10 @@ static inline uint64_t policy_generation(const struct vhost_view *view)
 struct str policy_alternate(struct policy_cache *cache, const struct vhost_view *view,
                             const struct exchange *exchange);
 
+/* Does a policy give this exchange upstreams? */
+bool policy_federates(struct policy_cache *cache, const struct vhost_view *view,
+                      struct str exchange);
+
 /* What a policy says about an exchange that it divides over queues (divided.h). */
 struct division {
     uint32_t queues;

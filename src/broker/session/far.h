@@ -77,6 +77,7 @@ typedef void far_answered(struct operation *operation, struct broker_shard *here
 /* What this node has of a queue. */
 enum home_state { HOME_GONE, HOME_HERE, HOME_FOLLOWS /* a copy that another node leads */ };
 
+struct ephemeral_changes;
 struct note_batch;
 struct numbered_publish;
 
@@ -102,6 +103,8 @@ struct far_ops {
                          enum home_state state);
     /* Notes of replicated queues (replicas.h). Takes the batch. */
     void (*send_notes)(struct broker_shard *here, struct note_batch *batch);
+    /* Changes of this node's ephemeral queues, for all other nodes (ephemeral.h). Borrows them. */
+    void (*send_ephemeral)(struct broker_shard *here, const struct ephemeral_changes *changes);
     void (*turn)(struct broker_shard *here); /* once a turn, before mail and output leave */
     void (*stop)(struct broker_shard *here); /* the node stops: serve no other node any more */
     void (*free)(struct broker_shard *here); /* no thread runs any more */

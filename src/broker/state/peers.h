@@ -9,6 +9,8 @@
 #define PEER_VERSION_AMQP10 4U
 /* The protocol of release 0.8.0. What it has brought is used only when no older node remains (peers_have_older). */
 #define PEER_VERSION_0_8 6U
+/* The protocol of release 0.10.0, which has brought ephemeral queues (broker/metadata/ephemeral.h). */
+#define PEER_VERSION_EPHEMERAL 7U
 
 struct endpoint {
     struct str host;

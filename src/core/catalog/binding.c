@@ -162,18 +162,21 @@ static void source_changed(struct catalog *catalog, struct exchange *source,
 {
     if (binding->kind == DESTINATION_EXCHANGE)
         source->exchange_destination_count += added ? 1U : -1U;
+    if (binding->is_ephemeral)
+        source->ephemeral_binding_count += added ? 1U : -1U;
     source->has_exchange_destinations = source->exchange_destination_count > 0;
     source->generation = ++catalog->last_generation;
 }
 
-bool catalog_has_binding(struct catalog *catalog, const struct vhost *vhost,
-                         const struct catalog_binding *command)
+const struct binding *catalog_find_binding(struct catalog *catalog, const struct vhost *vhost,
+                                           const struct catalog_binding *command)
 {
     struct ends ends;
     if (ends_include_default(command) || !ends_find(catalog_working_view(vhost), command, &ends))
-        return false;
+        return NULL;
     struct hamt_item identity = identity_of(catalog, command, &ends);
-    return hamt_find(&ends.source->bindings_from, identity.hash, identity.key) != NULL;
+    return (const struct binding *)hamt_find(&ends.source->bindings_from, identity.hash,
+                                             identity.key);
 }
 
 static void binding_link(struct catalog *catalog, struct vhost *vhost, struct binding *binding)
@@ -229,25 +232,47 @@ static bool sweep_if_stale(struct catalog *catalog, struct vhost *vhost,
     return true;
 }
 
+/* Forgets the ends that this kind of bind cannot have, and returns whether both are left. An agreed bind does not see an
+ * ephemeral queue. An ephemeral one never holds an auto-delete exchange, whose end all nodes must decide alike. */
+static bool ends_fit(struct ends *ends, const struct catalog_binding *command, bool is_ephemeral)
+{
+    const struct queue_record *queue = ends->to_queue;
+
+    if (!is_ephemeral)
+        return !queue || !queue->is_ephemeral;
+    if (ends->source->incarnation != command->source_incarnation || ends->source->auto_delete)
+        ends->source = NULL;
+    return ends->source && queue && incarnation_is_ephemeral(queue->ref.incarnation);
+}
+
 void apply_bind(struct catalog *catalog, struct vhost *vhost, const struct catalog_binding *command,
-                struct catalog_result *out)
+                bool is_ephemeral, struct catalog_result *out)
 {
     struct ends ends;
     if (ends_include_default(command)) {
         out->status = CATALOG_REFUSED;
         return;
     }
-    if (!ends_find(vhost->working, command, &ends)) {
+    if (!ends_find(vhost->working, command, &ends) || !ends_fit(&ends, command, is_ephemeral)) {
         out->status = ends.source ? CATALOG_DESTINATION_NOT_FOUND : CATALOG_SOURCE_NOT_FOUND;
         return;
     }
     struct hamt_item identity = identity_of(catalog, command, &ends);
-    if (hamt_find(&ends.source->bindings_from, identity.hash, identity.key)) {
+    const struct binding *old =
+        (const struct binding *)hamt_find(&ends.source->bindings_from, identity.hash, identity.key);
+    if (old)
         out->status = CATALOG_EXISTED;
+    if (old && (is_ephemeral || !old->is_ephemeral))
         return;
-    }
     struct binding *binding = binding_new(catalog, &ends, identity, command->routing_key.len);
+    binding->is_ephemeral = is_ephemeral;
+    if (old) { /* the agreed one takes its place, which clients do not notice */
+        (void)binding_unlink(catalog, vhost, old);
+        edit_dispose(&catalog->edit, (void *)old, old->stamp);
+    }
     binding_link(catalog, vhost, binding);
+    if (out->status == CATALOG_EXISTED)
+        return;
     journal_bind(catalog, vhost, binding);
     observe_binding(catalog, vhost, CATALOG_BIND, binding);
 }
@@ -267,20 +292,15 @@ void binding_remove(struct catalog *catalog, struct vhost *vhost, const struct b
 }
 
 void apply_unbind(struct catalog *catalog, struct vhost *vhost,
-                  const struct catalog_binding *command, struct catalog_result *out)
+                  const struct catalog_binding *command, bool is_ephemeral,
+                  struct catalog_result *out)
 {
-    struct ends ends;
-    const struct binding *binding = NULL;
+    const struct binding *binding = catalog_find_binding(catalog, vhost, command);
     if (ends_include_default(command)) {
         out->status = CATALOG_REFUSED;
         return;
     }
-    if (ends_find(vhost->working, command, &ends)) {
-        struct hamt_item identity = identity_of(catalog, command, &ends);
-        binding = (const struct binding *)hamt_find(&ends.source->bindings_from, identity.hash,
-                                                    identity.key);
-    }
-    if (!binding) {
+    if (!binding || (is_ephemeral && !binding->is_ephemeral)) {
         out->status = CATALOG_MISSING;
         return;
     }
@@ -300,6 +320,24 @@ void bindings_remove_to_queue(struct catalog *catalog, struct vhost *vhost,
     const struct binding *binding;
     while ((binding = first_binding(&queue_own(catalog, vhost, name)->bindings_to)))
         binding_remove(catalog, vhost, binding, out);
+}
+
+void bindings_remove_ephemeral(struct catalog *catalog, struct vhost *vhost,
+                               const struct queue_record *queue, struct catalog_result *out)
+{
+    const struct binding **found =
+        mem_alloc((queue->bindings_to.count + 1) * sizeof(struct binding *));
+    const struct binding *binding;
+    struct hamt_iter iter;
+    size_t count = 0;
+
+    hamt_iter_init(&iter, &queue->bindings_to);
+    while ((binding = view_next_binding(&iter)))
+        if (binding->is_ephemeral)
+            found[count++] = binding;
+    for (size_t i = 0; i < count; i++)
+        binding_remove(catalog, vhost, found[i], out);
+    mem_free(found);
 }
 
 /* All go before the first comes back: an exchange keeps one destination for several bindings. */

@@ -183,19 +183,19 @@ static void apply_in_vhost(struct catalog *catalog, struct vhost *vhost,
         apply_exchange_delete(catalog, vhost, &command->exchange_delete, out);
         return;
     case CATALOG_QUEUE_DECLARE:
-        apply_queue_declare(catalog, vhost, &command->queue_declare, out);
+        apply_queue_declare(catalog, vhost, &command->queue_declare, command->is_ephemeral, out);
         return;
     case CATALOG_QUEUES_DELETE:
-        apply_queues_delete(catalog, vhost, &command->queues_delete, out);
+        apply_queues_delete(catalog, vhost, &command->queues_delete, command->is_ephemeral, out);
         return;
     case CATALOG_QUEUE_GROUP:
         apply_queue_group(catalog, vhost, &command->queue_group, out);
         return;
     case CATALOG_BIND:
-        apply_bind(catalog, vhost, &command->binding, out);
+        apply_bind(catalog, vhost, &command->binding, command->is_ephemeral, out);
         return;
     case CATALOG_UNBIND:
-        apply_unbind(catalog, vhost, &command->binding, out);
+        apply_unbind(catalog, vhost, &command->binding, command->is_ephemeral, out);
         return;
     case CATALOG_SETTING_PUT:
         apply_setting_put(catalog, vhost, &command->setting, out);

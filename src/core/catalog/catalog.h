@@ -127,6 +127,15 @@ struct catalog_queue_id {
  * that number again (and later new ones are higher). 1 .. CATALOG_INCARNATION_MAX. */
 #define CATALOG_INCARNATION_MAX (UINT64_C(1) << 54)
 
+/* The node that declares an ephemeral queue chooses its incarnation, from this number up to twice as much. The catalog's
+ * own counter never gets there. */
+#define EPHEMERAL_INCARNATION_MIN (UINT64_C(1) << 55)
+
+static inline bool incarnation_is_ephemeral(uint64_t incarnation)
+{
+    return incarnation / EPHEMERAL_INCARNATION_MIN == 1;
+}
+
 struct catalog_vhost_add {
     uint64_t incarnation; /* its predeclared exchanges have the numbers right behind it */
 };
@@ -178,11 +187,13 @@ struct catalog_binding {
     struct str destination;
     struct str routing_key;
     struct str arguments; /* valid table without the u32 length; exchange_check_binding() passed */
+    uint64_t
+        source_incarnation; /* of an ephemeral bind: another exchange of that name is not found */
 };
 
-/* In the working view. Thread: the writer. */
-bool catalog_has_binding(struct catalog *catalog, const struct vhost *vhost,
-                         const struct catalog_binding *command);
+/* In the working view; or NULL. Thread: the writer. */
+const struct binding *catalog_find_binding(struct catalog *catalog, const struct vhost *vhost,
+                                           const struct catalog_binding *command);
 
 enum setting_condition { SETTING_ANY, SETTING_MUST_BE_NEW, SETTING_MUST_EXIST };
 
@@ -202,6 +213,8 @@ struct catalog_setting {
 struct catalog_command {
     uint8_t version; /* CATALOG_COMMAND_VERSION */
     uint8_t kind;    /* enum catalog_command_kind */
+    bool
+        is_ephemeral; /* it makes or removes only what is ephemeral (README.md); never in a record */
     struct str vhost;
     uint64_t
         vhost_incarnation; /* another vhost of the same name is CATALOG_NO_VHOST; 0, as in records: any */
@@ -292,7 +305,7 @@ void catalog_set_replaying(struct catalog *catalog, bool on);
  * catalog that is replaying, or has no journal. Queues come with the shard and slot that they have
  * here. Thread: the writer. */
 void catalog_emit(const struct catalog *catalog, catalog_record_fn *emit, void *context);
-/* The same with what is not durable: for another node of the cluster (cluster/metadata/proposal.h). */
+/* The same with what is not durable, but without what is ephemeral: for another node of the cluster (cluster/metadata/proposal.h). */
 void catalog_emit_all(const struct catalog *catalog, catalog_record_fn *emit, void *context);
 
 /* The highest incarnation given so far, to anything; 0 before the first. Thread: the writer. */

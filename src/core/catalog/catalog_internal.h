@@ -143,9 +143,11 @@ void doomed_delete(struct catalog *catalog, struct vhost *vhost, struct catalog_
 
 /* queue.c */
 void apply_queue_declare(struct catalog *catalog, struct vhost *vhost,
-                         const struct catalog_queue_declare *command, struct catalog_result *out);
+                         const struct catalog_queue_declare *command, bool is_ephemeral,
+                         struct catalog_result *out);
 void apply_queues_delete(struct catalog *catalog, struct vhost *vhost,
-                         const struct catalog_queues_delete *command, struct catalog_result *out);
+                         const struct catalog_queues_delete *command, bool is_ephemeral,
+                         struct catalog_result *out);
 void queue_drop(const struct edit *edit, struct hamt_item *item);
 
 /* The queue of this name and incarnation, or NULL. */
@@ -158,9 +160,10 @@ static inline const struct queue_record *queue_find_id(const struct vhost_view *
 
 /* binding.c */
 void apply_bind(struct catalog *catalog, struct vhost *vhost, const struct catalog_binding *command,
-                struct catalog_result *out);
+                bool is_ephemeral, struct catalog_result *out);
 void apply_unbind(struct catalog *catalog, struct vhost *vhost,
-                  const struct catalog_binding *command, struct catalog_result *out);
+                  const struct catalog_binding *command, bool is_ephemeral,
+                  struct catalog_result *out);
 /* Take the binding out of the working view and dispose of it. */
 void binding_remove(struct catalog *catalog, struct vhost *vhost, const struct binding *binding,
                     struct catalog_result *out);
@@ -168,6 +171,9 @@ void binding_remove(struct catalog *catalog, struct vhost *vhost, const struct b
  * object stays. */
 void bindings_remove_to_queue(struct catalog *catalog, struct vhost *vhost,
                               const struct hamt_item *name, struct catalog_result *out);
+/* The same, but only the ephemeral ones. */
+void bindings_remove_ephemeral(struct catalog *catalog, struct vhost *vhost,
+                               const struct queue_record *queue, struct catalog_result *out);
 /* The same for an exchange that is deleted. If it is the source of more than SWEEP_STEPS, these are only counted and shown
  * to the observer. */
 void bindings_remove_of_exchange(struct catalog *catalog, struct vhost *vhost,

@@ -33,7 +33,7 @@
  *
  * Invariants of what is read:
  *   1. The body ends where the record ends.
- *   2. Incarnations are 1 .. 2^54.
+ *   2. Incarnations are 1 .. 2^54. A queue that is not durable may have an ephemeral one, and so is never in the log.
  *   3. Arguments and values pass table_validate().
  *   4. count <= CATALOG_RECORD_QUEUES_MAX, and a value has at most SETTING_VALUE_MAX bytes.
  *   5. The vhost of a setting of the node is "", and so is a second name that its kind does not have.
@@ -199,6 +199,12 @@ static void write_incarnation(struct writer *w, uint64_t incarnation)
     writer_u64(w, incarnation);
 }
 
+static void write_queue_incarnation(struct writer *w, uint64_t incarnation)
+{
+    w->failed |= !incarnation_is_valid(incarnation) && !incarnation_is_ephemeral(incarnation);
+    writer_u64(w, incarnation);
+}
+
 static void write_arguments(struct writer *w, struct str arguments)
 {
     /* A record that cannot be read back costs the data directory; but the walk costs too. */
@@ -231,8 +237,9 @@ static void write_queue_declare(struct writer *w, const struct catalog_queue_dec
                      (declare->auto_delete ? FLAG_AUTO_DELETE : 0U) |
                      (declare->is_born_short ? FLAG_BORN_SHORT : 0U) |
                      (declare->level == COMPATIBILITY_4_2 ? FLAG_LEVEL_4_2 : 0U);
-    w->failed |= declare->exclusive || declare->owner != 0;
-    write_incarnation(w, declare->incarnation);
+    w->failed |= declare->exclusive || declare->owner != 0 ||
+                 (declare->durable && incarnation_is_ephemeral(declare->incarnation));
+    write_queue_incarnation(w, declare->incarnation);
     writer_shortstr(w, declare->name);
     writer_u8(w, (uint8_t)flags);
     write_arguments(w, declare->arguments);
@@ -246,7 +253,7 @@ static void write_queues_delete(struct writer *w, const struct catalog_queues_de
     }
     writer_u16(w, (uint16_t)gone->count);
     for (size_t i = 0; i < gone->count; i++) {
-        write_incarnation(w, gone->queues[i].incarnation);
+        write_queue_incarnation(w, gone->queues[i].incarnation);
         writer_shortstr(w, gone->queues[i].name);
     }
 }
@@ -345,6 +352,13 @@ static uint64_t read_incarnation(struct cursor *in)
     return incarnation;
 }
 
+static uint64_t read_queue_incarnation(struct cursor *in)
+{
+    uint64_t incarnation = cursor_u64(in);
+    in->failed |= !incarnation_is_valid(incarnation) && !incarnation_is_ephemeral(incarnation);
+    return incarnation;
+}
+
 /* A number below `limit`. */
 static unsigned read_below(struct cursor *in, unsigned limit)
 {
@@ -388,7 +402,7 @@ static void read_exchange_delete(struct cursor *in, struct catalog_exchange_dele
 
 static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *out)
 {
-    out->incarnation = read_incarnation(in);
+    out->incarnation = read_queue_incarnation(in);
     out->name = cursor_shortstr(in);
     unsigned flags =
         read_flags(in, FLAG_DURABLE | FLAG_AUTO_DELETE | FLAG_BORN_SHORT | FLAG_LEVEL_4_2);
@@ -397,6 +411,7 @@ static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *
     out->durable = flags & FLAG_DURABLE;
     out->auto_delete = flags & FLAG_AUTO_DELETE;
     out->arguments = read_arguments(in);
+    in->failed |= out->durable && incarnation_is_ephemeral(out->incarnation);
 }
 
 static void read_queues_delete(struct cursor *in, struct catalog_queues_delete *out,
@@ -409,7 +424,7 @@ static void read_queues_delete(struct cursor *in, struct catalog_queues_delete *
     }
     *out = (struct catalog_queues_delete){scratch->queues, count};
     for (size_t i = 0; i < count; i++) {
-        scratch->queues[i].incarnation = read_incarnation(in);
+        scratch->queues[i].incarnation = read_queue_incarnation(in);
         scratch->queues[i].name = cursor_shortstr(in);
     }
 }

@@ -116,7 +116,8 @@ void apply_exchange_delete(struct catalog *catalog, struct vhost *vhost,
         out->status = CATALOG_MISSING;
     } else if (exchange->predeclared) {
         out->status = CATALOG_REFUSED;
-    } else if (command->if_unused && exchange->bindings_from.count > 0) {
+    } else if (command->if_unused &&
+               exchange->bindings_from.count > exchange->ephemeral_binding_count) {
         out->status = CATALOG_IN_USE;
     } else {
         exchange_remove(catalog, vhost, &exchange->body->item, out);

@@ -340,7 +340,7 @@ static void emit_queues(const struct vhost *vhost, const struct sink *sink)
     const struct queue_record *queue;
     hamt_iter_init(&iter, &vhost->working->queues);
     while ((queue = (const struct queue_record *)hamt_iter_next(&iter))) /* hidden ones, too */
-        if (queue->durable || sink->takes_all)
+        if (queue->durable || (sink->takes_all && !queue->is_ephemeral))
             emit_one(sink, record_of_queue(vhost, queue));
 }
 
@@ -364,7 +364,7 @@ static void emit_bindings_from(const struct vhost *vhost, const struct exchange 
     const struct binding *binding;
     hamt_iter_init(&iter, &source->bindings_from);
     while ((binding = view_next_binding(&iter)))
-        if (binding->durable || sink->takes_all)
+        if (binding->durable || (sink->takes_all && !binding->is_ephemeral))
             emit_one(sink, record_of_binding(vhost, CATALOG_BIND, binding));
 }
 

@@ -10,6 +10,7 @@ unit_tests += {
   'core-catalog_journal': files('journal_test.c'),
   'core-catalog_history': files('journal_history_test.c'),
   'core-catalog_threads': files('catalog_threads_test.c'),
+  'core-catalog_ephemeral': files('ephemeral_test.c'),
   'core-catalog_group': files('group_test.c'),
   'core-catalog_replicated': files('replicated_test.c'),
   'core-catalog_settings': files('settings_test.c'),

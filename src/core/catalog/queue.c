@@ -56,7 +56,8 @@ static struct queue_body *body_new(const struct catalog *catalog,
 }
 
 static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vhost,
-                                      const struct catalog_queue_declare *command)
+                                      const struct catalog_queue_declare *command,
+                                      bool is_ephemeral)
 {
     struct vhost_view *view = vhost_own(catalog, vhost);
     struct queue_body *body = body_new(catalog, command);
@@ -64,7 +65,9 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
     *queue = (struct queue_record){
         .name_hash = view_hash(view, command->name),
         .name = str_of(body->bytes, command->name.len),
-        .ref = {.incarnation = incarnation_take(catalog, command->incarnation, 0),
+        .ref = {.incarnation = incarnation_is_ephemeral(command->incarnation)
+                                   ? command->incarnation
+                                   : incarnation_take(catalog, command->incarnation, 0),
                 .slot = command->slot,
                 .shard = command->shard,
                 .is_durable = command->durable,
@@ -75,6 +78,7 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
         .auto_delete = command->auto_delete,
         .exclusive = command->exclusive,
         .is_hidden = queue_name_is_hidden(command->name),
+        .is_ephemeral = is_ephemeral,
         .is_born_short = command->is_born_short,
         .level = command->level,
         .mark = marks_take(vhost->marks),
@@ -86,19 +90,6 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
     view->hidden_queues += queue->is_hidden;
     view->mark_limit = vhost->marks->next;
     return queue;
-}
-
-void apply_queue_declare(struct catalog *catalog, struct vhost *vhost,
-                         const struct catalog_queue_declare *command, struct catalog_result *out)
-{
-    out->queue = view_find_any_queue(vhost->working, command->name);
-    if (out->queue) {
-        out->status = CATALOG_EXISTED;
-        return;
-    }
-    out->queue = queue_add(catalog, vhost, command);
-    journal_queue_declare(catalog, vhost, out->queue);
-    observe_queue_declare(catalog, vhost, out->queue);
 }
 
 static void remove_setting(struct catalog *catalog, struct vhost *vhost, uint64_t incarnation)
@@ -122,21 +113,61 @@ static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct ha
     BUG_ON(!queue || queue->bindings_to.count, "queue to remove is missing or bound");
     view->hidden_queues -= queue->is_hidden;
     replicated_remove(catalog, view, queue->ref.incarnation);
-    remove_setting(catalog, vhost, queue->ref.incarnation);
+    if (!queue->is_ephemeral)
+        remove_setting(catalog, vhost, queue->ref.incarnation);
     marks_give(vhost->marks, queue->mark);
     edit_dispose(&catalog->edit, queue->body, queue->body->stamp);
     edit_dispose(&catalog->edit, queue, queue->stamp);
 }
 
-void apply_queues_delete(struct catalog *catalog, struct vhost *vhost,
-                         const struct catalog_queues_delete *command, struct catalog_result *out)
+/* An agreed declare must end alike on nodes that know this ephemeral queue and on those that do not. So it promotes the
+ * queue, or takes its name. Returns the queue that has the name then, or NULL. */
+static const struct queue_record *meet_ephemeral(struct catalog *catalog, struct vhost *vhost,
+                                                 const struct queue_record *queue,
+                                                 uint64_t incarnation, struct catalog_result *out)
 {
-    journal_queues_delete(catalog, vhost, command);
+    struct queue_record *promoted;
+
+    if (queue->ref.incarnation != incarnation) {
+        queue_remove(catalog, vhost, queue->item, out);
+        return NULL;
+    }
+    promoted = queue_own(catalog, vhost, &queue->item);
+    promoted->is_ephemeral = false;
+    return promoted;
+}
+
+void apply_queue_declare(struct catalog *catalog, struct vhost *vhost,
+                         const struct catalog_queue_declare *command, bool is_ephemeral,
+                         struct catalog_result *out)
+{
+    out->queue = view_find_any_queue(vhost->working, command->name);
+    if (out->queue && out->queue->is_ephemeral && !is_ephemeral)
+        out->queue = meet_ephemeral(catalog, vhost, out->queue, command->incarnation, out);
+    if (out->queue) {
+        out->status = CATALOG_EXISTED;
+        return;
+    }
+    out->queue = queue_add(catalog, vhost, command, is_ephemeral);
+    journal_queue_declare(catalog, vhost, out->queue);
+    observe_queue_declare(catalog, vhost, out->queue);
+}
+
+void apply_queues_delete(struct catalog *catalog, struct vhost *vhost,
+                         const struct catalog_queues_delete *command, bool is_ephemeral,
+                         struct catalog_result *out)
+{
+    if (!is_ephemeral)
+        journal_queues_delete(catalog, vhost, command);
     for (size_t i = 0; i < command->count; i++) {
         const struct catalog_queue_id *id = &command->queues[i];
         const struct queue_record *queue = queue_find_id(vhost->working, id);
         if (!queue)
             continue;
+        if (is_ephemeral && !queue->is_ephemeral) {
+            bindings_remove_ephemeral(catalog, vhost, queue, out);
+            continue;
+        }
         observe_queue_delete(catalog, vhost, queue);
         queue_remove(catalog, vhost, queue->item, out);
         out->queues_deleted++;

@@ -36,8 +36,9 @@ struct binding {
     struct destination target;
     uint32_t source_mark;
     enum destination_kind kind;
-    bool durable;   /* both ends are */
-    uint64_t stamp; /* the catalog's */
+    bool durable;      /* both ends are */
+    bool is_ephemeral; /* as in struct queue_record */
+    uint64_t stamp;    /* the catalog's */
 };
 
 struct topic_node;
@@ -85,6 +86,7 @@ struct exchange {
     struct hamt bindings_from;           /* struct binding: this is the source */
     struct hamt bindings_to;             /* struct binding: this is the destination */
     uint32_t exchange_destination_count; /* bindings that lead to exchanges */
+    uint32_t ephemeral_binding_count;
     struct exchange_body *body; /* the catalog's: name and arguments, shared by all generations */
     uint64_t stamp;             /* the catalog's */
 };

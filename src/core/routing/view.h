@@ -26,6 +26,7 @@ struct queue_record {
     bool auto_delete;
     bool exclusive;
     bool is_hidden;     /* queue_name_is_hidden */
+    bool is_ephemeral;  /* its node has told of it, and the cluster has not agreed on it */
     bool is_born_short; /* it was declared in a cluster with fewer nodes than it wants members */
     uint8_t level;      /* enum compatibility_level at which a quorum queue was declared; else 0 */
     uint32_t mark;      /* see struct destination */

@@ -103,6 +103,7 @@ static void start_declare(struct amqp_channel *channel, const struct amqp_queue_
         .durable = declare->durable,
         .exclusive = declare->exclusive,
         .auto_delete = declare->auto_delete,
+        .is_server_named = is_server_named,
         .place_here = is_server_named,
     };
 

@@ -74,8 +74,10 @@ static enum handled declare_own(struct amqp10_link *link)
                         .destination = progress_queue_name(progress, STR("amq.gen-"))};
 
     if (progress->stage < STAGE_DECLARED)
-        return declare(link, (struct queue_declare){
-                                 .name = bind.destination, .exclusive = true, .place_here = true});
+        return declare(link, (struct queue_declare){.name = bind.destination,
+                                                    .exclusive = true,
+                                                    .is_server_named = true,
+                                                    .place_here = true});
     if (!link->own_queue.data)
         link->own_queue = str_dup(bind.destination);
     if (link->address.is_queue || progress->stage >= STAGE_BOUND)

@@ -169,6 +169,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
         return question_on_answer(client, in);
     if (type == PEER_OVERFLOW)
         return on_overflow(client, in);
+    if (type == PEER_EPHEMERAL)
+        return ephemeral_links_receive(client, in);
     return on_note(client, type, in);
 }
 
@@ -244,6 +246,7 @@ static void on_lost(struct peer_link *link)
     /* The host of a node that stops or crashes closes the connection. Only silence may be a partition. */
     client->is_cut_off = (client->is_up || client->is_cut_off) && link_is_silent(link);
     replication_set_reach(client, client->is_up ? REACH_UNSURE : REACH_DOWN);
+    ephemeral_links_reset(client);
     if (client->is_up) {
         client->pause_ms = PAUSE_MS_FIRST;
         set_up(client, false);
@@ -353,9 +356,13 @@ void clients_look(struct peer_links *links)
                     client->is_up); /* it may have had no number before */
         peer_set_disk_alarm(links->node, client->home, client->state & PEER_LOW_DISK);
         link_look(&client->wire);
-        if (link_is_open(&client->wire) && !peer_find(links->node, client->home, &facts))
+        client->has_left = !peer_find(links->node, client->home, &facts);
+        if (client->has_left) {
             link_close(&client->wire, "it has left the cluster");
+            ephemeral_links_forget(client);
+        }
     }
+    links->has_looked = true;
     clients_note_versions(links);
 }
 

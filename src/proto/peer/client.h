@@ -3,6 +3,7 @@
 #ifndef TOKKI_PROTO_PEER_CLIENT_H
 #define TOKKI_PROTO_PEER_CLIENT_H
 
+#include "proto/peer/ephemeral_links.h"
 #include "proto/peer/outstanding.h"
 #include "proto/peer/links_internal.h"
 
@@ -30,6 +31,7 @@ struct peer_client {
     struct dial *dial; /* while a thread connects */
     bool is_cut_off;   /* see struct peer_status */
     bool is_up;
+    bool has_left;     /* the catalog does not name it any more */
     uint32_t version;  /* of its last link; 0: there was none */
     uint64_t since_ms; /* since 1970 */
     uint64_t dial_ms;  /* not before */
@@ -42,6 +44,7 @@ struct peer_client {
      * of this one's. */
     uint64_t base;
     uint64_t last; /* the highest position so far */
+    struct ephemeral_receiver ephemeral;
     /* replication.c: */
     enum peer_reach reach;
     uint64_t link_number; /* rises whenever `reach` changes */

@@ -26,6 +26,7 @@ struct peer_links {
     struct peer_client *by_number[PEERS_MAX];
     struct list servers;    /* of each other node that has called */
     struct list handshakes; /* of servers whose caller has not greeted yet, oldest first */
+    bool has_looked;        /* `clients` was filled from the catalog */
     bool is_stopping;
 
     /* The client's side: queues of other nodes. */

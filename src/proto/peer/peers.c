@@ -137,6 +137,7 @@ static void take_turn(struct broker_shard *here)
     if (!list_is_empty(&links->waiting))
         questions_go_on(links);
     usage_reports_send(links);
+    ephemeral_links_turn(links);
     replication_flush(links);
     clients_tell_seen(links);
     links_look_at_output(links);
@@ -190,6 +191,7 @@ static const struct far_ops peer_ops = {
     .ask = question_ask,
     .home_changed = home_changed,
     .send_notes = replication_send,
+    .send_ephemeral = ephemeral_links_send,
     .turn = take_turn,
     .stop = stop,
     .free = free_peers,
@@ -275,13 +277,15 @@ static void read_status(struct call *call, struct shard *shard)
             struct peer_facts facts;
             if (ask->count == ask->max || !peer_find(here->node, client->home, &facts))
                 continue;
-            *out = (struct peer_status){.home = client->home,
-                                        .is_up = client->is_up,
-                                        .was_tried = client->is_up || client->dial_ms > 0,
-                                        .is_cut_off = client->is_cut_off,
-                                        .has_memory_alarm = client->state & PEER_LOW_MEMORY,
-                                        .has_disk_alarm = client->state & PEER_LOW_DISK,
-                                        .since_ms = client->since_ms};
+            *out =
+                (struct peer_status){.home = client->home,
+                                     .is_up = client->is_up,
+                                     .was_tried = client->is_up ? ephemeral_links_are_known(client)
+                                                                : client->dial_ms > 0,
+                                     .is_cut_off = client->is_cut_off,
+                                     .has_memory_alarm = client->state & PEER_LOW_MEMORY,
+                                     .has_disk_alarm = client->state & PEER_LOW_DISK,
+                                     .since_ms = client->since_ms};
             (void)snprintf(out->name, sizeof out->name, "%.*s", STR_ARG(client->name));
             ask->count++;
         }

@@ -21,7 +21,7 @@ struct peer_status {
     char name[PEER_NAME_MAX];
     uint32_t home;   /* its number (broker/state/peers.h) */
     bool is_up;      /* this node can use its queues */
-    bool was_tried;  /* and it is, or it could not be reached */
+    bool was_tried;  /* it has told of its ephemeral queues, or it could not be reached */
     bool is_cut_off; /* its link fell silent, and its host has not answered since */
     bool has_memory_alarm;
     bool has_disk_alarm;

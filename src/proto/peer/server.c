@@ -228,6 +228,10 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         server->place = note.number;
     if (type == PEER_SEEN)
         peer_has_seen(server->node, server->home, note.number);
+    if (type == PEER_EPHEMERAL_SEEN) {
+        server->ephemeral.acknowledged = note.number;
+        return LINK_TAKEN;
+    }
     if (note.consumer < server->consumer_capacity)
         consumer = server->consumers[note.consumer];
     if (type == PEER_LEND && consumer)
@@ -330,6 +334,7 @@ static enum link_progress on_greeted(struct peer_link *link, const struct peer_h
     server->home = hello->home;
     close_older_links(server);
     client_hurry(server->links, hello->home);
+    ephemeral_links_send_set(server);
     return LINK_TAKEN;
 }
 

@@ -3,6 +3,7 @@
 #ifndef TOKKI_PROTO_PEER_SERVER_H
 #define TOKKI_PROTO_PEER_SERVER_H
 
+#include "proto/peer/ephemeral_links.h"
 #include "proto/peer/handshake.h"
 #include "proto/peer/links_internal.h"
 
@@ -31,6 +32,7 @@ struct peer_server {
     uint32_t home;         /* of the other node */
     char name[PEER_NAME_MAX];
     struct deferred deferred;
+    struct ephemeral_sender ephemeral;
     /* replication.c: */
     uint64_t echoes[SHARDS_MAX]; /* the last beat that each shard has answered */
     struct message *shelf;       /* heap, or NULL */

@@ -158,8 +158,11 @@ enum stomp_result stomp_declare_bound(struct stomp_conn *conn, const struct stom
 
 enum stomp_result stomp_declare_temporary(struct stomp_conn *conn)
 {
-    struct queue_declare request = {
-        .vhost = conn->session.vhost, .exclusive = true, .auto_delete = true, .place_here = true};
+    struct queue_declare request = {.vhost = conn->session.vhost,
+                                    .exclusive = true,
+                                    .auto_delete = true,
+                                    .is_server_named = true,
+                                    .place_here = true};
     char text[GENERATED_NAME_MAX];
 
     if (conn->progress.stage >= STAGE_REPLY_QUEUE_DECLARED)

@@ -220,18 +220,25 @@ static int remove_former_vote(const struct errand *errand, const struct roll_nod
 /* A cluster whose nodes are all upgraded uses notes and commands at which an older node would stop. */
 static int read_version(const struct errand *errand, const char *name, uint32_t *out)
 {
+    static const struct {
+        uint32_t version;
+        const char *release;
+    } steps[] = {{PEER_VERSION_0_8, "0.8.0"}, {PEER_VERSION_EPHEMERAL, "0.10.0"}};
     json_int_t version = json_integer_value(json_object_get(errand->order, "version"));
+    const char *needed = NULL;
 
     *out = version >= PEER_VERSION_0_8 && version <= UINT16_MAX ? (uint32_t)version : 0;
-    if (*out != 0 || !peer_versions_are_stated(errand->node, PEER_VERSION_0_8))
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++)
+        if (*out < steps[i].version && peer_versions_are_stated(errand->node, steps[i].version))
+            needed = steps[i].release;
+    if (!needed)
         return 0;
-    log_warn_rarely(
-        "a node that is older than 0.8.0 was not admitted to the cluster: upgrade it first",
-        "name=%s", name);
+    log_warn_rarely("a node of an older release was not admitted to the cluster: upgrade it first",
+                    "name=%s needed=%s", name, needed);
     return errand_decline(errand, ERR_REFUSED,
-                          "node %s runs a version older than 0.8.0, and all nodes of this cluster "
-                          "run 0.8.0 or later: upgrade it before it joins",
-                          name);
+                          "node %s runs a version older than %s, and all nodes of this cluster "
+                          "run %s or later: upgrade it before it joins",
+                          name, needed, needed);
 }
 
 int task_admit(const struct errand *errand)

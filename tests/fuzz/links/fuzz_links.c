@@ -2,6 +2,8 @@
 /* Fuzzes the frames that nodes of a cluster send each other. What can be read is written again as the same bytes. */
 #include "base/bug.h"
 #include "base/err.h"
+#include "base/mem.h"
+#include "cluster/metadata/ephemeral_change.h"
 #include "proto/peer/frames.h"
 
 #include <stdlib.h>
@@ -93,6 +95,23 @@ static void check_hello(struct str payload, struct writer *w)
     check_same(w, payload);
 }
 
+static void check_ephemeral(struct str payload)
+{
+    struct catalog_command_scratch scratch;
+    struct ephemeral_changes again = {0};
+    struct ephemeral_change change;
+    struct cursor in;
+
+    if (ephemeral_change_decode(payload, &change, &scratch) != 0)
+        return;
+    ephemeral_changes_add(&again, &change);
+    in = ephemeral_changes_cursor(&again);
+    BUG_ON(ephemeral_change_decode(cursor_longstr(&in), &change, &scratch) != 0 ||
+               again.len != payload.len + 4,
+           "a change of %zu bytes was written with %zu", payload.len, again.len);
+    mem_free(again.bytes);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* The first byte is the frame's type. */
@@ -122,6 +141,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case PEER_REPLICA:
         check_replica_note(payload, &w);
+        break;
+    case PEER_EPHEMERAL:
+        check_ephemeral(payload);
         break;
     case PEER_PUBLISH:
     case PEER_PUBLISH_SAFELY:

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How changes of ephemeral queues travel (broker/metadata/ephemeral.h). The home sends them on the link that the other node
+ * has dialled, so a node learns of these queues on the same link by which it publishes to them. */
+#ifndef TOKKI_PROTO_PEER_EPHEMERAL_LINKS_H
+#define TOKKI_PROTO_PEER_EPHEMERAL_LINKS_H
+
+#include "cluster/metadata/ephemeral_change.h"
+#include "proto/peer/link.h"
+
+struct peer_client;
+struct peer_server;
+
+/* The home's end, in a struct peer_server. */
+struct ephemeral_sender {
+    bool has_sent_set;
+    uint64_t acknowledged; /* the number of a change; 0: not even the set */
+};
+
+/* The other end, in a struct peer_client. */
+struct ephemeral_receiver {
+    struct ephemeral_changes received; /* not handed to the catalog shard yet */
+    bool has_received_set;             /* on this link */
+    bool has_applied_set;              /* on this link */
+    bool knows_queues;                 /* the catalog may have some of this node */
+    uint32_t batches;                  /* on their way through the catalog shard ... */
+    uint32_t stale_batches;            /* ... the first of which came on an earlier link */
+};
+
+/* ---- the home ---- */
+
+/* The other node has greeted. */
+void ephemeral_links_send_set(struct peer_server *server);
+/* far_ops.send_ephemeral */
+void ephemeral_links_send(struct broker_shard *here, const struct ephemeral_changes *changes);
+
+/* ---- the other node ---- */
+
+enum link_progress ephemeral_links_receive(struct peer_client *client, struct cursor *in);
+/* The link is gone. */
+void ephemeral_links_reset(struct peer_client *client);
+/* The node has left the cluster, and its queues go with it. */
+void ephemeral_links_forget(struct peer_client *client);
+/* Do this node's clients see the queues that the other node had when the link came up? */
+bool ephemeral_links_are_known(const struct peer_client *client);
+
+/* Each turn: hand over what was received, and say what all nodes have acknowledged. */
+void ephemeral_links_turn(struct peer_links *links);
+
+#endif
