@@ -22,9 +22,9 @@ def is_routed(node, exchange, key=""):
     with node.visit() as channel:
         channel.rpc("confirm.select")
         channel.publish(exchange, key, node.name.encode(), mandatory=True)
-        if (answer := channel.wait("basic.return", "basic.ack")).name == "basic.return":
+        if (answer := channel.wait("basic.return", "basic.ack", "basic.nack")).name == "basic.return":
             channel.wait("basic.ack")
-        return answer.name == "basic.ack"
+        return answer.name != "basic.return"
 
 
 def reaches(channel, queue, exchange, senders=nodes):
@@ -107,10 +107,13 @@ def its_binding_keeps_an_exchange_in_use_and_ends_with_it():
 def exchanges_that_act_on_their_bindings_still_do():
     channel, queue = subscribe(a)
     channel.bind(queue, passing := new_exchange(auto_delete=True))
-    is_routed(a, history := new_exchange("x-recent-history"))
+    with a.visit() as publisher:
+        publisher.rpc("confirm.select")
+        publisher.publish(history := new_exchange("x-recent-history"), body=b"earlier")
+        publisher.confirms(1)
     channel.bind(queue, history)
     until(lambda: channel.count(queue) == 1, "the history")
-    eq(channel.get(queue).body, a.name.encode())
+    eq(channel.get(queue).body, b"earlier")
     for exchange in "amq.fanout", passing, history:
         reaches(channel, queue, exchange)
     channel.c.end()
@@ -152,6 +155,15 @@ def a_frozen_node_finds_what_it_has_missed():
     reaches(channel, queue, exchange)
     channel.c.end()
     until(lambda: not is_routed(c, exchange), "the end of the binding")
+
+
+@check
+def they_end_when_their_node_stops():
+    subscribe(b, exchange := new_exchange())
+    eq(b.halt(), [])
+    for node in a, c:
+        until(lambda: not is_routed(node, exchange), "the end of the binding")
+    b.start()
 
 
 @check

@@ -8,6 +8,7 @@
 #include "broker/session/far.h"
 #include "broker/session/mail.h"
 #include "broker/state/peers.h"
+#include "io/call.h"
 
 /* After this time a change takes the agreed way, which is slower but always right. */
 #define ACKNOWLEDGE_MS 500U
@@ -131,7 +132,7 @@ void ephemeral_decide(struct operation *operation, struct broker_shard *here,
     operation->place = ephemeral_of(here->node)->number;
     if (command->kind == CATALOG_BIND)
         ephemeral_of(here->node)->last_bind = operation->place;
-    operation->await_place = await ? await : await_only;
+    operation->await_place = await;
     catalog_decide(operation, here, command, applied);
 }
 
@@ -146,17 +147,73 @@ static bool needs_agreement(const struct node *node, const struct catalog_comman
     return queue && queue->ref.incarnation == id->incarnation && !queue->is_ephemeral;
 }
 
-/* The agreed command removes ephemeral queues, too, so one queue that needs it decides for all. */
+/* Waits for the acknowledgements of a deletion, whose own operation may have nobody to answer. Without them it proposes the
+ * deletion, since a node that kept the queues would refuse publishes for them. It keeps the node from stopping meanwhile. */
+struct deletion_watch {
+    struct operation operation;
+    struct catalog_command command;
+    struct catalog_queue_id queues[];
+};
+
+static void watch_ended(struct operation *operation, struct broker_shard *here)
+{
+    (void)operation;
+    calls_release(here->shard);
+}
+
+static void watch_applied(struct operation *operation, struct broker_shard *here,
+                          const struct catalog_result *result)
+{
+    (void)result;
+    operation_return(operation, here);
+}
+
+static void watch_agree(struct operation *operation, struct broker_shard *here)
+{
+    catalog_propose(operation, here,
+                    &CONTAINER_OF(operation, struct deletion_watch, operation)->command,
+                    watch_applied);
+}
+
+static struct deletion_watch *watch_new(struct broker_shard *here,
+                                        const struct catalog_command *command)
+{
+    const struct deletion_watch request = {{.done = watch_ended}, *command};
+    size_t count = command->queues_delete.count;
+    size_t bytes = count * sizeof *request.queues + command->vhost.len;
+    struct deletion_watch *watch;
+
+    for (size_t i = 0; i < count; i++)
+        bytes += command->queues_delete.queues[i].name.len;
+    watch = operation_new(here, &request, sizeof request, bytes);
+    watch->operation.text = (char *)&watch->queues[count];
+    watch->command.queues_delete.queues = watch->queues;
+    operation_keep(&watch->operation, &watch->command.vhost);
+    for (size_t i = 0; i < count; i++) {
+        watch->queues[i] = command->queues_delete.queues[i];
+        operation_keep(&watch->operation, &watch->queues[i].name);
+    }
+    return watch;
+}
+
+/* The agreed command removes ephemeral queues, too, so one queue that needs it decides for all. A node that stops has
+ * closed its links before its connections end. */
 void ephemeral_propose_deletion(struct operation *operation, struct broker_shard *here,
                                 struct catalog_command *command, catalog_applied applied)
 {
-    for (size_t i = 0; i < command->queues_delete.count; i++) {
-        if (needs_agreement(here->node, command, &command->queues_delete.queues[i])) {
-            catalog_propose(operation, here, command, applied);
-            return;
-        }
+    struct deletion_watch *watch;
+    bool is_direct = true;
+
+    for (size_t i = 0; is_direct && i < command->queues_delete.count; i++)
+        is_direct = !needs_agreement(here->node, command, &command->queues_delete.queues[i]);
+    if (!is_direct || !calls_try_hold(here->shard)) {
+        catalog_propose(operation, here, command, applied);
+        return;
     }
-    ephemeral_decide(operation, here, command, applied, NULL);
+    watch = watch_new(here, command);
+    ephemeral_decide(operation, here, command, applied, await_only);
+    watch->operation.place = ephemeral_of(here->node)->number;
+    ephemeral_await(&watch->operation, here, watch_agree);
 }
 
 /* ---- answers ---- */

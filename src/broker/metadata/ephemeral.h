@@ -15,11 +15,11 @@
  * 1. The agreed catalog never depends on what is ephemeral (core/catalog/README.md), so it stays equal on all nodes.
  * 2. A node applies a change only when it has applied the agreement as far as the home had. The home also passes on the
  *    agreed commands that remove something of these queues. So both ways end in the same catalog, however they interleave.
- * 3. A declare or bind is answered when every other node has it, or does not run. If one is silent or out of reach, the
+ * 3. A change is answered when every other node has it, or does not run. If one is silent or out of reach, the
  *    change takes the agreed way after all. So it is refused without a majority, and a node that was frozen or cut off
  *    finds it in etcd.
  * 4. A new link begins with the home's whole set, which replaces what the other node had of it. A node that starts waits
- *    for these sets before it serves. When a link breaks the queues stay, so publishes to them are refused and not dropped.
+ *    for the sets of the nodes that it reaches. When a link breaks the queues stay, so publishes to them are refused and not dropped.
  * 5. Before an agreed command names such a queue, the queue is *promoted*: it enters the agreed catalog and keeps its
  *    incarnation. Its bindings stay what they are, and new ones can be of either kind.
  *
@@ -36,11 +36,11 @@ uint64_t ephemeral_new_incarnation(struct node *node);
 bool ephemeral_is_own(const struct node *node, const struct queue_record *queue);
 
 /* As catalog_propose, by the direct way: `applied` runs at once. When the operation returns, it goes on with `await`, which
- * has to call ephemeral_await. NULL: it waits for the other nodes, but is answered even if one stays silent. */
+ * has to call ephemeral_await. */
 void ephemeral_decide(struct operation *operation, struct broker_shard *here,
                       struct catalog_command *command, catalog_applied applied,
                       operation_step await);
-/* Return the operation when all nodes have its change. Go on with `agree` if that takes too long. */
+/* Return the operation when all nodes have its change. If that takes too long, go on with `agree`, or return it if that is NULL. */
 void ephemeral_await(struct operation *operation, struct broker_shard *here, operation_step agree);
 /* As catalog_propose, for a deletion of queues of this node. Each takes the way that it needs. */
 void ephemeral_propose_deletion(struct operation *operation, struct broker_shard *here,
@@ -67,6 +67,7 @@ struct ephemeral_batch {
     struct operation operation;
     struct ephemeral_changes changes;
     uint32_t home; /* whose changes they are */
+    uint32_t link; /* the caller's: on which of its links they came */
     bool is_set;   /* they replace all that is known of that node's */
 
     uint64_t
@@ -78,7 +79,7 @@ struct ephemeral_batch {
 /* Fill `changes` with this node's set. Changes that reach the link shard after it are those that follow. Thread: the link
  * shard's, as for the next two. */
 void ephemeral_set_start(struct broker_shard *here, const struct ephemeral_batch *request);
-/* Apply changes of another node, each of which decodes. This takes and frees them. */
+/* Apply changes of another node, each of which decodes. This takes and frees them. Batches are applied in order, but may return in another. */
 void ephemeral_learn_start(struct broker_shard *here, const struct ephemeral_batch *request);
 /* Every other node has this node's changes up to `number`, or does not run. 0: the links cannot say that. */
 void ephemeral_set_acknowledged(struct node *node, uint64_t number);

@@ -216,7 +216,7 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
     const struct exchange *exchange =
         view_find_exchange(catalog_working_view(delete->vhost), delete->name);
 
-    /* The agreed command cannot count these bindings. This node has each one that a client was told of. */
+    /* The agreed command cannot count these bindings. A bind is answered only after the linked nodes have it. */
     if (delete->if_unused && exchange && exchange->ephemeral_binding_count > 0) {
         delete_applied(operation, here, &(struct catalog_result){.status = CATALOG_IN_USE});
         return;
@@ -392,17 +392,14 @@ static void bind_own_ephemeral(struct bind *bind, struct broker_shard *here,
     const struct exchange *source = view_find_exchange(view, bind->source);
     const struct binding *old =
         catalog_find_binding(here->node->catalog, bind->vhost, &command->binding);
-    bool is_direct = (!old || old->is_ephemeral) && bind->arguments.len <= EPHEMERAL_ARGUMENTS_MAX;
 
-    if (is_direct && bind->is_unbind) {
-        ephemeral_decide(&bind->operation, here, command, bind_applied, NULL);
-    } else if (is_direct && source && takes_ephemeral_bindings(here, view, source) &&
-               ephemeral_is_possible(here->node)) {
-        command->binding.source_incarnation = source->incarnation;
-        ephemeral_decide(&bind->operation, here, command, bind_applied, bind_await_nodes);
-    } else {
+    if (!source || (old && !old->is_ephemeral) || bind->arguments.len > EPHEMERAL_ARGUMENTS_MAX ||
+        !takes_ephemeral_bindings(here, view, source) || !ephemeral_is_possible(here->node)) {
         bind_agree(&bind->operation, here);
+        return;
     }
+    command->binding.source_incarnation = source->incarnation;
+    ephemeral_decide(&bind->operation, here, command, bind_applied, bind_await_nodes);
 }
 
 /* ---- to anything ---- */

@@ -15,9 +15,8 @@ struct queue_declare {
     bool durable;
     bool exclusive;
     bool auto_delete;
-    bool
-        is_server_named; /* the broker has made up the name, and no client can choose one like it */
-    bool place_here;     /* a new one belongs on the shard that asks */
+    bool is_server_named; /* the broker has made up the name, which no client can guess */
+    bool place_here;      /* a new one belongs on the shard that asks */
 
     /* Results. */
     uint32_t message_count;

@@ -348,6 +348,7 @@ void queue_delete_idle(struct queue *queue)
         delete_decided(delete_new(here, &request), here, queue);
 }
 
+/* An ephemeral queue is not counted. It ends with its connection, which the deletion of the vhost closes. */
 static bool is_in(const struct queue *queue, const struct vhost *vhost, uint64_t last)
 {
     return queue->ref.incarnation > vhost->incarnation && queue->ref.incarnation <= last &&

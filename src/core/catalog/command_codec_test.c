@@ -54,7 +54,7 @@ static void add_binding(enum catalog_command_kind kind, enum destination_kind to
 {
     add_sample((struct catalog_command){.kind = (uint8_t)kind,
                                         .vhost = STR("/"),
-                                        .binding = {source, to, destination, key, table}});
+                                        .binding = {source, to, destination, key, table, 0}});
 }
 
 static void add_deletion(const struct catalog_queue_id *queues, size_t count)

@@ -134,8 +134,11 @@ static inline void unbind_one(struct history *h, struct catalog_command command)
     if (!binding)
         return;
     command.kind = CATALOG_UNBIND;
-    command.binding = (struct catalog_binding){binding->source, binding->kind, binding->destination,
-                                               binding->routing_key, binding->arguments};
+    command.binding = (struct catalog_binding){.source = binding->source,
+                                               .kind = binding->kind,
+                                               .destination = binding->destination,
+                                               .routing_key = binding->routing_key,
+                                               .arguments = binding->arguments};
     h->apply(h, &command);
 }
 

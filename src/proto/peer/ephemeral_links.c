@@ -61,6 +61,12 @@ void ephemeral_links_send(struct broker_shard *here, const struct ephemeral_chan
     }
 }
 
+void ephemeral_links_take_note(struct peer_server *server, const struct peer_note *note)
+{
+    server->ephemeral.acknowledged = MAX(server->ephemeral.acknowledged, note->number);
+    server->ephemeral.neighbours = note->consumer;
+}
+
 static bool is_linked(const struct peer_server *server)
 {
     return link_is_open(&server->wire) && server->wire.is_greeted;
@@ -77,19 +83,36 @@ static bool has_link_from(struct peer_links *links, uint32_t home)
     return false;
 }
 
+/* Equal on nodes that are linked with the same ones. Homes are random, and the 1 lets home 0 count. */
+static uint32_t neighbours_of(struct peer_links *links)
+{
+    uint32_t sum = links->node->home + 1;
+
+    LIST_FOR_EACH (link, &links->servers) {
+        const struct peer_server *server = CONTAINER_OF(link, struct peer_server, link);
+
+        if (is_linked(server))
+            sum += server->home + 1;
+    }
+    return sum;
+}
+
 /* A node whose port refuses connections does not run, and will get the set when it starts. A firewall can refuse
- * connections, too, so that counts only while most nodes are linked. */
-static uint64_t acknowledged_by_all(struct peer_links *links)
+ * connections, too. So that counts only while most nodes are linked, and none of them hears another one. */
+static uint64_t acknowledged_by_all(struct peer_links *links, uint32_t neighbours)
 {
     uint64_t lowest = UINT64_MAX;
+    bool hear_the_same = true;
     uint32_t linked = 1;
     uint32_t stopped = 0;
 
     LIST_FOR_EACH (link, &links->servers) {
         const struct peer_server *server = CONTAINER_OF(link, struct peer_server, link);
 
-        if (is_linked(server))
-            lowest = MIN(lowest, server->ephemeral.acknowledged);
+        if (!is_linked(server))
+            continue;
+        lowest = MIN(lowest, server->ephemeral.acknowledged);
+        hear_the_same &= server->ephemeral.neighbours == neighbours;
     }
     LIST_FOR_EACH (link, &links->clients) {
         const struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
@@ -103,25 +126,28 @@ static uint64_t acknowledged_by_all(struct peer_links *links)
         else
             return 0;
     }
-    return links->has_looked && linked > stopped ? lowest : 0;
+    return links->has_looked && (stopped == 0 || (linked > stopped && hear_the_same)) ? lowest : 0;
 }
 
 /* ---- the other node ---- */
 
+static void acknowledge(struct peer_client *client, uint64_t number, uint32_t neighbours)
+{
+    client->ephemeral.told_neighbours = neighbours;
+    link_send_note(&client->wire, PEER_EPHEMERAL_SEEN,
+                   &(struct peer_note){.consumer = neighbours, .number = number});
+}
+
+/* The home may have started again since an earlier link, and then counts anew. */
 static void on_learned(struct operation *operation, struct broker_shard *here)
 {
+    const struct ephemeral_batch *batch = batch_of(operation);
     struct peer_client *client = operation->context;
-    struct ephemeral_receiver *receiver = &client->ephemeral;
-    uint64_t number = batch_of(operation)->number;
 
-    (void)here;
-    receiver->batches--;
-    if (receiver->stale_batches > 0) {
-        receiver->stale_batches--;
-    } else if (number != 0) {
-        receiver->has_applied_set = true;
-        link_send_note(&client->wire, PEER_EPHEMERAL_SEEN, &(struct peer_note){.number = number});
-    }
+    if (batch->link != client->ephemeral.link || batch->number == 0)
+        return;
+    client->ephemeral.has_applied_set = true;
+    acknowledge(client, batch->number, neighbours_of(links_of(here)));
 }
 
 static void hand_over(struct peer_client *client, bool is_set)
@@ -130,10 +156,10 @@ static void hand_over(struct peer_client *client, bool is_set)
     const struct ephemeral_batch batch = {.operation = {.done = on_learned, .context = client},
                                           .changes = receiver->received,
                                           .home = client->home,
+                                          .link = receiver->link,
                                           .is_set = is_set};
 
     receiver->received = (struct ephemeral_changes){0};
-    receiver->batches++;
     ephemeral_learn_start(client->links->here, &batch);
 }
 
@@ -162,8 +188,7 @@ void ephemeral_links_reset(struct peer_client *client)
 
     mem_free(receiver->received.bytes);
     *receiver = (struct ephemeral_receiver){.knows_queues = receiver->knows_queues,
-                                            .batches = receiver->batches,
-                                            .stale_batches = receiver->batches};
+                                            .link = receiver->link + 1};
 }
 
 /* An empty set replaces them. */
@@ -186,11 +211,15 @@ bool ephemeral_links_are_known(const struct peer_client *client)
  * it writes the set for that link. */
 void ephemeral_links_turn(struct peer_links *links)
 {
+    uint32_t neighbours = neighbours_of(links);
+
     LIST_FOR_EACH (link, &links->clients) {
         struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
 
         if (client->ephemeral.has_received_set && client->ephemeral.received.len > 0)
             hand_over(client, false);
+        if (client->ephemeral.has_applied_set && client->ephemeral.told_neighbours != neighbours)
+            acknowledge(client, 0, neighbours);
     }
-    ephemeral_set_acknowledged(links->node, acknowledged_by_all(links));
+    ephemeral_set_acknowledged(links->node, acknowledged_by_all(links, neighbours));
 }

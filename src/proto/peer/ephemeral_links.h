@@ -14,6 +14,7 @@ struct peer_server;
 struct ephemeral_sender {
     bool has_sent_set;
     uint64_t acknowledged; /* the number of a change; 0: not even the set */
+    uint32_t neighbours;   /* a digest of the other node and those that are linked to it */
 };
 
 /* The other end, in a struct peer_client. */
@@ -22,8 +23,8 @@ struct ephemeral_receiver {
     bool has_received_set;             /* on this link */
     bool has_applied_set;              /* on this link */
     bool knows_queues;                 /* the catalog may have some of this node */
-    uint32_t batches;                  /* on their way through the catalog shard ... */
-    uint32_t stale_batches;            /* ... the first of which came on an earlier link */
+    uint32_t link;                     /* counts the links that were lost */
+    uint32_t told_neighbours;          /* on this link */
 };
 
 /* ---- the home ---- */
@@ -32,6 +33,7 @@ struct ephemeral_receiver {
 void ephemeral_links_send_set(struct peer_server *server);
 /* far_ops.send_ephemeral */
 void ephemeral_links_send(struct broker_shard *here, const struct ephemeral_changes *changes);
+void ephemeral_links_take_note(struct peer_server *server, const struct peer_note *note);
 
 /* ---- the other node ---- */
 

@@ -31,7 +31,8 @@
  *       ACTIVITY  <-  consumer, count: 1 if it is the single active one, 0 if it waits; since version 5
  *       SETTLE    ->  how: enum queue_settle_how, number: the first tag, count: so many follow each other
  *       SETTLE_SAFELY ->  the same, counted and confirmed like a PUBLISH_SAFELY; since version 3
- *       EPHEMERAL_SEEN -> number: clients of this node see the home's ephemeral changes up to there; since version 7
+ *       EPHEMERAL_SEEN -> number: clients of this node see the home's ephemeral changes up to there; consumer: a digest of
+ *                     the nodes that are linked to this one; since version 7
  *     EPHEMERAL <-  a change of the home's ephemeral queues (cluster/metadata/ephemeral_change.c); since version 7
  *     PIECE     <-> of the image:8 bytes            of the message that follows, when it is large
  *     PUBLISH   ->  queue's incarnation:64 message

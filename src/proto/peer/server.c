@@ -229,7 +229,7 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
     if (type == PEER_SEEN)
         peer_has_seen(server->node, server->home, note.number);
     if (type == PEER_EPHEMERAL_SEEN) {
-        server->ephemeral.acknowledged = note.number;
+        ephemeral_links_take_note(server, &note);
         return LINK_TAKEN;
     }
     if (note.consumer < server->consumer_capacity)

@@ -129,6 +129,7 @@ static enum stomp_result declare_for_subscription(struct stomp_conn *conn,
         name = name_generate(STR(STOMP_QUEUE_PREFIX), text);
         /* Exclusive, so that it also goes when the binding fails and it never gets its consumer. */
         request.exclusive = stomp_flag(frame, STR("auto-delete"), true);
+        request.is_server_named = true;
         request.place_here = true;
     }
     request.name = keep_name(conn, name);

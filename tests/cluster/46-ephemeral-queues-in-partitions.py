@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+# Two nodes that cannot reach each other learn of each other's exclusive queues through etcd. timeout: 200
+from harness import check, eq, main, unique, until
+from hosts import Network, run
+
+network = Network()
+# The first node leads etcd, and reaches both others at all times.
+b, a, c = network.cluster("bac")
+
+
+def subscribe():
+    channel = a.connect().channel()
+    channel.bind(channel.queue(), exchange := channel.exchange(unique("x"), "fanout"))
+    return channel, exchange
+
+
+def answer_on_c(exchange):
+    with c.visit() as channel:
+        channel.exchange(exchange, passive=True)
+        channel.rpc("confirm.select")
+        channel.publish(exchange, mandatory=True)
+        return channel.wait("basic.return", "basic.ack", "basic.nack").name
+
+
+def await_lost_links(since):
+    for node in a, c:
+        until(lambda: b"link to a node is down" in node.log()[since[node] :], "the end of the link", 60)
+
+
+@check
+def a_queue_that_ends_meanwhile_ends_there_too():
+    channel, exchange = subscribe()
+    eq(answer_on_c(exchange), "basic.ack")
+    network.cut([a], [c])
+    channel.c.end()
+    until(lambda: c.ctl("-s", "list_bindings", "source_name").split() == [], "the end of the binding", 60)
+    eq(answer_on_c(exchange), "basic.return")
+    network.heal()
+    channel, exchange = subscribe()
+    until(lambda: answer_on_c(exchange) == "basic.ack", "the link", 60)
+    channel.c.end()
+
+
+@check
+def a_firewall_that_refuses_is_not_taken_for_a_stopped_node():
+    since = {node: len(node.log()) for node in (a, c)}
+    for one, other in (a, c), (c, a):
+        run("nft", f"insert rule ip hosts forward ip saddr {one.address} ip daddr {other.address} meta l4proto tcp reject with tcp reset")
+    await_lost_links(since)
+    _, exchange = subscribe()
+    until(lambda: answer_on_c(exchange) == "basic.nack", "the binding on the other node", 60)
+
+
+main()
