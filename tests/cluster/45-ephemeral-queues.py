@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Exclusive queues with generated names are shared without etcd and without the disk, and work like all others. timeout: 240
+# Exclusive queues with generated names are shared without etcd, and work like all others. timeout: 240
 import os
 import signal
 import subprocess
@@ -63,13 +63,13 @@ def every_node_routes_to_it_until_it_is_unbound_or_ends():
     channel.bind(queue, "amq.direct")
     channel.c.end()
     for node in nodes:
-        until(lambda: not any(is_routed(node, name) for name in ("amq.fanout", "amq.direct")), "the end of both bindings")
+        until(lambda: not any(is_routed(node, name) for name in ("amq.fanout", "amq.direct")), "no bindings")
         until(lambda: node.queues() == [], "the end of the queue")
 
 
 @check
 def it_needs_no_answer_from_etcd():
-    """On a busy machine a node may be late, and the change then waits for etcd. So one of several tries has to succeed."""
+    """On a busy machine a node may be late, and the change then waits for etcd. So this tries several times."""
 
     def works_while_etcd_is_stopped():
         channel = a.connect().channel()

@@ -45,7 +45,8 @@ def a_queue_that_ends_meanwhile_ends_there_too():
 def a_firewall_that_refuses_is_not_taken_for_a_stopped_node():
     since = {node: len(node.log()) for node in (a, c)}
     for one, other in (a, c), (c, a):
-        run("nft", f"insert rule ip hosts forward ip saddr {one.address} ip daddr {other.address} meta l4proto tcp reject with tcp reset")
+        packets = f"ip saddr {one.address} ip daddr {other.address} meta l4proto tcp"
+        run("nft", f"insert rule ip hosts forward {packets} reject with tcp reset")
     await_lost_links(since)
     _, exchange = subscribe()
     until(lambda: answer_on_c(exchange) == "basic.nack", "the binding on the other node", 60)
