@@ -26,6 +26,11 @@ static inline struct str stored_queue_name(const struct stored_queue *queue)
     return queue->exchange.data ? queue->exchange : queue->name;
 }
 
+static inline const char *stored_queue_kind(const struct stored_queue *queue)
+{
+    return queue->exchange.data ? "exchange" : "queue";
+}
+
 /* Owner: who opened it. Thread: one. Freed by: contents_free. */
 struct contents {
     struct log *log;

@@ -63,8 +63,8 @@ static json_t *name_for_people(const struct stored_queue *queue)
     char text[600];
     struct str valid;
 
-    (void)snprintf(text, sizeof text, "queue '%.*s' in vhost '%.*s'", STR_ARG(queue->name),
-                   STR_ARG(queue->vhost));
+    (void)snprintf(text, sizeof text, "%s '%.*s' in vhost '%.*s'", stored_queue_kind(queue),
+                   STR_ARG(stored_queue_name(queue)), STR_ARG(queue->vhost));
     valid = str_valid_utf8(str_from_c(text));
     return json_stringn(valid.data, valid.len);
 }

@@ -232,6 +232,7 @@ int read_queue(struct contents *contents, const struct stored_queue *queue,
                          : read_messages(contents, queue, NULL, NULL, failure);
 
     return rc == 0 ? 0
-                   : backup_fail_within(failure, rc, "queue '%.*s' in vhost '%.*s'",
-                                        STR_ARG(queue->name), STR_ARG(queue->vhost));
+                   : backup_fail_within(failure, rc, "%s '%.*s' in vhost '%.*s'",
+                                        stored_queue_kind(queue), STR_ARG(stored_queue_name(queue)),
+                                        STR_ARG(queue->vhost));
 }

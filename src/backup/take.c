@@ -20,6 +20,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -33,6 +34,7 @@ struct taking {
     struct backup_directory directory;
     const struct manifest *base; /* the last backup; or NULL */
     struct manifest manifest; /* the plan, whose pieces get their files and checksums one by one */
+    char *definitions;        /* of the pinned state, as JSON; freed by: free */
     struct copier copier;
     bool has_found_difference; /* between the node's files and what the last backup has of them */
 };
@@ -132,6 +134,20 @@ static int check_same_node(struct taking *taking)
     return 0;
 }
 
+/* The node's own catalog may have changed since the pin, in either direction. */
+static int export_definitions(struct taking *taking, struct catalog *pinned)
+{
+    json_t *definitions;
+
+    catalog_commit(pinned);
+    definitions = taking->order->describe(taking->node, pinned);
+    taking->definitions = json_dumps(definitions, JSON_COMPACT);
+    json_decref(definitions);
+    return taking->definitions
+               ? 0
+               : backup_fail(taking->failure, ERR_REFUSED, "the definitions cannot be exported");
+}
+
 static int plan_pinned(struct taking *taking, const struct manifest *pinned, uint64_t end,
                        const json_t *before)
 {
@@ -149,6 +165,8 @@ static int plan_pinned(struct taking *taking, const struct manifest *pinned, uin
                             hex_text(log_directory_id(contents->log)));
         rc = check_same_node(taking);
     }
+    if (rc == 0)
+        rc = export_definitions(taking, contents->recovery.catalog);
     if (rc == 0 && before)
         leaders_choose(before, after, contents, &taking->manifest);
     if (rc == 0)
@@ -213,7 +231,7 @@ static const struct backup_piece *find_held(const struct taking *taking,
 
 static uint64_t count_new_bytes(const struct taking *taking)
 {
-    uint64_t bytes = taking->order->definitions.len;
+    uint64_t bytes = strlen(taking->definitions);
 
     for (size_t i = 0; i < taking->manifest.count; i++) {
         const struct backup_piece *piece = &taking->manifest.pieces[i];
@@ -358,7 +376,7 @@ static int copy_pieces(struct taking *taking)
 
 static int add_definitions(struct taking *taking)
 {
-    struct str text = taking->order->definitions;
+    struct str text = str_from_c(taking->definitions);
     struct backup_piece *piece = manifest_add(&taking->manifest, BACKUP_DEFINITIONS, text.len);
     struct copy_end to = {NULL, taking->directory.path, piece->file};
     int rc;
@@ -473,6 +491,7 @@ int backup_take(struct node *node, const struct backup_order *order,
     taking.copier.alarms = &node->alarms;
     taking.copier.ending_alarms = (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE) & ~node_alarms(node);
     rc = take_into(&taking, claims);
+    free(taking.definitions);
     copier_fini(&taking.copier);
     manifest_fini(&taking.manifest);
     directory_close(&taking.directory);

@@ -10,6 +10,7 @@
 struct backup_meeting {
     /* The node has its checkpoint. It pins when this returns. */
     int (*before_pin)(void *context, struct backup_failure *failure);
+    /* It replays and copies when this returns. */
     int (*after_pin)(void *context, struct backup_failure *failure);
     void *context;
     uint32_t pause_ms; /* for log_pin */
@@ -20,11 +21,12 @@ struct backup_order {
     const char *path;      /* absolute */
     const char *node_name; /* of this node */
     const char *data_dir;
-    uint64_t rate;          /* bytes in a second; 0: no limit */
-    struct str definitions; /* as they are exported */
-    const char *set;        /* NULL: the backup of this node alone. Else of a cluster ... */
-    json_t *nodes;          /* ... and the names of the nodes that take part */
+    uint64_t rate;   /* bytes in a second; 0: no limit */
+    const char *set; /* NULL: the backup of this node alone. Else of a cluster ... */
+    json_t *nodes;   /* ... and the names of the nodes that take part */
     const struct backup_meeting *meeting; /* NULL: it pins as soon as it can */
+    /* Exports the definitions of the pinned state. The result is the caller's. */
+    json_t *(*describe)(const struct node *node, const struct catalog *catalog);
 };
 
 /* Returns when the backup is on the disk. That of one node has then replaced the one before. The part of a cluster's stands

@@ -1,29 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 # The parts of a cluster's backup are one state: a message that moves between nodes meanwhile is in one of them.
 # timeout: 240
+import contextlib
 import json
+import os
+import signal
 import subprocess
+import time
+from pathlib import Path
 
 import durable
-from backups import SMALL_FILES, back_up, begin, ctl, finish, holding_up, largest, listing, restored
-from harness import check, eq, main, until
-from replicated import PERSISTENT, QUORUM, fill, shows, three_nodes
+from backups import (
+    SMALL_FILES,
+    as_a_node,
+    back_up,
+    backs_up,
+    begin,
+    ctl,
+    finish,
+    holding_up,
+    largest,
+    listing,
+    restored,
+)
+from cluster import Node
+from harness import check, eq, main, skip, until
+from replicated import PERSISTENT, QUORUM, fill, shows, stop_threads, three_nodes
 
 a, b, c = three_nodes("--log-segment-size=4MiB")
-
-
-def as_a_node(node, method, path, body=None):
-    """A request such as the coordinator of a backup sends."""
-    command = [
-        "curl",
-        "-sSf",
-        "--unix-socket",
-        f"{node.data}/admin.sock",
-        "-X",
-        method,
-        f"http://node/api/backup/{path}",
-    ]
-    return json.loads(subprocess.check_output([*command, *(["-d", json.dumps(body)] if body else [])]))
 
 
 @check
@@ -34,11 +38,61 @@ def a_node_goes_on_when_the_coordinator_does_not():
     as_a_node(b, "POST", "part", order)
     until(lambda: as_a_node(b, "GET", "part").get("is_ready"), "the checkpoint")
     fill(b, "paused", [b"before the pin"])
+    before = time.monotonic()
     as_a_node(b, "POST", "part/pin", order)
+    until(lambda: as_a_node(b, "GET", "part")["bytes"], "the copy")
+    assert time.monotonic() - before >= 2, "it has copied during the pause"
     fill(b, "paused", [b"behind the pin"])
     eq(as_a_node(b, "PUT", "part/pin", order), {"was_paused": False})
     until(lambda: as_a_node(b, "GET", "part")["state"] == "done", "the part's end")
     eq([row["messages"] for row in listing(order["path"])], [1])
+
+
+@contextlib.contextmanager
+def only_one_ready(path, ready, late):
+    """Yields the tool of a second backup to the path, and the id of its first try."""
+    until(lambda: backs_up(a, path), "a backup", 60)
+    with holding_up(largest(f"{path}/{late.name}", "manifest.*")) as is_held_up:
+        tool = begin(a.data, "backup", path)
+        until(lambda: is_held_up() and as_a_node(ready, "GET", "part").get("is_ready"), "the checkpoint")
+        yield tool, as_a_node(ready, "GET", "part")["id"]
+
+
+@check
+def a_pause_that_runs_out_leads_to_a_try_with_another_id():
+    path = f"{a.directory}/again"
+    with only_one_ready(path, b, c) as (tool, first):
+        as_a_node(b, "POST", "part/pin", {"id": first})
+        fill(b, "paused", [b"behind the first pin"])
+    finish(tool)
+    a.await_log(f"node {b.name} could not hold back its confirms")
+    sets = [json.loads(file.read_text())["about"]["set"] for file in Path(path).glob("*/manifest.*")]
+    assert len(sets) == 3 and len(set(sets)) == 1 and first not in sets, (first, sets)
+    eq([row["messages"] for row in listing(path)], [3])
+
+
+@check
+def a_frozen_node_does_not_hold_up_the_pause_of_another_and_gets_the_blame():
+    path = f"{a.directory}/frozen"
+    frozen, healthy = sorted((b, c), key=lambda node, order=back_up(a, path)["nodes"]: order.index(node.name))
+
+    def is_resumed(delay):
+        """False also if the node froze before the coordinator had seen that it is ready, which nothing shows."""
+        with only_one_ready(path, frozen, healthy) as (tool, first):
+            time.sleep(delay)  # it only varies the moment
+            stop_threads(frozen)
+        thaw = time.monotonic() + 5
+        until(lambda: as_a_node(healthy, "GET", "part")["state"] == "done" or time.monotonic() > thaw)
+        is_done = as_a_node(healthy, "GET", "part")["state"] == "done"
+        # Its log is idle, so its pause lasts until somebody ends it.
+        was_resumed = is_done and not as_a_node(healthy, "PUT", "part/pin", {"id": first})["was_paused"]
+        os.kill(frozen.pid, signal.SIGCONT)
+        tool.communicate()
+        return was_resumed
+
+    assert any(is_resumed(delay) for delay in (0.5, 1, 2, 4, 8))
+    a.await_log(f"node {frozen.name}: it does not answer")
+    until(lambda: backs_up(a, path), "a backup", 60)
 
 
 @check
@@ -89,6 +143,19 @@ def messages_that_leave_a_node_which_is_late():
             body for name in ("arrive", "reject", "shovel") for body in durable.bodies(target.channel(), f"to-{name}")
         }
         eq(found, {"dead letter", "shovelled"})
+
+
+@check
+def the_tool_warns_of_a_node_that_cannot_pause():
+    binary = os.environ.get("TOKKI_OLD_BIN")
+    if not binary or "0.9.0" not in subprocess.check_output([binary, "--version"], text=True):
+        skip("needs a build of 0.9.0 in TOKKI_OLD_BIN")
+    old, new = Node("o", binary=binary), Node("n")
+    new.join(old)
+    for coordinator in old, new:
+        tool = begin(coordinator.data, "backup", f"{new.directory}/backup")
+        assert f"Warning: node {old.name} runs TokkiMQ 0.9.0" in tool.communicate()[1]
+        eq(tool.returncode, 0)
 
 
 main()

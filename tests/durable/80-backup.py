@@ -8,7 +8,7 @@ from pathlib import Path
 
 import codec
 import streams
-from backups import SMALL_FILES, back_up, begin, counts, ctl, largest, listing, restored
+from backups import SMALL_FILES, back_up, begin, counts, ctl, finish, holding_up, largest, restored
 from durable import Node, Publisher, bodies, body_of, exists, take
 from harness import TOKKI, check, eq, main, skip, until
 from management import Api
@@ -60,13 +60,12 @@ def every_kind_of_queue_and_the_definitions():
         back_up(node.broker, path)
         publisher.put("long", "too late")
 
-        rows = {row["type"] if row["type"] == "delayed" else row["name"]: row["messages"] for row in listing(path)}
-        eq(rows, {"long": len(long), "quorum": 2, "ranked": 2, "purged": 0, "log": 510, "delayed": 1})
+        eq(counts(path), {"long": len(long), "quorum": 2, "ranked": 2, "purged": 0, "log": 510, "later": 1})
         eq({stat.S_IMODE(file.stat().st_mode) for file in Path(path).iterdir()}, {0o600})
         eq(stat.S_IMODE(os.stat(path).st_mode), 0o700)
         assert "ada" in [user["name"] for user in json.loads(largest(path, "definitions.*").read_text())["users"]]
         _, warning = begin(node.broker.data, "restore", path, "--queue", "purged").communicate()
-        assert "1 messages that wait in delayed exchanges are not restored" in warning, warning
+        assert "1 messages that wait in delayed exchanges are not restored: exchange 'later'" in warning, warning
         with restored(path, options=PAGING) as copy:
             ch = copy.channel()
             ctl(copy.broker.data, "authenticate_user", "ada", "secret")
@@ -206,8 +205,12 @@ def delayed_messages_come_into_a_running_broker_with_their_times():
         until(lambda: ch.count("q") == 1, "the end of the delay")
         original = ch.get("q")
 
-        _, warning = begin(other.broker.data, "restore", path, "--queue", "later").communicate()
-        assert "messages that wait in delayed exchanges are not restored" in warning, warning
+        refusal = ctl(other.broker.data, "restore", path, "--queue", "later", code=69)
+        assert "nothing was restored: exchange 'later' in vhost '/': the broker has no such" in refusal, refusal
+        tool = begin(other.broker.data, "restore", path, "--queue", ".")
+        assert "exchange 'later' in vhost '/' is missing" in tool.communicate()[1]
+        eq(tool.returncode, 0)
+        other.channel().rpc("queue.purge", queue="q")
         ctl(other.broker.data, "import_definitions", largest(path, "definitions.*"))
         rows = json.loads(ctl(other.broker.data, "restore", path, "--queue", ".", "--formatter", "json"))
         eq({row["name"] for row in rows}, {"later", "q"})
@@ -217,6 +220,24 @@ def delayed_messages_come_into_a_running_broker_with_their_times():
         eq((message.body, message.exchange, message.props), (b"soon", original.exchange, original.props))
         api = Api(other.broker.http_port())
         until(lambda: api.get("/exchanges/%2F/later")["messages_delayed"] == 300, "the others wait")
+
+
+@check
+def the_definitions_are_those_of_the_pinned_state():
+    with Node(SMALL_FILES) as node:
+        path, data, ch = f"{node.broker.directory}/backup", node.broker.data, node.channel()
+        declare(ch, "early")
+        back_up(node.broker, path)
+        with holding_up(largest(path, "manifest.*")) as is_held_up:
+            tool = begin(data, "backup", path)
+            until(is_held_up, "the start of the backup")
+            ctl(data, "add_vhost", "late")
+            ctl(data, "set_policy", "late", "^late$", '{"max-length": 5}')
+            ch.rpc("queue.delete", queue="early")
+            ch.queue("late", exclusive=False, durable=True, arguments={"x-queue-type": "quorum"})
+            ch.bind("late", "amq.direct", "key")
+        finish(tool)
+        eq(json.loads(largest(path, "definitions.*").read_text()), Api(node.broker.http_port()).get("/definitions"))
 
 
 main()

@@ -38,6 +38,13 @@ def back_up(broker, path, *words):
     return json.loads(ctl(broker.data, "backup", path, "--formatter", "json", *words))
 
 
+def backs_up(broker, path):
+    """Whether it works. After a fault in a cluster, a leader may be changing or a part may still run."""
+    tool = begin(broker.data, "backup", path)
+    print(tool.communicate()[1], end="")
+    return tool.returncode == 0
+
+
 def listing(path):
     """The rows of verify-backup."""
     return json.loads(ctl("nowhere", "verify-backup", path, "--formatter", "json"))
@@ -72,3 +79,10 @@ def holding_up(file):
     with open(file, "rb") as held:
         fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         yield lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) != fcntl.F_WRLCK
+
+
+def as_a_node(node, method, path, body=None):
+    """A request such as the coordinator of a backup sends."""
+    command = ["curl", "-sSf", "--unix-socket", f"{node.data}/admin.sock", "-X", method]
+    command += [f"http://node/api/backup/{path}", *(["-d", json.dumps(body)] if body else [])]
+    return json.loads(subprocess.check_output(command))

@@ -54,5 +54,7 @@ bool definitions_parameter_is_internal(struct str name);
 /* All of the node, or of a vhost of it; NULL: there is no such vhost. The caller's. Any thread that
  * is no shard. */
 json_t *definitions_describe(const struct node *node, const struct str *vhost);
+/* All that is published in `catalog`, as if it were the node's. The caller's. Thread: a reader of that catalog. */
+json_t *definitions_describe_catalog(const struct node *node, const struct catalog *catalog);
 
 #endif

@@ -377,14 +377,14 @@ static json_t *describe_one(const struct node *node, const struct vhost *vhost)
     return rows.document;
 }
 
-static json_t *describe_all(const struct node *node)
+json_t *definitions_describe_catalog(const struct node *node, const struct catalog *catalog)
 {
     static const char *const keys[] = {
         "users",    "vhosts", "permissions", "topic_permissions", "parameters", "global_parameters",
         "policies", "queues", "exchanges",   "bindings"};
-    const struct setting_set *settings = catalog_settings(node->catalog);
+    const struct setting_set *settings = catalog_settings(catalog);
     json_t *document = new_document(node, keys, ARRAY_LEN(keys));
-    struct sorted vhosts = sort(catalog_vhosts(node->catalog), compare_keys);
+    struct sorted vhosts = sort(catalog_vhosts(catalog), compare_keys);
 
     json_object_set_new(document, "rabbitmq_definition_format", json_string("cluster"));
     json_object_set_new(document, "original_cluster_name",
@@ -421,7 +421,7 @@ json_t *definitions_describe(const struct node *node, const struct str *vhost)
     if (one)
         document = describe_one(node, one);
     else if (!vhost)
-        document = describe_all(node);
+        document = definitions_describe_catalog(node, node->catalog);
     reclaim_unpin(node->reclaim, &pin);
     return document;
 }

@@ -2,7 +2,8 @@
 /* The backup of a cluster has two phases. Each node writes its part beside the previous one. Only when all parts are there,
  * and together have every queue, the nodes remove the previous ones. So whoever fails, one whole backup is left.
  *
- * The parts are one state: when all have their checkpoints, the others pin and pause, this node pins, and the others resume. */
+ * The parts are one state: when all have their checkpoints, the others pin and pause, this node pins, and the others resume.
+ * They are told both at the same time, so that none waits for a slow one. */
 #include "admin/jobs/backups.h"
 
 #include "admin/json/json.h"
@@ -19,19 +20,27 @@
 #define LOOK_NS 100000000
 /* A pause may run out on a machine that is busy for a moment. */
 #define TRIES 3
+/* The id of a try is that of the backup, a dot and its number. */
+#define ID_MAX 64U
 /* A node whose target hangs must not keep this one from stopping. What it leaves goes with the next backup. */
 #define STOP_PATIENCE_MS 30000U
+/* The others are to resume before their pauses run out, also when one node is frozen. */
+#define PIN_PATIENCE_MS (BACKUP_PAUSE_MS / 2)
+/* Where only a late answer can still save the backup: the pause of an idle log does not run out. */
+#define LAST_PATIENCE_MS 30000U
 
+/* One try. */
 struct coordinator {
     const struct program_access *program;
     const struct backup_order *order;
     struct backup_progress *progress;
-    json_t *request; /* what every node is told of the backup */
-    size_t started;  /* nodes; the first is this one */
-    json_t
-        *waiting;  /* names of the others that pin when they are told; those of 0.9.0 do not wait */
-    size_t paused; /* the first so many of them may have paused */
-    bool was_too_slow;     /* a pause has run out */
+    uint32_t pin_patience_ms;
+    json_t *request;       /* what every node is told of the backup */
+    size_t started;        /* nodes; the first is this one */
+    json_t *waiting;       /* names of the others that pin when they are told */
+    json_t *older;         /* and of those that do not wait, because they run 0.9.0 */
+    bool may_be_paused;    /* those that wait */
+    bool was_too_slow;     /* a node has not pinned in time, or a pause has run out */
     bool has_other_failed; /* `failure` names that node */
     json_t *claims;
     struct backup_failure *failure;
@@ -42,20 +51,25 @@ static const char *name_at(const json_t *nodes, size_t i)
     return json_string_value(json_array_get(nodes, i));
 }
 
-/* The body of a good answer; the caller's. NULL: `failure` says why there is none. */
+/* The body of a good answer; borrowed. NULL: `failure` says why there is none. */
+static json_t *body_of(const json_t *answer, const char *node, struct backup_failure *failure)
+{
+    json_t *body = json_object_get(answer, "body");
+
+    if (json_count(answer, "status") == 200 && body)
+        return body;
+    (void)backup_fail(failure, 0, "node %s: %s", node,
+                      answer ? json_string_in(body, "reason") : "it does not answer");
+    return NULL;
+}
+
+/* As body_of, but the result is the caller's. */
 static json_t *ask(const struct program_access *program, const char *node, const char *method,
                    const char *path, const json_t *body, struct backup_failure *failure)
 {
     json_t *answers = program->send_on(program->program, node, method, path, body);
-    const json_t *answer = json_array_get(answers, 0);
-    json_t *result = json_object_get(answer, "body");
+    json_t *result = json_incref(body_of(json_array_get(answers, 0), node, failure));
 
-    if (json_count(answer, "status") != 200 || !result) {
-        (void)backup_fail(failure, 0, "node %s: %s", node,
-                          answer ? json_string_in(result, "reason") : "it does not answer");
-        result = NULL;
-    }
-    json_incref(result);
     json_decref(answers);
     return result;
 }
@@ -100,6 +114,13 @@ static bool is_of(const json_t *part, const json_t *whole)
     return part && json_equal(json_object_get(part, "id"), json_object_get(whole, "id"));
 }
 
+static bool is_of_any_try(const json_t *part, const json_t *description)
+{
+    const char *id = json_string_in(part, "id");
+
+    return str_equals(str_of(id, strcspn(id, ".")), json_text(json_object_get(description, "id")));
+}
+
 void backup_cluster_add_figures(const struct program_access *program, const json_t *nodes,
                                 json_t *description)
 {
@@ -109,7 +130,7 @@ void backup_cluster_add_figures(const struct program_access *program, const json
     for (size_t i = 1; i < json_array_size(nodes); i++) {
         json_t *part = ask(program, name_at(nodes, i), "GET", PART_PATH, NULL, &failure);
 
-        for (size_t k = 0; k < ARRAY_LEN(figures) && is_of(part, description); k++)
+        for (size_t k = 0; k < ARRAY_LEN(figures) && is_of_any_try(part, description); k++)
             json_object_set_new(description, figures[k],
                                 json_integer((json_int_t)json_count(description, figures[k]) +
                                              (json_int_t)json_count(part, figures[k])));
@@ -125,12 +146,13 @@ static int start_others(struct coordinator *self)
     while (self->started < json_array_size(self->order->nodes)) {
         const char *node = name_at(self->order->nodes, self->started++);
         json_t *part = ask(self->program, node, "POST", PART_PATH, self->request, self->failure);
+        bool waits;
 
         if (!part)
             return ERR_REFUSED;
-        if (json_is_true(json_object_get(part, "waits")))
-            json_array_append_new(self->waiting, json_string(node));
-        else
+        waits = json_is_true(json_object_get(part, "waits"));
+        json_array_append_new(waits ? self->waiting : self->older, json_string(node));
+        if (!waits)
             log_warn("a node of an older version takes its part of the backup at another moment, "
                      "so a message that moves between nodes may be missing. Upgrade it",
                      "node=%s", node);
@@ -179,48 +201,69 @@ static int await_part(struct coordinator *self, const char *node, bool is_before
     return rc;
 }
 
+/* POST pins, and PUT resumes. The answers by name are the caller's. */
+static json_t *tell_waiting(struct coordinator *self, const char *method, uint32_t patience_ms)
+{
+    return self->program->send_to_each(self->program->program, self->waiting, method, PIN_PATH,
+                                       self->request, patience_ms);
+}
+
+/* The first node without a good answer; NULL: all have given one. */
+static const char *find_failed(const struct coordinator *self, const json_t *answers,
+                               struct backup_failure *failure)
+{
+    for (size_t i = 0; i < json_array_size(self->waiting); i++) {
+        const char *node = name_at(self->waiting, i);
+
+        if (!body_of(json_object_get(answers, node), node, failure))
+            return node;
+    }
+    return NULL;
+}
+
 /* This node pins last, so it needs no pause. */
 static int pin_others(void *context, struct backup_failure *failure)
 {
     struct coordinator *self = context;
+    const char *failed;
+    json_t *answers;
     int rc = 0;
 
     for (size_t i = 0; i < json_array_size(self->waiting) && rc == 0; i++)
         rc = await_part(self, name_at(self->waiting, i), true);
-    while (self->paused < json_array_size(self->waiting) && rc == 0) {
-        json_t *answer = ask(self->program, name_at(self->waiting, self->paused++), "POST",
-                             PIN_PATH, self->request, failure);
-
-        rc = answer ? 0 : ERR_REFUSED;
-        json_decref(answer);
-    }
     self->has_other_failed = rc != 0;
-    return rc;
+    if (rc != 0)
+        return rc;
+    self->may_be_paused = true;
+    answers = tell_waiting(self, "POST", self->pin_patience_ms);
+    failed = find_failed(self, answers, failure);
+    self->was_too_slow = failed && !json_object_get(answers, failed);
+    self->has_other_failed = failed != NULL;
+    json_decref(answers);
+    return failed ? ERR_REFUSED : 0;
 }
 
-/* Each node is told, whatever the one before has answered. */
 static int resume_others(void *context, struct backup_failure *failure)
 {
     struct coordinator *self = context;
-    int rc = 0;
+    json_t *answers = tell_waiting(self, "PUT", LAST_PATIENCE_MS);
+    int rc = find_failed(self, answers, failure) ? ERR_REFUSED : 0;
 
-    for (size_t i = 0; i < self->paused; i++) {
+    for (size_t i = 0; i < json_array_size(self->waiting) && rc == 0; i++) {
         const char *node = name_at(self->waiting, i);
-        json_t *answer = ask(self->program, node, "PUT", PIN_PATH, self->request, failure);
+        const json_t *body = body_of(json_object_get(answers, node), node, failure);
 
-        if (!answer) {
-            rc = ERR_REFUSED;
-        } else if (!json_is_true(json_object_get(answer, "was_paused"))) {
-            self->was_too_slow = true;
-            rc = backup_fail(failure, ERR_REFUSED,
-                             "node %s could not hold back its confirms until all nodes had taken "
-                             "their states; check the network and the load of the nodes",
-                             node);
-        }
-        json_decref(answer);
+        if (json_is_true(json_object_get(body, "was_paused")))
+            continue;
+        self->was_too_slow = true;
+        rc = backup_fail(failure, ERR_REFUSED,
+                         "node %s could not hold back its confirms until all nodes had taken "
+                         "their states; check the network and the load of the nodes",
+                         node);
     }
-    self->paused = 0;
-    self->has_other_failed |= rc != 0;
+    self->may_be_paused = false;
+    self->has_other_failed = rc != 0;
+    json_decref(answers);
     return rc;
 }
 
@@ -228,7 +271,6 @@ static int take_own_part(struct coordinator *self, struct node *node)
 {
     const struct backup_meeting meeting = {pin_others, resume_others, self, 0};
     struct backup_order order = *self->order;
-    struct backup_failure later;
     json_t *claims = NULL;
     int rc;
 
@@ -238,7 +280,8 @@ static int take_own_part(struct coordinator *self, struct node *node)
         json_array_append_new(self->claims, claims);
     else if (!self->has_other_failed)
         (void)backup_fail_within(self->failure, rc, "node %s", order.node_name);
-    (void)resume_others(self, &later); /* if it has failed while some were paused */
+    if (self->may_be_paused) /* it has failed in between, and no answer changes why */
+        json_decref(tell_waiting(self, "PUT", PIN_PATIENCE_MS));
     return rc;
 }
 
@@ -297,45 +340,57 @@ static void settle(struct coordinator *self, bool keeps)
     }
 }
 
-/* ERR_AGAIN: a pause has run out. */
-static int try_once(const struct program_access *program, struct node *node,
-                    const struct backup_order *order, struct backup_progress *progress,
-                    struct backup_failure *failure)
+/* ERR_AGAIN: the nodes were too slow. */
+static int try_once(struct coordinator *self, struct node *node)
 {
-    struct coordinator self = {
-        .program = program,
-        .order = order,
-        .progress = progress,
-        .request = json_pack("{s:o, s:s, s:s, s:I, s:O, s:b}", "cluster", backup_cluster_id(node),
-                             "id", order->set, "path", order->path, "rate", (json_int_t)order->rate,
-                             "nodes", order->nodes, "waits", true),
-        .started = 1,
-        .waiting = json_array(),
-        .claims = json_array(),
-        .failure = failure,
-    };
-    int rc = take_parts(&self, node);
+    const struct backup_order *order = self->order;
+    int rc;
 
+    self->request = json_pack("{s:o, s:s, s:s, s:I, s:O, s:b}", "cluster", backup_cluster_id(node),
+                              "id", order->set, "path", order->path, "rate",
+                              (json_int_t)order->rate, "nodes", order->nodes, "waits", true);
+    self->started = 1;
+    self->waiting = json_array();
+    self->claims = json_array();
+    json_array_clear(self->older);
+    rc = take_parts(self, node);
     if (rc != 0)
-        stop_others(&self);
-    settle(&self, rc == 0);
-    json_decref(self.request);
-    json_decref(self.waiting);
-    json_decref(self.claims);
-    if (self.was_too_slow)
+        stop_others(self);
+    settle(self, rc == 0);
+    json_decref(self->request);
+    json_decref(self->waiting);
+    json_decref(self->claims);
+    if (self->was_too_slow)
         return ERR_AGAIN;
     return rc == ERR_AGAIN ? ERR_REFUSED : rc;
 }
 
+/* Each try has an id of its own, so that a part which an earlier one has left behind completes no later one. */
 int backup_cluster_take(const struct program_access *program, struct node *node,
                         const struct backup_order *order, struct backup_progress *progress,
-                        struct backup_failure *failure)
+                        json_t *older, struct backup_failure *failure)
 {
-    int rc = try_once(program, node, order, progress, failure);
+    struct backup_order of_try = *order;
+    char id[ID_MAX];
+    int rc = ERR_AGAIN;
 
-    for (int i = 1; i < TRIES && rc == ERR_AGAIN && !progress->must_stop; i++) {
-        log_info("the backup begins again", "reason=\"%s\"", failure->text);
-        rc = try_once(program, node, order, progress, failure);
+    of_try.set = id;
+    for (int i = 1; i <= TRIES && rc == ERR_AGAIN; i++) {
+        struct coordinator self = {
+            .program = program,
+            .order = &of_try,
+            .progress = progress,
+            .pin_patience_ms = i < TRIES ? PIN_PATIENCE_MS : LAST_PATIENCE_MS,
+            .older = older,
+            .failure = failure,
+        };
+
+        if (progress->must_stop)
+            return backup_fail(failure, ERR_STOPPED, "it was interrupted");
+        if (i > 1)
+            log_info("the backup begins again", "reason=\"%s\"", failure->text);
+        (void)snprintf(id, sizeof id, "%s.%d", order->set, i);
+        rc = try_once(&self, node);
     }
     return rc;
 }

@@ -11,15 +11,11 @@
 #include "base/thread.h"
 #include "storage/log/pin.h"
 
-#include <stdlib.h>
-
-/* So long may confirms wait for the pins of the other nodes. After 3 s a leader would give its queues away. */
-#define PAUSE_MS 2000U
 /* A part waits so long for the checkpoints of the other nodes, which give up sooner. */
 #define READY_NS 90000000000ULL
 
 /* Of a part whose order says that it waits. */
-enum part_step { PART_PREPARES, PART_IS_READY, PART_MAY_PIN, PART_HAS_PINNED };
+enum part_step { PART_PREPARES, PART_IS_READY, PART_MAY_PIN, PART_HAS_PINNED, PART_HAS_RESUMED };
 
 struct backups {
     const struct program_access *program;
@@ -36,7 +32,8 @@ struct backups {
     bool is_running;
     struct node *node;
     enum backup_scope scope;
-    json_t *order; /* with its `id`, and its `nodes` once they are known; NULL: there was none */
+    json_t
+        *order; /* with its `id`, and `nodes` and `older_nodes` once known; NULL: there was none */
     uint64_t started_s;
     uint64_t ended_s;
     int rc;
@@ -108,16 +105,32 @@ static int await_pin_request(void *context, struct backup_failure *failure)
                                   "the node that began the backup has not gone on with it");
 }
 
-static int tell_pinned(void *context, struct backup_failure *failure)
+/* Under the mutex. False: the pause had run out. */
+static bool resume(struct backups *backups, struct node *node)
+{
+    backups->step = PART_HAS_RESUMED;
+    pthread_cond_broadcast(&backups->changed);
+    return log_resume(node->log);
+}
+
+/* While confirms wait, the replay and the copy must not take the CPU and the disk from what ends the pause. */
+static int await_resume(void *context, struct backup_failure *failure)
 {
     struct backups *backups = context;
+    uint64_t until_ns = clock_mono_ns() + BACKUP_PAUSE_MS * 1000000ULL;
+    bool has_time = true;
+    bool must_stop;
 
-    (void)failure;
     pthread_mutex_lock(&backups->mutex);
     backups->step = PART_HAS_PINNED;
     pthread_cond_broadcast(&backups->changed);
+    while (backups->step == PART_HAS_PINNED && !backups->progress.must_stop && has_time)
+        has_time = thread_wait_until(&backups->changed, &backups->mutex, until_ns);
+    must_stop = backups->progress.must_stop;
+    if (must_stop)
+        (void)resume(backups, backups->node);
     pthread_mutex_unlock(&backups->mutex);
-    return 0;
+    return must_stop ? backup_fail(failure, ERR_STOPPED, "it was interrupted") : 0;
 }
 
 /* Under the mutex. */
@@ -142,13 +155,13 @@ bool backups_pin(struct backups *backups, const char *id)
     return has_pinned;
 }
 
-/* The pause belongs to the log, so it may outlast a small part. */
+/* An idle log stays at its pin for longer than the part waits, and that counts. */
 bool backups_resume(struct backups *backups, struct node *node, const char *id)
 {
     bool was_paused;
 
     pthread_mutex_lock(&backups->mutex);
-    was_paused = has_id(backups, id) && backups->step == PART_HAS_PINNED && log_resume(node->log);
+    was_paused = has_id(backups, id) && backups->step == PART_HAS_PINNED && resume(backups, node);
     pthread_mutex_unlock(&backups->mutex);
     return was_paused;
 }
@@ -158,6 +171,7 @@ bool backups_resume(struct backups *backups, struct node *node, const char *id)
 static int take_of_cluster(struct backups *backups, struct backup_order *order,
                            struct backup_failure *failure)
 {
+    json_t *older;
     int rc;
 
     order->nodes = backup_cluster_nodes(backups->program, backups->node, failure);
@@ -166,7 +180,12 @@ static int take_of_cluster(struct backups *backups, struct backup_order *order,
     pthread_mutex_lock(&backups->mutex);
     json_object_set_new(backups->order, "nodes", json_deep_copy(order->nodes));
     pthread_mutex_unlock(&backups->mutex);
-    rc = backup_cluster_take(backups->program, backups->node, order, &backups->progress, failure);
+    older = json_array();
+    rc = backup_cluster_take(backups->program, backups->node, order, &backups->progress, older,
+                             failure);
+    pthread_mutex_lock(&backups->mutex);
+    json_object_set_new(backups->order, "older_nodes", older);
+    pthread_mutex_unlock(&backups->mutex);
     json_decref(order->nodes);
     return rc;
 }
@@ -175,22 +194,20 @@ static int take_of_cluster(struct backups *backups, struct backup_order *order,
 static int take(struct backups *backups, const json_t *asked, json_t **claims,
                 struct backup_failure *failure)
 {
-    json_t *definitions = definitions_describe(backups->node, NULL);
-    char *text = json_dumps(definitions, JSON_COMPACT);
-    const struct backup_meeting meeting = {await_pin_request, tell_pinned, backups, PAUSE_MS};
+    const struct backup_meeting meeting = {await_pin_request, await_resume, backups,
+                                           BACKUP_PAUSE_MS};
     struct backup_order order = {
         .path = json_string_in(asked, "path"),
         .node_name = backups->program->node_name.data,
         .data_dir = backups->data_dir.data,
         .rate = json_count(asked, "rate"),
-        .definitions = str_from_c(text ? text : "{}"),
+        .describe = definitions_describe_catalog,
         .set = backups->scope == BACKUP_OF_NODE ? NULL : json_string_in(asked, "id"),
         .nodes = json_object_get(asked, "nodes"),
         .meeting = json_is_true(json_object_get(asked, "waits")) ? &meeting : NULL,
     };
     int rc;
 
-    json_decref(definitions);
     log_info("backup started", "path='%s' rate=%llu", order.path, (unsigned long long)order.rate);
     if (backups->scope == BACKUP_OF_CLUSTER)
         rc = take_of_cluster(backups, &order, failure);
@@ -205,7 +222,6 @@ static int take(struct backups *backups, const json_t *asked, json_t **claims,
             "the backup did not finish; the previous one is kept. Remove the cause and start it "
             "again",
             "path='%s' reason=\"%s\"", order.path, failure->text);
-    free(text);
     return rc;
 }
 

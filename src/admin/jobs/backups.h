@@ -6,6 +6,9 @@
 #include "admin/request/program.h"
 #include "backup/take.h"
 
+/* So long may confirms wait for the pins of the other nodes. */
+#define BACKUP_PAUSE_MS 2000U
+
 /* Owner: the server. Thread: any. Freed by: backups_free. */
 struct backups;
 
@@ -47,10 +50,11 @@ json_t *backup_cluster_id(const struct node *node);
 /* Returns the names of the members that run, this one first; the caller's. NULL: `failure` says why not. */
 json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
                              struct backup_failure *failure);
-/* As backup_take, on all of order->nodes. It counts when all have finished and no queue is missing. */
+/* As backup_take, on all of order->nodes. It counts when all have finished and no queue is missing. The array
+ * `older` gets the names of the nodes that cannot pause, and so have pinned at another moment. */
 MUST_CHECK int backup_cluster_take(const struct program_access *program, struct node *node,
                                    const struct backup_order *order,
-                                   struct backup_progress *progress,
+                                   struct backup_progress *progress, json_t *older,
                                    struct backup_failure *failure);
 /* Adds the figures of the other `nodes` to a description. */
 void backup_cluster_add_figures(const struct program_access *program, const json_t *nodes,

@@ -5,3 +5,7 @@ sources += files('control.c', 'election.c', 'feed.c', 'follower.c', 'handover.c'
   'members.c', 'replica.c', 'replicated_queue.c', 'stream_copy.c')
 sources += files('numbered.c', 'receipt_notes.c')
 sources += files('history.c', 'rescue.c', 'stall.c', 'survey.c')
+
+unit_tests += {
+  'cluster-replica-stall': files('stall_test.c'),
+}

@@ -5,8 +5,10 @@
  * same disk. So the follower calls an ordinary election, which any copy in sync may do at any time. */
 #include "cluster/replica/replica_internal.h"
 
+#include "storage/log/pin.h"
+
 /* The election must be over when a follower would be given up. Beats are counted because a paused process says nothing about its
- * disk. */
+ * disk. Nor does a log that pauses for a backup, so those beats are left out. */
 #define STALLED_BEATS ((STALL_MS - 1000U) / BEAT_MS)
 /* When a follower has not taken over after this time, another one is asked. */
 #define ASK_AGAIN_MS 1000U
@@ -19,7 +21,7 @@ void stall_watch_disk(struct replica_host *host)
     if (!stage_keeps(stage))
         return;
     if (log_under_way(stage->stream) > 0 && log_durable(stage->stream) == host->stall.durable)
-        host->stall.beats += !was_stalled;
+        host->stall.beats += !was_stalled && !log_is_paused(stage->stream->log);
     else
         host->stall.beats = 0;
     host->stall.durable = log_durable(stage->stream);

@@ -9,38 +9,62 @@
 /* A long list, or a change that waits. */
 #define SEND_ON_MS 30000U
 
-json_t *cluster_send_on(struct cluster_life *life, const char *node, const char *method,
-                        const char *path, const json_t *body)
+static bool is_among(const json_t *nodes, const char *name)
 {
-    const struct neighbour_request request = {method, path, body, SEND_ON_MS};
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        if (strcmp(json_string_value(json_array_get(nodes, i)), name) == 0)
+            return true;
+    return false;
+}
+
+/* `nodes` NULL: all others. */
+json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, const char *method,
+                             const char *path, const json_t *body, uint32_t timeout_ms)
+{
+    const struct neighbour_request request = {method, path, body, timeout_ms};
     struct neighbour_reply *replies;
-    json_t *answers = json_array();
+    json_t *answers = json_object();
     struct neighbour *others;
     struct roll roll;
-    uint32_t count;
+    uint32_t count = 0;
+    uint32_t known;
 
     cluster_life_roll(life, &roll);
-    others = cluster_life_others(life, &roll, &count);
-    for (uint32_t i = 0; node && i < count; i++)
-        if (strcmp(others[i].name, node) == 0) {
-            others[0] = others[i];
-            count = 1;
-            node = NULL;
-        }
-    if (node) /* it is not there */
-        count = 0;
+    others = cluster_life_others(life, &roll, &known);
+    for (uint32_t i = 0; i < known; i++)
+        if (!nodes || is_among(nodes, others[i].name))
+            others[count++] = others[i];
     replies = mem_alloc_zero((count + 1) * sizeof *replies);
     if (count > 0)
         neighbours_ask(life->neighbours, others, count, &request, replies);
     for (uint32_t i = 0; i < count; i++) {
         if (replies[i].status != 0)
-            json_array_append_new(answers,
-                                  json_pack("{s:I, s:O*}", "status", (json_int_t)replies[i].status,
-                                            "body", replies[i].body));
+            json_object_set_new_nocheck(answers, others[i].name,
+                                        json_pack("{s:I, s:O*}", "status",
+                                                  (json_int_t)replies[i].status, "body",
+                                                  replies[i].body));
         json_decref(replies[i].body);
     }
     mem_free(replies);
     mem_free(others);
     roll_fini(&roll);
+    return answers;
+}
+
+json_t *cluster_send_on(struct cluster_life *life, const char *node, const char *method,
+                        const char *path, const json_t *body)
+{
+    json_t *nodes = node ? json_pack("[o]", json_string_nocheck(node)) : NULL;
+    json_t *by_name = cluster_send_to_each(life, nodes, method, path, body, SEND_ON_MS);
+    json_t *answers = json_array();
+    const char *name;
+    json_t *answer;
+
+    json_object_foreach(by_name, name, answer)
+    {
+        json_array_append(answers, answer);
+    }
+    json_decref(by_name);
+    json_decref(nodes);
     return answers;
 }

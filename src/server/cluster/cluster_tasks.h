@@ -14,5 +14,8 @@ int cluster_task_run(struct cluster_life *life, enum cluster_task task, struct n
 /* struct program_access.send_on */
 json_t *cluster_send_on(struct cluster_life *life, const char *node, const char *method,
                         const char *path, const json_t *body);
+/* struct program_access.send_to_each */
+json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, const char *method,
+                             const char *path, const json_t *body, uint32_t timeout_ms);
 
 #endif

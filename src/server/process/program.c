@@ -339,6 +339,13 @@ static json_t *send_on(void *context, const char *node, const char *method, cons
     return cluster_send_on(&((struct program *)context)->cluster, node, method, path, body);
 }
 
+static json_t *send_to_each(void *context, const json_t *nodes, const char *method,
+                            const char *path, const json_t *body, uint32_t timeout_ms)
+{
+    return cluster_send_to_each(&((struct program *)context)->cluster, nodes, method, path, body,
+                                timeout_ms);
+}
+
 /* The agreement's thread. */
 static void lose(void *context)
 {
@@ -472,6 +479,7 @@ static int open_admin(struct program *program, struct lines *complaints)
         .follow_plugins = follow_plugins,
         .cluster = run_cluster_task,
         .send_on = send_on,
+        .send_to_each = send_to_each,
     };
     const char *data_dir = program->configuration->settings.data_dir;
     int rc = admin_server_start(&access, data_dir, &program->admin);

@@ -172,7 +172,8 @@ struct log {
     uint64_t checkpoint; /* number of the newest file, 0 when there is none */
     /* Its file stays for a backup, also when there is a newer one (pin.h); or 0. */
     uint64_t pinned_checkpoint;
-    uint64_t paused_until_ns; /* nothing becomes durable before (pin.h); 0: there is no pause */
+    /* Nothing becomes durable before (pin.h); 0: there is no pause. Shards read it without the mutex. */
+    _Atomic uint64_t paused_until_ns;
     bool is_checkpointing;
     bool does_checkpoint_wait;      /* another one was wanted meanwhile */
     struct log_checkpoint *pending; /* for the helper */

@@ -102,6 +102,13 @@ bool log_resume(struct log *log)
     return was_paused;
 }
 
+bool log_is_paused(const struct log *log)
+{
+    uint64_t until_ns = log->paused_until_ns;
+
+    return until_ns != 0 && clock_mono_ns() < until_ns;
+}
+
 void log_unpin_file(struct log *log, const char *name)
 {
     char own[DISK_NAME_MAX];

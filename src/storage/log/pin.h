@@ -33,6 +33,8 @@ MUST_CHECK int log_pin(struct log *log, uint32_t pause_ms, log_extent_fn *each, 
                        uint64_t *end);
 /* Ends the pause. False: it had run out, and the log has gone on. */
 MUST_CHECK bool log_resume(struct log *log);
+/* Is it the pause, and not the disk, that keeps the log from moving? Shards may ask, too. */
+bool log_is_paused(const struct log *log);
 /* This file is not needed any more. A name that is no pinned segment's is fine. */
 void log_unpin_file(struct log *log, const char *name);
 void log_unpin(struct log *log);

@@ -126,6 +126,26 @@ static json_t *follow(const struct invocation *invocation, json_t *backup, const
     return backup;
 }
 
+static void warn_of_older_node(const json_t *node)
+{
+    escape_print_line(
+        stderr,
+        "Warning: node %.*s runs TokkiMQ 0.9.0, so the parts are of different moments, "
+        "and a message that was moving between nodes may be missing. Upgrade it",
+        STR_ARG(json_text(node)));
+}
+
+/* A node of 0.9.0 that leads the backup makes no such list, and lets no node pause. */
+static void warn_of_older_nodes(const json_t *backup)
+{
+    const json_t *older = json_object_get(backup, "older_nodes");
+
+    if (!older)
+        warn_of_older_node(json_object_get(backup, "node"));
+    for (size_t i = 0; i < json_array_size(older); i++)
+        warn_of_older_node(json_array_get(older, i));
+}
+
 static int tell_end(const struct invocation *invocation, const json_t *backup)
 {
     size_t nodes = json_array_size(json_object_get(backup, "nodes"));
@@ -142,6 +162,8 @@ static int tell_end(const struct invocation *invocation, const json_t *backup)
         print_error(failure.text);
         return EXIT_UNAVAILABLE;
     }
+    if (nodes > 1)
+        warn_of_older_nodes(backup);
     if (invocation->format == FORMAT_JSON)
         print_json_line(backup);
     if (shows_remarks(invocation))
@@ -183,12 +205,13 @@ int run_backup(struct invocation *invocation, const struct command *command)
 
 /* ---- verify-backup ---- */
 
-/* The queues of delayed exchanges are the broker's own, and have no name that people know. */
+/* The name is the one that `restore --queue` matches. */
 static json_t *row_of(const struct backup_part *part, const struct contents *contents,
                       const struct stored_queue *queue)
 {
     return json_pack("{s:s, s:o, s:o, s:s, s:I}", "node", manifest_text(part->manifest, "node"),
-                     "vhost", json_of_text(queue->vhost), "name", json_of_text(queue->name), "type",
+                     "vhost", json_of_text(queue->vhost), "name",
+                     json_of_text(stored_queue_name(queue)), "type",
                      queue_name_is_hidden(queue->name) ? "delayed" : queue_type_name(queue->type),
                      "messages", (json_int_t)contents_messages(contents, queue));
 }

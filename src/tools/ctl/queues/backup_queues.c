@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "base/err.h"
 #include "base/escape.h"
+#include "base/lines.h"
 #include "base/percent.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
@@ -36,8 +37,8 @@ struct transfer {
     struct chosen_queue *queues;
     size_t count;
     size_t capacity;
-    uint64_t
-        delayed; /* messages of delayed exchanges in the chosen virtual hosts that stay behind */
+    bool has_real_queue;   /* among the chosen, which may all be exchanges */
+    struct lines warnings; /* of delayed messages that stay behind */
     struct backup_failure failure;
 };
 
@@ -82,8 +83,8 @@ static long ask_about(struct transfer *transfer, const char *method, const char 
 static int fail_at(struct transfer *transfer, int rc, const struct stored_queue *queue)
 {
     return backup_fail_within(&transfer->failure, rc, "%s '%.*s' in vhost '%.*s'",
-                              queue->exchange.data ? "exchange" : "queue",
-                              STR_ARG(stored_queue_name(queue)), STR_ARG(queue->vhost));
+                              stored_queue_kind(queue), STR_ARG(stored_queue_name(queue)),
+                              STR_ARG(queue->vhost));
 }
 
 /* ---- checks ---- */
@@ -93,6 +94,19 @@ static bool is_in_chosen_vhost(const struct transfer *transfer, const struct sto
     const struct invocation *invocation = transfer->invocation;
 
     return !invocation->has_vhost || str_equals(queue->vhost, str_from_c(invocation->vhost));
+}
+
+static void leave_behind(struct transfer *transfer, const struct contents *contents,
+                         const struct stored_queue *queue, const char *advice)
+{
+    uint64_t count = contents_messages(contents, queue);
+
+    if (count > 0)
+        lines_add(&transfer->warnings,
+                  "%llu messages that wait in delayed exchanges are not restored: exchange '%.*s' "
+                  "in vhost '%.*s' %s",
+                  (unsigned long long)count, STR_ARG(queue->exchange), STR_ARG(queue->vhost),
+                  advice);
 }
 
 static int choose_in(struct transfer *transfer, const struct backup *backup, size_t part)
@@ -112,10 +126,12 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
         if (queue_name_is_hidden(queue->name) && !queue->exchange.data)
             continue;
         if (!pattern_matches(&transfer->pattern, stored_queue_name(queue))) {
-            transfer->delayed += queue->exchange.data ? contents_messages(contents, queue) : 0;
+            if (queue->exchange.data)
+                leave_behind(transfer, contents, queue, "does not match; give --queue its name");
             continue;
         }
         rc = read_queue(contents, queue, &transfer->failure);
+        transfer->has_real_queue |= !queue->exchange.data;
         ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
         transfer->queues[transfer->count++] = (struct chosen_queue){contents, queue, false};
     }
@@ -139,7 +155,8 @@ static int check_can_be_declared(struct transfer *transfer, const struct stored_
     return status == 200 ? 0 : ERR_STOPPED;
 }
 
-/* An exchange is not declared: without its bindings it would drop the messages when they are due. */
+/* An exchange is not declared: without its bindings it would drop the messages when they are due.
+ * Beside queues a missing one is only a warning: scripts for 0.9.0, which chose no exchanges, count on `--queue .`. */
 static int check_exchange(struct transfer *transfer, struct chosen_queue *chosen)
 {
     const struct stored_queue *queue = chosen->stored;
@@ -148,10 +165,18 @@ static int check_exchange(struct transfer *transfer, struct chosen_queue *chosen
                             NULL, &answer);
 
     chosen->is_missing = strcmp(json_string_in(answer, "type"), "x-delayed-message") != 0;
-    if (chosen->is_missing)
-        transfer->delayed += contents_messages(chosen->contents, queue);
     json_decref(answer);
-    return status == 200 || status == 404 ? 0 : ERR_STOPPED;
+    if (status != 200 && status != 404)
+        return ERR_STOPPED;
+    if (chosen->is_missing && !transfer->has_real_queue)
+        return backup_fail(&transfer->failure, ERR_STOPPED,
+                           "the broker has no such delayed exchange; import the backup's "
+                           "definitions first");
+    if (chosen->is_missing)
+        leave_behind(transfer, chosen->contents, queue,
+                     "is missing in the broker; import the backup's definitions, and then give "
+                     "--queue only its name");
+    return 0;
 }
 
 static int check_queue(struct transfer *transfer, struct chosen_queue *chosen)
@@ -365,12 +390,12 @@ int restore_queues(struct invocation *invocation, const struct command *command,
         (void)backup_fail_within(&transfer.failure, rc, "nothing was restored");
     if (rc == 0)
         rc = send_all(&transfer);
-    if (rc == 0 && transfer.delayed > 0)
-        fprintf(stderr,
-                "Warning: %llu messages that wait in delayed exchanges are not restored. "
-                "Import the backup's definitions if the broker lacks such an exchange, and give "
-                "--queue its name\n",
-                (unsigned long long)transfer.delayed);
+    for (struct str rest = lines_end(&transfer.warnings); rest.len > 0 && rc == 0;) {
+        struct str line = lines_take(&rest);
+
+        escape_print_line(stderr, "Warning: %.*s", STR_ARG(line));
+    }
+    lines_fini(&transfer.warnings);
     for (size_t i = 0; i < backup->count; i++)
         contents_free(transfer.contents[i]);
     mem_free(transfer.contents);
