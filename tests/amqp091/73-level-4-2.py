@@ -177,6 +177,19 @@ def ready_messages_are_counted_by_priority_and_as_returned():
 
 
 @check
+def returned_messages_are_counted_in_a_queue_that_takes_turns():
+    if not TOKKI:
+        skip("RabbitMQ has no such arguments")
+    ch = channel()
+    for more in {"x-message-group": "k"}, {"x-fair-by": "k"}, {"x-rate-limit": 1000, "x-rate-limit-by": "k"}:
+        queue = quorum(ch, more)
+        fill(queue, "a b c")
+        ch.send("basic.reject", delivery_tag=ch.get(queue, no_ack=False).delivery_tag, requeue=True)
+        shows(queue, messages_ready=3, messages_ready_normal=2, messages_ready_returned=1)
+        ch.rpc("queue.delete", queue=queue)
+
+
+@check
 def a_message_may_have_16_mib():
     ch = channel()
     ch.publish("", "nowhere", bytes(16 << 20))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Totals count a replicated message once, and a replica does not catch up during a disk alarm. timeout: 180
+import json
 import time
 
 import metrics
@@ -86,6 +87,8 @@ def a_node_that_is_low_on_disk_is_not_filled():
     c.ctl("set_disk_free_limit", "1000000GB")
     a.await_log("disk resource limit alarm set on node")
     until(lambda: Api(a.http_port()).get("/overview").get("seconds_to_disk_alarm") == 0, "the alarm of c on a")
+    statuses = [json.loads(node.ctl("--formatter", "json", "status")) for node in (a, c)]
+    eq([status.get("seconds_to_disk_alarm") == 0 for status in statuses], [False, True])
     for node in c, b:
         tool(a, "queues", "add_member", "large", node.name)
     mirror(a, "plain", sync_mode="automatic")

@@ -96,10 +96,11 @@ json_t *sums_own_rows(struct request *request, enum tally_kind kind,
     for (size_t i = 0; listing && i < listing->count; i++) {
         const struct part *part = (const struct part *)listing->rows + i;
         if (part->reading)
-            json_array_append_new(rows,
-                                  json_pack("{s:o, s:I, s:o}", "name", json_of_text(part->name),
-                                            "incarnation", (json_int_t)part->incarnation, "reading",
-                                            reading_to_json(part->reading, ranges)));
+            json_array_append_new(
+                rows, json_pack("{s:o, s:I, s:o, s:I}", "name", json_of_text(part->name),
+                                "incarnation", (json_int_t)part->incarnation, "reading",
+                                reading_to_json(part->reading, ranges), "complete_s",
+                                (json_int_t)part->reading->complete_s));
     }
     listing_free(listing);
     return rows;
@@ -118,7 +119,8 @@ static void add_parts_of_others(const struct request *request, enum tally_kind k
         struct part *part = listing_add(listing);
         part->incarnation = json_count(row, "incarnation");
         part->name = listing_keep(listing, json_text(json_object_get(row, "name")));
-        part->reading = reading_from_json(listing, json_object_get(row, "reading"));
+        part->reading = reading_from_json(listing, json_object_get(row, "reading"),
+                                          json_count(row, "complete_s"));
     }
     if (rows)
         sort_parts(listing);

@@ -63,7 +63,8 @@ static uint64_t integer_at(const json_t *json, size_t i)
     return (uint64_t)json_integer_value(json_array_get(json, i));
 }
 
-const struct reading *reading_from_json(struct listing *listing, const json_t *json)
+const struct reading *reading_from_json(struct listing *listing, const json_t *json,
+                                        uint64_t complete_s)
 {
     counter_set columns = integer_at(json, 0);
     size_t width = (size_t)__builtin_popcountll(columns);
@@ -76,6 +77,7 @@ const struct reading *reading_from_json(struct listing *listing, const json_t *j
     reading = reading_new(listing, columns);
     if (listing->sample_count > LISTED_SAMPLES_MAX)
         return NULL;
+    reading->complete_s = complete_s;
     reading->changed_s = integer_at(json, at++);
     for (size_t i = 0; i < width; i++) {
         reading->values[i] = integer_at(json, at++);

@@ -4,6 +4,7 @@
 
 #include "admin/request/row.h"
 #include "base/clock.h"
+#include "broker/state/node.h"
 #include "broker/stats/forecast.h"
 
 #include <math.h>
@@ -61,11 +62,14 @@ enum growth {
     GROWS_BY_CONSUMERS,
     GROWS_BY_NETWORK,
     GROWS_BY_FLOW,
+    GROWS_BY_PAUSE,
+    GROWS_BY_RATE_LIMIT,
 };
 static const char *const causes[] = {
     [GROWS_WITHOUT_CONSUMERS] = "no_consumers", [GROWS_WITHOUT_ACKS] = "no_acks",
     [GROWS_BY_CONSUMERS] = "slow_consumers",    [GROWS_BY_NETWORK] = "slow_network",
-    [GROWS_BY_FLOW] = "stopped_by_client",
+    [GROWS_BY_FLOW] = "stopped_by_client",      [GROWS_BY_PAUSE] = "delivery_paused",
+    [GROWS_BY_RATE_LIMIT] = "rate_limit",
 };
 
 static enum growth find_growth(const struct queue_trend *trend, const struct queue_counts *counts,
@@ -73,12 +77,16 @@ static enum growth find_growth(const struct queue_trend *trend, const struct que
 {
     if (trend->growth <= 0)
         return GROWS_NOT;
+    if (trend->is_paused)
+        return GROWS_BY_PAUSE;
     if (consumers == 0)
         return GROWS_WITHOUT_CONSUMERS;
     if (trend->finished == 0 && counts->unacked > 0 && trend->obstacle != OBSTACLE_OUTPUT)
         return GROWS_WITHOUT_ACKS;
     if (trend->keeps_up) /* a few more than 10 s ago */
         return GROWS_NOT;
+    if (trend->has_rate_limit && trend->obstacle == OBSTACLE_NONE) /* they could take more */
+        return GROWS_BY_RATE_LIMIT;
     if (trend->obstacle == OBSTACLE_OUTPUT)
         return GROWS_BY_NETWORK;
     return trend->obstacle == OBSTACLE_FLOW ? GROWS_BY_FLOW : GROWS_BY_CONSUMERS;
@@ -134,6 +142,11 @@ static json_t *tell_growth(enum growth growth, const struct queue_trend *trend)
     case GROWS_BY_FLOW:
         return json_sprintf("%s messages/s arrive, and its consumers have stopped the flow.",
                             arriving);
+    case GROWS_BY_PAUSE:
+        return json_sprintf("%s messages/s arrive, and its delivery is paused.", arriving);
+    case GROWS_BY_RATE_LIMIT:
+        return json_sprintf("%s messages/s arrive, and its rate limit lets %s/s out.", arriving,
+                            finished);
     }
     return json_null();
 }
@@ -222,13 +235,23 @@ void row_add_consumer_reasons(const struct request *request, json_t *row,
 
 /* ---- when an alarm comes ---- */
 
-void row_add_alarm_times(const struct request *request, json_t *row)
+static void add_alarm_times(const struct request *request, json_t *row, uint32_t far_alarms)
 {
     static const char *const columns[] = {"seconds_to_memory_alarm", "seconds_to_disk_alarm"};
-    double memory_s = forecast_memory_alarm(request->node);
-    double disk_s = forecast_disk_alarm(request->node);
+    double memory_s = far_alarms & ALARM_FAR_MEMORY ? 0 : forecast_memory_alarm(request->node);
+    double disk_s = far_alarms & ALARM_FAR_DISK ? 0 : forecast_disk_alarm(request->node);
 
     row_add_seconds(request, row, "seconds_to_memory_alarm", memory_s >= 0, memory_s);
     row_add_seconds(request, row, "seconds_to_disk_alarm", disk_s >= 0, disk_s);
     drop_unknown(request, row, columns, ARRAY_LEN(columns));
+}
+
+void row_add_alarm_times(const struct request *request, json_t *row)
+{
+    add_alarm_times(request, row, 0);
+}
+
+void row_add_cluster_alarm_times(const struct request *request, json_t *row)
+{
+    add_alarm_times(request, row, node_alarms(request->node));
 }

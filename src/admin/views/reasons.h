@@ -22,7 +22,9 @@ void row_add_consumer_reasons(const struct request *request, json_t *row,
                               const struct consumer_trend *consumer,
                               const struct session_trend *session, bool lacks_credit);
 
-/* When memory and disk space reach their limits. */
+/* When this node's memory and disk space reach their limits. */
 void row_add_alarm_times(const struct request *request, json_t *row);
+/* The same, but 0 also during another node's alarm, which blocks publishers here as well. */
+void row_add_cluster_alarm_times(const struct request *request, json_t *row);
 
 #endif

@@ -65,8 +65,7 @@ double forecast_memory_alarm(const struct node *node)
 {
     uint64_t limit = node_limits(node)->memory_bytes;
 
-    return time_left(node, ALARM_MEMORY | ALARM_FAR_MEMORY,
-                     limit - MIN(node_memory_used(node), limit),
+    return time_left(node, ALARM_MEMORY, limit - MIN(node_memory_used(node), limit),
                      atomic_load(&growth_of(node)->memory));
 }
 
@@ -74,7 +73,7 @@ double forecast_disk_alarm(const struct node *node)
 {
     uint64_t disk_free = atomic_load(&node->disk_free_bytes);
 
-    return time_left(node, ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE | ALARM_FAR_DISK,
+    return time_left(node, ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE,
                      disk_free - MIN(disk_free, node_limits(node)->disk_free_bytes),
                      -atomic_load(&growth_of(node)->disk_free));
 }

@@ -23,8 +23,7 @@ void forecast_init(struct node *node);
 /* Take a sample if one is due, every 5 s, and tell the node how fast both change. */
 void forecast_sample(struct forecast *forecast, struct node *node);
 
-/* Seconds until this node's alarm. 0: it is on, here or on another node, which blocks publishers here as well. Negative: it
- * does not come nearer, or it is not known yet. Any thread. */
+/* Seconds until this node's alarm. 0: it is on. Negative: it does not come nearer, or it is not known yet. Any thread. */
 double forecast_memory_alarm(const struct node *node);
 double forecast_disk_alarm(const struct node *node);
 

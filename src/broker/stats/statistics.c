@@ -113,6 +113,12 @@ static struct reading *read_object(struct listing *listing, const struct broker_
     return reading;
 }
 
+/* Queues and channels do not know their age, so their past begins with their first sample. */
+static uint64_t first_sample_s(const struct broker_shard *here, const struct history *history)
+{
+    return history ? history_first_tick(history) * TICK_S : node_wall_ms(here->node) / 1000U;
+}
+
 const struct reading *queue_reading(struct listing *listing, const struct queue *queue)
 {
     const struct broker_shard *here = CONTAINER_OF(queue->host, struct broker_shard, queues);
@@ -122,27 +128,33 @@ const struct reading *queue_reading(struct listing *listing, const struct queue 
     queue_read_counters(queue, &now);
     reading = read_object(listing, here, queue->history, &now);
     if (reading)
-        reading->complete_s = queue->history && !queue->has_taken_over
-                                  ? history_first_tick(queue->history) * TICK_S
-                                  : node_wall_ms(here->node) / 1000U;
+        reading->complete_s = first_sample_s(here, queue->has_taken_over ? NULL : queue->history);
     return reading;
 }
 
 const struct reading *session_reading(struct listing *listing, const struct session *session)
 {
+    struct reading *reading;
     struct counters now;
 
     session_read_counters(session, &now);
-    return read_object(listing, session->broker, session->history, &now);
+    reading = read_object(listing, session->broker, session->history, &now);
+    if (reading)
+        reading->complete_s = first_sample_s(session->broker, session->history);
+    return reading;
 }
 
 const struct reading *connection_reading(struct listing *listing,
                                          const struct connection *connection)
 {
+    struct reading *reading;
     struct counters now;
 
     connection_read_counters(connection, &now);
-    return read_object(listing, broker_of(shard_current), connection->history, &now);
+    reading = read_object(listing, broker_of(shard_current), connection->history, &now);
+    if (reading)
+        reading->complete_s = MAX(reading->complete_s, connection->connected_ms / 1000U);
+    return reading;
 }
 
 const struct reading *tally_reading(struct listing *listing, const struct broker_shard *here,

@@ -78,6 +78,8 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
     *out = (struct queue_trend){.keeps_up = true, .is_stream = queue->ref.type == QUEUE_STREAM};
     if (out->is_stream)
         return;
+    out->is_paused = queue->settings.effective.is_paused;
+    out->has_rate_limit = queue->settings.effective.rate_limit != 0;
     if (queue->abandoned_ms != 0)
         out->abandoned_s = wall_ms(here, queue->abandoned_ms) / 1000;
     if (!history && queue_count(queue).ready == 0)

@@ -12,6 +12,8 @@ struct session;
 
 struct queue_trend {
     bool is_stream; /* it is meant to grow, so it has no trend */
+    bool is_paused; /* an operator has paused its deliveries */
+    bool has_rate_limit;
 
     /* Per second, over the last 10 s. */
     double arriving; /* messages */

@@ -311,7 +311,9 @@ static json_t *describe_row(const struct request *request, void *context, size_t
         row_add_stream(request, json, row->stream);
     describe_exclusive_consumer(request, json, row, &all->consumers);
     statistics_clear(&all->statistics);
-    all->statistics.complete_s = request->node->started_s; /* also of one that was never sampled */
+    /* A queue that was never used has no samples, and may have been declared just now. */
+    all->statistics.complete_s =
+        row->counted ? request->node->started_s : node_wall_ms(request->node) / 1000U;
     statistics_add(&all->statistics, row->counted);
     row_add_queue_stats(request, json, &all->statistics);
     row_add_queue_reasons(request, json, &row->trend, &row->counts, row->consumers);

@@ -120,7 +120,7 @@ static bool add_numbers(struct request *request, json_t *overview)
     if (sums)
         row_add_overview_stats(request, overview, sums_total(sums));
     if (request->node)
-        row_add_alarm_times(request, overview);
+        row_add_cluster_alarm_times(request, overview);
     sums_free(sums);
     if (totals)
         json_object_set_new(overview, "object_totals", totals);

@@ -101,19 +101,42 @@ static struct entry_bits ready_bits(const struct entries *entries, uint64_t posi
     return ready;
 }
 
-/* A ready message below lane->next has come back. With two priorities, the second lane has the high one. */
+static struct entry_bits redelivered_bits(const struct entries *entries, uint64_t position)
+{
+    const struct entry_page *page = entries_page(entries, position);
+    uint64_t filled = entries->tail - position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
+    const struct entry_chunk *chunk;
+    struct entry_bits marked = {0};
+
+    if (page)
+        return page->redelivered;
+    chunk = entries_chunk(entries, position);
+    for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++)
+        if (chunk->messages[i].flags & MESSAGE_REDELIVERED)
+            bits_set(&marked, i);
+    return marked;
+}
+
+/* The entries of that chunk that have been delivered: those below lane->next. A scheduler delivers in an order of its
+ * own, so there only their marks tell. */
+static struct entry_bits delivered_bits(const struct lane *lane, uint64_t position)
+{
+    uint64_t base = position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
+
+    if (lane->queue->scheduler)
+        return redelivered_bits(&lane->entries, position);
+    return lane->next > base ? bits_from(base, lane->next) : (struct entry_bits){0};
+}
+
+/* With two priorities, the second lane has the high one. */
 static void add_ready_by_kind(struct queue_measure *measure, const struct lane *lane,
                               uint64_t position)
 {
-    uint64_t base = position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
     struct entry_bits ready = ready_bits(&lane->entries, position);
-    uint32_t returned = 0;
+    struct entry_bits delivered = delivered_bits(lane, position);
+    struct entry_bits back = bits_and(&ready, &delivered);
+    uint32_t returned = bits_count(&back);
 
-    if (lane->next > base) {
-        struct entry_bits delivered = bits_from(base, lane->next);
-        struct entry_bits back = bits_and(&ready, &delivered);
-        returned = bits_count(&back);
-    }
     measure->ready_returned += returned;
     if (classic_of(lane->queue)->has_weights && lane->number == 1)
         measure->ready_high += bits_count(&ready) - returned;
