@@ -97,14 +97,22 @@ check("a queue's life: declared, bound, filled, looked at, watched, deleted", as
 check("dead letters go back where they died", async ({ open, api }) => {
   await api("PUT", "queues/%2F/dead", { durable: true });
   await api("PUT", "queues/%2F/work", { durable: true, arguments: { "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead" } });
-  for (let i = 0; i < 3; i++) await publish(api, "work", `m${i}`);
-  await api("POST", "queues/%2F/work/get", { count: 3, ackmode: "reject_requeue_false", encoding: "auto" });
+  for (let i = 0; i < 4; i++) await publish(api, "work", `m${i}`);
+  await api("POST", "queues/%2F/work/get", { count: 4, ackmode: "reject_requeue_false", encoding: "auto" });
   const page = await open();
   await page.goto("/#/queues/%2F/dead");
   await page.getByText(/^Rejected by a consumer of work/).waitFor();
-  await button(page, "Return dead letters").click();
-  await page.getByText("Returned 3 dead letters from dead").waitFor();
-  await waitForMessages(api, "work", 3);
+  await page.getByRole("checkbox", { name: "Select message 0" }).check();
+  await confirm(page, button(page, "Return selected"), "Return 1 dead letter");
+  await page.getByText("Returned 1 dead letter from dead").waitFor();
+  await page.getByRole("searchbox").fill("body=m3");
+  await confirm(page, button(page, "Return matching"), "Return every match in the queue");
+  await page.getByText("No messages match.").waitFor();
+  await waitForMessages(api, "dead", 2);
+  await page.getByRole("searchbox").fill("");
+  await confirm(page, button(page, "Return dead letters"), "Return every dead letter in the queue");
+  await page.getByText("Returned 2 dead letters from dead").waitFor();
+  await waitForMessages(api, "work", 4);
 });
 
 check("what clients write by mistake is shown all the same", async ({ open, api }) => {
@@ -145,6 +153,7 @@ check("a policy shows what it matches and drops before it is saved", async ({ op
   const page = await open();
   page.mayLog = /400/; // while the pattern is not finished
   await page.goto("/#/policies");
+  await button(page, "Live").click(); // A pause must not hide the loss.
   await page.getByRole("link", { name: "Add policy" }).click();
   await page.getByLabel("Name", { exact: true }).fill("short");
   const pattern = page.getByLabel(/^Pattern/);
@@ -155,9 +164,18 @@ check("a policy shows what it matches and drops before it is saved", async ({ op
   await page.getByLabel("max-length", { exact: true }).fill("10");
   await page.getByText("long is over the new limit.").waitFor();
   await picture(page, "flow-policy");
-  await button(page, "Save and drop 2 messages").click();
+  await button(page, "Save and drop 2 messages").waitFor();
+  // Who saves before the preview has answered has not been told of this loss.
+  await page.getByLabel("max-length", { exact: true }).evaluate((input) => {
+    input.value = "9";
+    input.dispatchEvent(new Event("input"));
+    input.form.requestSubmit();
+  });
+  await page.getByText("Not saved yet, because this drops messages.").waitFor();
+  await waitForMessages(api, "long", 12);
+  await button(page, "Save and drop 3 messages").click();
   await page.getByRole("link", { name: "short" }).waitFor();
-  await waitForMessages(api, "long", 10);
+  await waitForMessages(api, "long", 9);
 });
 
 check("definitions go out and come in again", async ({ open, api }) => {

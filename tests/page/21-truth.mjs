@@ -108,6 +108,90 @@ check("what needs attention, the worst first", async ({ open, api }) => {
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
+check("what could not be checked needs attention, and a queue is named with its virtual host", async ({ open, api, atEnd }) => {
+  await api("PUT", "vhosts/second", {});
+  atEnd(() => api("DELETE", "vhosts/second"));
+  const page = await open();
+  page.mayLog = /500/;
+  await page.route(/api\/(shovels|certificates)$/, (route) => route.fulfill({ status: 500 }));
+  await amend(page, "degraded-queues", () => [{ vhost: "second", name: "any", available: false, down: [], out_of_sync: [] }]);
+  await page.goto("/");
+  await page.getByText("Could not check: shovels, certificates").waitFor();
+  await page.getByText("any (vhost second) is unavailable").waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+check("the busiest of many publishers is shown, and an empty list follows its queue", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/popular", { durable: true });
+  const page = await open();
+  await amend(page, "queues/*/popular/publishers", () => [...Array(25).keys()].map((i) => ({
+    exchange: "", stats: { publish_details: { rate: 1 + i } }, channel_details: { name: `c${10 + i}`, connection_name: "c", number: i + 1, user: "guest" },
+  })));
+  await page.goto("/#/queues/%2F/popular");
+  await page.getByText("popular is empty.").waitFor();
+  await page.getByRole("link", { name: "Channel 25" }).waitFor();
+  await publish(api, "popular", "the first one");
+  await page.getByText("the first one").waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+// It publishes to three queues at once, and consumes from two of them.
+const FAN_OUT = `import sys, pika
+connection = pika.BlockingConnection(pika.URLParameters(sys.argv[1]))
+channel = connection.channel()
+for queue in "paused", "limited":
+    channel.basic_consume(queue, lambda *_: None, auto_ack=True)
+while True:
+    channel.basic_publish("amq.fanout", "", b"")
+    connection.sleep(0.05)`;
+
+check("growth under a fan-out, and causes that are not the consumers' fault", async ({ open, ownBroker }) => {
+  const { api, url, amqp } = await ownBroker();
+  for (const [name, more] of Object.entries({ paused: {}, limited: { "x-rate-limit": 1, "x-rate-period": 60000 }, unread: {} })) {
+    await api("PUT", `queues/%2F/${name}`, { durable: true, arguments: more });
+    await api("POST", `bindings/%2F/e/amq.fanout/q/${name}`, {});
+  }
+  await api("PUT", "queues/%2F/paused/pause/delivery", {});
+  const client = spawn("/usr/bin/python3", ["-c", FAN_OUT, amqp], { stdio: "inherit" });
+  const page = await open();
+  try {
+    // The overview is held still at an answer in which each publish has added about three messages.
+    const overview = await until(async () => {
+      const one = await api("GET", "overview");
+      const published = one.message_stats.publish_details?.rate;
+      return published >= 1 && one.queue_totals.messages_details.rate > 2 * published && one;
+    }, "the growth");
+    await amend(page, "overview?*", () => overview);
+    await page.goto(url);
+    const [, shown] = (await words(section(page, "Queued messages").locator(".fig"))).match(/growing by ([\d.]+)\/s$/);
+    assert.ok(Math.abs(shown - overview.queue_totals.messages_details.rate) <= 0.5, shown);
+    assert.doesNotMatch(await words(section(page, "Message rates")), /stay|grow/);
+    const causes = async () => (await api("GET", "queues?sort=name")).map((queue) => queue.growth_cause).join();
+    await until(async () => /^.+,.+,.+$/.test(await causes()), "the causes");
+    await page.reload();
+    await page.locator(".attn li").filter({ hasText: /^paused/ }).getByText("Delivery from this queue is paused.").waitFor();
+    await page.locator(".attn li").filter({ hasText: /^limited/ }).getByText("faster than its rate limit").waitFor();
+  } finally {
+    client.kill();
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+    await page.close(); // before its broker goes
+  }
+});
+
+check("nothing is drawn before a connection, a channel or an unused queue was there", async ({ api, startClients }) => {
+  const samples = "lengths_age=600&lengths_incr=5&msg_rates_age=600&msg_rates_incr=5&data_rates_age=600&data_rates_incr=5";
+  const before = Date.now() - 1000;
+  for (const type of ["classic", "stream"]) {
+    await api("PUT", `queues/%2F/unused-${type}`, { durable: true, arguments: { "x-queue-type": type } });
+    assert.ok((await api("GET", `queues/%2F/unused-${type}?${samples}`)).messages_details.complete_since >= before, type);
+  }
+  startClients("--queue", "recent", "--rate", "5");
+  const channel = await until(async () => (await api("GET", `channels?${samples}`)).find((one) => one.message_stats?.publish), "a publisher");
+  assert.ok(channel.message_stats.publish_details.complete_since > 0);
+  const connection = await api("GET", `connections/${encodeURIComponent(channel.connection_details.name)}?${samples}`);
+  assert.equal(connection.recv_oct_details.complete_since, Math.floor(connection.connected_at / 1000) * 1000);
+});
+
 check("a past that is not known is not drawn as 0", async ({ open, api }) => {
   await api("PUT", "queues/%2F/young", { durable: true });
   await publish(api, "young");
@@ -133,6 +217,14 @@ check("what a node that is down takes with it", async ({ open, api }) => {
   await amend(page, "queues/%2F?*", (list) => ({ ...list, items: list.items.map(({ name }) => ({ name, state: "down" })) }));
   await page.goto("/#/nodes/rabbit%40z");
   assert.equal(await words(section(page, "Affected queues").locator("tbody")), "gone / unavailable a / a replica is down");
+  await page.goto("/#/");
+  await page.locator(".attn li").filter({ hasText: "2 queues are unavailable" }).getByRole("link", { name: "Open queues" }).click();
+  assert.equal(await words(section(page, "Unhealthy queues").locator("tbody")), "b / unavailable gone / unavailable a / a replica is down");
+  await amend(page, "queues/%2F/gone?*", ({ vhost, name, type, arguments: all }) => ({ vhost, name, type, arguments: all, state: "down" }));
+  await page.getByRole("link", { name: "gone" }).click();
+  await section(page, "Controls").waitFor();
+  assert.equal(await section(page, "Controls").locator("button:enabled").count(), 0);
+  assert.ok(await button(page, "Publish message").isDisabled());
   await page.goto("/#/exchanges/%2F/amq.fanout");
   await page.locator('.route a[href$="/gone"]').getByText("unavailable").waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
@@ -156,7 +248,10 @@ check("a quorum queue's messages by priority, and those that came back", async (
   await until(async () => (await api("GET", "queues/%2F/counted")).messages_ready === 3, "the message that comes back");
   const page = await open();
   await page.goto("/#/queues/%2F/counted");
-  assert.match(await words(section(page, "Details")), /Ready 3 15 B High priority 0 Normal priority 2 Requeued 1 Unacked/);
+  assert.match(await words(section(page, "Details")), /Ready 3 15 B Normal priority 2 Requeued 1 /);
+  await button(page, "Show zeros").click();
+  await section(page, "Details").getByText("High priority").waitFor();
+  assert.deepEqual((await page.locator("main h2").allInnerTexts()).slice(2, 5), ["Consumers", "Publishers", "Messages"]);
 });
 
 check("a fault in one part leaves the rest working", async ({ open, api }) => {

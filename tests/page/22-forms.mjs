@@ -3,7 +3,7 @@
 // timeout: 240
 // A form does what it says: it adds without overwriting, takes any key, and puts a mistake under its field.
 import assert from "node:assert/strict";
-import { check, confirm, main, picture, publish, waitForMessages } from "./lib.mjs";
+import { check, confirm, main, picture, publish, until, waitForMessages } from "./lib.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 const field = (page, label) => page.locator("main form").getByLabel(label, { exact: true });
@@ -49,7 +49,7 @@ check("nor is it when somebody else has added the same while the form was open",
     { where: "biographies", add: "Start a trace", texts: { Name: "taken" }, blamed: "Name", object: "message-traces/%2F/queue/taken", body: { sample: 7 }, list: "message-traces" },
   ]) {
     await page.goto(`/#/${where}`);
-    await page.getByRole("heading", { name: new RegExp(where.split("/").pop().replace("traces", "tracing"), "i"), level: 1 }).waitFor({ state: "attached" });
+    await page.getByRole("heading", { name: new RegExp(where.split("/").pop().replace("traces", "tracing").replace("biographies", "history"), "i"), level: 1 }).waitFor({ state: "attached" });
     await button(page, add).click();
     for (const [label, value] of Object.entries(choices)) await field(page, label).selectOption(value);
     for (const [label, text] of Object.entries(texts)) await field(page, label).fill(text);
@@ -77,7 +77,9 @@ check("a queue gets the type that was chosen, and any argument", async ({ open, 
     await field(page, "Key").last().selectOption(key);
   }
   await field(page, "x-max-priority").fill("300");
-  await button(page, "Add another key").click();
+  const offered = await field(page, "Key").last().locator("option").evaluateAll((all) => all.map(({ value }) => value));
+  assert.deepEqual(["x-message-group", "x-fair-by", "x-rate-limit", "x-history"].filter((key) => !offered.includes(key)), []);
+  await button(page, "Custom key").click();
   await page.getByRole("textbox", { name: "Key" }).fill("x-own");
   await field(page, "x-own").fill("7");
   await field(page, "Type").last().selectOption("number");
@@ -102,7 +104,7 @@ check("a policy takes any key, and says which one is wrong", async ({ open, api 
   await button(page, "Add a setting").click();
   await field(page, "Key").last().selectOption("ha-sync-batch-size");
   await field(page, "ha-sync-batch-size").fill("50");
-  await button(page, "Add another key").click();
+  await button(page, "Custom key").click();
   await page.getByRole("textbox", { name: "Key" }).fill("no-such-key");
   await submit(page);
   await isBlamed(page, "no-such-key");
@@ -140,7 +142,12 @@ check("a whole queue, or all that a filter takes", async ({ open, api }) => {
   await page.getByRole("searchbox").fill("");
   await confirm(page, button(page, "Delete all"), "Delete all 55 messages");
   await page.getByText("source is empty.").waitFor();
-  for (const [name, count] of [["source", 0], ["copies", 110], ["moved", 55]]) await waitForMessages(api, name, count);
+  await page.goto("/#/queues/%2F/copies");
+  await page.getByRole("heading", { name: "copies" }).waitFor();
+  await page.getByRole("searchbox").fill("odd");
+  await confirm(page, button(page, "Delete matching"), "Delete every match in the queue");
+  await page.getByText("Deleted 55 messages from copies").waitFor();
+  for (const [name, count] of [["source", 0], ["copies", 55], ["moved", 55]]) await waitForMessages(api, name, count);
 });
 
 check("a move that would drop messages asks first, and one that is refused says so", async ({ open, api }) => {
@@ -158,6 +165,11 @@ check("a move that would drop messages asks first, and one that is refused says 
   await page.keyboard.press("Enter");
   await page.getByText("three: 1 done, but 2 refused and left in place").waitFor();
   for (const [name, count] of [["three", 2], ["dropping", 0], ["refusing", 1]]) await waitForMessages(api, name, count);
+  await button(page, "Move all").click();
+  await page.getByLabel("Move to queue").fill("dropping");
+  await page.keyboard.press("Enter");
+  await button(page, "Continue and risk losing messages").click();
+  await page.getByRole("alert").getByText("Moved 2 messages to dropping. Warning: queue 'dropping' has a length limit").waitFor();
 });
 
 check("get with requeue, ack and reject", async ({ open, api }) => {
@@ -198,6 +210,34 @@ check("lists: a regular expression, and the virtual host", async ({ open, api })
   await page.goto("/#/policies?regex=1&name=^re[0-9]");
   await page.getByRole("link", { name: "re1" }).waitFor();
   assert.deepEqual(await page.locator(".pols .name").allInnerTexts(), ["re1"]);
+});
+
+check("the other lists name the virtual host, and all follow the chosen one", async ({ open, api, startClients }) => {
+  startClients("--queue", "live", "--rate", "1");
+  await until(async () => (await api("GET", "consumers")).length, "a consumer");
+  for (const [vhost, name] of [["%2F", "of-root"], ["other", "of-other"]]) {
+    await api("PUT", `parameters/shovel/${vhost}/${name}`, { value: { "src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b" } });
+    await api("PUT", `parameters/federation-upstream/${vhost}/${name}`, { value: { uri: "amqp://" } });
+    await api("PUT", `vhost-limits/${vhost}/max-queues`, { value: 500 });
+  }
+  await api("POST", "exchanges/other/amq.default/publish", { routing_key: "re.2", payload: "", payload_encoding: "string", properties: {} });
+  const page = await open();
+  const shows = (cells, wanted) => until(async () => [...new Set(await page.locator(cells).allInnerTexts())].join() === wanted, `${wanted} in ${page.url()}`);
+  for (const list of ["connections", "channels", "exchanges"]) {
+    await page.goto(`/#/${list}`);
+    await page.locator(`tr:has(a[href^="#/${list}/"]) td.vhost`).getByText("/", { exact: true }).first().waitFor();
+  }
+  await page.getByRole("combobox", { name: "Virtual host" }).selectOption("other");
+  for (const [list, title] of [["shovels", "Dynamic shovels"], ["federation", "Upstreams"], ["limits", "Virtual host limits"], ["parameters", "Runtime parameters"]]) {
+    await page.goto(`/#/${list}`);
+    await page.getByRole("heading", { name: title }).waitFor();
+    await shows('td[data-title="Virtual host"]', "other");
+  }
+  await page.goto("/#/");
+  await shows(".fig b >> nth=0", "1");
+  for (const [title, list] of [["Queues", "queues/other"], ["Exchanges", "exchanges/other"], ["Consumers", "consumers/other"], ["Channels", "vhosts/other/channels"]]) {
+    await shows(`.facts dt:text-is("${title}") + dd`, String((await api("GET", list)).length));
+  }
 });
 
 await main();

@@ -40,7 +40,7 @@ const FORMS = {
   "parts/get_messages.jsx": ["Get messages"],
   "parts/messages.jsx": ["Copy matching"],
   "parts/publish.jsx": ["publish"],
-  "parts/queue_controls.jsx": ["Rewind", "Limit publishers", "Lease", "Fork"],
+  "parts/queue_controls.jsx": ["Rewind", "Limit publishers", "Extend ack timeout", "Fork"],
 };
 // Forms are made of these, and they are none by themselves.
 const FORM_PARTS = ["parts/bridges.jsx", "parts/dialog.jsx", "parts/editable_list.jsx", "parts/request_form.jsx"];
@@ -103,11 +103,11 @@ check("queues, exchanges, bindings and messages", async ({ open, api }) => {
   assert.equal((await exists(api, `vhosts/${NAME}`)).description, TEXT);
   await page.getByRole("heading", { name: TEXT }).waitFor();
   await visit(page, "exchanges");
-  await fillIn(page, { opener: "Add exchange", within: "Name", choices: inVhost, clicks: ["Add another key"] });
+  await fillIn(page, { opener: "Add exchange", within: "Name", choices: inVhost, clicks: ["Custom key"] });
   assert.equal((await exists(api, `exchanges/${NAME}/${NAME}`)).arguments[TEXT], TEXT);
   await page.getByRole("heading", { name: TEXT }).waitFor();
   await visit(page, "queues");
-  await fillIn(page, { opener: "Add queue", within: "Name", choices: inVhost, clicks: ["Add another key"] });
+  await fillIn(page, { opener: "Add queue", within: "Name", choices: inVhost, clicks: ["Custom key"] });
   assert.equal((await exists(api, queue)).arguments[TEXT], TEXT);
   await fillIn(page, { opener: "Add binding", within: "From exchange" });
   await page.locator(`.route a[href^="#/exchanges/"]`).nth(1).waitFor();
@@ -129,7 +129,7 @@ check("queues, exchanges, bindings and messages", async ({ open, api }) => {
   await page.getByText("Got 1 message.").waitFor();
   await fillIn(page, { opener: "Limit publishers", within: "Publishes per second", strict: { Publishes: "900" } });
   await until(async () => (await api("GET", queue)).max_publish_rate === 900, "the limit");
-  await fillIn(page, { opener: "Lease", within: "Minutes from now", strict: { Minutes: "5" } });
+  await fillIn(page, { opener: "Extend ack timeout", within: "Minutes from now", strict: { Minutes: "5" } });
   await page.getByLabel("Minutes from now").waitFor({ state: "detached" });
   await fillIn(page, { opener: "Publish message", within: /^Payload$/ });
   await page.getByText(`Published to ${TEXT}.`).waitFor();
@@ -185,6 +185,8 @@ check("users, policies and parameters", async ({ open, api }) => {
   await visit(page, "limits");
   await fillIn(page, { opener: "Limit a virtual host", within: "Queues", choices: inVhost, strict: { Connections: "", Queues: "99", Publishes: "" } });
   await until(async () => (await api("GET", `vhost-limits/${NAME}`)).length, "the limit");
+  await fillIn(page, { opener: "Limit a user", within: "Channels", choices: { User: "guest" }, strict: { Connections: "", Channels: "99", Publishes: "" } });
+  await until(async () => (await api("GET", "users/guest")).limits["max-channels"] === 99, "the limit of guest");
   await visit(page, "shovels");
   await fillIn(page, { opener: "Add shovel", within: "Source URI", strict: { "Source URI": "amqp://", "Destination URI": "amqp://", "Destination queue": ODD, Prefetch: "",
     ...cleared("Source exchange", "Source routing key", "Source address", "Destination exchange", "Destination routing key", "Destination address", "Reconnect", "Delete after", "More keys") } });

@@ -62,7 +62,7 @@ check("a quota", async ({ open, api }) => {
 
 check("lease", async ({ open, api }) => {
   const page = await openQueue({ open, api }, "leased");
-  await button(page, "Lease").click();
+  await button(page, "Extend ack timeout").click();
   await button(page, "Extend the timeout").click();
   await page.getByLabel("Minutes from now").waitFor({ state: "detached" });
 });

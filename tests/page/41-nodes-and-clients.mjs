@@ -73,6 +73,9 @@ check("virtual host and language on a phone", async ({ open, api }) => {
   await page.goto("/#/queues");
   await page.getByRole("link", { name: "here", exact: true }).waitFor();
   assert.match(await page.locator("td.vhost").first().evaluate((cell) => getComputedStyle(cell, "::before").content), /Virtual host/);
+  assert.match(await page.locator("td.total").first().evaluate((cell) => getComputedStyle(cell, "::before").content), /Messages/);
+  assert.equal(await page.locator(".spark:visible").count(), 0);
+  await picture(page, "phone-queues");
   await page.getByRole("combobox", { name: "Virtual host" }).selectOption(vhost);
   await rowCount(page, 1);
   await button(page, "guest").click();

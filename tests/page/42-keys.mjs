@@ -12,19 +12,28 @@ check("dialogs", async ({ open, api, startClients }) => {
   startClients("--queue", "live", "--rate", "1");
   await api("PUT", "queues/%2F/orders", { durable: true });
   await api("PUT", "policies/%2F/short", { pattern: "^none$", definition: { "max-length": 5 } });
+  await api("PUT", "parameters/federation-upstream/%2F/far", { value: { uri: "amqp://" } });
+  await api("PUT", "vhosts/spare", {});
+  await api("DELETE", "permissions/spare/guest"); // so that one can be added
   await publish(api, "orders");
   await until(async () => (await api("GET", "connections")).length > 0, "a connection");
   const [{ name: connection }] = await api("GET", "connections");
   const openers = {
     queues: ["Add queue"],
-    "queues/%2F/orders": ["Publish message", "Add binding", "Get messages", "Move all", "Fork"],
+    "queues/%2F/orders": ["Publish message", "Add binding", "Get messages", "Move all", "Copy all", "Rewind", "Fork", "Extend ack timeout", "Limit publishers"],
     exchanges: ["Add exchange"],
+    "exchanges/%2F/amq.topic": ["Add binding"],
     [`connections/${encodeURIComponent(connection)}`]: ["Close connection"],
     users: ["Add user"],
-    "users/guest": ["Edit permissions for guest in /", "Add topic permission"],
+    "users/guest": ["Edit permissions for guest in /", "Add permission", "Add topic permission"],
     vhosts: ["Add virtual host"],
-    policies: ["Add policy", "short"],
+    policies: ["Add policy", "short", "Add operator policy"],
     shovels: ["Add shovel"],
+    traces: ["Start a trace"],
+    federation: ["Add upstream", "Edit far"],
+    limits: ["Limit a virtual host", "Limit a user"],
+    parameters: ["Add parameter", "Add global parameter"],
+    biographies: ["Start a trace"],
   };
   const page = await open();
   for (const [view, names] of Object.entries(openers)) {

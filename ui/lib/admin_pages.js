@@ -18,7 +18,7 @@ export const adminPages = [
   { path: "feature-flags", title: "Feature flags", may: everybody },
   { path: "plugins", title: "Plugins", may: may.monitor },
   { path: "traces", title: "Tracing", may: may.administer },
-  { path: "biographies", title: "Biographies", may: may.administer },
+  { path: "biographies", title: "Message history", may: may.administer },
   { path: "cluster-name", title: "Cluster", may: everybody },
 ];
 

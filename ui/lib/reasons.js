@@ -21,6 +21,8 @@ export function shortCause(queue) {
     slow_consumers: t("slow consumers"),
     slow_network: t("slow network"),
     stopped_by_client: t("paused by the client"),
+    delivery_paused: t("delivery paused"),
+    rate_limit: t("rate limit"),
   };
   if (queue.growth_cause) return causes[queue.growth_cause];
   return !isStream(queue) && queue.consumers === 0 && queue.messages_ready > 0 && incoming(queue) > 0 ? causes.no_consumers : null;
@@ -36,7 +38,11 @@ const CAUSES = {
     t("Messages arrive faster than {n:the consumer|the {n} consumers} can process them.", { n: consumers }),
   slow_network: () => t("Its consumers are not reading from the network fast enough."),
   stopped_by_client: () => t("Its consumers have paused delivery."),
+  delivery_paused: () => t("Delivery from this queue is paused."),
+  rate_limit: () => t("Messages arrive faster than its rate limit lets them out."),
 };
+// A node of a later version may know more causes.
+const tellCause = (queue) => CAUSES[queue.growth_cause]?.(queue) ?? queue.growth_reason;
 
 // [the cause, what more there is to say], or null when it does not grow.
 export function whyItGrows(queue) {
@@ -46,16 +52,17 @@ export function whyItGrows(queue) {
   const rates = t("{in}/s come in and {out}/s are processed.", { in: rate(into), out: rate(out) });
   const more = queue.growth_cause === "slow_consumers" ? consumersMissing(queue, into, out) : 0;
   const advice = more ? " " + t("{n} more {n:consumer|consumers} at this speed would keep up.", { n: more }) : "";
-  return [CAUSES[queue.growth_cause](queue), rates + advice];
+  return [tellCause(queue), rates + advice];
 }
 
 // One line for the list of the longest queues.
 export function tellQueue(queue) {
   if (queue.messages === 0 && !incoming(queue)) return t("Empty");
   if (isStream(queue)) return t("A stream keeps its messages");
+  if (queue.delivery_paused) return CAUSES.delivery_paused();
   if (queue.without_consumers_since) return t("No consumer since {time}", { time: time(queue.without_consumers_since) });
   if (queue.consumers === 0) return t("No consumer");
-  if (queue.growth_cause) return CAUSES[queue.growth_cause](queue);
+  if (queue.growth_cause) return tellCause(queue);
   if (growth(queue) < 0 && queue.seconds_to_drain > 0) return t("Draining, empty in {time}", { time: duration(queue.seconds_to_drain) });
   return t("Keeping up");
 }

@@ -26,11 +26,12 @@ export function rates(details) {
   });
 }
 
-// The sum of several lists, which have the same times.
-export const sum = (...lists) => {
+// The sum of several lists, which have the same times. It is complete where all of them are.
+export function sum(...lists) {
   const full = lists.filter((list) => list.length);
-  return full.length ? full[0].map(([at, , until], i) => point(at, full.reduce((all, list) => all + (list[i]?.[1] || 0), 0), until)) : [];
-};
+  const column = (i, place) => full.map((list) => list[i]?.[place] || 0);
+  return (full[0] || []).map(([at], i) => point(at, column(i, 1).reduce((all, value) => all + value), Math.max(...column(i, 2))));
+}
 
 const MINUTE_MS = 60000;
 

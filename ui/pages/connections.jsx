@@ -2,6 +2,7 @@
 // The list of all connections, and that of the stream protocol's.
 import { h } from "preact";
 import { path } from "../lib/api.js";
+import { inVhost } from "../lib/chosen_vhost.js";
 import { bytes, time } from "../lib/format.js";
 import { go, link } from "../lib/route.js";
 import { may, state } from "../lib/store.js";
@@ -78,7 +79,7 @@ const streamColumns = columns.filter(({ name }) => name !== "protocol" && name !
 export const StreamConnections = ({ query }) => (
   <div>
     <h1 class="sr">{t("Stream connections")}</h1>
-    <List name="stream-connections" where={() => (state.vhost ? path`stream/connections/${state.vhost}` : "stream/connections")} columns={streamColumns}
+    <List name="stream-connections" where={() => inVhost("stream/connections")} columns={streamColumns}
       query={query} keyOf={(connection) => connection.pid} usual={{ sort: "name", up: "1" }} views={() => <Kinds isStream />}
       none={({ name }) => (name ? t("No name contains “{name}”.", { name }) : t("No stream protocol client is connected."))} />
   </div>

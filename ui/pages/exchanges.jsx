@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The list of exchanges.
 import { Component, h } from "preact";
-import { path } from "../lib/api.js";
+import { inVhost } from "../lib/chosen_vhost.js";
 import { rateOf } from "../lib/samples.js";
-import { state } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { AddButton, Count, NameLink, Rate } from "../parts/basics.jsx";
 import { exchangeLink, exchangeName } from "../parts/bindings.jsx";
@@ -44,7 +43,7 @@ export class Exchanges extends Component {
       <div>
         <h1 class="sr">{t("Exchanges")}</h1>
         {isAdding && <AddExchange onClose={open(false)} />}
-        <List name="exchanges" where={() => (state.vhost ? path`exchanges/${state.vhost}` : "exchanges")} columns={columns} query={query}
+        <List name="exchanges" where={() => inVhost("exchanges")} columns={columns} query={query}
           keyOf={(exchange) => `${exchange.vhost}/${exchange.name}`} usual={{ sort: "name", up: "1" }}
           end={() => !isAdding && <AddButton title={t("Add exchange")} onClick={open(true)} />} />
       </div>

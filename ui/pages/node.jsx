@@ -3,14 +3,15 @@
 import { h } from "preact";
 import { path } from "../lib/api.js";
 import { bytes, duration, number, rate } from "../lib/format.js";
-import { live, optional } from "../lib/live.jsx";
+import { live } from "../lib/live.jsx";
 import { link } from "../lib/route.js";
 import { levels, rateOf, rates, spans, usualSpan } from "../lib/samples.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
-import { Bar, Chip, Facts, Missing, NameLink, Section } from "../parts/basics.jsx";
+import { Bar, Facts, Missing, Section } from "../parts/basics.jsx";
 import { Chart, SpanChoice } from "../parts/chart.jsx";
 import { Churn, churnQuery } from "../parts/churn.jsx";
+import { DegradedQueues } from "../parts/degraded_queues.jsx";
 import { Mark } from "../parts/icons.jsx";
 import { missingVoters, ResetStatistics } from "../parts/nodes.jsx";
 
@@ -36,33 +37,9 @@ const Troubles = ({ node, nodes }) => (
   </div>
 );
 
-const AFFECTED_SHOWN = 100;
-
-// The queues that miss a node that is down, the unavailable ones first.
-const Affected = live(() => ({ degraded: optional("degraded-queues") }), ({ name, degraded }) => {
-  if (!degraded) return null;
-  const queues = degraded.filter(({ down }) => down.includes(name)).sort((a, b) => a.available - b.available);
-  return (
-    <Section title={t("Affected queues")} aside={number(queues.length)}>
-      {!queues.length && <p class="empty">{t("No durable queue has its messages on this node.")}</p>}
-      {queues.length > 0 && (
-        <table class="cons fold affected">
-          <thead><tr><th>{t("Queue")}</th><th>{t("Virtual host")}</th><th>{t("State")}</th></tr></thead>
-          <tbody>
-            {queues.slice(0, AFFECTED_SHOWN).map((queue) => (
-              <tr key={link(queue.vhost, queue.name)}>
-                <td class="name"><NameLink href={link("queues", queue.vhost, queue.name)} name={queue.name} /></td>
-                <td class="vhost" data-title={t("Virtual host")}>{queue.vhost}</td>
-                <td class="held">{queue.available ? <Chip kind="watch">{t("a replica is down")}</Chip> : <Chip kind="need">{t("unavailable")}</Chip>}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
-      {queues.length > AFFECTED_SHOWN && <p class="hint">{t("and {n} more", { n: queues.length - AFFECTED_SHOWN })}</p>}
-    </Section>
-  );
-});
+const Affected = ({ name }) => (
+  <DegradedQueues title={t("Affected queues")} empty={t("No durable queue has its messages on this node.")} takes={({ down }) => down.includes(name)} />
+);
 
 // ---- charts ----
 

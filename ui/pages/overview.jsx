@@ -2,6 +2,7 @@
 // What grows, why, and what to do; then totals, the longest queues and the node.
 import { h } from "preact";
 import { path } from "../lib/api.js";
+import { inVhost } from "../lib/chosen_vhost.js";
 import { bytes, duration, number, rate, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, tellQueue } from "../lib/reasons.js";
@@ -25,8 +26,7 @@ const LONGEST = 6;
 const tellTrend = (value) => (value >= 0.5 ? t("growing by {n}/s", { n: rate(value) }) : value <= -0.5 ? t("falling by {n}/s", { n: rate(-value) }) : "");
 
 // One published message may go to several queues or to none, so the gap between the two rates is not what stays.
-function Charts({ overview, span }) {
-  const { queue_totals: totals, message_stats: stats } = overview;
+function Charts({ totals, stats, span }) {
   const seconds = spans[span][0];
   const [into, out] = [rateOf(stats, "publish"), rateOf(stats, "deliver_get")];
   return (
@@ -63,7 +63,7 @@ const Longest = ({ queues, count, hasVhosts }) => (
             <td class="name"><NameLink href={link("queues", queue.vhost, queue.name)} name={queue.name} /></td>
             {hasVhosts && <td class="vhost" data-title={t("Virtual host")}>{queue.vhost}</td>}
             <td class="sp"><Spark samples={levels(queue.messages_details)} grows={Boolean(queue.growth_cause)} /></td>
-            <td class="num total">{number(queue.messages)}</td>
+            <td class="num total titled" data-title={t("Messages")}>{number(queue.messages)}</td>
             <td class="num chg">{signed(growth(queue))}</td>
             <td class="held pad quiet">{tellQueue(queue)}</td>
           </tr>
@@ -101,12 +101,13 @@ function Node({ node, overview }) {
 }
 
 const Ports = ({ listeners, isCluster }) => (
-  <Section title={t("Ports")}>
+  <details class="folded">
+    <summary>{t("Ports")}</summary>
     <table class="ports">
       <thead><tr>{isCluster && <th>{t("Node")}</th>}<th>{t("Protocol")}</th><th>{t("Bound to")}</th><th class="num">{t("Port")}</th></tr></thead>
       <tbody>{listeners.map(({ node, protocol, ip_address: address, port }) => <tr>{isCluster && <td>{node}</td>}<td class="nowrap">{protocol}</td><td>{address}</td><td class="num">{port}</td></tr>)}</tbody>
     </table>
-  </Section>
+  </details>
 );
 
 // ---- the whole ----
@@ -119,13 +120,31 @@ const NoAccess = ({ attention }) => (
   </div>
 );
 
-const inVhost = (where) => (state.vhost ? path`${where}/${state.vhost}` : where);
+// The API's overview is that of all virtual hosts. The figures of one come from its row and from the lengths of its lists.
+function vhostSources(vhost, samples) {
+  const count = "?page=1&page_size=1&columns=vhost";
+  return {
+    vhost: path`vhosts/${vhost}` + `?${samples}`,
+    connections: path`vhosts/${vhost}/connections` + count,
+    channels: path`vhosts/${vhost}/channels` + count,
+    consumers: path`consumers/${vhost}` + count,
+    exchanges: path`exchanges/${vhost}` + count,
+  };
+}
+
+function figuresOf({ overview, vhost, connections, channels, consumers, exchanges, longest: queues }) {
+  if (!vhost) return { lengths: overview.queue_totals, stats: overview.message_stats, totals: overview.object_totals };
+  const totals = Object.entries({ connections, channels, consumers, exchanges, queues }).map(([name, list]) => [name, list.total_count]);
+  return { lengths: vhost, stats: vhost.message_stats || {}, totals: Object.fromEntries(totals) };
+}
 
 function sources({ query }) {
   const span = spans[query.span] || spans[usualSpan];
   const queues = (search) => `${inVhost("queues")}?page=1&sort_reverse=true&missing_as_zero=true&${search}`;
+  const samples = `${sampleQuery("lengths", span)}&${sampleQuery("msg_rates", span)}`;
   return {
-    overview: `overview?${sampleQuery("lengths", span)}&${sampleQuery("msg_rates", span)}`,
+    overview: `overview?${samples}`,
+    ...(state.vhost && vhostSources(state.vhost, samples)),
     longest: queues(`page_size=${LONGEST}&sort=messages&${sampleQuery("lengths", [600, 20])}`),
     ...attentionSources(),
     vhosts: "vhosts?columns=name",
@@ -136,18 +155,18 @@ function sources({ query }) {
 export const Overview = live(sources, (props) => {
   const { query, overview, longest, nodes, vhosts } = props;
   const attention = <Attention rows={findTroubles(props)} />;
-  const { object_totals: totals, message_stats: stats } = overview;
+  const { lengths, stats, totals } = figuresOf(props);
   if (!vhosts.length && !may.monitor()) return <NoAccess attention={attention} />;
   const isCluster = Boolean(nodes) && nodes.length > 1;
   // Others do not see all queues.
-  if (totals.queues === 0 && !isCluster && may.monitor() && mayDeclare()) return <div>{attention}<FirstRun overview={overview} /></div>;
+  if (overview.object_totals.queues === 0 && !isCluster && may.monitor() && mayDeclare()) return <div>{attention}<FirstRun overview={overview} /></div>;
   const node = nodes && nodes.find(({ name }) => name === overview.node);
   const span = spans[query.span] ? query.span : usualSpan;
   return (
     <div>
       <h1 class="sr">{t("Overview")}</h1>
       {attention}
-      <Charts overview={overview} span={span} />
+      <Charts totals={lengths} stats={stats} span={span} />
       <section aria-label={t("Totals")}>
         <Facts rows={[
           [may.monitor() ? t("Connections") : t("Your connections"), <a href="#/connections">{number(totals.connections)}</a>],

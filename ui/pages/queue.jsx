@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { path, remove } from "../lib/api.js";
 import { duration, number, rate } from "../lib/format.js";
 import { live, optional } from "../lib/live.jsx";
-import { incoming, isStream, whyItGrows } from "../lib/reasons.js";
+import { incoming, isStream, isUnavailable, whyItGrows } from "../lib/reasons.js";
 import { permits } from "../lib/rights.js";
 import { go, link } from "../lib/route.js";
 import { levels, rateOf, rates, sampleQuery, spans, sum, usualSpan } from "../lib/samples.js";
@@ -60,8 +60,8 @@ function Actions({ queue, refresh, onPublish }) {
   const drop = async () => { if (await act(() => remove(where), t("Deleted {queue}", { queue: queue.name }))) go("#/queues"); };
   return (
     <div class="acts">
-      <button class="btn" disabled={!may.publish} onClick={onPublish}>{t("Publish message")}</button>
-      {!isStream(queue) && <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: queue.messages_ready })} disabled={!queue.messages_ready || !may.purge} onClick={purge} />}
+      <button class="btn" disabled={!may.publish || isUnavailable(queue)} onClick={onPublish}>{t("Publish message")}</button>
+      {!isStream(queue) && <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: queue.messages_ready })} disabled={!queue.messages_ready || !may.purge || isUnavailable(queue)} onClick={purge} />}
       <Danger title={t("Delete")} loss={lossByDeleting(queue)} disabled={!may.drop} onClick={drop} />
     </div>
   );
@@ -150,7 +150,7 @@ function UsersOfStream({ queue }) {
     <div class="nested">
       <StreamClients queue={queue} />
       {(others.length > 0 || !consumers.length) && <Consumers consumers={others} />}
-      {hasCounts(queue) && <StoredOffsets queue={queue} />}
+      <StoredOffsets queue={queue} />
     </div>
   );
 }
@@ -163,13 +163,13 @@ export const Queue = live(sources, ({ queue, settings, publishers = queue.publis
     <ReplicaWarning queue={queue} replicas={replicas} />
     <Because queue={queue} />
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
+    {hasCounts(queue) && (isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details || []} />)}
+    {hasCounts(queue) && (!isStream(queue) || publishers.some(({ possible }) => !possible)) && <Publishers publishers={publishers} vhost={queue.vhost} arriving={incoming(queue)} />}
+    {hasCounts(queue) && (isStream(queue) ? <Retention queue={queue} /> : <Messages queue={queue} />)}
     <QueueSettings queue={queue} settings={settings} />
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}
     <DeletedQueues vhost={queue.vhost} name={queue.name} />
     <Replicas queue={queue} replicas={replicas} refresh={refresh} />
-    {isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details || []} />}
-    {(!isStream(queue) || publishers.some(({ possible }) => !possible)) && <Publishers publishers={publishers} vhost={queue.vhost} arriving={incoming(queue)} />}
     <Bindings kind="queue" object={queue} into={into} query={query} refresh={refresh} />
-    {hasCounts(queue) && (isStream(queue) ? <Retention queue={queue} /> : <Messages queue={queue} />)}
   </div>
 ), { Gone });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The list of queues.
 import { Component, h } from "preact";
-import { path } from "../lib/api.js";
+import { inVhost, isInVhost } from "../lib/chosen_vhost.js";
 import { bytes, duration, number, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, incoming, isStream, outgoing, shortCause } from "../lib/reasons.js";
@@ -11,6 +11,7 @@ import { state } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { AddQueue } from "./add_queue.jsx";
 import { AddButton, Chip, Count, NameLink, Rate } from "../parts/basics.jsx";
+import { DegradedQueues } from "../parts/degraded_queues.jsx";
 import { DeletedQueues } from "../parts/deleted_queues.jsx";
 import { List } from "../parts/list.jsx";
 import { pauseChip } from "../parts/queue_controls.jsx";
@@ -70,7 +71,7 @@ const columns = [
     draw: (q) => length(q.messages_ready) },
   { name: "unacked", title: "Unacked", group: messages, isNumber: true, sort: "messages_unacknowledged", width: 92, goes: 2,
     draw: (q) => length(q.messages_unacknowledged) },
-  { name: "total", title: "Total", group: messages, isNumber: true, sort: "messages", width: 92, fold: "total",
+  { name: "total", title: "Total", group: messages, isNumber: true, sort: "messages", width: 92, fold: "total titled", foldTitle: "Messages",
     draw: (q) => length(q.messages) },
   { name: "size", title: "Size", group: messages, isNumber: true, sort: "message_bytes", width: 92, isExtra: true,
     draw: (q) => bytes(q.message_bytes || 0) },
@@ -110,16 +111,26 @@ const Views = ({ counts, open }) => (
 
 const NONE = { growing: "No queue is growing.", "no-consumers": "Every queue with messages has a consumer." };
 
+// The broker's list knows nothing of replicas that are missing, so this view has its own table.
+const Unhealthy = () => (
+  <div>
+    <h1 class="sr">{t("Queues and Streams")}</h1>
+    <p class="crumb"><a href="#/queues">{t("Queues and Streams")}</a></p>
+    <DegradedQueues title={t("Unhealthy queues")} empty={t("Every queue is available and has all its replicas.")} takes={isInVhost} />
+  </div>
+);
+
 const listSources = () => ({ vhosts: "vhosts?columns=name,default_queue_type&sort=name" });
 
 export const Queues = live(listSources, class extends Component {
   render({ query, vhosts }, { isAdding }) {
+    if (query.view === "unhealthy") return <Unhealthy />;
     const open = (on) => () => this.setState({ isAdding: on });
     return (
       <div>
         <h1 class="sr">{t("Queues and Streams")}</h1>
         {isAdding && <AddQueue vhosts={vhosts} onClose={open(false)} />}
-        <List name="queues" where={() => (state.vhost ? path`queues/${state.vhost}` : "queues")} columns={columns} query={query}
+        <List name="queues" where={() => inVhost("queues")} columns={columns} query={query}
           keyOf={(queue) => `${queue.vhost}/${queue.name}`} usual={{ sort: "messages" }} samples={sampleQuery("lengths", SPARK)}
           none={({ name, view }) => (name ? t("No queue name contains “{name}”.", { name }) : t(NONE[view] || "No queues yet."))}
           views={(answer) => <Views counts={answer.views} open={query.view || ""} />}

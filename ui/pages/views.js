@@ -48,6 +48,6 @@ export const views = [
   { path: "deprecated-features", View: admin.FeatureFlags, tab: "admin", title: "Feature flags" },
   { path: "plugins", View: admin.Plugins, tab: "admin", title: "Plugins" },
   { path: "traces", View: admin.Traces, tab: "admin", title: "Tracing" },
-  { path: "biographies", View: admin.Biographies, tab: "admin", title: "Biographies" },
+  { path: "biographies", View: admin.Biographies, tab: "admin", title: "Message history" },
   { path: "cluster-name", View: admin.Cluster, tab: "admin", title: "Cluster" },
 ];

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What needs a person, the worst first: the top of the overview.
 import { Component, h } from "preact";
-import { path } from "../lib/api.js";
+import { inVhost, isInVhost } from "../lib/chosen_vhost.js";
 import { bytes, duration, rate, time } from "../lib/format.js";
 import { optional } from "../lib/live.jsx";
 import { growth, isUnavailable, whyItGrows } from "../lib/reasons.js";
@@ -22,7 +22,7 @@ const CERTIFICATE_SOON_S = 30 * DAY_S;
 
 // The order of the list. What has stopped comes before what has lost its spare, and that before what is only foreseen.
 const NEEDS = ["node", "alarm", "unavailable", "voter", "expired", "bridge"];
-const WATCHED = ["replica", "forecast", "growth", "certificate", "abandoned", "note"];
+const WATCHED = ["unchecked", "replica", "forecast", "growth", "certificate", "abandoned", "note"];
 const ORDER = [...NEEDS, ...WATCHED];
 
 // A trouble: {about: a word of ORDER, title, why} and, if there is a place to go, {href, action}.
@@ -82,20 +82,20 @@ const unreadData = ({ unread_rabbitmq_data: where }) => (where
 
 const openQueue = ({ vhost, name }) => ({ href: link("queues", vhost, name), action: t("Open queue") });
 
-function queueTrouble(queue) {
+function queueTrouble(queue, nameOf) {
   const why = whyItGrows(queue);
   // The cause outlasts the growth by some seconds.
-  const title = growth(queue) >= 0.05 ? t("{queue} is growing by {n} messages/s", { queue: queue.name, n: rate(growth(queue)) }) : t("{queue} has been growing", { queue: queue.name });
+  const title = growth(queue) >= 0.05 ? t("{queue} is growing by {n} messages/s", { queue: nameOf(queue), n: rate(growth(queue)) }) : t("{queue} has been growing", { queue: nameOf(queue) });
   return why ? { about: "growth", title, why: why.join(" "), ...openQueue(queue) }
-    : { about: "abandoned", title: t("{queue} has no consumer", { queue: queue.name }), why: t("{n} {n:message is|messages are} waiting.", { n: queue.messages }), ...openQueue(queue) };
+    : { about: "abandoned", title: t("{queue} has no consumer", { queue: nameOf(queue) }), why: t("{n} {n:message is|messages are} waiting.", { n: queue.messages }), ...openQueue(queue) };
 }
 
 // One node that fails touches many queues, so those in the same state share a row.
-function replicaTroubles(degraded) {
+function replicaTroubles(degraded, nameOf) {
   const row = (about, queues, one, many, why) => {
-    if (queues.length < 2) return queues.map((queue) => ({ about, title: one(queue.name), why, ...openQueue(queue) }));
-    const names = queues.slice(0, NAMED).map(({ name }) => name).join(", ") + (queues.length > NAMED ? ", …" : "");
-    return [{ about, title: many(queues.length), why: `${why} (${names})`, href: "#/queues", action: t("Open queues") }];
+    if (queues.length < 2) return queues.map((queue) => ({ about, title: one(nameOf(queue)), why, ...openQueue(queue) }));
+    const names = queues.slice(0, NAMED).map(nameOf).join(", ") + (queues.length > NAMED ? ", …" : "");
+    return [{ about, title: many(queues.length), why: `${why} (${names})`, href: "#/queues?view=unhealthy", action: t("Open queues") }];
   };
   const serving = degraded.filter(({ available }) => available);
   const nodes = (member) => {
@@ -114,18 +114,17 @@ function replicaTroubles(degraded) {
 
 // ---- shovels and federation ----
 
-const bridgeTroubles = (shovels, links) => [
-  ...shovels.filter((shovel) => shovel.state === "terminated").map(({ name, reason }) => (
-    { about: "bridge", title: t("Shovel {name} has terminated", { name }), why: reason, href: "#/shovels", action: t("Open shovels") })),
-  ...links.filter(({ status }) => status === "error").map(({ exchange, queue, upstream, error }) => (
-    { about: "bridge", title: t("The federation link of {name} to {upstream} is down", { name: exchange || queue, upstream }), why: error, href: "#/federation", action: t("Open federation") })),
+const bridgeTroubles = (shovels, links, nameOf) => [
+  ...shovels.filter((shovel) => shovel.state === "terminated").map(({ vhost, name, reason }) => (
+    { about: "bridge", title: t("Shovel {name} has terminated", { name: nameOf({ vhost, name }) }), why: reason, href: "#/shovels", action: t("Open shovels") })),
+  ...links.filter(({ status }) => status === "error").map(({ vhost, exchange, queue, upstream, error }) => (
+    { about: "bridge", title: t("The federation link of {name} to {upstream} is down", { name: nameOf({ vhost, name: exchange || queue }), upstream }), why: error, href: "#/federation", action: t("Open federation") })),
 ];
 
 // ---- the whole ----
 
-// What `findTroubles` needs, beside `overview` and `nodes`.
+// What `findTroubles` needs, beside `overview`, `nodes` and `vhosts`.
 export function attentionSources() {
-  const inVhost = (where) => (state.vhost ? path`${where}/${state.vhost}` : where);
   const ofMonitors = (where) => (may.monitor() ? optional(where) : null);
   return {
     troubled: `${inVhost("queues")}?page=1&sort_reverse=true&page_size=${QUEUES}&sort=messages&view=attention&${sampleQuery("msg_rates", spans["1m"])}`,
@@ -136,14 +135,27 @@ export function attentionSources() {
   };
 }
 
-export const findTroubles = ({ overview, nodes, troubled, degraded = [], shovels = [], links = [], certificates = [] }) => [
-  ...(nodes?.length ? [...nodeTroubles(overview, nodes), ...voterTroubles(nodes)] : alarmsOnly(overview)),
-  ...replicaTroubles(degraded.filter(({ vhost }) => !state.vhost || vhost === state.vhost)),
-  ...troubled.items.filter((queue) => !isUnavailable(queue)).map(queueTrouble),
-  ...bridgeTroubles(shovels, links),
-  ...certificateTroubles(certificates),
-  ...unreadData(overview),
-].sort((a, b) => ORDER.indexOf(a.about) - ORDER.indexOf(b.about));
+// An empty list means that all is well, so a request that has failed must be in it.
+function uncheckedTroubles(answers) {
+  const titles = { degraded: t("replicas"), shovels: t("shovels"), links: t("federation links"), certificates: t("certificates") };
+  const sources = attentionSources();
+  const what = Object.keys(titles).filter((name) => sources[name] && !answers[name]).map((name) => titles[name]).join(", ");
+  return what ? [{ about: "unchecked", title: t("Could not check: {what}", { what }), why: t("The request failed, so problems with them are missing from this list.") }] : [];
+}
+
+export function findTroubles(answers) {
+  const { overview, nodes, vhosts, troubled, degraded = [], shovels = [], links = [], certificates = [] } = answers;
+  const nameOf = ({ vhost, name }) => (vhost && !state.vhost && vhosts.length > 1 ? t("{name} (vhost {vhost})", { name, vhost }) : name);
+  return [
+    ...(nodes?.length ? [...nodeTroubles(overview, nodes), ...voterTroubles(nodes)] : alarmsOnly(overview)),
+    ...replicaTroubles(degraded.filter(isInVhost), nameOf),
+    ...troubled.items.filter((queue) => !isUnavailable(queue)).map((queue) => queueTrouble(queue, nameOf)),
+    ...bridgeTroubles(shovels, links, nameOf),
+    ...certificateTroubles(certificates),
+    ...uncheckedTroubles(answers),
+    ...unreadData(overview),
+  ].sort((a, b) => ORDER.indexOf(a.about) - ORDER.indexOf(b.about));
+}
 
 export class Attention extends Component {
   render({ rows }, { showsAll }) {

@@ -2,6 +2,7 @@
 // What the views of shovels and of federation share: the list of states, and the list of definitions with its form.
 import { h } from "preact";
 import { path, remove } from "../lib/api.js";
+import { inVhost } from "../lib/chosen_vhost.js";
 import { parseJson } from "../lib/exact_json.js";
 import { hideSecrets, restoreSecrets } from "../lib/secrets.js";
 import { readTyped } from "../lib/settings.js";
@@ -16,8 +17,8 @@ export const ACK_MODE = { key: "ack-mode", title: "Ack mode", width: "h", choice
 
 export const sourcesOf = (status, component) => () => ({
   vhosts: "vhosts?columns=name&sort=name",
-  ...(may.monitor() && { bridges: status }),
-  ...(may.makePolicies() && { parameters: `parameters/${component}?hide_secrets=true` }),
+  ...(may.monitor() && { bridges: inVhost(status) }),
+  ...(may.makePolicies() && { parameters: inVhost(`parameters/${component}`) + "?hide_secrets=true" }),
 });
 
 export const Place = ({ uri, name }) => <span>{name} <code class="long quiet">{[].concat(hideSecrets(uri)).join(" ")}</code></span>;

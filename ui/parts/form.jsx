@@ -66,7 +66,7 @@ function knownRow({ known, offered, takesAny, row: [key, text], isWrong, onChang
   const about = { "aria-label": key, "aria-invalid": isWrong ? "true" : null, value: text };
   return [
     <select aria-label={t("Key")} value={key} onChange={(e) => onChange(firstRow(known, e.target.value))}>
-      {takesAny && <option value={OTHER}>{t("Another key…")}</option>}
+      {takesAny && <option value={OTHER}>{t("Custom key…")}</option>}
       {options(offered, known)}
     </select>,
     choices ? <select {...about} onChange={(e) => onChange([key, e.target.value])}>{choices.map((one) => <option value={one}>{one}</option>)}</select>
@@ -102,7 +102,7 @@ export function Settings({ legend, known, rows, takesAny, wrong, onChange }) {
       })}
       <div class="adders">
         {unused.length > 0 && <button type="button" class="btn link" onClick={add(unused[0])}>{t("Add a setting")}</button>}
-        {takesAny && <button type="button" class="btn link" onClick={add(OTHER)}>{t("Add another key")}</button>}
+        {takesAny && <button type="button" class="btn link" onClick={add(OTHER)}>{t("Custom key")}</button>}
       </div>
       {typeof wrong === "string" && <p class="hint bad" tabIndex="-1" aria-invalid="true">{wrong}</p>}
     </fieldset>

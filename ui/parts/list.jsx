@@ -18,6 +18,7 @@ const SIZE_USUAL = 100;
  *   sort       what the API sorts by; without it nobody can
  *   isExtra    is shown only to who asks for it
  *   fold       its place in a row of a phone: name, total, sp, held, chg, time or vhost; with " titled" its title precedes it
+ *   foldTitle  its title there, where the name of its group is not seen
  *   width      in pixels; the first column has none and gets the rest
  *   isQuiet    stands back
  *   isRate     "/s" follows where no head says so: on a phone
@@ -136,7 +137,7 @@ class Rows extends Component {
         {this.shown.map((item) => (
           <tr key={keyOf(item)}>
             {columns.map((column, i) => (
-              <td class={classes(column, i > 0 && columns[i - 1].group !== column.group)} data-title={t(column.title)}>{column.draw(item)}</td>
+              <td class={classes(column, i > 0 && columns[i - 1].group !== column.group)} data-title={t(column.foldTitle || column.title)}>{column.draw(item)}</td>
             ))}
           </tr>
         ))}

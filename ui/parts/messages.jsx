@@ -38,14 +38,17 @@ const Row = ({ message, isOpen, isPicked, onOpen, onPick }) => (
 const SCOPES = {
   picked: (n) => ({
     move: t("Move"), copy: t("Copy"), drop: t("Delete"), loss: t("Delete {n} {n:message|messages}", { n }), hint: t("{n} {n:message is|messages are} selected.", { n }),
+    back: t("Return selected"), backCost: t("Return {n} dead {n:letter|letters}", { n }),
   }),
   filtered: (_, filter) => ({
     move: t("Move matching"), copy: t("Copy matching"), drop: t("Delete matching"), loss: t("Delete every match in the queue"),
     hint: t("This applies to every ready message in the queue that matches “{filter}”, not only to those shown.", { filter }),
+    back: t("Return matching"), backCost: t("Return every match in the queue"),
   }),
   all: (n) => ({
     move: t("Move all"), copy: t("Copy all"), drop: t("Delete all"), loss: t("Delete all {n} {n:message|messages}", { n }),
     hint: t("This applies to every ready message in the queue: {n} at the moment.", { n }),
+    back: t("Return dead letters"), backCost: t("Return every dead letter in the queue"),
   }),
 };
 
@@ -96,6 +99,13 @@ export class Messages extends Component {
   componentDidMount() {
     this.leave = onChange(() => this.load(this.from, { keepsChoice: true }));
     this.load();
+  }
+
+  // A list that is being read stays as it is. An empty one follows the queue.
+  componentDidUpdate(before) {
+    const { queue } = this.props;
+    const { messages, filter, isRead } = this.state;
+    if (queue !== before.queue && queue.messages > 0 && isRead && !messages.length && !filter) this.load();
   }
 
   componentWillUnmount() {
@@ -164,8 +174,13 @@ export class Messages extends Component {
     const scope = this.scope();
     const isOff = filter !== listed || !(picked.size || (listed ? messages.length : queue.messages_ready));
     const maySend = permits("write", queue.vhost, "amq.default");
+    const hasDied = messages.some(({ properties }) => properties?.headers?.["x-death"]);
     return (
       <div class="end">
+        {hasDied && (
+          <Danger key={`return ${JSON.stringify(scope.choice)}`} title={scope.words.back} loss={scope.words.backCost} disabled={isOff}
+            onClick={() => act(() => this.start("return-dead-letters", scope.choice))} />
+        )}
         {["move", "copy"].map((action) => (
           <button class="btn" disabled={isOff || !maySend} onClick={() => this.setState({ order: { action, ...scope }, isGetting: false })}>{scope.words[action]}</button>
         ))}
@@ -201,13 +216,11 @@ export class Messages extends Component {
 
   render({ queue }, state) {
     const { messages, refusal, filter, order, isGetting, isRead, start } = state;
-    const hasDied = messages.some(({ properties }) => properties && properties.headers && properties.headers["x-death"]);
     return (
-      <Section title={t("Messages")} aside={!isGetting && t("Browsing does not remove them from the queue.")} end={[
-        hasDied && <button class="btn" onClick={() => act(() => this.start("return-dead-letters", {}))}>{t("Return dead letters")}</button>,
+      <Section title={t("Messages")} aside={!isGetting && t("Browsing does not remove them from the queue.")} end={
         <button class="btn" aria-expanded={String(Boolean(isGetting))} disabled={!permits("read", queue.vhost, queue.name)}
-          onClick={() => this.setState({ isGetting: !isGetting, order: null })}>{t("Get messages")}</button>,
-      ]}>
+          onClick={() => this.setState({ isGetting: !isGetting, order: null })}>{t("Get messages")}</button>
+      }>
         {isGetting && <GetMessages queue={queue} truncate={SHOWN_BYTES} close={() => this.setState({ isGetting: false })} />}
         <div class="bar">
           <select aria-label={t("Start at")} value={start} onChange={(e) => { this.setState({ start: e.target.value }); this.load(e.target.value); }}>

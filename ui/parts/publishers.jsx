@@ -41,7 +41,9 @@ export function Publishers({ publishers, vhost, arriving, isOfExchange }) {
   const possible = isExplained ? [] : publishers.filter((one) => one.possible && speed(one) > 0);
   // Every queue is bound to the default exchange, so its publishers say least.
   const bound = possible.filter(({ exchange }) => exchange);
-  const rows = [...known, ...(bound.length ? bound : possible)].sort((a, b) => (speed(b) > 0) - (speed(a) > 0) || byChannel(a, b));
+  const rows = [...known, ...(bound.length ? bound : possible)].sort((a, b) => speed(b) - speed(a) || byChannel(a, b));
+  // The busiest are shown, in an order that does not change with each new rate.
+  const shown = rows.slice(0, MOST).sort((a, b) => (speed(b) > 0) - (speed(a) > 0) || byChannel(a, b));
   return (
     <Section title={t("Publishers")} aside={(rows.length > 0 || !arriving) && number(rows.length)}>
       {!rows.length && <p class="empty">{tellNone(arriving, isOfExchange)}</p>}
@@ -50,7 +52,7 @@ export function Publishers({ publishers, vhost, arriving, isOfExchange }) {
           <thead><tr>
             <th>{t("Client")}</th>{!isOfExchange && <th>{t("Via exchange")}</th>}<th>{t("Username")}</th><th class="num">{t("Publish /s")}</th><th class="pad">{t("Channel")}</th>
           </tr></thead>
-          <tbody>{rows.slice(0, MOST).map((one) => <Row key={`${one.channel_details.name} ${one.exchange}`} publisher={one} vhost={vhost} isOfExchange={isOfExchange} />)}</tbody>
+          <tbody>{shown.map((one) => <Row key={`${one.channel_details.name} ${one.exchange}`} publisher={one} vhost={vhost} isOfExchange={isOfExchange} />)}</tbody>
         </table>
       )}
       {rows.length > MOST && <p class="hint">{t("and {n} more", { n: rows.length - MOST })}</p>}

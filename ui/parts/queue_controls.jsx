@@ -2,6 +2,7 @@
 // What an operator can do to a running queue (docs/beyond.md).
 import { Component, h } from "preact";
 import { path, post, put, remove } from "../lib/api.js";
+import { isUnavailable } from "../lib/reasons.js";
 import { permits } from "../lib/rights.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
@@ -12,6 +13,8 @@ import { act, noteJob } from "./tray.jsx";
 
 const where = (queue) => path`queues/${queue.vhost}/${queue.name}`;
 
+const isOff = (queue, right) => isUnavailable(queue) || !permits(right, queue.vhost, queue.name);
+
 export const pauseChip = (queue) =>
   (queue.delivery_paused || queue.publishing_paused) && <Chip kind="watch">{queue.delivery_paused ? t("delivery paused") : t("publishing paused")}</Chip>;
 
@@ -19,7 +22,7 @@ function Pause({ queue, what, pause, resume, refresh }) {
   const isPaused = queue[`${what}_paused`];
   const address = `${where(queue)}/pause/${what}`;
   const change = async () => { if (await act(() => (isPaused ? remove(address) : put(address, {})))) refresh(); };
-  return <button class="btn" disabled={!permits("configure", queue.vhost, queue.name)} onClick={change}>{isPaused ? resume : pause}</button>;
+  return <button class="btn" disabled={isOff(queue, "configure")} onClick={change}>{isPaused ? resume : pause}</button>;
 }
 
 const seconds = (text) => (text ? Math.floor(new Date(text) / 1000) : undefined);
@@ -62,7 +65,7 @@ const Fork = ({ queue, close }) => (
 const FORMS = [
   { title: "Rewind", Form: Rewind, needs: "read" },
   { title: "Fork", Form: Fork, needs: "read" },
-  { title: "Lease", Form: Lease, needs: "configure" },
+  { title: "Extend ack timeout", Form: Lease, needs: "configure" },
   { title: "Limit publishers", Form: Quota, needs: "configure", isFor: may.makePolicies },
 ];
 
@@ -70,12 +73,12 @@ export class QueueControls extends Component {
   render({ queue, refresh }, { Open }) {
     const open = (Form) => () => this.setState({ Open: Form }, refresh);
     return (
-      <Section title={t("Controls")} aside={pauseChip(queue)}>
+      <Section title={t("Controls")} aside={isUnavailable(queue) ? t("This queue is unavailable.") : pauseChip(queue)}>
         <div class="bar">
           <Pause queue={queue} what="delivery" pause={t("Pause delivery")} resume={t("Resume delivery")} refresh={refresh} />
           <Pause queue={queue} what="publishing" pause={t("Pause publishing")} resume={t("Resume publishing")} refresh={refresh} />
           {FORMS.filter(({ isFor }) => !isFor || isFor()).map(({ title, Form, needs }) => (
-            <button class="btn" aria-expanded={String(Form === Open)} disabled={!permits(needs, queue.vhost, queue.name)} onClick={open(Form)}>{t(title)}</button>
+            <button class="btn" aria-expanded={String(Form === Open)} disabled={isOff(queue, needs)} onClick={open(Form)}>{t(title)}</button>
           ))}
         </div>
         {Open && <Open queue={queue} close={open(null)} />}

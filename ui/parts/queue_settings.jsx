@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a queue is set to and by whom, and what it holds.
-import { h } from "preact";
+import { Component, h } from "preact";
 import { bytes, number } from "../lib/format.js";
 import { tellValue } from "../lib/policy_keys.js";
 import { isStream } from "../lib/reasons.js";
@@ -72,19 +72,33 @@ const PARTS = [
   { title: "Dead letters in transit", count: "messages_dlx", size: "message_bytes_dlx" },
 ];
 
-const Contents = ({ queue }) => (
-  <table class="contents">
-    <thead><tr><td /><th class="num">{t("Messages")}</th><th class="num">{t("Body size")}</th></tr></thead>
-    <tbody>
-      {PARTS.filter(({ count }) => queue[count] !== undefined).map(({ title, count, size }) => (
-        <tr>
-          <td class={size ? "" : "part"}>{t(title)}</td><td class="num"><Count value={queue[count]} /></td>
-          <td class="num">{size && (queue[size] ? bytes(queue[size]) : <Count value={0} />)}</td>
-        </tr>
-      ))}
-    </tbody>
-  </table>
-);
+// Rows of zeros are folded away, but for the total.
+class Contents extends Component {
+  render({ queue }, { showsAll }) {
+    const known = PARTS.filter(({ count }) => queue[count] !== undefined);
+    const filled = known.filter(({ count }) => count === "messages" || queue[count] > 0);
+    return (
+      <div>
+        <table class="contents">
+          <thead><tr><td /><th class="num">{t("Messages")}</th><th class="num">{t("Body size")}</th></tr></thead>
+          <tbody>
+            {(showsAll ? known : filled).map(({ title, count, size }) => (
+              <tr>
+                <td class={size ? "" : "part"}>{t(title)}</td><td class="num"><Count value={queue[count]} /></td>
+                <td class="num">{size && (queue[size] ? bytes(queue[size]) : <Count value={0} />)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+        {filled.length < known.length && (
+          <button class="btn link" aria-expanded={String(Boolean(showsAll))} onClick={() => this.setState({ showsAll: !showsAll })}>
+            {showsAll ? t("Hide zeros") : t("Show zeros")}
+          </button>
+        )}
+      </div>
+    );
+  }
+}
 
 function Details({ queue }) {
   const owner = queue.owner_pid_details;

@@ -49,7 +49,7 @@ const JOB_TEXTS = {
 // A job does not know how many messages it has still to read.
 const Job = ({ job, onStop }) => (
   <li>
-    <span>{t(JOB_TEXTS[job.action], { queue: job.queue })}</span>
+    <span>{t(JOB_TEXTS[job.action], { queue: job.queue })}{job.warning && <p class="bad">{t("Warning: {warning}", job)}</p>}</span>
     <small>{job.messages_done > 0 && t("{n} so far", { n: job.messages_done })}</small>
     <button class="btn plain" onClick={onStop}>{t("Stop")}</button>
   </li>
@@ -73,12 +73,19 @@ const DONE = {
   rewind: "Replayed {n} acknowledged {n:message|messages} into {to}",
 };
 
-function tellEnd({ action, state: how, queue, to_queue: toQueue, to_exchange: toExchange, messages_done: n, messages_left: left, reason }) {
-  if (how === "failed") tell(t("{queue}: {reason}", { queue, reason }), { isBad: true });
-  else if (left > 0) tell(t("{queue}: {n} done, but {left} refused and left in place ({reason})", { queue, n, left, reason }), { isBad: true });
-  else if (how === "stopped") tell(t("Stopped after {n} {n:message|messages}.", { n }));
-  else if (n === 0 && action !== "fork" && action !== "undo") tell(t("No matching messages in {queue}", { queue }));
-  else tell(t(DONE[action], { n, queue, to: toQueue || toExchange }));
+// [how a job has ended, whether that is bad]
+function outcomeOf({ action, state: how, queue, to_queue: toQueue, to_exchange: toExchange, messages_done: n, messages_left: left, reason }) {
+  if (how === "failed") return [t("{queue}: {reason}", { queue, reason }), true];
+  if (left > 0) return [t("{queue}: {n} done, but {left} refused and left in place ({reason})", { queue, n, left, reason }), true];
+  if (how === "stopped") return [t("Stopped after {n} {n:message|messages}.", { n })];
+  if (n === 0 && action !== "fork" && action !== "undo") return [t("No matching messages in {queue}", { queue })];
+  return [t(DONE[action], { n, queue, to: toQueue || toExchange })];
+}
+
+function tellEnd(job) {
+  const [text, isBad] = outcomeOf(job);
+  if (job.warning) tell(`${text.replace(/\.$/, "")}. ${t("Warning: {warning}", job)}`, { isBad: true });
+  else tell(text, { isBad });
 }
 
 // Work goes on when the page is closed, and is there again when it opens.

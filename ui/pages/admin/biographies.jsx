@@ -2,19 +2,20 @@
 // Which messages get a biography, and the search for one.
 import { Component, h } from "preact";
 import { get, path, remove } from "../../lib/api.js";
+import { isInVhost } from "../../lib/chosen_vhost.js";
 import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
 import { readNumber } from "../../lib/units.js";
 import { Section } from "../../parts/basics.jsx";
 import { EditableList } from "../../parts/editable_list.jsx";
-import { Entry, RequestForm } from "../../parts/request_form.jsx";
+import { Entry, firstVhost, RequestForm } from "../../parts/request_form.jsx";
 
 const where = ({ vhost, scope, name }) => path`message-traces/${vhost}/${scope}/${scope === "vhost" ? vhost : name}`;
 const choices = (vhosts) => vhosts.map(({ name }) => [name, name]);
 const scopes = () => ({ queue: t("Queue"), user: t("User"), vhost: t("Virtual host") });
 
 const Rules = ({ rules, vhosts, refresh }) => (
-  <EditableList title={t("Traces")} rows={rules} keyOf={where} nameOf={({ vhost, scope, name }) => (scope === "vhost" ? vhost : name)} empty={t("No traces are running.")}
+  <EditableList title={t("Traces")} rows={rules.filter(isInVhost)} keyOf={where} nameOf={({ vhost, scope, name }) => (scope === "vhost" ? vhost : name)} empty={t("No traces are running.")}
     hint={t("A trace records each step in the life of the messages of a queue, a user or a virtual host. Look a message up below.")}
     columns={[
       { title: "Name", draw: ({ name }) => name },
@@ -22,7 +23,7 @@ const Rules = ({ rules, vhosts, refresh }) => (
       { title: "Virtual host", draw: ({ vhost }) => vhost },
       { title: "Sample 1 in N", draw: ({ sample }) => sample },
     ]}
-    add={t("Start a trace")} start={{ vhost: vhosts[0].name, scope: "queue", name: "", sample: "1" }}
+    add={t("Start a trace")} start={{ vhost: firstVhost(vhosts), scope: "queue", name: "", sample: "1" }}
     toForm={(rule) => ({ ...rule, sample: String(rule.sample) })}
     check={({ scope, name, sample }) => ({ ...(!name && scope !== "vhost" && { name: t("Enter a name") }), ...(!(readNumber(sample) >= 1) && { sample: t("Enter a number") }) })}
     save={(rule, put) => put(where(rule), { sample: readNumber(rule.sample) })} take={(rule) => remove(where(rule))}
@@ -55,7 +56,7 @@ class Search extends Component {
     const send = async ({ vhost, text }) => this.setState({ events: await get(path`biography/${vhost}/${text}`) });
     return (
       <Section title={t("What happened to a message")}>
-        <RequestForm start={{ vhost: vhosts[0].name, text: "" }} needs={{ text: t("Enter an ID") }} send={send} button={t("Look up")} onDone={() => {}}>
+        <RequestForm start={{ vhost: firstVhost(vhosts), text: "" }} needs={{ text: t("Enter an ID") }} send={send} button={t("Look up")} onDone={() => {}}>
           <Entry name="text" width="h" title={t("Message ID, correlation ID or header=value")} />
           <Entry name="vhost" width="h" title={t("Virtual host")} choices={choices(vhosts)} />
         </RequestForm>
@@ -67,7 +68,7 @@ class Search extends Component {
 
 export const Biographies = live(() => ({ rules: "message-traces", vhosts: "vhosts?columns=name&sort=name" }), (props) => (
   <div class="stack">
-    <h1 class="sr">{t("Biographies")}</h1>
+    <h1 class="sr">{t("Message history")}</h1>
     <Rules {...props} />
     <Search vhosts={props.vhosts} />
   </div>

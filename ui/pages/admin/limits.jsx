@@ -2,6 +2,7 @@
 // How much virtual hosts and users may have.
 import { h } from "preact";
 import { create, path, remove } from "../../lib/api.js";
+import { inVhost, isInVhost } from "../../lib/chosen_vhost.js";
 import { live } from "../../lib/live.jsx";
 import { link } from "../../lib/route.js";
 import { may } from "../../lib/store.js";
@@ -56,7 +57,7 @@ function LimitsOf({ kind, rows, names, refresh }) {
 }
 
 const sources = () => ({
-  ofVhosts: "vhost-limits",
+  ofVhosts: inVhost("vhost-limits"),
   ofUsers: may.administer() ? "user-limits" : null,
   vhosts: "vhosts?columns=name&sort=name",
   users: may.administer() ? "users?columns=name&sort=name" : null,
@@ -65,7 +66,7 @@ const sources = () => ({
 export const Limits = live(sources, ({ ofVhosts, ofUsers, vhosts, users, refresh }) => (
   <div class="stack">
     <h1 class="sr">{t("Limits")}</h1>
-    <LimitsOf kind="vhost" rows={ofVhosts} names={vhosts.map(({ name }) => name)} refresh={refresh} />
+    <LimitsOf kind="vhost" rows={ofVhosts} names={vhosts.map(({ name }) => name).filter((vhost) => isInVhost({ vhost }))} refresh={refresh} />
     {users && <LimitsOf kind="user" rows={ofUsers} names={users.map(({ name }) => name)} refresh={refresh} />}
   </div>
 ));

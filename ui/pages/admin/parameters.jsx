@@ -2,11 +2,12 @@
 // Parameters of components, such as shovels, and of the whole cluster.
 import { h } from "preact";
 import { path, remove } from "../../lib/api.js";
+import { isInVhost } from "../../lib/chosen_vhost.js";
 import { parseJson } from "../../lib/exact_json.js";
 import { live } from "../../lib/live.jsx";
 import { hideSecrets, restoreSecrets } from "../../lib/secrets.js";
 import { t } from "../../lib/text.js";
-import { Entry } from "../../parts/request_form.jsx";
+import { Entry, firstVhost } from "../../parts/request_form.jsx";
 import { EditableList } from "../../parts/editable_list.jsx";
 
 // They have pages of their own.
@@ -37,7 +38,7 @@ const Runtime = ({ rows, vhosts, refresh }) => {
     <EditableList title={t("Runtime parameters")} empty={t("None. Shovels and federation are set here.")} rows={rows}
       keyOf={where} nameOf={(row) => row.name}
       columns={[name, { title: "Component", draw: (row) => row.component }, { title: "Virtual host", draw: (row) => row.vhost }, value]}
-      add={t("Add parameter")} start={{ component: COMPONENTS[0], vhost: vhosts[0].name, name: "", value: "{}" }} toForm={toForm}
+      add={t("Add parameter")} start={{ component: COMPONENTS[0], vhost: firstVhost(vhosts), name: "", value: "{}" }} toForm={toForm}
       needs={{ component: t("Enter a component name"), name: t("Enter a name") }} check={checkValue}
       save={(values, put) => put(where(values), parsed(values))} take={(row) => remove(where(row))}
       fields={(isNew) => [
@@ -63,7 +64,7 @@ const Global = ({ rows, refresh }) => {
 export const Parameters = live(() => ({ parameters: "parameters?hide_secrets=true", globals: "global-parameters", vhosts: "vhosts?columns=name&sort=name" }), ({ parameters, globals, vhosts, refresh }) => (
   <div class="stack">
     <h1 class="sr">{t("Parameters")}</h1>
-    <Runtime rows={parameters.filter(({ component }) => !ELSEWHERE.includes(component))} vhosts={vhosts} refresh={refresh} />
+    <Runtime rows={parameters.filter(isInVhost).filter(({ component }) => !ELSEWHERE.includes(component))} vhosts={vhosts} refresh={refresh} />
     <Global rows={globals.filter((row) => !isInternal(row))} refresh={refresh} />
   </div>
 ));

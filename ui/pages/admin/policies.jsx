@@ -2,10 +2,11 @@
 // Policies and operator policies: the lists, and one that is changed below them.
 import { Component, h } from "preact";
 import { ask, path } from "../../lib/api.js";
+import { inVhost } from "../../lib/chosen_vhost.js";
 import { live } from "../../lib/live.jsx";
 import { tellDefinition } from "../../lib/policy_keys.js";
 import { changeQuery, go, link } from "../../lib/route.js";
-import { may, state } from "../../lib/store.js";
+import { may } from "../../lib/store.js";
 import { t } from "../../lib/text.js";
 import { Count, Section } from "../../parts/basics.jsx";
 import { NameFilter } from "../../parts/list.jsx";
@@ -98,10 +99,7 @@ const List = ({ kind, rows, takes, open, end }) => (
 
 const NEW = { name: "", vhost: "/", pattern: "", "apply-to": "queues", priority: 0, definition: {} };
 
-const sources = () => {
-  const inVhost = (where) => (state.vhost ? path`${where}/${state.vhost}` : where);
-  return { policies: inVhost("policies"), operators: inVhost("operator-policies"), vhosts: "vhosts?columns=name&sort=name" };
-};
+const sources = () => ({ policies: inVhost("policies"), operators: inVhost("operator-policies"), vhosts: "vhosts?columns=name&sort=name" });
 
 // Below its list: the policy of the address, or a new one.
 function Editor({ which, names, query, rows, vhosts, refresh }) {

@@ -30,6 +30,16 @@ const check = ({ priority, definition }) => ({
 
 const explain = ({ message }) => /regular expression/.test(message) && { pattern: message };
 
+// The words of the button when messages are lost for good.
+function tellLoss(answer) {
+  if (!answer) return null;
+  const lost = answer.matches.filter((match) => match.messages_dropped !== 0 && match.type === "queue" && match.dead_letter_exchange === null);
+  const isKnown = lost.every((match) => match.messages_dropped !== null) && answer.messages_dropped !== null;
+  const n = isKnown ? answer.messages_dropped - answer.matches.reduce((all, match) => all + (lost.includes(match) ? 0 : match.messages_dropped || 0), 0) : 0;
+  if (isKnown && n > 0) return t("Save and drop {n} {n:message|messages}", { n });
+  return lost.length ? t("Save and drop the oldest messages") : null;
+}
+
 export class PolicyEditor extends Component {
   constructor(props) {
     super(props);
@@ -53,22 +63,42 @@ export class PolicyEditor extends Component {
     this.turn = null;
   }
 
-  // Queues fill up meanwhile, so it is asked again.
-  async preview() {
-    const turn = this.turn = {};
+  // Returns the new state: what saving these values would do, or why that is not known.
+  foresee(values) {
     const { kind } = this.props;
-    const draft = read(kind, this.values);
+    const draft = read(kind, values);
     // Without a key a policy does nothing, but its pattern matches already.
     if (!Object.keys(draft.definition).length) draft.definition = { "queue-version": 2 };
-    if (!document.hidden && state.isLive) {
-      const name = this.values.name || NAMELESS;
-      const result = await ask(path`${kind.path}/${this.values.vhost}/preview`, { ...draft, name })
-        .then((answer) => ({ answer, name, refusal: null }), (refusal) => ({ refusal }));
-      if (turn !== this.turn) return;
-      this.setState(result);
-    }
+    const name = values.name || NAMELESS;
+    return ask(path`${kind.path}/${values.vhost}/preview`, { ...draft, name })
+      .then((answer) => ({ answer, name, foreseen: values, refusal: null }), (refusal) => ({ refusal }));
+  }
+
+  async preview() {
+    const turn = this.turn = {};
+    const result = await this.foresee(this.values);
+    if (turn !== this.turn) return;
+    this.setState(result);
+    this.previewLater();
+  }
+
+  // Queues fill up meanwhile, so it is asked again. A pause stops only this, not the answer to what is typed.
+  previewLater() {
     clearTimeout(this.timer);
-    this.timer = setTimeout(() => this.preview(), PERIOD_MS);
+    this.timer = setTimeout(() => (!document.hidden && state.isLive ? this.preview() : this.previewLater()), PERIOD_MS);
+  }
+
+  // No message is dropped unless the button has said so for these very values.
+  async save(values) {
+    const { kind, isNew } = this.props;
+    const isWarned = this.state.foreseen === values && tellLoss(this.state.answer);
+    const result = await this.foresee(values);
+    if (result.refusal && result.refusal.status !== 400) throw result.refusal; // saving explains a 400 better
+    if (!isWarned && tellLoss(result.answer)) {
+      this.setState(result);
+      throw new Error(t("Not saved yet, because this drops messages. Save again to confirm."));
+    }
+    return (isNew ? create : put)(path`${kind.path}/${values.vhost}/${values.name}`, read(kind, values));
   }
 
   async drop() {
@@ -80,25 +110,14 @@ export class PolicyEditor extends Component {
     refresh();
   }
 
-  // The words of the button when messages are lost for good.
-  loss() {
-    const { answer } = this.state;
-    if (!answer) return null;
-    const lost = answer.matches.filter((match) => match.messages_dropped !== 0 && match.type === "queue" && match.dead_letter_exchange === null);
-    const isKnown = lost.every((match) => match.messages_dropped !== null) && answer.messages_dropped !== null;
-    const n = isKnown ? answer.messages_dropped - answer.matches.reduce((all, match) => all + (lost.includes(match) ? 0 : match.messages_dropped || 0), 0) : 0;
-    if (isKnown && n > 0) return t("Save and drop {n} {n:message|messages}", { n });
-    return lost.length ? t("Save and drop the oldest messages") : null;
-  }
-
   render({ kind, policy, isNew, others, vhosts, refresh, close }, { answer, name, refusal }) {
     const isUnfinished = refusal && /regular expression/.test(refusal.message);
     return (
       <div class="two editor">
         <Section title={isNew ? t(kind.add) : t("Edit {name}", { name: policy.name })} end={!isNew && <button class="btn plain" onClick={() => this.drop()}>{t("Delete")}</button>}>
-          <RequestForm start={this.start} onInput={this.type} check={check} explain={explain} button={t("Save")} loss={this.loss()} onCancel={close}
+          <RequestForm start={this.start} onInput={this.type} check={check} explain={explain} button={t("Save")} loss={tellLoss(answer)} onCancel={close}
             needs={{ name: t("Enter a name") }} done={({ name }, reply) => (reply && reply.missing ? t("Saved {name}. It has no effect yet: {missing}", { name, missing: reply.missing }) : t("Saved {name}", { name }))}
-            send={(values) => (isNew ? create : put)(path`${kind.path}/${values.vhost}/${values.name}`, read(kind, values))} onDone={() => { refresh(); if (isNew) close(); else this.preview(); }}>
+            send={(values) => this.save(values)} onDone={() => { refresh(); if (isNew) close(); else this.preview(); }}>
             {isNew && <Entry name="name" width={vhosts.length > 1 ? "h" : ""} title={t("Name")} />}
             {isNew && vhosts.length > 1 && <Entry name="vhost" width="h" title={t("Virtual host")} choices={vhosts.map(({ name }) => [name, name])} />}
             <Entry name="pattern" class="mono" title={t("Pattern")} aside={t("(regular expression)")}

@@ -2,13 +2,14 @@
 // Messages that are written to files while they pass.
 import { h } from "preact";
 import { download, path, remove } from "../../lib/api.js";
+import { isInVhost } from "../../lib/chosen_vhost.js";
 import { bytes } from "../../lib/format.js";
 import { live } from "../../lib/live.jsx";
 import { t } from "../../lib/text.js";
 import { readNumber } from "../../lib/units.js";
 import { Section } from "../../parts/basics.jsx";
 import { Danger } from "../../parts/danger.jsx";
-import { Entry } from "../../parts/request_form.jsx";
+import { Entry, firstVhost } from "../../parts/request_form.jsx";
 import { EditableList } from "../../parts/editable_list.jsx";
 import { act } from "../../parts/tray.jsx";
 
@@ -17,7 +18,7 @@ const toOrder = ({ format, pattern, max_payload_bytes: most }) => ({ format, pat
 const START = { name: "", format: "text", pattern: "#", max_payload_bytes: "1,000" };
 
 const Running = ({ traces, vhosts, refresh }) => (
-  <EditableList title={t("Traces")} rows={traces} keyOf={where} nameOf={({ name }) => name}
+  <EditableList title={t("Traces")} rows={traces.filter(isInVhost)} keyOf={where} nameOf={({ name }) => name}
     hint={t("A trace writes a copy of each published or delivered message to a file. This reduces throughput, so stop it when you are done.")}
     empty={t("No traces are running.")}
     columns={[
@@ -26,7 +27,7 @@ const Running = ({ traces, vhosts, refresh }) => (
       { title: "Messages", draw: ({ pattern }) => <code>{pattern}</code> },
       { title: "Format", draw: ({ format }) => format },
     ]}
-    add={t("Start a trace")} start={{ ...START, vhost: vhosts[0].name }}
+    add={t("Start a trace")} start={{ ...START, vhost: firstVhost(vhosts) }}
     toForm={(row) => ({ ...row, max_payload_bytes: String(row.max_payload_bytes ?? "") })}
     needs={{ name: t("Enter a name"), pattern: t("Enter # for all messages") }}
     check={({ max_payload_bytes: most }) => (most && !(readNumber(most) >= 0) ? { max_payload_bytes: t("Enter a number, or leave it empty") } : {})}
