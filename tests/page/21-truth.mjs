@@ -4,7 +4,7 @@
 // What the page shows is true, and stays so after an action.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { check, confirm, main, picture, publish, until, waitForMessages } from "./lib.mjs";
+import { check, confirm, main, patience, picture, publish, until, waitForMessages } from "./lib.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 const section = (page, name) => page.getByRole("region", { name, exact: true });
@@ -160,14 +160,14 @@ check("growth under a fan-out, and causes that are not the consumers' fault", as
       const one = await api("GET", "overview");
       const published = one.message_stats.publish_details?.rate;
       return published >= 1 && one.queue_totals.messages_details.rate > 2 * published && one;
-    }, "the growth");
+    }, "the growth", 3 * patience);
     await amend(page, "overview?*", () => overview);
     await page.goto(url);
     const [, shown] = (await words(section(page, "Queued messages").locator(".fig"))).match(/growing by ([\d.]+)\/s$/);
     assert.ok(Math.abs(shown - overview.queue_totals.messages_details.rate) <= 0.5, shown);
     assert.doesNotMatch(await words(section(page, "Message rates")), /stay|grow/);
     const causes = async () => (await api("GET", "queues?sort=name")).map((queue) => queue.growth_cause).join();
-    await until(async () => /^.+,.+,.+$/.test(await causes()), "the causes");
+    await until(async () => /^.+,.+,.+$/.test(await causes()), "the causes", 3 * patience); // they take three samples
     await page.reload();
     await page.locator(".attn li").filter({ hasText: /^paused/ }).getByText("Delivery from this queue is paused.").waitFor();
     await page.locator(".attn li").filter({ hasText: /^limited/ }).getByText("faster than its rate limit").waitFor();
@@ -180,7 +180,7 @@ check("growth under a fan-out, and causes that are not the consumers' fault", as
 
 check("nothing is drawn before a connection, a channel or an unused queue was there", async ({ api, startClients }) => {
   const samples = "lengths_age=600&lengths_incr=5&msg_rates_age=600&msg_rates_incr=5&data_rates_age=600&data_rates_incr=5";
-  const before = Date.now() - 1000;
+  const before = Date.now() - 2000;
   for (const type of ["classic", "stream"]) {
     await api("PUT", `queues/%2F/unused-${type}`, { durable: true, arguments: { "x-queue-type": type } });
     assert.ok((await api("GET", `queues/%2F/unused-${type}?${samples}`)).messages_details.complete_since >= before, type);

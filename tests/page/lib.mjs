@@ -64,8 +64,8 @@ export const publish = (api, queue, payload = "hello", properties = {}) =>
   api("POST", "exchanges/%2F/amq.default/publish", { routing_key: queue, payload, payload_encoding: "string", properties });
 
 // Waits until `condition()` gives something true, and returns that.
-export async function until(condition, what) {
-  const deadline = Date.now() + patience;
+export async function until(condition, what, ms = patience) {
+  const deadline = Date.now() + ms;
   for (;;) {
     const value = await condition();
     if (value) return value;

@@ -84,59 +84,44 @@ static void add_page(struct queue_measure *measure, const struct entry_page *pag
     measure->memory += sizeof *page;
 }
 
-/* The ready entries of the chunk at `position`, which may be a page. */
-static struct entry_bits ready_bits(const struct entries *entries, uint64_t position)
+/* The ready entries of the chunk at `position`, which may be a page. `marked` gets the redelivered ones. */
+static struct entry_bits ready_bits(const struct entries *entries, uint64_t position,
+                                    struct entry_bits *marked)
 {
     const struct entry_page *page = entries_page(entries, position);
     uint64_t filled = entries->tail - position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
     const struct entry_chunk *chunk;
     struct entry_bits ready = {0};
 
+    *marked = page ? page->redelivered : (struct entry_bits){0};
     if (page)
         return bits_without(&page->live, &page->unacked);
     chunk = entries_chunk(entries, position);
-    for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++)
-        if (chunk->messages[i].state == MESSAGE_READY)
-            bits_set(&ready, i);
+    for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++) {
+        if (chunk->messages[i].state != MESSAGE_READY)
+            continue;
+        bits_set(&ready, i);
+        if (chunk->messages[i].flags & MESSAGE_REDELIVERED)
+            bits_set(marked, i);
+    }
     return ready;
 }
 
-static struct entry_bits redelivered_bits(const struct entries *entries, uint64_t position)
-{
-    const struct entry_page *page = entries_page(entries, position);
-    uint64_t filled = entries->tail - position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
-    const struct entry_chunk *chunk;
-    struct entry_bits marked = {0};
-
-    if (page)
-        return page->redelivered;
-    chunk = entries_chunk(entries, position);
-    for (uint32_t i = chunk->first; i < MIN(filled, ENTRIES_PER_CHUNK); i++)
-        if (chunk->messages[i].flags & MESSAGE_REDELIVERED)
-            bits_set(&marked, i);
-    return marked;
-}
-
-/* The entries of that chunk that have been delivered: those below lane->next. A scheduler delivers in an order of its
- * own, so there only their marks tell. */
-static struct entry_bits delivered_bits(const struct lane *lane, uint64_t position)
-{
-    uint64_t base = position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
-
-    if (lane->queue->scheduler)
-        return redelivered_bits(&lane->entries, position);
-    return lane->next > base ? bits_from(base, lane->next) : (struct entry_bits){0};
-}
-
-/* With two priorities, the second lane has the high one. */
+/* A ready message below lane->next has come back. A scheduler delivers in an order of its own, so there only the mark
+ * tells. With two priorities, the second lane has the high one. */
 static void add_ready_by_kind(struct queue_measure *measure, const struct lane *lane,
                               uint64_t position)
 {
-    struct entry_bits ready = ready_bits(&lane->entries, position);
-    struct entry_bits delivered = delivered_bits(lane, position);
-    struct entry_bits back = bits_and(&ready, &delivered);
-    uint32_t returned = bits_count(&back);
+    uint64_t base = position / ENTRIES_PER_CHUNK * ENTRIES_PER_CHUNK;
+    struct entry_bits delivered;
+    struct entry_bits ready = ready_bits(&lane->entries, position, &delivered);
+    struct entry_bits back;
+    uint32_t returned;
 
+    if (!lane->queue->scheduler)
+        delivered = lane->next > base ? bits_from(base, lane->next) : (struct entry_bits){0};
+    back = bits_and(&ready, &delivered);
+    returned = bits_count(&back);
     measure->ready_returned += returned;
     if (classic_of(lane->queue)->has_weights && lane->number == 1)
         measure->ready_high += bits_count(&ready) - returned;
