@@ -10,13 +10,9 @@
 #include "base/thread.h"
 
 #include <errno.h>
-#include <sys/mman.h>
 #include <time.h>
 
 #define STEP_BYTES (4U * 1024U * 1024U)
-#define HUGE_PAGE_BYTES (2U * 1024U * 1024U)
-/* Two buffers, and room to align them. */
-#define MAPPED_BYTES (2U * STEP_BYTES + HUGE_PAGE_BYTES)
 /* With a limited rate: what a sync of the log may have to wait for. */
 #define LIMITED_STEP_BYTES (128U * 1024U)
 /* It looks so often whether it must stop. */
@@ -24,26 +20,19 @@
 /* It makes up for so much time that a slow step has lost. */
 #define CATCH_UP_NS 20000000U
 
-/* A transfer past the page cache has a segment for each page of its buffer. On a virtual disk, huge pages made reads five
- * times as fast, and writes three times. A mapping of its own keeps that wish away from the heap. */
 void copier_init(struct copier *copier, uint64_t rate, struct backup_progress *progress)
 {
-    uint8_t *memory =
-        mmap(NULL, MAPPED_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-
-    BUG_ON(memory == MAP_FAILED, "out of memory: %u bytes", MAPPED_BYTES);
-    (void)madvise(memory, MAPPED_BYTES, MADV_HUGEPAGE);
     *copier = (struct copier){.progress = progress,
                               .rate = rate,
-                              .memory = memory,
                               .step_bytes = rate > 0 ? LIMITED_STEP_BYTES : STEP_BYTES};
-    copier->buffers[0] = memory + -(uintptr_t)memory % HUGE_PAGE_BYTES;
+    disk_buffer_init(&copier->memory, (size_t)2 * STEP_BYTES, 0);
+    copier->buffers[0] = copier->memory.data;
     copier->buffers[1] = copier->buffers[0] + copier->step_bytes;
 }
 
 void copier_fini(struct copier *copier)
 {
-    (void)munmap(copier->memory, MAPPED_BYTES);
+    disk_buffer_fini(&copier->memory);
 }
 
 static int complain(const struct copy_end *end, const char *verb, int rc,

@@ -4,6 +4,7 @@
 #define TOKKI_BACKUP_COPY_H
 
 #include "backup/manifest.h"
+#include "base/disk_buffer.h"
 
 /* What other threads see of a copier, and how they stop it. */
 struct backup_progress {
@@ -25,7 +26,7 @@ struct copier {
     struct backup_progress *progress;
     uint64_t rate; /* bytes that are read in a second; 0: no limit */
     uint64_t due_ns;
-    void *memory;        /* mapped */
+    struct disk_buffer memory;
     uint8_t *buffers[2]; /* in it; one is read into while the other is written */
     size_t step_bytes;
     struct copy_end unsynced;       /* copy_put_away; without a file: there is none */

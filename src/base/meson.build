@@ -15,6 +15,7 @@ sources += files(
   'id_map.c',
   'lines.c',
   'machine.c',
+  'disk_buffer.c',
   'mem.c',
   'open_files.c',
   'percent.c',

@@ -412,8 +412,9 @@ static struct log *log_new(struct disk *disk, const struct log_settings *setting
     log->hooks = &hooks;
     log->fetcher = fetcher_new(log);
     log->cleaner = cleaner_new();
-    log->buffer = mem_alloc_aligned(
-        DISK_ALIGN, (size_t)MIN((uint64_t)BATCH_BYTES, settings->segment_bytes) + FORMAT_BLOCK);
+    disk_buffer_init(&log->buffer,
+                     (size_t)MIN((uint64_t)BATCH_BYTES, settings->segment_bytes) + FORMAT_BLOCK,
+                     (size_t)2 * LARGE_BATCH_BYTES);
     log->streams = mem_alloc_aligned(CACHE_LINE_BYTES, settings->streams * sizeof *log->streams);
     for (uint16_t i = 0; i < settings->streams; i++)
         stream_init(&log->streams[i], log, i);
@@ -457,7 +458,7 @@ void log_free(struct log *log)
     cold_segment_fini(log);
     fetcher_free(log->fetcher);
     mem_free(log->streams);
-    mem_free(log->buffer);
+    disk_buffer_fini(&log->buffer);
     pthread_cond_destroy(&log->changed);
     pthread_cond_destroy(&log->wake);
     pthread_mutex_destroy(&log->mutex);

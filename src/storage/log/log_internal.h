@@ -3,6 +3,7 @@
 #ifndef TOKKI_STORAGE_LOG_INTERNAL_H
 #define TOKKI_STORAGE_LOG_INTERNAL_H
 
+#include "base/disk_buffer.h"
 #include "storage/format/part_places.h"
 #include "storage/log/log.h"
 
@@ -10,6 +11,8 @@
 
 /* A batch is cut at this, so that the confirms of a burst do not wait for all of it. */
 #define BATCH_BYTES (4U * 1024U * 1024U)
+/* Zeros in front of a batch save its sync the work of the file system. From this size on they cost more than that. */
+#define LARGE_BATCH_BYTES (32U * 1024U)
 
 #define LOCK_FILE "tokkimq.lock"
 
@@ -145,7 +148,7 @@ struct log {
     uint64_t zeroed_to; /* the current segment was written once up to here */
     uint64_t
         replayed; /* where the last batch of the replay begins; 0: none is in the last segment */
-    uint8_t *buffer;
+    struct disk_buffer buffer;
     uint64_t salt_state;
     bool is_sealed; /* nothing durable is at the very end of the log */
 
@@ -168,8 +171,10 @@ struct log {
     bool is_ending;
     uint64_t spares[2]; /* numbers of prepared files */
     uint32_t spare_count;
-    uint64_t last_spare; /* number given out */
-    uint64_t checkpoint; /* number of the newest file, 0 when there is none */
+    uint64_t unwritten_spare; /* the number of the last one that got no zeros; or 0 */
+    uint32_t usual_batch;     /* a moving average of their bytes; only the writer changes it */
+    uint64_t last_spare;      /* number given out */
+    uint64_t checkpoint;      /* number of the newest file, 0 when there is none */
     /* Its file stays for a backup, also when there is a newer one (pin.h); or 0. */
     uint64_t pinned_checkpoint;
     /* Nothing becomes durable before (pin.h); 0: there is no pause. Shards read it without the mutex. */

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <time.h>
 
-#define ZERO_AHEAD_BYTES (1024U * 1024U)
+#define ZERO_AHEAD_BYTES (128U * 1024U)
 #define CACHED_PIECE_BYTES (512U * 1024U)
 #define ROOM_RETRY_NS 100000000
 
@@ -61,16 +61,16 @@ bool log_take_submitted(struct log *log)
 
 /* ---- one batch ---- */
 
-/* Spare files were filled with zeros. The first segment, and the one that is continued after a
- * start, get zeros here, a stretch ahead of the batches. Without them each sync would also write
- * metadata of the file system. */
+/* Without zeros in front of it, each sync of a small batch also writes metadata of the file system. A segment that has none
+ * gets them here: the first one, the one that is continued after a start, and one that was prepared for large batches. The
+ * stretch is short, since the batch waits for it. */
 static int zero_ahead(struct log *log, uint64_t end)
 {
     static const uint8_t zeros[ZERO_AHEAD_BYTES] __attribute__((aligned(DISK_ALIGN)));
     uint64_t bytes = MIN((uint64_t)ZERO_AHEAD_BYTES, log->settings.segment_bytes - end);
     int rc;
 
-    if (LIKELY(end <= log->zeroed_to) || bytes == 0)
+    if (LIKELY(end <= log->zeroed_to) || bytes == 0 || log->usual_batch >= LARGE_BATCH_BYTES)
         return 0;
     rc = disk_write(log->file, zeros, (size_t)bytes, end);
     log->zeroed_to = end + bytes;
@@ -97,6 +97,7 @@ static void note_places(struct log *log, const struct batch *batch)
     log->position.offset += batch->whole;
     log->position.sequence++;
     log->since_checkpoint += batch->whole;
+    log->usual_batch = log->usual_batch - log->usual_batch / 32 + batch->whole / 32;
     wants_spare = !log->wants_spare && log->spare_count == 0 &&
                   log->position.offset > log->settings.segment_bytes / 4;
     log->wants_spare |= wants_spare;
@@ -151,7 +152,7 @@ static int write_bytes(struct log *log, uint32_t bytes)
 
     for (uint32_t done = 0; done < bytes && rc == 0; done += piece) {
         uint32_t n = MIN(piece, bytes - done);
-        rc = disk_write(log->file, log->buffer + done, n, offset + done);
+        rc = disk_write(log->file, log->buffer.data + done, n, offset + done);
         if (rc == 0 && done + n < bytes)
             disk_start_sync(log->file, n, offset + done);
     }
@@ -244,7 +245,7 @@ int log_write_batch(struct log *log, bool seals)
         rc = segment_roll(log);
     }
     if (rc == 0) {
-        batch_fill(&batch, log->current, log->position.sequence, log->buffer);
+        batch_fill(&batch, log->current, log->position.sequence, log->buffer.data);
         what = "write";
         rc = zero_ahead(log, log->position.offset + batch.whole);
     }

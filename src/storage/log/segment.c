@@ -155,7 +155,7 @@ static int write_zeros(struct log *log, struct disk_file *file)
     return rc;
 }
 
-static int make_file(struct log *log, const char *name)
+static int make_file(struct log *log, const char *name, bool needs_zeros)
 {
     struct disk_file *file;
     int rc = disk_open(log->disk, name, DISK_CREATE | DISK_DIRECT, &file);
@@ -163,7 +163,7 @@ static int make_file(struct log *log, const char *name)
     if (rc != 0)
         return rc;
     rc = disk_reserve(file, log->settings.segment_bytes);
-    if (rc == 0)
+    if (rc == 0 && needs_zeros)
         rc = write_zeros(log, file);
     if (rc == 0)
         rc = disk_sync(file);
@@ -194,8 +194,14 @@ int segment_prepare(struct log *log)
 {
     char name[DISK_NAME_MAX];
     uint64_t number;
-    int rc = make_file(log, SPARE_NEW);
+    bool needs_zeros;
+    int rc;
 
+    pthread_mutex_lock(&log->mutex);
+    needs_zeros = log->usual_batch < LARGE_BATCH_BYTES;
+    log->unwritten_spare = needs_zeros ? 0 : log->last_spare + 1;
+    pthread_mutex_unlock(&log->mutex);
+    rc = make_file(log, SPARE_NEW, needs_zeros);
     if (rc != 0) {
         segment_drop_file(log, SPARE_NEW); /* it may be what fills the disk */
         return rc;
@@ -224,8 +230,8 @@ static int write_header(struct log *log, struct disk_file *file,
                         const struct segment_header *header)
 {
     /* The buffer is free between batches. */
-    segment_header_write(header, log->buffer);
-    return disk_write(file, log->buffer, SEGMENT_HEADER_BYTES, 0);
+    segment_header_write(header, log->buffer.data);
+    return disk_write(file, log->buffer.data, SEGMENT_HEADER_BYTES, 0);
 }
 
 static struct segment_header next_header(struct log *log)
@@ -355,7 +361,7 @@ int segment_open_last(struct log *log)
 }
 
 /* Wait for a spare file. Without one nothing can be written, and nothing is confirmed meanwhile. */
-static int take_spare(struct log *log, uint64_t *number)
+static int take_spare(struct log *log, uint64_t *number, bool *is_unwritten)
 {
     int rc = 0;
 
@@ -375,6 +381,7 @@ static int take_spare(struct log *log, uint64_t *number)
     }
     if (rc == 0) {
         *number = log->spares[0];
+        *is_unwritten = *number == log->unwritten_spare;
         log->spares[0] = log->spares[1];
         log->spare_count--;
         log->wants_spare = false;
@@ -418,15 +425,19 @@ int segment_roll(struct log *log)
 {
     char name[DISK_NAME_MAX];
     uint64_t number = 0;
+    bool is_unwritten = false;
     int rc;
 
     wait_for_cleaner(log);
-    rc = take_spare(log, &number);
+    rc = take_spare(log, &number, &is_unwritten);
 
     if (rc != 0)
         return rc;
     spare_name(number, name);
-    return begin_segment(log, name);
+    rc = begin_segment(log, name);
+    if (is_unwritten)
+        log->zeroed_to = 0;
+    return rc;
 }
 
 /* ---- letting go ---- */
