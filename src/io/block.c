@@ -30,7 +30,7 @@ static struct block *take_large(struct block_store *store, struct block **link)
     return block;
 }
 
-/* A block that is a little larger will do, and is the smaller one from then on. */
+/* A block that is a little larger will do. */
 static struct block *find_large(struct block_store *store, uint32_t capacity)
 {
     for (struct block **link = &store->free_large; *link; link = &(*link)->next_free)
@@ -59,6 +59,9 @@ struct block *block_new(struct shard *shard, uint32_t capacity)
         UNLIKELY(capacity >= LARGE_FROM) ? find_large(&shard->blocks, capacity) : NULL;
 
     assert_on_shard(shard);
+    if (block && block->capacity !=
+                     capacity) /* it shrinks in place, so that what is counted is what it takes */
+        block = mem_resize(block, sizeof *block + capacity);
     return block_init(shard, block ? block : mem_alloc(sizeof *block + capacity), capacity);
 }
 
@@ -124,6 +127,12 @@ void block_unref(struct shard *shard, struct block *block, uint32_t n)
         shard_release_remote(shard, block, n);
 }
 
+void block_store_trim(struct block_store *store)
+{
+    while (store->free_large)
+        mem_free(take_large(store, &store->free_large));
+}
+
 void block_store_fini(struct block_store *store)
 {
     while (store->free_receive) {
@@ -132,6 +141,5 @@ void block_store_fini(struct block_store *store)
         store->free_receive = next;
     }
     store->free_receive_count = 0;
-    while (store->free_large)
-        mem_free(take_large(store, &store->free_large));
+    block_store_trim(store);
 }

@@ -60,6 +60,9 @@ void block_unref(struct shard *shard, struct block *block, uint32_t n);
 /* Owner's part of a release. */
 void block_release(struct shard *owner, struct block *block, uint32_t n);
 
+/* Free the large blocks that are kept for reuse. Thread: the owner. */
+void block_store_trim(struct block_store *store);
+
 /* Free every recycled block. Thread: the owner, at the end of its life. */
 void block_store_fini(struct block_store *store);
 

@@ -113,7 +113,19 @@ static void trim_reads(const struct node *node)
         log_trim_reads(node->spill);
 }
 
-void memory_use_count_spare(struct broker_shard *broker)
+/* What is kept for reuse does not count as used. So the shards keep large blocks only while those of all are a small part
+ * of the room below the watermark. */
+static void trim_blocks(struct broker_shard *broker)
+{
+    struct block_store *blocks = &broker->shard->blocks;
+
+    if (blocks->free_large_bytes > 0 &&
+        node_memory_used(broker->node) + 4 * blocks->free_large_bytes * broker->shard->count >
+            node_limits(broker->node)->memory_bytes)
+        block_store_trim(blocks);
+}
+
+static void count_spare(struct broker_shard *broker)
 {
     const struct shard *shard = broker->shard;
     const struct queue_host *queues = &broker->queues;
@@ -128,6 +140,12 @@ void memory_use_count_spare(struct broker_shard *broker)
     if (shard->id == CATALOG_SHARD)
         spare += reclaim_spare_bytes(broker->node->reclaim);
     atomic_store_explicit(&of_shard(broker)->spare_bytes, spare, memory_order_relaxed);
+}
+
+void memory_use_count_spare(struct broker_shard *broker)
+{
+    trim_blocks(broker);
+    count_spare(broker);
     if (UNLIKELY(node_alarms(broker->node) & ALARM_MEMORY))
         trim_parts(broker);
 }
