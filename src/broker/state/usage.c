@@ -18,6 +18,7 @@ void usage_table_init(struct usage_table *table)
 {
     *table = (struct usage_table){0};
     list_init(&table->changed);
+    list_init(&table->postponed);
     pthread_mutex_init(&table->mutex, NULL);
 }
 
@@ -52,7 +53,7 @@ void usage_table_fini(struct usage_table *table)
 {
     struct list *link;
 
-    while ((link = list_pop_front(&table->changed)))
+    while ((link = list_pop_front(&table->changed)) || (link = list_pop_front(&table->postponed)))
         drop_unused(table, CONTAINER_OF(link, struct usage, changed));
     BUG_ON(table->by_name.count > 0, "%u names are in use", table->by_name.count);
     pthread_mutex_destroy(&table->mutex);
@@ -119,20 +120,24 @@ void usage_report_all(struct usage_table *table, struct shard *reporter)
     pthread_mutex_unlock(&table->mutex);
 }
 
-void usage_report_changes(struct usage_table *table,
-                          void (*send)(void *context, const struct usage_report *report),
+void usage_report_changes(struct usage_table *table, bool takes_postponed,
+                          bool (*send)(void *context, const struct usage_report *report),
                           void *context)
 {
     struct list *link;
 
-    if (!atomic_load(&table->has_changes))
+    if (!takes_postponed && !atomic_load(&table->has_changes))
         return;
     pthread_mutex_lock(&table->mutex);
     table->has_changes = false;
+    while (takes_postponed && (link = list_pop_front(&table->postponed)))
+        list_push_back(&table->changed, link);
     while ((link = list_pop_front(&table->changed))) {
         struct usage *usage = CONTAINER_OF(link, struct usage, changed);
-        send(context, &usage->own);
-        drop_unused(table, usage);
+        if (send(context, &usage->own))
+            drop_unused(table, usage);
+        else
+            list_push_back(&table->postponed, link);
     }
     pthread_mutex_unlock(&table->mutex);
 }

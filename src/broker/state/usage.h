@@ -14,7 +14,7 @@ enum usage_kind { USAGE_OF_USER, USAGE_OF_VHOST };
 
 struct shard;
 
-/* Each node of a cluster counts its own clients and reports every change to the others, who add it to theirs. Nobody
+/* Each node of a cluster counts its own clients and reports the changes to the others, who add them to theirs. Nobody
  * waits for that: clients that come to several nodes within the time of one report can exceed a limit, as with RabbitMQ. */
 struct usage_report {
     enum usage_kind kind;
@@ -40,6 +40,7 @@ struct usage_table {
     struct hash_table by_name;
     struct shard *reporter; /* is woken for changes; NULL: no other node was linked yet */
     struct list changed;
+    struct list postponed; /* changed, too, but their further changes wake nobody */
     _Atomic bool has_changes;
 };
 
@@ -57,9 +58,10 @@ void usage_count_channel(struct usage_table *table, struct usage *usage, uint32_
 
 /* A node was linked: all counts are reported again. */
 void usage_report_all(struct usage_table *table, struct shard *reporter);
-/* Call `send`, which must not use the table, for each count that has changed. */
-void usage_report_changes(struct usage_table *table,
-                          void (*send)(void *context, const struct usage_report *report),
+/* Call `send`, which must not use the table, for each count that has changed. If it returns false, that count is postponed
+ * until a call with `takes_postponed`. */
+void usage_report_changes(struct usage_table *table, bool takes_postponed,
+                          bool (*send)(void *context, const struct usage_report *report),
                           void *context);
 /* What another node counts now. `source` stands for its link. */
 void usage_learn(struct usage_table *table, const void *source, const struct usage_report *report);

@@ -136,7 +136,7 @@ static void take_turn(struct broker_shard *here)
         servers_look(links);
     if (!list_is_empty(&links->waiting))
         questions_go_on(links);
-    usage_reports_send(links);
+    usage_reports_send(links, false);
     ephemeral_links_turn(links);
     replication_flush(links);
     clients_tell_seen(links);
@@ -149,6 +149,7 @@ static void on_timer(struct timer *timer)
     struct shard *shard = links->here->shard;
 
     clients_look(links);
+    usage_reports_send(links, true);
     LIST_FOR_EACH_SAFE (link, &links->servers)
         link_look(&CONTAINER_OF(link, struct peer_server, link)->wire);
     if (!timer_is_running(timer)) /* somebody may be dialled earlier */

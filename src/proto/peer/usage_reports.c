@@ -20,7 +20,7 @@ static void send_report(struct peer_link *link, const struct usage_report *repor
     stream_commit(&link->stream, size);
 }
 
-static void send_to_all(void *context, const struct usage_report *report)
+static bool send_to_all(void *context, const struct usage_report *report)
 {
     struct peer_links *links = context;
 
@@ -29,11 +29,36 @@ static void send_to_all(void *context, const struct usage_report *report)
         if (client->is_up && client->wire.version >= SINCE_VERSION)
             send_report(&client->wire, report);
     }
+    return true;
 }
 
-void usage_reports_send(struct peer_links *links)
+static bool has_limits(const struct catalog *catalog, const struct usage_report *report)
 {
-    usage_report_changes(links->node->usage, send_to_all, links);
+    const struct vhost *vhost;
+
+    if (report->kind == USAGE_OF_USER)
+        return settings_find(catalog_settings(catalog), SETTING_USER_LIMITS, report->name, STR(""));
+    vhost = catalog_find_vhost(catalog, report->name);
+    return vhost &&
+           settings_find(catalog_view(vhost)->settings, SETTING_VHOST_LIMITS, STR(""), STR(""));
+}
+
+static bool send_if_limited(void *links, const struct usage_report *report)
+{
+    return has_limits(((struct peer_links *)links)->node->catalog, report) &&
+           send_to_all(links, report);
+}
+
+/* Four reports for each short connection would cost the cluster more than the connection itself. So counts without a limit
+ * wait for the timer, or for a change of the catalog, which may bring one. */
+void usage_reports_send(struct peer_links *links, bool is_timer)
+{
+    uint64_t place = atomic_load(&links->node->catalog_seen);
+    bool sends_all = is_timer || place != links->reported_place;
+
+    links->reported_place = place;
+    usage_report_changes(links->node->usage, sends_all, sends_all ? send_to_all : send_if_limited,
+                         links);
 }
 
 enum link_progress usage_report_take(struct peer_link *link, struct cursor *in)
