@@ -122,6 +122,21 @@ def what_it_reads_before_it_deletes_a_queue():
 
 
 @check
+def a_quoted_tilde_is_part_of_the_routing_key():
+    path = between("queue", "plain")
+    for key, arguments in ("", {}), ("", {"n": 1}), ("~", {}):
+        api.post(path, {"routing_key": key, "arguments": arguments})
+    others = [row["properties_key"] for row in api.get(path) if not row["routing_key"]]
+    eq(api.send("DELETE", f"{path}/%257E")[0], 204)
+    for key in others:
+        for method in "GET", "DELETE":
+            eq(api.send(method, f"{path}/{key.replace('~', '%257E')}")[0], 404, f"{method} of the quoted {key}")
+    eq([row["properties_key"] for row in api.get(path)], others)
+    for key in others:
+        api.delete(f"{path}/{key}")
+
+
+@check
 def each_resource_is_deleted_and_may_be_deleted_again():
     paths = [f"{between(*each[:2])}/{quote(properties_key(*each), safe=':~')}" for each in BINDINGS]
     for count, path in enumerate(paths, 1):

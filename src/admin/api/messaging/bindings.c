@@ -4,9 +4,9 @@
 #include "admin/json/binding_key.h"
 #include "admin/request/object_answer.h"
 #include "admin/views/binding_rates.h"
-#include "base/percent.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "core/catalog/catalog.h"
 
 /* How a client has written a properties_key. */
@@ -36,18 +36,28 @@ struct binding_row {
     const struct exchange *exchange; /* NULL: the default one */
 };
 
+/* Only a literal '~' begins the hash of the arguments, so the key is split before it is decoded. */
+static bool has_partly_quoted_key(struct str given, const struct binding_row *row)
+{
+    char key[BINDING_KEY_MAX];
+    char decoded[BINDING_KEY_MAX];
+    struct writer w = writer_of(decoded, sizeof decoded);
+    struct str routing_key = percent_decode(&w, text_cut(&given, '~'));
+    struct str hash = binding_key(STR(""), row->arguments, key);
+
+    (void)text_cut(&hash, '~');
+    return !w.failed && str_equals(routing_key, row->routing_key) && str_equals(given, hash);
+}
+
 static bool has_key(const struct binding_filter *filter, const struct binding_row *row)
 {
     char key[BINDING_KEY_MAX];
-    char given[BINDING_KEY_MAX];
-    struct writer w = writer_of(given, sizeof given);
-    struct str wanted =
-        filter->key_form == KEY_PARTLY_QUOTED ? percent_decode(&w, filter->key) : filter->key;
 
     if (filter->key_form == KEY_AS_LISTED)
-        return str_equals(wanted, binding_key(row->routing_key, row->arguments, key));
-    return !w.failed &&
-           str_equals(wanted, binding_key_unquoted(row->routing_key, row->arguments, key));
+        return str_equals(filter->key, binding_key(row->routing_key, row->arguments, key));
+    if (filter->key_form == KEY_UNQUOTED)
+        return str_equals(filter->key, binding_key_unquoted(row->routing_key, row->arguments, key));
+    return has_partly_quoted_key(filter->key, row);
 }
 
 static bool is_meant(const struct binding_filter *filter, const struct binding_row *row)
