@@ -53,6 +53,11 @@ def rows(c):
     manager, monitor = user("management", [vhost]), user("monitoring")
     eq([row["name"] for row in manager.get("/vhosts")], [vhost])
     assert {"/", vhost} <= {row["name"] for row in monitor.get("/vhosts")}
+    for path in "/vhosts/%2F", "/vhosts/%2F?columns=description":
+        manager.call("GET", path, status=401)
+    if TOKKI:
+        eq([manager.get(f"/vhosts/{vhost}")["name"], monitor.get("/vhosts/%2F")["name"]], [vhost, "/"])
+        eq(manager.get(f"/vhosts/{vhost}?columns=description"), {"description": ""})
     c.channel()
     until(lambda: any(row.get("user") == "guest" for row in admin.get("/connections")))
     eq([(row["vhost"], row["configure"]) for row in manager.get("/whoami/permissions")], [(vhost, ".*")])

@@ -203,10 +203,11 @@ static bool sees(const struct request *request, const struct admin_operation *op
     return true;
 }
 
-/* A single object that belongs to nobody, such as the overview, is for all. */
-static bool is_shared(const json_t *object)
+/* A single object that belongs to nobody, such as the overview, is for all. A vhost has neither member, but is not. */
+static bool is_shared(const struct admin_operation *operation, const json_t *object)
 {
-    return !json_object_get(object, "vhost") && !json_object_get(object, "user");
+    return operation->rows != ROWS_ARE_VHOSTS && !json_object_get(object, "vhost") &&
+           !json_object_get(object, "user");
 }
 
 void admission_filter(const struct admin_operation *operation, struct request *request)
@@ -226,7 +227,8 @@ void admission_filter(const struct admin_operation *operation, struct request *r
                 json_array_append(seen, json_array_get(answer, i));
         request->answer = seen;
         json_decref(answer);
-    } else if (json_is_object(answer) && !is_shared(answer) && !sees(request, operation, answer)) {
+    } else if (json_is_object(answer) && !is_shared(operation, answer) &&
+               !sees(request, operation, answer)) {
         request_refuse(request, REQUEST_NOT_AUTHORISED, "Not monitor user");
     }
     reclaim_unpin(request->node->reclaim, &pin);
