@@ -12,6 +12,7 @@ from base64 import b64encode
 
 import codec
 from broker import TokkiMQ
+from configured import run_tool
 from harness import *
 from login_service import LoginService
 from tokens import Issuer, encoded
@@ -232,6 +233,27 @@ auth_oauth2.jwks_uri = http://127.0.0.1:{slow.port}/keys
                 return still_waits
 
             until(comes_before_the_request_times_out, "a login while the issuer hangs")
+
+
+@check
+def keys_are_added_while_the_node_runs():
+    def ctl(*words, code=0):
+        return run_tool("rabbitmqctl", "--data-dir", broker.data, *words, code=code)
+
+    first, second = Issuer("added", "ES256"), Issuer("added", "ES256")
+    refused(first.token(), "there is no key 'added'")
+    ctl("add_signing_key", "added", "--pem-file", first.public)
+    assert "not a valid PEM key" in ctl("add_signing_key", "added", "--pem", "nonsense", code=69)
+    assert "Could not read" in ctl("add_signing_key", "added", "--pem-file", "/missing.pem", code=65)
+    assert "hush" not in ctl("add_signing_key", "added", '--json={"k": "hush"}', "--pem", "too", code=65)
+    enter(first.token()).close()
+    ctl("add_uaa_key", "added", "--json", json.dumps(second.jwk()))
+    enter(second.token()).close()
+    refused(first.token(), "signature is invalid")
+    with open(first.public) as file:
+        ctl("add_signing_key", "filed", f"--pem={file.read()}")
+    enter(first.token(header={"kid": "filed"})).close()
+    refused(filed.token(), "signature is invalid")
 
 
 @check

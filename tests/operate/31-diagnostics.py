@@ -41,8 +41,9 @@ def what_the_comparison_with_rabbitmq_4_has_found():
         def tool(name, *words, code=0):
             return run_tool(f"rabbitmq-{name}", "--data-dir", broker.data, *words, code=code)
 
-        for description in ("first", "second"):
-            broker.ctl("add_vhost", "v", "--description", description)
+        eq(broker.ctl("add_vhost", "v", "--description", "first") + broker.ctl("add_vhost", "v"), "")
+        for option in "--description", "--tags", "--default-queue-type":
+            assert f"{option} is ignored; use update_vhost_metadata" in broker.ctl("add_vhost", "v", option, "quorum")
         assert "v\tfirst\n" in broker.ctl("list_vhosts", "name", "description")
         for command in ("add_vhost", "update_vhost_metadata"):
             assert "classic, quorum or stream" in broker.ctl(command, "v", "--default-queue-type", "qourum", code=69)
@@ -54,6 +55,8 @@ def what_the_comparison_with_rabbitmq_4_has_found():
         eq(broker.ctl("close_all_connections", "why"), "Closed 0 connections\n")
         eq(as_json(broker, "resolver_info")["resolver"]["hosts_file"], "/etc/hosts")
         broker.diagnostics("list_policies_that_match", "absent", code=65)
+        assert "not among the auth_backends" in broker.ctl("add_signing_key", "k", "--json", "{}", code=69)
+        eq(broker.ctl("autocomplete", "list_user_").split()[0], "list_user_limits")
         tool("plugins", "set", "absent", code=65)
         api = Api(broker.http_port())
         node = api.get("/overview")["node"]
@@ -68,7 +71,6 @@ def what_the_comparison_with_rabbitmq_4_has_found():
 
 @check
 def commands_that_are_refused_say_what_to_do():
-    assert "auth_oauth2.signing_keys" in run_tool("rabbitmqctl", "add_signing_key", code=69)
     assert "force_boot" in run_tool("rabbitmqctl", "force_standalone_khepri_boot", code=69)
 
 

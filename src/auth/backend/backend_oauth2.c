@@ -2,6 +2,7 @@
 /* A login checks the token and keeps its scopes; all other questions are answered from these at once. */
 #include "auth/backend/backend_oauth2.h"
 
+#include "auth/backend/added_keys.h"
 #include "auth/backend/rich_request.h"
 #include "auth/backend/scopes.h"
 #include "base/clock.h"
@@ -382,6 +383,20 @@ static void oauth2_ask(struct auth_backend *base, const struct question *questio
     else
         check_token(backend, &token, answer);
     token_fini(&token);
+}
+
+/* The first provider is that of the top level. */
+int oauth2_backend_add_key(struct auth_backend *base, const struct configured_key *key,
+                           char error[HTTP_ERROR_MAX])
+{
+    struct oauth2_backend *backend = CONTAINER_OF(base, struct oauth2_backend, base);
+
+    if (backend->rings[0])
+        return key_ring_add(backend->rings[0], key, error);
+    snprintf(error, HTTP_ERROR_MAX,
+             "no resource server uses auth_oauth2.signing_keys; put the key among the "
+             "signing_keys of its provider in the configuration");
+    return ERR_USAGE;
 }
 
 /* ---- life ---- */

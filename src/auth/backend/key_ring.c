@@ -2,6 +2,7 @@
 /* Keys that are asked for replace those that were: an issuer takes keys back by publishing others. */
 #include "auth/backend/key_ring.h"
 
+#include "auth/backend/added_keys.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -28,9 +29,10 @@ struct key_ring {
     struct key_ring_settings settings;
     struct http_client *client; /* NULL: nobody is asked */
     struct named_key *own;      /* from the configuration */
-    bool has_secret;            /* among those */
+    _Atomic bool has_secret;    /* among those, or the added ones */
     pthread_mutex_t asking;     /* held while the issuer is asked; taken before the other */
     pthread_mutex_t mutex;      /* of what follows */
+    struct named_key *added;    /* the newest first; it hides all others of its name */
     struct named_key *published;
     uint64_t asked_ms;
     bool is_silent; /* the issuer was too slow, and has not answered since */
@@ -153,9 +155,12 @@ static void ask_issuer(struct key_ring *ring, char *error)
 
 static EVP_PKEY *look(struct key_ring *ring, struct str name, bool *may_ask)
 {
-    EVP_PKEY *key = find_in(ring->own, name);
+    EVP_PKEY *key;
 
     pthread_mutex_lock(&ring->mutex);
+    key = find_in(ring->added, name);
+    if (!key)
+        key = find_in(ring->own, name);
     if (!key)
         key = find_in(ring->published, name);
     *may_ask = ring->client && (ring->asked_ms == 0 || clock_mono_ms() - ring->asked_ms > REST_MS);
@@ -234,14 +239,17 @@ static EVP_PKEY *read_json_key(struct key_ring *ring, const char *text)
     return key;
 }
 
-static int read_configured(struct key_ring *ring, const struct configured_key *from, char *error)
+static int read_key(struct key_ring *ring, const struct configured_key *from,
+                    struct named_key **list, char *error)
 {
     EVP_PKEY *key = from->form == KEY_IN_FILE  ? token_key_of_file(from->text)
                     : from->form == KEY_AS_PEM ? token_key_of_pem(from->text)
                                                : read_json_key(ring, from->text);
 
     if (key) {
-        add(&ring->own, str_from_c(from->name), key);
+        pthread_mutex_lock(&ring->mutex);
+        add(list, str_from_c(from->name), key);
+        pthread_mutex_unlock(&ring->mutex);
         return 0;
     }
     if (from->form == KEY_IN_FILE)
@@ -251,6 +259,12 @@ static int read_configured(struct key_ring *ring, const struct configured_key *f
                  from->form == KEY_AS_PEM ? "PEM key or certificate"
                                           : "JSON Web Key of type RSA, EC, OKP, oct or MAC");
     return ERR_USAGE;
+}
+
+int key_ring_add(struct key_ring *ring, const struct configured_key *key,
+                 char error[HTTP_ERROR_MAX])
+{
+    return read_key(ring, key, &ring->added, error);
 }
 
 int key_ring_new(const struct key_ring_settings *settings, struct key_ring **out,
@@ -263,7 +277,7 @@ int key_ring_new(const struct key_ring_settings *settings, struct key_ring **out
     pthread_mutex_init(&ring->asking, NULL);
     pthread_mutex_init(&ring->mutex, NULL);
     for (size_t i = 0; i < settings->configured_count && rc == 0; i++)
-        rc = read_configured(ring, &settings->configured[i], error);
+        rc = read_key(ring, &settings->configured[i], &ring->own, error);
     if (rc == 0 && (settings->url || settings->discovery_url))
         rc = http_client_new(&settings->client, &ring->client, error);
     *out = rc == 0 ? ring : NULL;
@@ -277,6 +291,7 @@ void key_ring_free(struct key_ring *ring)
     if (!ring)
         return;
     drop_all(ring->own);
+    drop_all(ring->added);
     drop_all(ring->published);
     http_client_free(ring->client);
     pthread_mutex_destroy(&ring->asking);

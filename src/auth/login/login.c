@@ -2,10 +2,12 @@
 /* The way of a login: the shard looks the user up, the thread compares, the shard looks whether that still holds. */
 #include "auth/login/login.h"
 
+#include "auth/backend/added_keys.h"
 #include "auth/login/login_check.h"
 #include "auth/user/pace.h"
 #include "base/bug.h"
 #include "base/clock.h"
+#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -495,6 +497,16 @@ void login_clear_caches(struct login_service *service)
 {
     for (uint32_t i = 0; i < service->chain.backend_count; i++)
         cache_backend_clear(service->chain.backends[i]);
+}
+
+int login_add_signing_key(struct login_service *service, const struct configured_key *key,
+                          char error[HTTP_ERROR_MAX])
+{
+    for (uint32_t i = 0; i < service->chain.backend_count; i++)
+        if (strcmp(service->chain.backends[i]->ops->name, "oauth2") == 0)
+            return oauth2_backend_add_key(service->chain.backends[i], key, error);
+    snprintf(error, HTTP_ERROR_MAX, "oauth2 is not among the auth_backends of this node");
+    return ERR_USAGE;
 }
 
 struct attempts *login_attempts(struct login_service *service)

@@ -35,6 +35,9 @@ void login_service_free(struct login_service *service);
 struct attempts *login_attempts(struct login_service *service);
 /* Forgets what the cache backend remembers. Any thread. */
 void login_clear_caches(struct login_service *service);
+/* Tokens that this key has signed count until the node stops. ERR_USAGE: `error` says why not. Any thread. */
+MUST_CHECK int login_add_signing_key(struct login_service *service,
+                                     const struct configured_key *key, char error[HTTP_ERROR_MAX]);
 
 /* `identity` is the receiver's; NULL when the login as `name` is refused. Why is for the log, never for the client:
  * words behind the name. */

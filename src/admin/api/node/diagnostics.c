@@ -136,6 +136,24 @@ static void clear_auth_cache(struct request *request)
     request_end(request, 0);
 }
 
+static void add_signing_key(struct request *request)
+{
+    const char *pem = json_string_value(json_object_get(request->body, "pem"));
+    const struct configured_key key = {json_string_in(request->body, "name"),
+                                       pem ? KEY_AS_PEM : KEY_AS_JSON,
+                                       pem ? pem : json_string_in(request->body, "json")};
+    char error[HTTP_ERROR_MAX];
+
+    if (login_add_signing_key(request->node->logins, &key, error) != 0) {
+        request_refuse(request, REQUEST_BAD, "%s", error);
+        return;
+    }
+    log_warn("an administrator has added an OAuth 2 signing key; put it into the configuration to "
+             "keep it after a restart",
+             "key='%.100s'", key.name);
+    request_end(request, 0);
+}
+
 /* ---- routes ---- */
 
 static const struct admin_operation diagnostic_operations[] = {
@@ -146,6 +164,7 @@ static const struct admin_operation diagnostic_operations[] = {
     ROUTE("PUT", "/api/node/channel-max/*", put_channel_max, FOR_TOOLS),
     ROUTE("GET", "/api/node/loopback-users", get_loopback_users, FOR_TOOLS),
     ROUTE("PUT", "/api/node/loopback-users", put_loopback_users, FOR_TOOLS),
+    ROUTE("POST", "/api/node/signing-keys", add_signing_key, FOR_TOOLS),
     ROUTE("DELETE", "/api/auth/cache", clear_auth_cache, FOR_TOOLS, .reach = REACH_ALL,
           .is_parallel = true),
 };

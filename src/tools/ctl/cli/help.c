@@ -65,15 +65,28 @@ int print_help(struct invocation *invocation, const struct command *command)
     return EXIT_SUCCESS;
 }
 
+/* Returns the first of the tool's commands behind `name` in the order of the alphabet, or NULL. */
+static const char *name_after(const char *name, unsigned tools)
+{
+    const struct command *command = NULL;
+    const char *first = NULL;
+
+    while ((command = command_next(command)))
+        if ((command_tools(command) & tools) && strcmp(command->name, name) > 0 &&
+            (!first || strcmp(command->name, first) < 0))
+            first = command->name;
+    return first;
+}
+
 int print_completions(struct invocation *invocation, const struct command *command)
 {
     const char *beginning = invocation->arguments[0];
+    const char *name = "";
 
-    command = NULL;
-    while ((command = command_next(command)))
-        if ((command_tools(command) & invocation->tools) &&
-            strncmp(command->name, beginning, strlen(beginning)) == 0)
-            puts(command->name);
+    (void)command;
+    while ((name = name_after(name, invocation->tools)))
+        if (strncmp(name, beginning, strlen(beginning)) == 0)
+            puts(name);
     return EXIT_SUCCESS;
 }
 

@@ -258,7 +258,8 @@ static void keep_words(int argc, char **argv, struct invocation *out)
 
     for (int i = 1; i < argc && len < sizeof out->given; i++) {
         const struct command *command = command_find(argv[i], out->tools);
-        bool is_hidden = (i > hidden_from && argv[i][0] != '-') || is_cookie(argv[i - 1], argv[i]);
+        bool may_be_secret = argv[i][0] != '-' || strchr(argv[i], '{'); /* as --json={...} */
+        bool is_hidden = (i > hidden_from && may_be_secret) || is_cookie(argv[i - 1], argv[i]);
         len += (size_t)snprintf(out->given + len, sizeof out->given - len, "%s%s", i > 1 ? " " : "",
                                 is_hidden ? "***" : argv[i]);
         if (hidden_from == argc && command && command->has_password)

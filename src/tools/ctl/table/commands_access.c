@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands for users and what they may do. */
+#include "base/mem.h"
+#include "base/str.h"
 #include "tools/ctl/cli/commands.h"
+#include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/password.h"
+#include "tools/rabbitmqadmin/files.h"
+
+#define SIGNING_KEY_USAGE "<name> --json <key> | --pem <key> | --pem-file <file>"
 
 /* ---- bodies ---- */
 
@@ -31,6 +37,29 @@ static json_t *list_body(const struct invocation *invocation, const char *name)
         json_array_append_new(texts, text);
     }
     return json_pack("{s:o}", name, texts);
+}
+
+static json_t *signing_key_body(const struct invocation *invocation)
+{
+    const char *json = invocation_option(invocation, "json");
+    const char *pem = invocation_option(invocation, "pem");
+    const char *path = invocation_option(invocation, "pem-file");
+    struct str key = str_from_c(json ? json : pem);
+    char *content = NULL;
+    json_t *body;
+
+    if (!!json + !!pem + !!path != 1) {
+        tell_arguments(invocation, "Bad argument: give one of --json, --pem and --pem-file");
+        return NULL;
+    }
+    if (path && !(key.data = content = files_read(path, &key.len)))
+        return NULL;
+    body = json_pack("{s:s, s:s%}", "name", invocation->arguments[0], json ? "json" : "pem",
+                     key.data, key.len);
+    if (!body)
+        tell_arguments(invocation, "Bad argument: the name or the key is not valid UTF-8");
+    mem_free(content);
+    return body;
 }
 
 static json_t *tags_body(const struct invocation *invocation)
@@ -236,6 +265,30 @@ static const struct command commands[] = {
      .columns = "vhost exchange write read",
      .has_no_header = true,
      .help = "list the topic permissions of a user"},
+    {.name = "add_signing_key",
+     .usage = SIGNING_KEY_USAGE,
+     .options = "json= pem= pem-file=",
+     .least = 1,
+     .most = 1,
+     .banner = "Adding OAuth signing key \"$1\" ...",
+     .method = "POST",
+     .path = "/api/node/signing-keys",
+     .body = signing_key_body,
+     .bad_body = EXIT_DATA,
+     .has_secrets = true,
+     .help = "trust a key for OAuth 2 tokens on this node, until it stops"},
+    {.name = "add_uaa_key",
+     .usage = SIGNING_KEY_USAGE,
+     .options = "json= pem= pem-file=",
+     .least = 1,
+     .most = 1,
+     .banner = "Adding OAuth signing key \"$1\" ...",
+     .method = "POST",
+     .path = "/api/node/signing-keys",
+     .body = signing_key_body,
+     .bad_body = EXIT_DATA,
+     .has_secrets = true,
+     .help = "the former name of add_signing_key"},
 };
 
 const struct command_table access_commands = {"Users and permissions", commands,

@@ -18,10 +18,6 @@ static const struct {
      "erlang_version observer remote_shell maybe_stuck runtime_thread_stats"},
     {"Khepri, which TokkiMQ does not use; see force_boot and forget_cluster_node --offline",
      TOOL_CTL, "force_standalone_khepri_boot"},
-    {"signing keys that are added while the node runs; name the key in auth_oauth2.signing_keys, "
-     "or "
-     "set auth_oauth2.jwks_uri",
-     TOOL_CTL, "add_signing_key add_uaa_key"},
 };
 
 const char *command_missing_feature(const char *name, unsigned tools)

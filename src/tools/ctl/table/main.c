@@ -25,6 +25,18 @@ static void print_done(const struct invocation *invocation, const struct command
         fprintf(stderr, "Warning: these settings take effect only after a restart: %s\n", settings);
 }
 
+/* add_vhost has found its virtual host, and its options describe a new one. */
+static void print_unchanged(const struct invocation *invocation, const struct command *command)
+{
+    print_result(invocation, command);
+    for (size_t i = 0; i < invocation->own_count; i++)
+        if (invocation->own[i].value)
+            fprintf(stderr,
+                    "Warning: the virtual host exists, so --%s is ignored; use "
+                    "update_vhost_metadata to change it\n",
+                    invocation->own[i].name);
+}
+
 /* The answer need not hold more than the values that are shown, in the order of the columns. */
 static void add_columns(char *path, size_t cap, const struct columns *columns)
 {
@@ -75,7 +87,7 @@ static int send_command(struct invocation *invocation, const struct command *com
     if (answer.status == 404 && command->may_be_gone)
         code = EXIT_SUCCESS;
     else if (command->may_exist && strcmp(json_string_in(answer.body, "error"), "exists") == 0)
-        print_result(invocation, command);
+        print_unchanged(invocation, command);
     else if (answer.status < 200 || answer.status > 299 || answer.error[0])
         code = refuse_answer(invocation, command, &answer);
     else if (command->columns)
