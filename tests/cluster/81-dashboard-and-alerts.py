@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A real Prometheus watches three nodes: the shipped dashboard has data, the shipped alerts fire, and so do RabbitMQ's.
+# A real Prometheus watches three nodes: the shipped dashboard has data, and the shipped alerts fire.
 # timeout: 240
 import json
 import re

@@ -33,6 +33,20 @@ OVERVIEW = """
     channels_opened_total channels_closed_total connections_opened_total connections_closed_total
 """
 SINCE_4_1 = "message_size_bytes_bucket message_size_bytes_sum message_size_bytes_count"
+# What the dashboard RabbitMQ-Stream asks for with protocol="stream". streams/24 has the errors.
+STREAM = "publishers consumers messages_received_total messages_confirmed_total messages_delivered_total"
+# The dashboard RabbitMQ-Quorum-Queues-Raft, of 3.13 and of 4.2.
+QUORUM = """
+    log_commit_index log_last_written_index log_snapshot_index entry_commit_latency_seconds term_total
+    commit_index last_written_index snapshot_index commit_latency_seconds term
+"""
+# The alert rules of the Kubernetes cluster operator. cluster/81 has erlang_vm_dist_node_state, which needs a second node.
+OPERATOR = """
+    alarms_memory_used_watermark alarms_free_disk_space_watermark alarms_file_descriptor_limit build_info
+    process_open_fds process_max_fds connections connections_opened_total connections_closed_total
+    disk_space_available_bytes disk_space_available_limit_bytes
+    channel_messages_unroutable_dropped_total channel_messages_unroutable_returned_total
+"""
 
 
 def labels(name, **values):
@@ -152,6 +166,30 @@ def a_quorum_queue_without_replicas_has_a_log():
     eq(indexes, [5, 5, 1, 0])
     assert latency > 0
     ch.rpc("queue.delete", queue="quorum")
+
+
+@only("tokkimq")
+def other_dashboards_and_the_operators_alerts_have_their_series():
+    def has(page, name, *wanted):
+        series = [key for key in page if key.split("{")[0] == f"rabbitmq_{name}"]
+        assert any(all(label in key for label in wanted) for key in series), f"{name} with {wanted}: {series[:3]}"
+
+    api.put(f"/queues/{vhost}/watched", {"durable": True, "arguments": {"x-queue-type": "quorum"}})
+    queue = f'vhost="{vhost}"', 'queue="watched"'
+    sums, objects = metrics.read(), metrics.read("/metrics/per-object")
+    detailed = metrics.read("/metrics/detailed?family=queue_coarse_metrics&family=queue_consumer_count")
+    for page in sums, objects, detailed:
+        has(page, "identity_info", "rabbitmq_cluster=", "rabbitmq_node=", "rabbitmq_endpoint=")
+    for name in STREAM.split():
+        has(sums, f"global_{name}", 'protocol="stream"')
+    for name in QUORUM.split():
+        has(sums, f"raft_{name}")
+        has(objects, f"raft_{name}", *queue)
+    for name in OPERATOR.split():
+        has(sums, name)
+    for name in "messages", "consumers":
+        has(detailed, f"detailed_queue_{name}", *queue)
+    api.delete(f"/queues/{vhost}/watched")
 
 
 @only("tokkimq")
