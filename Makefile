@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-cluster torture-tsan asan tsan test-clients differ differ-api differ-cli bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-cluster torture-tsan asan tsan test-clients differ differ-amqp differ-api differ-cli bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -117,7 +117,9 @@ test-clients: build ## the client libraries of every language against the releas
 	@tools/install-deps test clients
 	tests/run --bin $(BUILD)/release/tokkimq --suite clients-all $(ARGS)
 
-differ: build ## random programs on RabbitMQ and TokkiMQ, compared step by step; LEVEL=4.2 ARGS='routing --seeds 1-500'
+differ: differ-amqp $(if $(ARGS),,differ-api differ-cli) ## the three comparisons below; with ARGS, only the first
+
+differ-amqp: build ## random programs on RabbitMQ and TokkiMQ, compared step by step; LEVEL=4.2 ARGS='routing --seeds 1-500'
 	@tools/rabbitmq $(if $(filter 4.2,$(LEVEL)),4,3) install
 	tests/differ/run --bin $(BUILD)/release/tokkimq $(if $(LEVEL),--compatibility $(LEVEL)) $(ARGS)
 

@@ -29,20 +29,26 @@ def identity(row, members):
     return tuple(str(row.get(name)) for name in members) if isinstance(row, dict) else (str(row),)
 
 
+def label(key):
+    return f"[{', '.join(part for part in key if part != 'None')}]"
+
+
 def compare_lists(place, theirs, ours):
     """A member that only TokkiMQ's rows have does not tell them apart."""
     known = {name for row in theirs if isinstance(row, dict) for name in row}
     members = [name if name in known or not theirs else None for name in IDENTITY]
     keys = [[identity(row, members) for row in rows] for rows in (theirs, ours)]
     if sorted(keys[0]) != sorted(keys[1]):
-        only = [sorted(set(one) - set(other))[:2] for one, other in (keys, keys[::-1])]
-        yield f"{place}: other rows", f"only RabbitMQ has {only[0]}, only TokkiMQ has {only[1]}"
+        for who, (one, other) in ("RabbitMQ", keys), ("TokkiMQ", keys[::-1]):
+            for key in sorted(collections.Counter(one) - collections.Counter(other)):
+                yield f"{place}: other rows", f"only {who} has {label(key)}"
     elif [key[:5] for key in keys[0]] != [key[:5] for key in keys[1]]:
         yield f"{place}: other order", f"{keys[0][:4]} against {keys[1][:4]}"
     by_key = dict(zip(keys[1], ours))
     for key, row in zip(keys[0], theirs):
         if keys[0].count(key) == 1 and key in by_key:
-            yield from compare_values(place + "[]", row, by_key[key])
+            for difference, example in compare_values(place + "[]", row, by_key[key]):
+                yield difference, f"in {label(key)} {example}"
 
 
 def compare_values(place, theirs, ours):
@@ -56,6 +62,10 @@ def compare_values(place, theirs, ours):
                 yield from compare_values(f"{place}.{member}", value, ours[member])
             else:
                 yield f"{place}.{member}: missing", repr(value)
+    elif isinstance(theirs, dict):
+        for key in sorted({*theirs, *ours}):
+            if (key in theirs, theirs.get(key)) != (key in ours, ours.get(key)):
+                yield f"{place}: other value", f"{key}: {theirs.get(key)!r} against {ours.get(key)!r}"
     elif name in STABLE:
         if theirs != ours:
             yield f"{place}: other value", f"{theirs!r} against {ours!r}"

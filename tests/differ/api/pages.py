@@ -40,4 +40,4 @@ def compare(ports, addresses):
     for address, (method, body), user in itertools.product(addresses, REQUESTS, ("guest", None)):
         theirs, ours = (visit(port, user, method, address, body) for port in ports)
         if theirs != ours:
-            yield f"{method} page {address} status {theirs} against {ours}", f"as {user}, with {body}"
+            yield f"{method} page {address} status {theirs} against {ours}", "", f"as {user}, with {body}"

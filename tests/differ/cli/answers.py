@@ -15,23 +15,28 @@ CHANCE = [
     (r"[A-Za-z0-9+/]{20,}={0,2}", lambda match: match[0] if match[0].isalpha() else "BASE64"),
     (r"rabbitmq-cluster-id-[\w-]+", "CLUSTER_ID"),
 ]
+# RabbitMQ prints the rows of these commands as its tables or processes give them. All other lines must be in its order.
+UNORDERED = set("list_bindings list_parameters list_queues list_stream_tracking list_vhosts".split())
 
 
 def lines_of(text):
-    """Rows have no order, and neither have the keys of JSON in a cell. A box is reduced to its cells."""
+    """The keys of JSON in a cell have no order. A box is reduced to its cells."""
     if "\x1b(0" in text or "│" in text:
         text = re.sub(r" *(\x1b\(0x\x1b\(B|│) *", "\t", text)
         text = re.sub(r"(?m)\x1b\(0\w+\x1b\(B|[─┌┬┐├┼┤└┴┘]+|^\t", "", text)
     for pattern, word in CHANCE:
         text = re.sub(pattern, word, text)
     rows = (line.rstrip().split("\t") for line in text.split("\n") if line.strip())
-    return sorted("\t".join(canonical(cell).replace("\n", "") for cell in row) for row in rows)
+    return ["\t".join(canonical(cell).replace("\n", "") for cell in row) for row in rows]
 
 
-def compare_text(theirs, ours):
+def compare_text(theirs, ours, has_order=False):
     lines = [lines_of(text) for text in (theirs, ours)]
     for verb, (one, other) in (("lacks", lines), ("adds", lines[::-1])):
         yield from (f"{verb} {line}" for line in dict.fromkeys(one) if one.count(line) > other.count(line))
+    shared = [[line for line in one if one.count(line) == other.count(line)] for one, other in (lines, lines[::-1])]
+    if has_order and shared[0] != shared[1]:
+        yield "other order"
     if lines[0] == lines[1] and bool(theirs) != bool(ours):
         yield "empty line"
 
@@ -60,6 +65,12 @@ def compare_json(theirs, ours):
             yield f"lacks {kind} {place}"
 
 
+def cause_of(theirs, ours):
+    """Names what a command with two exit codes has failed on, so that a known difference covers no other failure."""
+    said = " ".join((ours.errors if ours.code else theirs.errors).split()).removeprefix("Error: ")
+    return re.sub(r"'[^']*'|\"[^\"]*\"", "NAME", said)[:100]
+
+
 def compare(words, theirs, ours):
     """Yields each difference. The words of an error are not compared, because RabbitMQ's are often Erlang terms."""
     if theirs.code != ours.code:
@@ -72,4 +83,4 @@ def compare(words, theirs, ours):
         except ValueError:
             yield from compare_text(theirs.output, ours.output)
     else:
-        yield from compare_text(theirs.output, ours.output)
+        yield from compare_text(theirs.output, ours.output, UNORDERED.isdisjoint(words))

@@ -1,25 +1,39 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The differences that are meant. Each pattern matches "command: difference". docs/differences.md has their rows."""
+"""The differences that are meant. Each pattern matches "command: difference". docs/differences.md has their rows.
+Two exit codes are followed by what RabbitMQ lacks of the objects that the command names, and by the error's words."""
 import re
 
 ERLANG_MEMORY = (r"allocated_unused|atom|code|connection_(channels|readers|writers)|metadata_store\w*|metrics|mgmt_db"
                  r"|mnesia|msg_index|other_(ets|proc)|plugins|quorum_\w+|reserved_unallocated|stream_queue_\w+")
+NO_VHOST = r"without its vhost \(Virtual host \S+ does not exist\)$"
+NO_USER = r"without its user \(User .* does not exist\)$"
 KNOWN = [
     # Both refuse it, but RabbitMQ prints an Erlang term and ends with a general exit code, or its tool crashes.
-    r": exit (69|70) against (65|67|69)$",
-    r"^((purge_queue|update_vhost_metadata): exit 65|(delete|restart)_shovel: exit 1) against (65|69)$",
+    rf": exit 69 against 67 {NO_USER}",
+    rf"^((set|clear)_(parameter|(operator_)?policy|vhost_limits): exit 69|restart_vhost: exit 70)"
+    rf" against 65 {NO_VHOST}",
+    rf"^(delete|restart)_shovel: exit (1|69) against 65 {NO_VHOST}",
+    r"^(delete|restart)_shovel: exit 1 against 69 .*\((Parameter does not exist|Shovel .* was not found)\)$",
+    r"^delete_super_stream: exit 70 against 69 \(no super stream ",
+    r"^purge_queue: exit 65 against 69 .*\(.*(not_found|no queue)",
+    r"^update_vhost_metadata: exit 65 against 69 \(The default queue type ",
+    r"^add_(signing|uaa)_key: exit (0|65) against 69 \(oauth2 is not among ",
     # RabbitMQ prints an empty line for a table without rows. Ansible needs that of list_vhost_limits for one vhost.
     r"^(list_(?!vhost_limits:)\w+( --global)?|consume_event_stream): empty line$",
     # RabbitMQ does not look whether the virtual host or the user exists.
-    r"^(clear_(topic_)?permissions|list_(unresponsive_)?queues|list_consumers|close_all_connections|trace_o\w+):"
-    r" exit 0 against (65|67|69)$",
-    r"^delete_queue: exit 64 against 65$",
+    r"^(clear_(topic_)?permissions|list_(unresponsive_)?queues|list_consumers|close_all_connections|trace_o(n|ff)):"
+    rf" exit 0 against 65 {NO_VHOST}",
+    rf"^clear_(topic_)?permissions: exit 0 against (67 {NO_USER}|6[79] without its vhost .* does not exist\)$)",
+    rf"^delete_queue: exit 64 against 65 {NO_VHOST}",
     # An empty set of limits.
-    r"^clear_vhost_limits: exit 69 against 0$",
+    r"^clear_vhost_limits: exit 69 against 0 \(Parameter does not exist\)$",
     r"^list_parameters: (lacks|adds) vhost-limits\tlimits\t(\[\]|\{\})$",
     # RabbitMQ 4.2 has given these up, and TokkiMQ's do what they did before.
-    r"^(\w+_classic_queue_mirroring\w*|rotate_logs|force_reset): exit 69 against 0$",
-    r"^(change_cluster_node_type|update_cluster_nodes|rename_cluster_node): exit 0 against 6[49]$",
+    r"^\w+_classic_queue_mirroring\w*: exit 69 against 0 \(\{:undef, ",
+    r"^(rotate_logs|force_reset): exit 69 against 0 \((This command does not rotate|Forced reset is unsupported) ",
+    r"^change_cluster_node_type: exit 0 against 69 \(Cannot change the type of a node that is not clustered",
+    r"^update_cluster_nodes: exit 0 against 69 \(unable to perform an operation on node NAME",
+    r"^rename_cluster_node: exit 0 against 64 \(this command requires the target node to be stopped",
     r"^(check_if_node_is_mirror_sync_critical|node_health_check): (lacks|adds) ",
     # Other words for what is being done, or for a success.
     r"^(ping|hash_password|reclaim_quorum_memory): (lacks|adds) (Will|Reclaim) ",
@@ -34,6 +48,7 @@ KNOWN = [
     r"^activate_stream_consumer: (lacks OK|adds Nothing to do)",
     # These describe the program, its machine or its installation.
     r"^(help|report|environment|os_env|command_line_arguments|cipher_suites|list_ciphers|list_hashes): (lacks|adds) ",
+    r"^(help|report|environment|os_env|cipher_suites): other order$",
     r"^erlang_cookie_sources: (lacks|adds) (Cookie file size|Effective|Env variable|RABBITMQ_ERLANG_COOKIE value)",
     r"^(log_tail|log_tail_stream): (lacks|adds) TIME ",
     r"^directories: (lacks|adds) Plugin (archives|expansion) ",
@@ -62,7 +77,17 @@ KNOWN = [
     r"^list_stream_connections: (lacks|adds) ((node|NODE)\t)?(conn_name|\S+CLIENT_1 -> \S+STREAM_PORT)$",
     r"^list_stream_(consumers|publishers): (lacks (\w+_id|0)|adds (connection_pid|PID))\t",
 ]
+# Faults that no pattern may hide.
+FAULTS = [
+    "list_queues: exit 0 against 69 (timeout)",
+    "list_queues: exit 0 against 65 (Virtual host NAME does not exist)",
+    "add_user: exit 70 against 69 (User NAME already exists)",
+    "list_users: other order",
+]
 
 
 def is_known(signature):
     return any(re.search(pattern, signature) for pattern in KNOWN)
+
+
+assert not any(map(is_known, FAULTS)), list(filter(is_known, FAULTS))

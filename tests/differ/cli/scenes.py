@@ -111,6 +111,13 @@ SCENES = [
         ctl encrypt_conf_value text passphrase
         ctl decrypt_conf_value '"encrypted:JTvcAM8wvldLoLYjCej02T6GIjH7XLFQuJao2OxsDMtmo5a3Bsr4MhV3Absm+xq2"' passphrase
     """),
+    scene("signing-keys", stages.empty, """
+        ctl add_signing_key k
+        ctl add_signing_key k --json {} --pem text
+        ctl add_signing_key k --pem-file absent.pem
+        ctl add_signing_key k --json {}
+        ctl add_uaa_key k --json '{"kty": "oct", "k": "c2VjcmV0"}'
+    """),
     scene("plugins", stages.empty, """
         plugins list --enabled --minimal
         plugins is_enabled rabbitmq_mqtt
@@ -127,6 +134,7 @@ SCENES = [
         queues peek quorum 1
         queues peek quorum 2
         queues add_member quorum NODE
+        queues add_member absent NODE
         queues delete_member quorum NODE
         queues delete_member absent NODE
         queues grow NODE all
@@ -137,7 +145,8 @@ SCENES = [
         queues list_policies_with_classic_queue_mirroring
         queues list_operator_policies_with_classic_queue_mirroring
         ctl remove_classic_queue_mirroring_from_policies
-        ctl consistent_hash_exchange_ring_state hash
+        diagnostics consistent_hash_exchange_ring_state hash
+        diagnostics consistent_hash_exchange_ring_state absent
         diagnostics message_size_stats --formatter json
         streams stream_status stream --formatter json
         streams stream_status absent
@@ -209,5 +218,4 @@ NOT_COMPARED = {
     "it is about Erlang's insides": """erlang_version exec force_gc maybe_stuck observer remote_shell
         runtime_thread_stats schema_info""",
     "it is about Khepri's insides": "force_standalone_khepri_boot",
-    "keys come from the configuration": "add_signing_key add_uaa_key",
 }
