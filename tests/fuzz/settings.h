@@ -32,7 +32,8 @@ static inline void check_text(config_reader *read, const char *data, size_t size
 
     memcpy(text, data, size);
     rc = read(&settings.items, str_of(text, size), "file", &errors);
-    if (rc == 0)
+    /* Each item takes milliseconds to become a setting, so most long files are only parsed. */
+    if (rc == 0 && (settings.items.count <= 2 || size % 16 == 5))
         rc = settings_take_items(&settings, 1ULL << 34, true, &errors);
     BUG_ON((rc != 0) != (errors.count > 0), "a mistake and no line, or a line and no mistake");
     /* The list has a row for each key and takes 100 times as long as the rest, so few inputs get one. */
