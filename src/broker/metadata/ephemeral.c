@@ -106,12 +106,14 @@ void ephemeral_note_agreed(struct node *node, const struct catalog_command *comm
 {
     const struct catalog_binding *binding = &command->binding;
 
-    if (command->kind == CATALOG_QUEUES_DELETE)
+    if (command->kind == CATALOG_QUEUES_DELETE) {
+        ephemeral_remember_deletion(node, &command->queues_delete);
         tell_deletions(node, command);
-    else if (command->kind == CATALOG_UNBIND && binding->kind == DESTINATION_QUEUE &&
-             binding->arguments.len <= EPHEMERAL_ARGUMENTS_MAX &&
-             ephemeral_is_own(node, find_queue(node, command, binding->destination)))
+    } else if (command->kind == CATALOG_UNBIND && binding->kind == DESTINATION_QUEUE &&
+               binding->arguments.len <= EPHEMERAL_ARGUMENTS_MAX &&
+               ephemeral_is_own(node, find_queue(node, command, binding->destination))) {
         tell_later(node, command);
+    }
 }
 
 static void await_only(struct operation *operation, struct broker_shard *here)
@@ -474,4 +476,6 @@ void ephemeral_node_free(struct node *node)
     mem_free(self->answers.items);
     mem_free(self->set_requests.items);
     mem_free(self->batches.items);
+    mem_free(self->deleted[0].slots);
+    mem_free(self->deleted[1].slots);
 }

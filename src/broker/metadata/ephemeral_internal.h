@@ -3,6 +3,7 @@
 #ifndef TOKKI_BROKER_EPHEMERAL_INTERNAL_H
 #define TOKKI_BROKER_EPHEMERAL_INTERNAL_H
 
+#include "base/id_map.h"
 #include "base/ring.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/state/service.h"
@@ -25,6 +26,9 @@ struct ephemeral {
     /* Queues of other nodes (ephemeral_learn.c). */
     struct ring batches; /* struct ephemeral_batch *, in the order in which they came */
     bool has_more;       /* the turn's time was used up */
+    struct id_map deleted
+        [2]; /* incarnations that agreed commands have deleted: the newer ones, and the older */
+    uint64_t deleted_since_ms; /* when the newer ones began */
 };
 
 static inline struct ephemeral *ephemeral_of(const struct node *node)
@@ -42,6 +46,8 @@ typedef void ephemeral_visitor(void *context, const struct vhost *vhost,
 void ephemeral_visit(const struct node *node, uint32_t home, ephemeral_visitor *visit,
                      void *context);
 
+/* The cluster has agreed on this deletion. */
+void ephemeral_remember_deletion(struct node *node, const struct catalog_queues_delete *deletion);
 void ephemeral_apply_batches(struct broker_shard *here);
 
 #endif

@@ -4,12 +4,13 @@
 
 #include "base/bug.h"
 #include "base/clock.h"
-#include "base/id_map.h"
 #include "base/mem.h"
 #include "broker/metadata/agreed_internal.h"
 #include "broker/state/peers.h"
 
 #define SLICE_NS 500000U
+/* Far longer than a link lives that carries nothing. */
+#define REMEMBER_MS 60000U
 
 static struct ephemeral_change decode(struct str bytes, struct catalog_command_scratch *scratch)
 {
@@ -17,6 +18,37 @@ static struct ephemeral_change decode(struct str bytes, struct catalog_command_s
 
     BUG_ON(ephemeral_change_decode(bytes, &change, scratch) != 0, "the link has checked it");
     return change;
+}
+
+/* ---- deletions that overtake a declare ---- */
+
+/* A home that stops deletes its queues through etcd alone. A slow node may hear of that before it reads the declare from
+ * the link, and no later change would remove the queue. */
+void ephemeral_remember_deletion(struct node *node, const struct catalog_queues_delete *deletion)
+{
+    struct ephemeral *self = ephemeral_of(node);
+    uint64_t now_ms = clock_mono_ms();
+
+    if (now_ms >= self->deleted_since_ms + REMEMBER_MS) {
+        mem_free(self->deleted[1].slots);
+        self->deleted[1] = self->deleted[0];
+        self->deleted[0] = (struct id_map){0};
+        self->deleted_since_ms = now_ms;
+    }
+    for (size_t i = 0; i < deletion->count; i++) {
+        uint64_t incarnation = deletion->queues[i].incarnation;
+
+        if (incarnation_is_ephemeral(incarnation) && !id_map_find(&self->deleted[0], incarnation))
+            id_map_add(&self->deleted[0], incarnation, self);
+    }
+}
+
+static bool was_deleted(const struct node *node, uint64_t incarnation)
+{
+    const struct ephemeral *self = ephemeral_of(node);
+
+    return id_map_find(&self->deleted[0], incarnation) ||
+           id_map_find(&self->deleted[1], incarnation);
 }
 
 /* ---- a set replaces what was known ---- */
@@ -67,6 +99,8 @@ static void apply(struct broker_shard *here, uint32_t home, struct catalog_comma
     struct catalog_result result;
 
     if (command->kind == CATALOG_QUEUE_DECLARE) {
+        if (was_deleted(here->node, command->queue_declare.incarnation))
+            return;
         command->queue_declare.home = home;
         command->queue_declare.shard = node_link_shard(here->node);
         command->queue_declare.slot = peer_of(here->node, home);
