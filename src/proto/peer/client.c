@@ -337,12 +337,23 @@ static struct peer_client *client_new(struct peer_links *links, const struct pee
     return client;
 }
 
+static uint64_t nodes_generation(const struct peer_links *links)
+{
+    return settings_generation(catalog_settings(links->node->catalog), SETTING_CLUSTER_NODE);
+}
+
+bool clients_are_current(const struct peer_links *links)
+{
+    return links->nodes_generation == nodes_generation(links);
+}
+
 void clients_look(struct peer_links *links)
 {
     uint32_t own = links->node->home;
     struct peer_facts facts;
     struct hamt_iter iter;
 
+    links->nodes_generation = nodes_generation(links);
     peers_iter_init(&iter, links->node);
     while (peer_next(&iter, &facts)) {
         struct peer_client *client = client_by_home(links, facts.home);
@@ -362,7 +373,6 @@ void clients_look(struct peer_links *links)
             ephemeral_links_forget(client);
         }
     }
-    links->has_looked = true;
     clients_note_versions(links);
 }
 

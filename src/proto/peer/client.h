@@ -58,6 +58,8 @@ struct peer_client *client_by_home(struct peer_links *links, uint32_t home);
 
 /* Have a client for each other node that the catalog names; dial those that are down and due. */
 void clients_look(struct peer_links *links);
+/* False: a node may have joined since the last clients_look. */
+bool clients_are_current(const struct peer_links *links);
 /* Brings peers_have_older up to date. */
 void clients_note_versions(struct peer_links *links);
 /* It lives: dial it now. */

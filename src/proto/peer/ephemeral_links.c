@@ -126,7 +126,9 @@ static uint64_t acknowledged_by_all(struct peer_links *links, uint32_t neighbour
         else
             return 0;
     }
-    return links->has_looked && (stopped == 0 || (linked > stopped && hear_the_same)) ? lowest : 0;
+    return clients_are_current(links) && (stopped == 0 || (linked > stopped && hear_the_same))
+               ? lowest
+               : 0;
 }
 
 /* ---- the other node ---- */

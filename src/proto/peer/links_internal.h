@@ -24,10 +24,10 @@ struct peer_links {
     struct timer timer;
     struct list clients; /* to each other node; they stay when it leaves */
     struct peer_client *by_number[PEERS_MAX];
-    struct list servers;     /* of each other node that has called */
-    struct list handshakes;  /* of servers whose caller has not greeted yet, oldest first */
-    uint64_t reported_place; /* of the catalog, when all usage was last reported */
-    bool has_looked;         /* `clients` was filled from the catalog */
+    struct list servers;       /* of each other node that has called */
+    struct list handshakes;    /* of servers whose caller has not greeted yet, oldest first */
+    uint64_t reported_place;   /* of the catalog, when all usage was last reported */
+    uint64_t nodes_generation; /* of the settings from which `clients` was filled; 0: it was not */
     bool is_stopping;
 
     /* The client's side: queues of other nodes. */
