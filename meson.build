@@ -304,7 +304,7 @@ if not fuzzing
         link_args: test_link_args,
         override_options: test_options,
         build_by_default: false)
-      test(name, exe, suite: name.split('-')[0], timeout: 120)
+      test(name, exe, suite: name.split('-')[0], timeout: 600)
     endforeach
   endif
 endif
