@@ -2,7 +2,7 @@
 /* The least that a broker must do for clients that send one message at a time: it receives and sends the same packets as a
  * broker, and keeps nothing. bench/everyday measures it as the floor of the kernel's cost. It trusts its clients.
  *
- * usage: bench-relay PORT */
+ * usage: bench-relay PORT [poll]    With "poll" it never sleeps, which gives the highest rate for a single client. */
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "base/ring.h"
@@ -178,17 +178,18 @@ int main(int count, char **words)
     struct relay relay = {0};
     struct epoll_event events[256];
     int epoll_fd = epoll_create1(0);
-    uint16_t port = count == 2 ? (uint16_t)strtoul(words[1], NULL, 10) : 0;
+    uint16_t port = count >= 2 ? (uint16_t)strtoul(words[1], NULL, 10) : 0;
+    int timeout_ms = count == 3 && strcmp(words[2], "poll") == 0 ? 0 : -1;
     int listener;
 
     if (port == 0 || listener_open_socket("127.0.0.1", port, &listener, &port) != 0 ||
         listen(listener, 1024) != 0) {
-        (void)fprintf(stderr, "usage: bench-relay PORT, with a port that is free\n");
+        (void)fprintf(stderr, "usage: bench-relay PORT [poll], with a port that is free\n");
         return 2;
     }
     watch(epoll_fd, listener, NULL);
     for (;;) {
-        int ready = epoll_wait(epoll_fd, events, (int)ARRAY_LEN(events), -1);
+        int ready = epoll_wait(epoll_fd, events, (int)ARRAY_LEN(events), timeout_ms);
         for (int i = 0; i < ready; i++) {
             if (events[i].data.ptr)
                 on_readable(&relay, events[i].data.ptr);
