@@ -42,6 +42,21 @@ def a_queue_that_ends_meanwhile_ends_there_too():
 
 
 @check
+def a_node_that_starts_without_reaching_the_home_refuses_messages_for_its_queue():
+    channel, exchange = subscribe()
+    network.cut([a], [b, c])
+    # Each of the two starts again, so that the second gets the queue from a node that has only a copy itself.
+    for node in c, b, c:
+        node.kill()
+        node.start()
+        eq(answer_on_c(exchange), "basic.nack")
+    network.heal()
+    until(lambda: answer_on_c(exchange) == "basic.ack", "the link", 60)
+    channel.c.end()
+    until(lambda: answer_on_c(exchange) == "basic.return", "the end of the queue", 60)
+
+
+@check
 def a_firewall_that_refuses_is_not_taken_for_a_stopped_node():
     since = {node: len(node.log()) for node in (a, c)}
     for one, other in (a, c), (c, a):

@@ -87,16 +87,47 @@ static void declare(struct subscriber *self, struct machine *machine)
     queue_declare_start(client_enter(machine), &request);
 }
 
-/* A node that has started, and has not reached the home since, cannot know. */
-static bool must_know(const struct machine *machine, const struct machine *home)
+/* NULL: the machine does not run, or has got neither the home's set nor a copy of it since it started. */
+static const struct peer_client *informed_link(const struct machine *machine,
+                                               const struct machine *home)
 {
     const struct node *node = machine->node;
     const struct peer_client *client;
 
     if (!node || machine == home)
-        return false;
+        return NULL;
     client = client_by_home(links_of(node->brokers[node_link_shard(node)]), home->index);
-    return client && client->ephemeral.knows_queues;
+    return client && client->ephemeral.has_applied_any ? client : NULL;
+}
+
+/* The home may still take a node for stopped that has never reached it. */
+static bool must_know(const struct machine *machine, const struct machine *home)
+{
+    const struct peer_client *client = informed_link(machine, home);
+
+    return client && client->version != 0;
+}
+
+void subscribers_check_starts(const struct machine *machine)
+{
+    struct world *world = machine->world;
+
+    for (uint32_t i = 0; i < SUBSCRIBERS; i++) {
+        const struct subscriber *self = &world->model.subscribers[i];
+        const struct peer_client *client =
+            self->machine ? informed_link(machine, self->machine) : NULL;
+
+        if (!client || client->has_left || self->is_busy || self->is_leaving || self->has_left ||
+            self->in_doubt || !self->machine->node || self->direct_ms >= machine->started_ms)
+            continue;
+        for (uint32_t k = 0; k < STABLE_BINDINGS; k++) {
+            if (!(self->bound_directly >> k & 1))
+                continue;
+            BUG_ON(!find_binding(machine, self, k), "%s has started without binding %u of %s",
+                   machine->name, k, self->name);
+            world->totals->copies_checked += client->version == 0;
+        }
+    }
 }
 
 /* Else that node would confirm a message for this binding, and drop it. */
@@ -121,8 +152,11 @@ static void on_bound(struct operation *operation, struct broker_shard *here)
     } else if (!CONTAINER_OF(operation, struct bind, operation)->is_unbind) {
         self->bound |= 1U << self->binding;
         binding = find_in(catalog_working_view(client_vhost(self->machine)), self, self->binding);
-        if (self->binding < STABLE_BINDINGS && binding && binding->is_ephemeral)
+        if (self->binding < STABLE_BINDINGS && binding && binding->is_ephemeral) {
+            self->bound_directly |= 1U << self->binding;
+            self->direct_ms = self->machine->world->now_ms;
             check_known_everywhere(self);
+        }
     }
 }
 
@@ -136,8 +170,10 @@ static void change_binding(struct subscriber *self, uint32_t index, bool is_unbi
                                  .is_unbind = is_unbind};
 
     self->binding = index;
-    if (is_unbind)
+    if (is_unbind) {
         self->bound &= ~(1U << index);
+        self->bound_directly &= ~(1U << index);
+    }
     bind_start(client_enter(self->machine), &request);
 }
 

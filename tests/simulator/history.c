@@ -31,6 +31,7 @@ void world_tick(struct world *world)
         seat_set_contact(machine->seat, machine_reaches_store(machine));
         seat_carry(machine->seat, sends, receives);
         machine_step(machine, world->is_calm || world_roll(world, 3) == 0);
+        subscribers_check_starts(machine);
     }
 }
 

@@ -119,6 +119,7 @@ void machine_start(struct machine *machine)
         return;
     }
     machine->node = recover(machine->disk, &settings, chance_next(&machine->world->chance));
+    machine->started_ms = machine->world->now_ms;
     peers_start(machine->node, NULL);
     atomic_store(&machine->node->shards->takes_calls, true);
     machine_step(machine, true);

@@ -57,6 +57,8 @@ struct machine {
     struct node *node; /* NULL: it is down */
     struct seat *seat;
 
+    uint64_t started_ms;
+
     /* Its one client. */
     struct session session;
     bool has_session;
@@ -125,7 +127,9 @@ struct subscriber {
     bool has_left;
     uint32_t binding; /* of its last request */
     uint32_t bound;
-    uint32_t in_doubt; /* a request was refused, and may still take effect */
+    uint32_t bound_directly; /* without the agreement */
+    uint64_t direct_ms;      /* when the last of these was answered */
+    uint32_t in_doubt;       /* a request was refused, and may still take effect */
 };
 
 struct model {
@@ -160,6 +164,8 @@ const struct queue_record *client_find(const struct machine *machine,
 void subscribers_work(struct machine *machine, struct subscriber *self);
 /* Closes the connections that are to end and wait for no answer. */
 void subscribers_leave(struct machine *machine);
+/* It has the bindings that were answered before it started, once it has a set of their home from anybody. */
+void subscribers_check_starts(const struct machine *machine);
 void subscribers_verify(const struct machine *machine);
 
 /* ---- a history ---- */
@@ -167,7 +173,7 @@ void subscribers_verify(const struct machine *machine);
 /* Over all histories: shows that the interesting things have happened. */
 struct totals {
     unsigned long answered, refused, confirmed, nacked, crashes, joins, forgets;
-    unsigned long ephemeral_binds, promoted;
+    unsigned long ephemeral_binds, promoted, copies_checked;
 };
 
 /* Owner: history_run. */

@@ -387,9 +387,9 @@ static void write_queue(void *context, const struct vhost *vhost, const struct q
 }
 
 /* A link can come up just before this node has founded its cluster. It has no such queues then. */
-static void write_set(const struct node *node, struct ephemeral_changes *changes)
+static void write_set(const struct node *node, uint32_t home, struct ephemeral_changes *changes)
 {
-    ephemeral_visit(node, node->home, write_queue, &(struct set_writer){node, changes});
+    ephemeral_visit(node, home, write_queue, &(struct set_writer){node, changes});
     ephemeral_changes_add(changes,
                           &(struct ephemeral_change){.step = EPHEMERAL_SET_END,
                                                      .number = ephemeral_of(node)->number});
@@ -398,7 +398,7 @@ static void write_set(const struct node *node, struct ephemeral_changes *changes
 static void request_set(struct operation *operation, struct broker_shard *here)
 {
     *RING_PUSH(&ephemeral_of(here->node)->set_requests, struct ephemeral_batch *) =
-        CONTAINER_OF(operation, struct ephemeral_batch, operation);
+        ephemeral_batch_of(operation);
 }
 
 void ephemeral_set_start(struct broker_shard *here, const struct ephemeral_batch *request)
@@ -436,7 +436,7 @@ void ephemeral_tell(struct broker_shard *here)
         struct ephemeral_batch *batch = *RING_AT(&self->set_requests, struct ephemeral_batch *, 0);
 
         ring_pop(&self->set_requests);
-        write_set(here->node, &batch->changes);
+        write_set(here->node, batch->home, &batch->changes);
         operation_return(&batch->operation, here);
     }
 }

@@ -19,7 +19,8 @@
  *    change takes the agreed way after all. So it is refused without a majority, and a node that was frozen or cut off
  *    finds it in etcd.
  * 4. A new link begins with the home's whole set, which replaces what the other node had of it. A node that starts waits
- *    for the sets of the nodes that it reaches. When a link breaks the queues stay, so publishes to them are refused and not dropped.
+ *    for the sets of the nodes that it reaches, and for their copies of the other sets. When a link breaks the queues stay, so
+ *    publishes to them are refused and not dropped.
  * 5. Before an agreed command names such a queue, the queue is *promoted*: it enters the agreed catalog and keeps its
  *    incarnation. Its bindings stay what they are, and new ones can be of either kind.
  *
@@ -76,8 +77,13 @@ struct ephemeral_batch {
     size_t applied_bytes; /* on the way */
 };
 
-/* Fill `changes` with this node's set. Changes that reach the link shard after it are those that follow. Thread: the link
- * shard's, as for the next two. */
+static inline struct ephemeral_batch *ephemeral_batch_of(struct operation *operation)
+{
+    return CONTAINER_OF(operation, struct ephemeral_batch, operation);
+}
+
+/* Fill `changes` with the set of `home`. If that is this node, the changes that reach the link shard after it are those
+ * that follow. Thread: the link shard's, as for the next two. */
 void ephemeral_set_start(struct broker_shard *here, const struct ephemeral_batch *request);
 /* Apply changes of another node, each of which decodes. This takes and frees them. Batches are applied in order, but may return in another. */
 void ephemeral_learn_start(struct broker_shard *here, const struct ephemeral_batch *request);

@@ -162,7 +162,7 @@ void ephemeral_apply_batches(struct broker_shard *here)
 static void enqueue(struct operation *operation, struct broker_shard *here)
 {
     *RING_PUSH(&ephemeral_of(here->node)->batches, struct ephemeral_batch *) =
-        CONTAINER_OF(operation, struct ephemeral_batch, operation);
+        ephemeral_batch_of(operation);
 }
 
 void ephemeral_learn_start(struct broker_shard *here, const struct ephemeral_batch *request)

@@ -11,6 +11,8 @@
 #define PEER_VERSION_0_8 6U
 /* The protocol of release 0.10.0, which has brought ephemeral queues (broker/metadata/ephemeral.h). */
 #define PEER_VERSION_EPHEMERAL 7U
+/* The protocol of release 0.11.0, in which nodes pass on each other's ephemeral queues (proto/peer/ephemeral_copies.h). */
+#define PEER_VERSION_COPIES 8U
 
 struct endpoint {
     struct str host;

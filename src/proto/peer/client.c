@@ -138,6 +138,8 @@ static enum link_progress on_note(struct peer_client *client, enum peer_frame ty
         on_state(client, note.how);
         return LINK_TAKEN;
     }
+    if (type == PEER_EPHEMERAL_COPY)
+        return ephemeral_copies_take_note(client, &note);
     consumer = slot_table_get(&links->consumers, note.consumer);
     if (!consumer || consumer->client != client)
         return LINK_TAKEN; /* it was cancelled at the same time */

@@ -7,14 +7,9 @@
 #include "proto/peer/client.h"
 #include "proto/peer/server.h"
 
-static struct ephemeral_batch *batch_of(struct operation *operation)
-{
-    return CONTAINER_OF(operation, struct ephemeral_batch, operation);
-}
-
 /* ---- the home ---- */
 
-static void send_changes(struct peer_server *server, const struct ephemeral_changes *changes)
+void ephemeral_links_write(struct peer_server *server, const struct ephemeral_changes *changes)
 {
     struct cursor in = ephemeral_changes_cursor(changes);
 
@@ -32,10 +27,10 @@ static void send_changes(struct peer_server *server, const struct ephemeral_chan
 static void on_set_written(struct operation *operation, struct broker_shard *here)
 {
     struct peer_server *server = operation->context;
-    const struct ephemeral_changes *set = &batch_of(operation)->changes;
+    const struct ephemeral_changes *set = &ephemeral_batch_of(operation)->changes;
 
     (void)here;
-    send_changes(server, set);
+    ephemeral_links_write(server, set);
     mem_free(set->bytes);
     server->ephemeral.has_sent_set = true;
     server_question_done(server);
@@ -48,7 +43,8 @@ void ephemeral_links_send_set(struct peer_server *server)
     server->questions++;
     ephemeral_set_start(
         server->links->here,
-        &(struct ephemeral_batch){.operation = {.done = on_set_written, .context = server}});
+        &(struct ephemeral_batch){.operation = {.done = on_set_written, .context = server},
+                                  .home = server->node->home});
 }
 
 void ephemeral_links_send(struct broker_shard *here, const struct ephemeral_changes *changes)
@@ -57,7 +53,7 @@ void ephemeral_links_send(struct broker_shard *here, const struct ephemeral_chan
         struct peer_server *server = CONTAINER_OF(link, struct peer_server, link);
 
         if (server->ephemeral.has_sent_set)
-            send_changes(server, changes);
+            ephemeral_links_write(server, changes);
     }
 }
 
@@ -143,11 +139,14 @@ static void acknowledge(struct peer_client *client, uint64_t number, uint32_t ne
 /* The home may have started again since an earlier link, and then counts anew. */
 static void on_learned(struct operation *operation, struct broker_shard *here)
 {
-    const struct ephemeral_batch *batch = batch_of(operation);
+    const struct ephemeral_batch *batch = ephemeral_batch_of(operation);
     struct peer_client *client = operation->context;
 
+    client->ephemeral.has_applied_any |= batch->number != 0;
     if (batch->link != client->ephemeral.link || batch->number == 0)
         return;
+    if (!client->ephemeral.has_applied_set)
+        ephemeral_copies_ask(client);
     client->ephemeral.has_applied_set = true;
     acknowledge(client, batch->number, neighbours_of(links_of(here)));
 }
@@ -172,8 +171,13 @@ enum link_progress ephemeral_links_receive(struct peer_client *client, struct cu
     struct catalog_command_scratch scratch;
     struct ephemeral_change change;
 
-    if (ephemeral_change_decode(bytes, &change, &scratch) != 0 ||
-        (change.step == EPHEMERAL_SET_END && receiver->has_received_set))
+    if (ephemeral_change_decode(bytes, &change, &scratch) != 0)
+        return LINK_BROKEN;
+    if (receiver->copies.is_receiving) {
+        ephemeral_copies_receive(client, bytes, change.step == EPHEMERAL_SET_END);
+        return LINK_TAKEN;
+    }
+    if (change.step == EPHEMERAL_SET_END && receiver->has_received_set)
         return LINK_BROKEN;
     ephemeral_changes_add_encoded(&receiver->received, bytes);
     if (change.step == EPHEMERAL_SET_END) {
@@ -189,7 +193,9 @@ void ephemeral_links_reset(struct peer_client *client)
     struct ephemeral_receiver *receiver = &client->ephemeral;
 
     mem_free(receiver->received.bytes);
+    mem_free(receiver->copies.received.bytes);
     *receiver = (struct ephemeral_receiver){.knows_queues = receiver->knows_queues,
+                                            .has_applied_any = receiver->has_applied_any,
                                             .link = receiver->link + 1};
 }
 
@@ -206,7 +212,8 @@ void ephemeral_links_forget(struct peer_client *client)
 
 bool ephemeral_links_are_known(const struct peer_client *client)
 {
-    return client->version < PEER_VERSION_EPHEMERAL || client->ephemeral.has_applied_set;
+    return client->version < PEER_VERSION_EPHEMERAL ||
+           (client->ephemeral.has_applied_set && client->ephemeral.copies.unanswered == 0);
 }
 
 /* This runs before the turn's mail leaves. So the catalog shard knows that a new link has acknowledged nothing, by the time

@@ -33,6 +33,8 @@
  *       SETTLE_SAFELY ->  the same, counted and confirmed like a PUBLISH_SAFELY; since version 3
  *       EPHEMERAL_SEEN -> number: clients of this node see the home's ephemeral changes up to there; consumer: a digest of
  *                     the nodes that are linked to this one; since version 7
+ *       EPHEMERAL_COPY <-> consumer: a third node. It asks for a copy of that node's ephemeral queues. In the answer, how: 1 if
+ *                     the EPHEMERAL frames up to the next end of a set are that copy, 0 if there is none; since version 8
  *     EPHEMERAL <-  a change of the home's ephemeral queues (cluster/metadata/ephemeral_change.c); since version 7
  *     PIECE     <-> of the image:8 bytes            of the message that follows, when it is large
  *     PUBLISH   ->  queue's incarnation:64 message
@@ -79,10 +81,11 @@ enum peer_frame {
     PEER_PUBLISH_NUMBERED,
     PEER_EPHEMERAL,
     PEER_EPHEMERAL_SEEN,
+    PEER_EPHEMERAL_COPY,
 };
 
 #define PEER_VERSION_LOWEST 1U
-#define PEER_VERSION_HIGHEST 7U
+#define PEER_VERSION_HIGHEST 8U
 /* The first version with NOTE_ANNOTATE, PEER_ACTIVITY and PEER_OVERFLOW. Older nodes are not sent these. */
 #define PEER_VERSION_OUTCOMES 5U
 

@@ -232,6 +232,10 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         ephemeral_links_take_note(server, &note);
         return LINK_TAKEN;
     }
+    if (type == PEER_EPHEMERAL_COPY) {
+        ephemeral_copies_answer(server, note.consumer);
+        return LINK_TAKEN;
+    }
     if (note.consumer < server->consumer_capacity)
         consumer = server->consumers[note.consumer];
     if (type == PEER_LEND && consumer)
