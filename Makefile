@@ -135,9 +135,10 @@ bench: build ## rates and CPU per message, next to RabbitMQ in the same run; PEE
 	@tools/install-deps bench
 	@tools/rabbitmq 4 install || echo "TokkiMQ is measured without RabbitMQ."
 	bench/run $(ARGS)
-	$(if $(ARGS),,@$(COMPILE) $(BUILD)/release bench-relay bench-stream-floor)
+	$(if $(ARGS),,@$(COMPILE) $(BUILD)/release bench-relay bench-stream-floor bench-sync-floor)
 	$(if $(ARGS),,bench/everyday $(foreach peer,$(PEERS),--peer $(peer)))
 	$(if $(ARGS),,bench/cluster)
+	$(if $(ARGS),,$(BUILD)/release/bench-sync-floor $(BUILD))
 	$(if $(ARGS),,bench/streams)
 	$(if $(ARGS),,$(BUILD)/release/bench-stream-floor $(BUILD))
 	$(if $(ARGS),,bench/amqp10)

@@ -5,6 +5,7 @@ benches += {
   'relay': files('relay.c'),
   'route': files('micro/route_bench.c', '../src/tools/perf/keys.c'),
   'stream-floor': files('micro/stream_floor.c'),
+  'sync-floor': files('micro/sync_floor.c'),
 }
 
 # Preloaded by bench/run and bench/growth; sanitizers have a malloc of their own.

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The least that it costs to send a stream's file to one reader over loopback, with and without a check of its bytes.
+/* The least that it costs to send a stream's file to its readers over loopback, with and without a check of its bytes.
  * bench/streams has the same for brokers.
  *
  * usage: bench-stream-floor DIRECTORY */
@@ -22,12 +22,14 @@
 #define CHUNK_BYTES (128L * 1024L)
 #define FILE_BYTES (300L * READ_BYTES)
 #define ENTRY_BYTES 104.0
+#define READERS_MAX 10
 
 struct way {
     const char *title;
     bool is_cold;
     bool is_checked;
     bool uses_sendfile; /* else the file is read past the page cache */
+    int readers;
 };
 
 static double cpu_ns(void)
@@ -65,10 +67,6 @@ static int connect_reader(uint8_t *buffer)
 
 static void send_part(const struct way *way, int file, int reader, uint8_t *buffer, off_t offset)
 {
-    if (way->is_checked) {
-        BUG_ON(pread(file, buffer, READ_BYTES, offset) != READ_BYTES, "cannot read");
-        (void)crc32_gzip_refl(0, buffer, READ_BYTES);
-    }
     for (off_t at = 0; at < READ_BYTES; at += CHUNK_BYTES) {
         ssize_t sent = way->uses_sendfile ? sendfile(reader, file, &offset, CHUNK_BYTES)
                                           : write(reader, buffer + at, CHUNK_BYTES);
@@ -78,29 +76,41 @@ static void send_part(const struct way *way, int file, int reader, uint8_t *buff
 
 static double measure(const struct way *way, int file, uint8_t *buffer)
 {
-    int reader = connect_reader(buffer);
+    int readers[READERS_MAX];
     double ns;
 
+    for (int i = 0; i < way->readers; i++)
+        readers[i] = connect_reader(buffer);
     BUG_ON(fcntl(file, F_SETFL, way->uses_sendfile ? 0 : O_DIRECT) != 0, "no O_DIRECT here");
     if (way->is_cold)
         (void)posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
     ns = cpu_ns();
-    for (off_t offset = 0; offset < FILE_BYTES; offset += READ_BYTES)
-        send_part(way, file, reader, buffer, offset);
+    for (off_t offset = 0; offset < FILE_BYTES; offset += READ_BYTES) {
+        if (way->is_checked) {
+            BUG_ON(pread(file, buffer, READ_BYTES, offset) != READ_BYTES, "cannot read");
+            (void)crc32_gzip_refl(0, buffer, READ_BYTES);
+        }
+        for (int i = 0; i < way->readers; i++)
+            send_part(way, file, readers[i], buffer, offset);
+    }
     ns = cpu_ns() - ns;
-    close(reader);
-    (void)wait(NULL);
-    return ns * ENTRY_BYTES / (double)FILE_BYTES;
+    for (int i = 0; i < way->readers; i++)
+        close(readers[i]);
+    while (wait(NULL) > 0)
+        continue;
+    return ns * ENTRY_BYTES / (double)FILE_BYTES / way->readers;
 }
 
 int main(int count, char **words)
 {
     /* The last two find the file in the page cache, where the one before them has left it. */
     static const struct way ways[] = {
-        {"read past the page cache, check, send", true, true, false},
-        {"read through the page cache, check, sendfile", true, true, true},
-        {"the same from a warm cache", false, true, true},
-        {"sendfile from a warm cache, without a check", false, false, true},
+        {"read past the page cache, check, send", true, true, false, 1},
+        {"the same for ten readers, who share the read and the check", true, true, false,
+         READERS_MAX},
+        {"read through the page cache, check, sendfile", true, true, true, 1},
+        {"the same from a warm cache", false, true, true, 1},
+        {"sendfile from a warm cache, without a check", false, false, true, 1},
     };
     int file = count == 2 ? open(words[1], O_TMPFILE | O_RDWR | O_DIRECT, 0600) : -1;
     uint8_t *buffer;

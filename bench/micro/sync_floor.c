@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The least that a message waits for the disk, when 5,000 of 1 KiB come each second and each of its replicas syncs a log on
+ * this disk. There is no network and no broker. The row quorum-latency of bench/cluster has the same for brokers.
+ *
+ * usage: bench-sync-floor DIRECTORY */
+#include "base/attr.h"
+#include "base/bug.h"
+#include "base/clock.h"
+#include "base/mem.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/uio.h>
+#include <time.h>
+#include <unistd.h>
+
+#define MESSAGES 15000U
+#define INTERVAL_NS 200000U
+#define MESSAGE_BYTES 1200U /* with its record */
+#define BLOCK_BYTES 4096U
+#define FILE_BYTES ((size_t)MESSAGES * BLOCK_BYTES)
+#define REPLICAS_MAX 3U
+
+struct way {
+    const char *title;
+    unsigned replicas;
+    bool is_one_call; /* RWF_DSYNC instead of fdatasync */
+};
+
+struct replica {
+    const struct way *way;
+    uint8_t *bytes;
+    uint64_t start_ns;
+    pthread_t thread;
+    int file;
+    uint64_t waited_ns[MESSAGES];
+};
+
+static void write_safely(const struct replica *replica, size_t size, size_t offset)
+{
+    const struct iovec run = {replica->bytes, size};
+    bool is_one_call = replica->way->is_one_call;
+
+    BUG_ON(pwritev2(replica->file, &run, 1, (off_t)offset, is_one_call ? RWF_DSYNC : 0) !=
+               (ssize_t)size,
+           "cannot write");
+    BUG_ON(!is_one_call && fdatasync(replica->file) != 0, "cannot sync");
+}
+
+/* Each write takes all messages that have come since the last one began. */
+static void *keep_log(void *context)
+{
+    struct replica *replica = context;
+    size_t offset = 0;
+
+    for (uint64_t next = 0; next < MESSAGES;) {
+        uint64_t due_ns = replica->start_ns + next * INTERVAL_NS;
+        const struct timespec due = {(time_t)(due_ns / 1000000000U), (long)(due_ns % 1000000000U)};
+        uint64_t end;
+        size_t size;
+
+        (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &due, NULL);
+        end = MIN((clock_mono_ns() - replica->start_ns) / INTERVAL_NS + 1, (uint64_t)MESSAGES);
+        size = ((end - next) * MESSAGE_BYTES + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+        write_safely(replica, size, offset);
+        offset += size;
+        for (uint64_t done_ns = clock_mono_ns(); next < end; next++)
+            replica->waited_ns[next] = done_ns - replica->start_ns - next * INTERVAL_NS;
+    }
+    return NULL;
+}
+
+static int compare(const void *one, const void *other)
+{
+    uint64_t a = *(const uint64_t *)one;
+    uint64_t b = *(const uint64_t *)other;
+
+    return (a > b) - (a < b);
+}
+
+static void measure(const struct way *way, struct replica *replicas)
+{
+    uint64_t start_ns = clock_mono_ns() + 10000000U;
+    uint64_t *slowest = replicas[0].waited_ns;
+    const size_t median = MESSAGES / 2;
+    const size_t p99 = MESSAGES - MESSAGES / 100;
+
+    for (unsigned i = 0; i < way->replicas; i++) {
+        replicas[i].way = way;
+        replicas[i].start_ns = start_ns;
+        BUG_ON(pthread_create(&replicas[i].thread, NULL, keep_log, &replicas[i]) != 0, "no thread");
+    }
+    for (unsigned i = 0; i < way->replicas; i++) {
+        (void)pthread_join(replicas[i].thread, NULL);
+        for (size_t k = 0; k < MESSAGES; k++)
+            slowest[k] = MAX(slowest[k], replicas[i].waited_ns[k]);
+    }
+    qsort(slowest, MESSAGES, sizeof *slowest, compare);
+    printf("| %s | %.2f | %.2f |\n", way->title, (double)slowest[median] / 1e6,
+           (double)slowest[p99] / 1e6);
+}
+
+int main(int count, char **words)
+{
+    static const struct way ways[] = {
+        {"one log: write, then fdatasync", 1, false},
+        {"one log: write with RWF_DSYNC", 1, true},
+        {"three logs: write, then fdatasync", REPLICAS_MAX, false},
+        {"three logs: write with RWF_DSYNC", REPLICAS_MAX, true},
+    };
+    struct replica *replicas = mem_alloc_zero(REPLICAS_MAX * sizeof *replicas);
+    uint8_t *bytes = memset(mem_alloc_aligned(BLOCK_BYTES, FILE_BYTES), 1, FILE_BYTES);
+
+    /* The files are written once before, so that a sync has no change of their size or extents to store. */
+    for (unsigned i = 0; i < REPLICAS_MAX; i++) {
+        replicas[i].way = &ways[0];
+        replicas[i].bytes = bytes;
+        replicas[i].file = count == 2 ? open(words[1], O_TMPFILE | O_RDWR | O_DIRECT, 0600) : -1;
+        if (replicas[i].file < 0) {
+            (void)fputs("usage: bench-sync-floor DIRECTORY, which is on a disk\n", stderr);
+            exit(2);
+        }
+        write_safely(&replicas[i], FILE_BYTES, 0);
+    }
+    printf("| a bare program | median, ms | p99, ms |\n|---|---|---|\n");
+    for (size_t i = 0; i < ARRAY_LEN(ways); i++)
+        measure(&ways[i], replicas);
+    mem_free(bytes);
+    mem_free(replicas);
+    return 0;
+}
