@@ -158,9 +158,8 @@ void shard_read_mail(struct shard *shard)
 void shard_wake(struct shard *peer)
 {
     uint64_t one = 1;
-    /* EAGAIN means that the counter is full, so the peer will wake anyhow. */
     ssize_t n = write(peer->wake_fd, &one, sizeof one);
-    BUG_ON(n == -1 && errno != EAGAIN, "eventfd of shard %u: errno %d", peer->id, errno);
+    BUG_ON(n == -1, "eventfd of shard %u: errno %d", peer->id, errno);
 }
 
 void shard_poke(struct shard *peer)
@@ -171,6 +170,14 @@ void shard_poke(struct shard *peer)
         shard_wake(peer);
 }
 
+void shard_poke_with_mail(struct shard *shard, uint16_t to)
+{
+    if (to == shard->id)
+        shard_poke(shard);
+    else
+        shard->to_poke |= 1ULL << to;
+}
+
 /* Step 6. Returns true when entries wait outside a full ring. */
 static bool publish_mail(struct shard *shard)
 {
@@ -179,14 +186,18 @@ static bool publish_mail(struct shard *shard)
     shard->hooks->hand_over(shard);
     for (uint16_t to = 0; to < shard->count; to++) {
         struct shard *peer = shard->set->shards[to];
+        bool has_mail;
         if (to == shard->id)
             continue;
         post_release(shard, to);
-        if (mailbox_publish(shard->outbox[to]) &&
-            atomic_load_explicit(&peer->sleeping, memory_order_seq_cst))
+        has_mail = mailbox_publish(shard->outbox[to]);
+        if (UNLIKELY(shard->to_poke >> to & 1))
+            shard_poke(peer);
+        else if (has_mail && atomic_load_explicit(&peer->sleeping, memory_order_seq_cst))
             shard_wake(peer);
         congested |= mailbox_is_congested(shard->outbox[to]);
     }
+    shard->to_poke = 0;
     return congested;
 }
 
@@ -202,13 +213,8 @@ static void handle_sockets(struct shard *shard, const struct epoll_event *events
 {
     for (int i = 0; i < count; i++) {
         struct io_handler *handler = events[i].data.ptr;
-        if (handler) {
+        if (handler)
             handler->ready(handler, shard, events[i].events);
-        } else {
-            uint64_t drained;
-            ssize_t n = read(shard->wake_fd, &drained, sizeof drained);
-            BUG_ON(n == -1 && errno != EAGAIN, "eventfd read: errno %d", errno);
-        }
     }
 }
 
@@ -360,7 +366,8 @@ static void *shard_main(void *arg)
 
 static int shard_init(struct shard *shard)
 {
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
+    /* Each write to the eventfd is an edge, so nobody has to read it. Its 64 bits never fill. */
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = NULL};
 
     list_init(&shard->dirty_streams);
     list_init(&shard->unread_transports);

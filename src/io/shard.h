@@ -54,6 +54,7 @@ struct shard {
     struct spin spin;
     uint64_t turn_input;    /* bytes received in this turn */
     uint64_t handshakes_ns; /* spent on TLS handshakes in this turn */
+    uint64_t to_poke;       /* bit i: shard_poke_with_mail has named shard i */
     int epoll_fd;
     int wake_fd;
     uint64_t now_ns; /* monotonic, read once a turn */
@@ -134,6 +135,8 @@ void shard_wake(struct shard *shard);
 /* Some value that the shard looks at each turn has changed: it takes a turn after this, at no cost while it
  * is awake. Any thread. */
 void shard_poke(struct shard *shard);
+/* The same when this turn's mail leaves, so that one wake-up serves both. Thread: that of `shard`. */
+void shard_poke_with_mail(struct shard *shard, uint16_t to);
 
 /* Watch `fd` (level-triggered). Errors: -errno. */
 MUST_CHECK int shard_watch(struct shard *shard, int fd, struct io_handler *handler,

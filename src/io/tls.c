@@ -46,6 +46,7 @@ static int io_read(BIO *bio, char *buffer, size_t capacity, size_t *taken)
     if (self->is_dry)
         BIO_set_retry_read(bio);
     *taken = n > 0 ? (size_t)n : 0;
+    self->was_short = *taken < capacity;
     self->greeting_bytes += *taken;
     return n > 0;
 }
@@ -284,6 +285,9 @@ static long tls_receive(struct transport *transport, int fd, void *buffer, size_
         self->is_dry = false;
         rc = read_some(self, (uint8_t *)buffer + total, capacity - total, &n);
         total += n;
+        /* Another read would only find the socket empty, and its next event tells of what comes later. */
+        if (rc == 0 && self->was_short && !SSL_has_pending(self->ssl))
+            rc = ERR_AGAIN;
     }
     if (total == 0)
         return rc;

@@ -228,5 +228,5 @@ void agreed_committed(struct broker_shard *here)
     peers_number(node);
     atomic_store(&node->catalog_seen, node->agreed->place);
     atomic_store(&node->agreed->own_committed, node->agreed->own_applied);
-    shard_poke(node->shards->shards[node_link_shard(node)]);
+    shard_poke_with_mail(here->shard, node_link_shard(node));
 }
