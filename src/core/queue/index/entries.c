@@ -308,18 +308,20 @@ void entries_skip_to(struct entries *entries, struct entry_store *store, uint64_
 
 /* ---- looking for live entries ---- */
 
-/* The first live entry of a chunk at or after `index`, or ENTRIES_PER_CHUNK. */
-static uint32_t next_in_chunk(const struct old_chunk *at, uint32_t index)
+/* The first live entry of a chunk at or after `index`, or ENTRIES_PER_CHUNK. The search ends at `tail`, which it may return:
+ * an empty queue would else read all the rest of its last chunk. */
+static uint32_t next_in_chunk(const struct old_chunk *at, uint32_t index, uint64_t tail)
 {
+    uint64_t end = MIN(tail - at->number * ENTRIES_PER_CHUNK, (uint64_t)ENTRIES_PER_CHUNK);
+
     if (!at->chunk)
         return at->page ? bits_next(&at->page->live, index) : ENTRIES_PER_CHUNK;
-    for (index = MAX(index, at->chunk->first); index < ENTRIES_PER_CHUNK; index++)
+    for (index = MAX(index, at->chunk->first); index < end; index++)
         if (at->chunk->messages[index].state != MESSAGE_GONE)
             break;
     return index;
 }
 
-/* The last chunk has entries after the tail that were never written, hence the MIN at the end. */
 static uint64_t next_position(const struct entries *entries, uint64_t position, bool passes_pages)
 {
     uint32_t index = ENTRIES_PER_CHUNK;
@@ -336,7 +338,7 @@ static uint64_t next_position(const struct entries *entries, uint64_t position, 
         at = old ? *old : in_ring(entries, chunk_number(position));
         position = MAX(position, at.number * ENTRIES_PER_CHUNK);
         if (!passes_pages || at.chunk)
-            index = next_in_chunk(&at, (uint32_t)(position % ENTRIES_PER_CHUNK));
+            index = next_in_chunk(&at, (uint32_t)(position % ENTRIES_PER_CHUNK), entries->tail);
         position = at.number * ENTRIES_PER_CHUNK + index;
     }
     return MIN(position, entries->tail);
