@@ -131,18 +131,20 @@ differ-cli: build ## all commands of the tools of RabbitMQ 4.2 and TokkiMQ, comp
 	@tools/rabbitmq 4 install
 	tests/differ/cli/run --bin $(BUILD)/release/tokkimq $(ARGS)
 
+PEER_OPTIONS = $(foreach peer,$(PEERS),--peer $(peer))
+
 bench: build ## rates and CPU per message, next to RabbitMQ in the same run; PEERS='NAME=URI,PID ...' adds running brokers
 	@tools/install-deps bench
 	@tools/rabbitmq 4 install || echo "TokkiMQ is measured without RabbitMQ."
 	bench/run $(ARGS)
 	$(if $(ARGS),,@$(COMPILE) $(BUILD)/release bench-relay bench-stream-floor bench-sync-floor)
-	$(if $(ARGS),,bench/everyday $(foreach peer,$(PEERS),--peer $(peer)))
-	$(if $(ARGS),,bench/cluster)
+	$(if $(ARGS),,bench/everyday $(PEER_OPTIONS))
+	$(if $(ARGS),,bench/cluster $(PEER_OPTIONS))
 	$(if $(ARGS),,$(BUILD)/release/bench-sync-floor $(BUILD))
-	$(if $(ARGS),,bench/streams)
+	$(if $(ARGS),,bench/streams $(PEER_OPTIONS))
 	$(if $(ARGS),,$(BUILD)/release/bench-stream-floor $(BUILD))
-	$(if $(ARGS),,bench/amqp10)
-	$(if $(ARGS),,bench/mqtt)
+	$(if $(ARGS),,bench/amqp10 $(PEER_OPTIONS))
+	$(if $(ARGS),,bench/mqtt $(PEER_OPTIONS))
 	$(if $(ARGS),,bench/growth)
 
 bench-cluster: build ## only the rows with three nodes; ARGS='--list'

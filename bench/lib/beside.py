@@ -7,12 +7,14 @@ import signal
 import statistics
 import time
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from broker import Oracle, has_rabbitmq
 
 Result = tuple[float, float]  # a rate, and the broker's CPU ns for each message
+# The scheme of a peer's URI says which bench measures it, so that `make bench` can give all peers to each bench.
+SCHEMES = {"amqp": 5672, "amqp10": 5672, "stream": 5552, "mqtt": 1883, "cluster": 5672}
 
 
 @dataclass
@@ -24,7 +26,7 @@ class Broker:
 
     @property
     def port(self) -> int:
-        return urlsplit(self.uri).port or 5672
+        return urlsplit(self.uri).port or SCHEMES[urlsplit(self.uri).scheme]
 
     @contextlib.contextmanager
     def awake(self) -> Iterator[None]:
@@ -42,16 +44,27 @@ def parse_peer(text: str) -> Broker:
     try:
         name, rest = text.split("=", 1)
         uri, pid = rest.rsplit(",", 1)
-        return Broker(name, uri, int(pid))
+        peer = Broker(name, uri, int(pid))
     except ValueError:
         raise argparse.ArgumentTypeError("expected NAME=URI,PID") from None
+    if urlsplit(uri).scheme not in SCHEMES:
+        raise argparse.ArgumentTypeError(f"the scheme of a peer's URI is one of {', '.join(SCHEMES)}")
+    return peer
+
+
+def add_peer_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--peer", type=parse_peer, action="append", default=[], metavar="NAME=URI,PID",
+                        help="another broker that runs on this machine (bench/README.md); may be repeated")
+
+
+def peers_with(options: argparse.Namespace, scheme: str) -> list[Broker]:
+    return [peer for peer in options.peer if urlsplit(peer.uri).scheme == scheme]
 
 
 def parse_with_brokers(parser: argparse.ArgumentParser, rows: Iterable[str]) -> argparse.Namespace:
     """Adds the options that choose rows and brokers. Without a row, all are chosen."""
     parser.add_argument("rows", nargs="*", metavar="ROW", help=" ".join(rows))
-    parser.add_argument("--peer", type=parse_peer, action="append", default=[], metavar="NAME=URI,PID",
-                        help="another broker that runs on this machine; may be repeated")
+    add_peer_option(parser)
     parser.add_argument("--no-oracle", action="store_true", help="without RabbitMQ")
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
@@ -72,8 +85,10 @@ def rabbitmq(listener):
 
 
 @contextlib.contextmanager
-def brokers_beside(options: argparse.Namespace, listener: str, port: int, pid: int) -> Iterator[list[Broker]]:
+def brokers_beside(options: argparse.Namespace, scheme: str, port: int, pid: int) -> Iterator[list[Broker]]:
     """The TokkiMQ with this port and pid, then RabbitMQ if it is wanted and installed, then the peers."""
+    listener = "amqp" if scheme == "amqp10" else scheme
+    peers = [replace(peer, uri=peer.uri.replace(scheme, listener, 1)) for peer in peers_with(options, scheme)]
     with contextlib.ExitStack() as stack:
         started = [("TokkiMQ", port, pid)]
         if not options.no_oracle and has_rabbitmq("rabbitmq4"):
@@ -82,7 +97,7 @@ def brokers_beside(options: argparse.Namespace, listener: str, port: int, pid: i
         for broker in ours:
             stack.callback(os.kill, broker.pid, signal.SIGCONT)
             os.kill(broker.pid, signal.SIGSTOP)
-        yield ours + options.peer
+        yield ours + peers
 
 
 def compare(options: argparse.Namespace, rows: dict[str, tuple[str, str]], brokers: list[Broker],

@@ -7,6 +7,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from urllib.parse import quote
 
 import codec
 from clusters import cpu_ns, written_bytes
@@ -30,7 +31,7 @@ class Run:
         return connect(port=self.cluster.ports[0], vhost=self.vhost)
 
     def uri(self, node):
-        return f"amqp://127.0.0.1:{self.cluster.ports[node]}/{self.vhost}"
+        return f"amqp://127.0.0.1:{self.cluster.ports[node]}/{quote(self.vhost, safe='')}"
 
     def cpu_ns(self):
         return sum(cpu_ns(pid) for pid in self.cluster.pids)

@@ -5,10 +5,13 @@ import os
 import secrets
 import subprocess
 import tempfile
+import time
 from pathlib import Path
+from urllib.parse import unquote, urlsplit
 
 from broker import free_port, rabbitmq_command
 from cluster import Node
+from wire import connect
 
 
 def children_of(pid):
@@ -34,7 +37,40 @@ def cpu_ns(pid):
     return total + sum(map(cpu_ns, children_of(pid)))
 
 
-class TokkiCluster:
+class OwnCluster:
+    @contextlib.contextmanager
+    def empty_vhost(self, queues):
+        vhost = f"v{time.monotonic_ns()}"
+        self.ctl("add_vhost", vhost)
+        self.ctl("set_permissions", "-p", vhost, "guest", ".*", ".*", ".*")
+        try:
+            yield vhost
+        finally:
+            self.ctl("delete_vhost", vhost)
+
+
+class PeerCluster:
+    """Nodes that run already. Their URIs name a vhost that the user guest may use, and that nothing else uses."""
+
+    single = None
+
+    def __init__(self, nodes):
+        self.ports, self.pids = [node.port for node in nodes], [node.pid for node in nodes]
+        self.vhost = unquote(urlsplit(nodes[0].uri).path[1:]) or "/"
+
+    @contextlib.contextmanager
+    def empty_vhost(self, queues):
+        """A row leaves at most so many queues, from q1 on."""
+        try:
+            yield self.vhost
+        finally:
+            channel = connect(port=self.ports[0], vhost=self.vhost).channel()
+            for i in range(queues):
+                channel.rpc("queue.delete", queue=f"q{i + 1}")
+            channel.c.end()
+
+
+class TokkiCluster(OwnCluster):
     def __init__(self, stack, binary, options):
         nodes = [stack.enter_context(Node(name, binary=binary, options=options)) for name in "abc"]
         for node in nodes[1:]:
@@ -75,7 +111,7 @@ class RabbitNode:
         return self.call("ctl", *words)
 
 
-class RabbitCluster:
+class RabbitCluster(OwnCluster):
     single = None
 
     def __init__(self, stack):

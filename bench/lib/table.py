@@ -99,9 +99,9 @@ def ratio_cell(row, tokki, rabbit):
     return ", ".join(parts) or "-"
 
 
-def print_table(rows, results):
-    print("| row | load | goal | TokkiMQ | reached | RabbitMQ 4.2 | times better |")
-    print("|---|---|---|---|---|---|---|")
+def print_table(rows, results, peers=()):
+    print("| row | load | goal | TokkiMQ | reached | RabbitMQ 4.2 | times better |" + "".join(f" {name} |" for name in peers))
+    print("|---" * (7 + len(peers)) + "|")
     for row in rows:
         result = results.get(row.name)
         if result is None:
@@ -110,7 +110,8 @@ def print_table(rows, results):
         reached = {True: "yes", False: "no", None: "-"}[is_reached(row, tokki, results)]
         ours = cell(tokki, row.metrics) if tokki else result.get("error", "-")
         print(f"| {row.name} | {row.title} | {goal_cell(row)} | {ours} | {reached} "
-              f"| {cell(rabbit, row.metrics)} | {ratio_cell(row, tokki, rabbit)} |")
+              f"| {cell(rabbit, row.metrics)} | {ratio_cell(row, tokki, rabbit)} |"
+              + "".join(f" {cell(result.get(name, []), row.metrics)} |" for name in peers))
     for row in rows:
         for note in row.notes if row.name in results else []:
             print(f"\n{row.name}: {note}.", end="")

@@ -24,11 +24,13 @@
 #define BLOCK_BYTES 4096U
 #define FILE_BYTES ((size_t)MESSAGES * BLOCK_BYTES)
 #define REPLICAS_MAX 3U
+#define NAP_NS 2000000U
 
 struct way {
     const char *title;
     unsigned replicas;
-    bool is_one_call; /* RWF_DSYNC instead of fdatasync */
+    bool is_one_call;  /* RWF_DSYNC instead of fdatasync */
+    unsigned gathered; /* a write waits until so many messages have come */
 };
 
 struct replica {
@@ -58,7 +60,7 @@ static void *keep_log(void *context)
     size_t offset = 0;
 
     for (uint64_t next = 0; next < MESSAGES;) {
-        uint64_t due_ns = replica->start_ns + next * INTERVAL_NS;
+        uint64_t due_ns = replica->start_ns + (next + replica->way->gathered - 1) * INTERVAL_NS;
         const struct timespec due = {(time_t)(due_ns / 1000000000U), (long)(due_ns % 1000000000U)};
         uint64_t end;
         size_t size;
@@ -74,6 +76,23 @@ static void *keep_log(void *context)
     return NULL;
 }
 
+/* This thread does nothing but sleep. If it wakes late, the machine itself has stood still. */
+static uint64_t longest_oversleep_ns(uint64_t until_ns)
+{
+    const struct timespec nap = {.tv_nsec = NAP_NS};
+    uint64_t longest_ns = NAP_NS;
+
+    for (uint64_t before_ns = clock_mono_ns(); before_ns < until_ns;) {
+        uint64_t after_ns;
+
+        (void)nanosleep(&nap, NULL);
+        after_ns = clock_mono_ns();
+        longest_ns = MAX(longest_ns, after_ns - before_ns);
+        before_ns = after_ns;
+    }
+    return longest_ns - NAP_NS;
+}
+
 static int compare(const void *one, const void *other)
 {
     uint64_t a = *(const uint64_t *)one;
@@ -86,6 +105,7 @@ static void measure(const struct way *way, struct replica *replicas)
 {
     uint64_t start_ns = clock_mono_ns() + 10000000U;
     uint64_t *slowest = replicas[0].waited_ns;
+    uint64_t overslept_ns;
     const size_t median = MESSAGES / 2;
     const size_t p99 = MESSAGES - MESSAGES / 100;
 
@@ -94,23 +114,24 @@ static void measure(const struct way *way, struct replica *replicas)
         replicas[i].start_ns = start_ns;
         BUG_ON(pthread_create(&replicas[i].thread, NULL, keep_log, &replicas[i]) != 0, "no thread");
     }
+    overslept_ns = longest_oversleep_ns(start_ns + (uint64_t)MESSAGES * INTERVAL_NS);
     for (unsigned i = 0; i < way->replicas; i++) {
         (void)pthread_join(replicas[i].thread, NULL);
         for (size_t k = 0; k < MESSAGES; k++)
             slowest[k] = MAX(slowest[k], replicas[i].waited_ns[k]);
     }
     qsort(slowest, MESSAGES, sizeof *slowest, compare);
-    printf("| %s | %.2f | %.2f |\n", way->title, (double)slowest[median] / 1e6,
-           (double)slowest[p99] / 1e6);
+    printf("| %s | %.2f | %.2f | %.1f |\n", way->title, (double)slowest[median] / 1e6,
+           (double)slowest[p99] / 1e6, (double)overslept_ns / 1e6);
 }
 
 int main(int count, char **words)
 {
     static const struct way ways[] = {
-        {"one log: write, then fdatasync", 1, false},
-        {"one log: write with RWF_DSYNC", 1, true},
-        {"three logs: write, then fdatasync", REPLICAS_MAX, false},
-        {"three logs: write with RWF_DSYNC", REPLICAS_MAX, true},
+        {"one log: write, then fdatasync", 1, false, 1},
+        {"one log: write with RWF_DSYNC", 1, true, 1},
+        {"three logs: write, then fdatasync", REPLICAS_MAX, false, 1},
+        {"three logs, each with at most one sync in 1 ms", REPLICAS_MAX, false, 5},
     };
     struct replica *replicas = mem_alloc_zero(REPLICAS_MAX * sizeof *replicas);
     uint8_t *bytes = memset(mem_alloc_aligned(BLOCK_BYTES, FILE_BYTES), 1, FILE_BYTES);
@@ -126,7 +147,8 @@ int main(int count, char **words)
         }
         write_safely(&replicas[i], FILE_BYTES, 0);
     }
-    printf("| a bare program | median, ms | p99, ms |\n|---|---|---|\n");
+    printf("| a bare program | median, ms | p99, ms | a sleeping thread's longest delay, ms |\n"
+           "|---|---|---|---|\n");
     for (size_t i = 0; i < ARRAY_LEN(ways); i++)
         measure(&ways[i], replicas);
     mem_free(bytes);
