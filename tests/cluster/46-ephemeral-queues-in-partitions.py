@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Two nodes that cannot reach each other learn of each other's exclusive queues through etcd. timeout: 200
+# Two nodes that cannot reach each other learn of each other's exclusive queues through etcd or a third node. timeout: 300
 from harness import check, eq, main, unique, until
 from hosts import Network, run
 
@@ -22,8 +22,17 @@ def answer_on_c(exchange):
         return channel.wait("basic.return", "basic.ack", "basic.nack").name
 
 
+def refuse_connections(one, other):
+    """Returns the name of the firewall's table."""
+    table = f"ip {unique('refusal').replace('-', '_').replace('.', '_')}"
+    hosts = f"{{ {one.address}, {other.address} }}"
+    rule = f"ip saddr {hosts} ip daddr {hosts} meta l4proto tcp reject with tcp reset"
+    run("nft", "-f", "-", script=f"table {table} {{ chain forward {{ type filter hook forward priority -1; {rule}; }}; }}")
+    return table
+
+
 def await_lost_links(since):
-    for node in a, c:
+    for node in since:
         until(lambda: b"link to a node is down" in node.log()[since[node] :], "the end of the link", 60)
 
 
@@ -59,12 +68,21 @@ def a_node_that_starts_without_reaching_the_home_refuses_messages_for_its_queue(
 @check
 def a_firewall_that_refuses_is_not_taken_for_a_stopped_node():
     since = {node: len(node.log()) for node in (a, c)}
-    for one, other in (a, c), (c, a):
-        packets = f"ip saddr {one.address} ip daddr {other.address} meta l4proto tcp"
-        run("nft", f"insert rule ip hosts forward {packets} reject with tcp reset")
+    refuse_connections(a, c)
     await_lost_links(since)
     _, exchange = subscribe()
     until(lambda: answer_on_c(exchange) == "basic.nack", "the binding on the other node", 60)
+
+
+@check
+def a_node_that_was_taken_for_stopped_learns_the_queue_from_a_third_one():
+    since = {node: len(node.log()) for node in (b, c)}
+    firewall = refuse_connections(b, c)
+    await_lost_links(since)
+    _, exchange = subscribe()
+    run("nft", f"delete table {firewall}")
+    until(lambda: exchange in c.ctl("-s", "list_bindings", "source_name").split(), "the binding on the other node", 60)
+    eq(answer_on_c(exchange), "basic.nack")
 
 
 main()

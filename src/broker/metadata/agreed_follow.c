@@ -222,11 +222,16 @@ void agreed_committing(struct broker_shard *here)
 void agreed_committed(struct broker_shard *here)
 {
     struct node *node = here->node;
+    uint64_t seen;
 
     if (LIKELY(!node->agreed))
         return;
     peers_number(node);
-    atomic_store(&node->catalog_seen, node->agreed->place);
+    seen = atomic_exchange(&node->catalog_seen, node->agreed->place);
     atomic_store(&node->agreed->own_committed, node->agreed->own_applied);
-    shard_poke_with_mail(here->shard, node_link_shard(node));
+    /* Other nodes wait to hear of a new place, and a shard that catches up sends no mail meanwhile. */
+    if (seen != node->agreed->place)
+        shard_poke(node->shards->shards[node_link_shard(node)]);
+    else
+        shard_poke_with_mail(here->shard, node_link_shard(node));
 }

@@ -357,19 +357,23 @@ struct set_writer {
     struct ephemeral_changes *changes;
 };
 
-/* The other node removes what it had of the queue and makes it again, and its readers see no gap. */
+/* The other node removes what it had of the queue and makes it again, and its readers see no gap. A copy of another home's
+ * queue removes nothing. */
 static void write_queue(void *context, const struct vhost *vhost, const struct queue_record *queue)
 {
     const struct set_writer *set = context;
     const struct vhost_view *view = catalog_working_view(vhost);
     const struct catalog_queue_id id = {queue->name, queue->ref.incarnation};
     struct catalog_command command = ephemeral_removal(vhost, &id);
+    bool is_own = ephemeral_is_own(set->node, queue);
     const struct binding *binding;
     struct hamt_iter iter;
 
-    add_change(set->node, set->changes, EPHEMERAL_COMMAND, &command);
+    if (is_own)
+        add_change(set->node, set->changes, EPHEMERAL_COMMAND, &command);
     command = ephemeral_promotion(vhost, queue);
-    add_change(set->node, set->changes, EPHEMERAL_CONTINUATION, &command);
+    add_change(set->node, set->changes, is_own ? EPHEMERAL_CONTINUATION : EPHEMERAL_COMMAND,
+               &command);
     command = command_in(vhost, CATALOG_BIND);
     hamt_iter_init(&iter, &queue->bindings_to);
     while ((binding = view_next_binding_to(view, &iter))) {

@@ -10,32 +10,41 @@
 
 /* ---- the node that asks ---- */
 
+/* The home's own set is newer than any copy. */
 static bool is_wanted(const struct peer_client *home)
 {
-    return !home->ephemeral.knows_queues && !home->has_left;
+    return !home->ephemeral.has_received_set && !home->has_left;
 }
 
-void ephemeral_copies_ask(struct peer_client *client)
+static void ask(struct peer_client *client, bool only_for_unknown)
 {
-    struct ephemeral_copies *copies = &client->ephemeral.copies;
-
-    if (!client->is_up || client->version < PEER_VERSION_COPIES || copies->unanswered > 0)
+    if (client->version < PEER_VERSION_COPIES)
         return;
     LIST_FOR_EACH (link, &client->links->clients) {
         const struct peer_client *home = CONTAINER_OF(link, struct peer_client, link);
 
-        if (home == client || !is_wanted(home))
+        if (home == client || !is_wanted(home) ||
+            (only_for_unknown && home->ephemeral.knows_queues))
             continue;
-        copies->unanswered++;
+        client->ephemeral.copies.unanswered++;
         link_send_note(&client->wire, PEER_EPHEMERAL_COPY,
                        &(struct peer_note){.consumer = home->home});
     }
 }
 
-void ephemeral_copies_ask_all(struct peer_links *links)
+void ephemeral_copies_ask(struct peer_client *client)
 {
-    LIST_FOR_EACH (link, &links->clients)
-        ephemeral_copies_ask(CONTAINER_OF(link, struct peer_client, link));
+    ask(client, false);
+}
+
+void ephemeral_copies_ask_again(struct peer_links *links)
+{
+    LIST_FOR_EACH (link, &links->clients) {
+        struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
+
+        if (client->ephemeral.has_applied_set && client->ephemeral.copies.unanswered == 0)
+            ask(client, true);
+    }
 }
 
 enum link_progress ephemeral_copies_take_note(struct peer_client *client,
@@ -63,7 +72,6 @@ static void on_learned(struct operation *operation, struct broker_shard *here)
         client->ephemeral.copies.unanswered--;
 }
 
-/* The home's own set is newer than any copy, so a copy that comes after it is dropped. */
 void ephemeral_copies_receive(struct peer_client *client, struct str change, bool is_last)
 {
     struct ephemeral_copies *copies = &client->ephemeral.copies;
@@ -80,8 +88,7 @@ void ephemeral_copies_receive(struct peer_client *client, struct str change, boo
             &(struct ephemeral_batch){.operation = {.done = on_learned, .context = client},
                                       .changes = copies->received,
                                       .home = copies->home,
-                                      .link = client->ephemeral.link,
-                                      .is_set = true});
+                                      .link = client->ephemeral.link});
     } else {
         mem_free(copies->received.bytes);
         copies->unanswered--;

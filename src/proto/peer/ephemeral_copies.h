@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A node that starts while it cannot reach a home asks the other nodes for their copy of that home's ephemeral queues.
- * Without one it would take messages for these queues as unroutable, and confirm them.
+/* A node that cannot reach a home asks the other nodes for their copies of that home's ephemeral queues. It may have started
+ * since these were made, or the home may have taken it for stopped. It would then confirm their messages as unroutable.
  *
- * Any node's copy is complete: a change that this node did not acknowledge has taken the agreed way. A copy may have queues
- * that have ended since. Publishes to them are refused until the home's own set replaces it. */
+ * That can be true of the node that is asked, too. So each new link asks, and a copy only adds to what is known. It may add
+ * queues that have ended. Publishes to these are refused until the home's own set replaces all. */
 #ifndef TOKKI_PROTO_PEER_EPHEMERAL_COPIES_H
 #define TOKKI_PROTO_PEER_EPHEMERAL_COPIES_H
 
@@ -21,10 +21,10 @@ struct ephemeral_copies {
     struct ephemeral_changes received;
 };
 
-/* Ask this node about each home of which nothing is known yet, unless answers are still due. */
+/* The link is new: ask about each home that has no link to this node. */
 void ephemeral_copies_ask(struct peer_client *client);
-/* The same for all nodes. One that had no copy may have got one since. */
-void ephemeral_copies_ask_all(struct peer_links *links);
+/* Ask all nodes about the homes of which nothing is known. One that had no copy may have got one since. */
+void ephemeral_copies_ask_again(struct peer_links *links);
 enum link_progress ephemeral_copies_take_note(struct peer_client *client,
                                               const struct peer_note *note);
 /* The next change of the copy, which decodes. */

@@ -149,7 +149,7 @@ static void on_timer(struct timer *timer)
     struct shard *shard = links->here->shard;
 
     clients_look(links);
-    ephemeral_copies_ask_all(links);
+    ephemeral_copies_ask_again(links);
     usage_reports_send(links, true);
     LIST_FOR_EACH_SAFE (link, &links->servers)
         link_look(&CONTAINER_OF(link, struct peer_server, link)->wire);
