@@ -110,6 +110,27 @@ def a_session_from_imported_definitions():
     eq((c.connack.present, c.unsubscribe(id)), (True, [0]))
 
 
+@ours
+def a_subscription_replaces_what_others_have_bound_or_unbound():
+    topic = unique()
+    c = b.lasting().subscribe(topic, 0).subscribe(unique(), 1)
+    queues = [f"mqtt-subscription-{c.id}qos{qos}" for qos in (0, 1)]
+
+    def bound():
+        rows = b.api.get("/exchanges/%2F/amq.topic/bindings/source")
+        return [row["destination"] for row in rows if row["routing_key"] == topic]
+
+    ch.bind(queues[1], "amq.topic", topic)
+    c.subscribe(topic, 0)
+    eq(bound(), queues[:1])
+    ch.rpc("queue.unbind", queue=queues[0], exchange="amq.topic", routing_key=topic)
+    c.subscribe(topic, 0)
+    eq(bound(), queues[:1])
+    ch.bind(queues[0], "amq.topic", topic, other="arguments")
+    c.unsubscribe(topic)
+    eq(bound(), [])
+
+
 @check
 def amqp_ends():
     ch.c.close()

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Catalog commands on bindings: bind, unbind, and their removal with either end. */
-#include "core/catalog/catalog_internal.h"
+#include "core/catalog/binding.h"
 
+#include "core/catalog/catalog_internal.h"
 #include "core/table.h"
 
 #include "base/bug.h"
@@ -91,6 +92,19 @@ static struct str arguments_sorted(struct catalog *catalog, struct str arguments
     return str_of(canonical.start, arguments.len);
 }
 
+/* `w` has room for the header, the key and the arguments. */
+static struct hamt_item identity_write(struct writer w, const struct ends *ends,
+                                       struct str routing_key, struct str arguments)
+{
+    writer_u32(&w, ends->source->mark);
+    writer_u32(&w, ends_destination_mark(ends));
+    writer_u32(&w, (uint32_t)routing_key.len);
+    writer_str(&w, routing_key);
+    writer_str(&w, arguments);
+    struct str key = writer_text(&w);
+    return (struct hamt_item){str_hash(key, ends->source->hash_seed), key};
+}
+
 /* The identity in scratch memory that the next command reuses. */
 static struct hamt_item identity_of(struct catalog *catalog, const struct catalog_binding *command,
                                     const struct ends *ends)
@@ -98,14 +112,21 @@ static struct hamt_item identity_of(struct catalog *catalog, const struct catalo
     struct str arguments = arguments_sorted(catalog, command->arguments);
     size_t size = IDENTITY_HEADER_BYTES + command->routing_key.len + arguments.len;
     uint8_t *bytes = scratch_bytes_reserve(&catalog->identity, size);
-    struct writer w = writer_of(bytes, size);
-    writer_u32(&w, ends->source->mark);
-    writer_u32(&w, ends_destination_mark(ends));
-    writer_u32(&w, (uint32_t)command->routing_key.len);
-    writer_str(&w, command->routing_key);
-    writer_str(&w, arguments);
-    struct str key = str_of(bytes, size);
-    return (struct hamt_item){str_hash(key, catalog->hash_seed), key};
+    return identity_write(writer_of(bytes, size), ends, command->routing_key, arguments);
+}
+
+const struct binding *binding_find(const struct exchange *source, const struct queue_record *queue,
+                                   struct str routing_key, struct str arguments)
+{
+    const struct ends ends = {.source = source, .to_queue = queue, .kind = DESTINATION_QUEUE};
+    size_t size = IDENTITY_HEADER_BYTES + routing_key.len + arguments.len;
+    uint8_t *bytes = mem_alloc(size);
+    struct hamt_item identity =
+        identity_write(writer_of(bytes, size), &ends, routing_key, arguments);
+    const struct binding *binding =
+        (const struct binding *)hamt_find(&source->bindings_from, identity.hash, identity.key);
+    mem_free(bytes);
+    return binding;
 }
 
 static struct destination target_of(const struct ends *ends)

@@ -222,6 +222,19 @@ bool dest_set_remove(struct dest_set *set, const struct edit *edit, uint32_t mar
     return set->count != before;
 }
 
+uint32_t dest_set_uses(const struct dest_set *set, uint32_t mark)
+{
+    if (set->count <= 1)
+        return set->count == 1 && set->one.mark == mark ? set->one.uses : 0;
+    struct dest_node *node = set->root;
+    for (unsigned shift = 0; node && !node->is_leaf; shift += BITS_PER_LEVEL)
+        node = inner_of(node)->children[child_index(mark, shift)];
+    for (uint32_t i = 0; node && i < node->count; i++)
+        if (leaf_of(node)->entries[i].mark == mark)
+            return leaf_of(node)->entries[i].uses;
+    return 0;
+}
+
 static void node_clear(const struct edit *edit, struct dest_node *node)
 {
     if (!node->is_leaf)

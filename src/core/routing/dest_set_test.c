@@ -57,6 +57,8 @@ static void check(const struct dest_set *set, const unsigned *uses, unsigned cou
     assert_int_equal(out.matches, count); /* none twice */
     for (uint32_t i = 0; i < out.count; i++)
         assert_true(uses[out.queues[i].incarnation - 1] > 0);
+    for (uint32_t mark = 0; mark < MARKS; mark++)
+        assert_int_equal(dest_set_uses(set, mark), uses[mark]);
     route_result_fini(&out);
 }
 

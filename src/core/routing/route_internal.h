@@ -54,6 +54,9 @@ void header_scratch_fini(struct header_scratch *scratch);
 void route_step(const struct vhost_view *view, const struct exchange *exchange,
                 const struct route_input *input, struct route_result *out);
 
+/* How many bindings have put the destination with this mark into the set? */
+uint32_t dest_set_uses(const struct dest_set *set, uint32_t mark);
+
 /* Makes room for one more queue. */
 void route_grow_queues(struct route_result *out);
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The topic exchange: a persistent trie of pattern words, and how it changes. */
-#include "core/routing/topic_internal.h"
+#include "core/routing/topic.h"
 
 #include "base/bug.h"
+#include "core/routing/route_internal.h"
+#include "core/routing/topic_internal.h"
 
 /* A pattern is a path of words from the root; `*` and `#` are paths of their own. Words are not
  * numbered in a table beside the trie: short ones are numbers by themselves (topic_word.h), the hash of each
@@ -286,6 +288,20 @@ static void topic_unbind(struct exchange *exchange, const struct edit *edit,
         return;
     exchange->state.topic = NULL;
     place_dispose(edit, &root->place);
+}
+
+uint32_t topic_count_bindings(const struct exchange *exchange, struct str pattern, uint32_t mark)
+{
+    struct topic_place *place = exchange->state.topic ? &exchange->state.topic->place : NULL;
+    struct topic_words words = topic_words_of(pattern);
+    struct topic_word word;
+    while (place && !place->is_leaf && topic_word_next(&words, &word)) {
+        struct step step = step_of(topic_node_of(place), &word, exchange->hash_seed);
+        place = step_child(topic_node_of(place), &step);
+    }
+    if (!place || (place->is_leaf && !is_leaf_of(place, &words)))
+        return 0;
+    return dest_set_uses(place_here(place), mark);
 }
 
 static void place_clear(const struct edit *edit, struct topic_place *place);

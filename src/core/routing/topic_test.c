@@ -3,6 +3,8 @@
 #include "core/catalog/catalog_fixture.h"
 
 #include "base/clock.h"
+#include "core/catalog/binding.h"
+#include "core/routing/topic.h"
 
 /* --- A matcher that is plainly right: patterns and keys as lists of words. --- */
 
@@ -196,6 +198,26 @@ static void check_keys(struct fixture *f, struct words patterns[][PER_SET], bool
     }
 }
 
+/* Each queue is asked for its own patterns, also former ones, and for those of its neighbour. */
+static void check_look_ups(struct fixture *f, char texts[][PER_SET][TEXT_MAX],
+                           bool bound[][PER_SET])
+{
+    const struct exchange *exchange = find_exchange(f, "amq.topic");
+    char name[16];
+    for (unsigned q = 0; q < QUEUES; q++) {
+        snprintf(name, sizeof name, "q%u", q);
+        const struct queue_record *queue = view_find_queue(view_of(f), str_from_c(name));
+        for (unsigned i = 0; i < 2 * PER_SET; i++) {
+            struct str text = str_from_c(texts[(q + i / PER_SET) % QUEUES][i % PER_SET]);
+            bool is_bound = false;
+            for (unsigned p = 0; p < PER_SET; p++)
+                is_bound |= bound[q][p] && str_equals(text, str_from_c(texts[q][p]));
+            assert_int_equal(topic_count_bindings(exchange, text, queue->mark), is_bound);
+            assert_int_equal(binding_find(exchange, queue, text, STR("")) != NULL, is_bound);
+        }
+    }
+}
+
 /* 10,000 patterns bound, changed and unbound again; all together some million comparisons. */
 static void random_patterns_match_as_a_plain_matcher_says(void **state)
 {
@@ -230,6 +252,7 @@ static void random_patterns_match_as_a_plain_matcher_says(void **state)
                 catalog_commit(f.catalog);
         }
         check_keys(&f, patterns, bound);
+        check_look_ups(&f, texts, bound);
     }
     for (unsigned q = 0; q < QUEUES; q++) {
         snprintf(name, sizeof name, "q%u", q);

@@ -6,8 +6,10 @@
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
-#include "proto/mqtt/conn/conn.h"
+#include "core/catalog/binding.h"
+#include "core/routing/topic.h"
 #include "core/table.h"
+#include "proto/mqtt/conn/conn.h"
 
 #include <stdio.h>
 
@@ -234,46 +236,99 @@ static int start_bind(struct mqtt_conn *conn, struct bind *request)
 }
 
 /* The queue tells QoS 0 and 1, so most bindings need no arguments. */
-static int add_binding(struct mqtt_conn *conn, struct str key, const struct mqtt_options *options)
+static struct str arguments_for(const struct mqtt_options *options, uint8_t room[MQTT_OPTIONS_ROOM])
 {
-    struct bind request = {.routing_key = key};
-    uint8_t arguments[MQTT_OPTIONS_ROOM];
-    struct writer w = writer_of(arguments, sizeof arguments);
-    struct mqtt_name name;
+    struct writer w = writer_of(room, MQTT_OPTIONS_ROOM);
 
     if (options->qos == 2 ||
         !mqtt_options_equal(*options, (struct mqtt_options){.qos = options->qos}))
         mqtt_options_write(&w, options);
-    request.arguments = str_of(arguments, writer_len(&w));
+    return writer_text(&w);
+}
+
+static int add_binding(struct mqtt_conn *conn, struct str key, const struct mqtt_options *options)
+{
+    uint8_t room[MQTT_OPTIONS_ROOM];
+    struct bind request = {.routing_key = key, .arguments = arguments_for(options, room)};
+    struct mqtt_name name;
+
     request.destination = mqtt_queue_name(conn->client_id, conn->session->record.variant,
                                           mqtt_queue_for(options->qos), &name);
     return start_bind(conn, &request);
 }
 
-/* The new binding comes before the old one goes, so no message is lost in between. */
-int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, const struct mqtt_options *options)
+/* What a session has bound with one key. */
+struct bound {
+    bool has_wanted;             /* a binding has the wanted options */
+    const struct binding *stale; /* one with other options; or NULL */
+};
+
+/* The binding that add_binding makes, or NULL. */
+static const struct binding *find_own(const struct mqtt_conn *conn, const struct exchange *exchange,
+                                      struct str key, const struct mqtt_options *options)
 {
-    const struct binding *stale = NULL;
+    const struct queue_record *queue = mqtt_queue_find(conn->session, mqtt_queue_for(options->qos));
+    uint8_t room[MQTT_OPTIONS_ROOM];
+
+    return queue ? binding_find(exchange, queue, key, arguments_for(options, room)) : NULL;
+}
+
+/* Finds the bindings that the connection expects. Returns false unless the exchange confirms that there are no others:
+ * an AMQP client or an administrator may have bound the session's queues, too. */
+static bool look_up_bound(const struct mqtt_conn *conn, struct str key,
+                          const struct mqtt_options *wanted, struct bound *out)
+{
+    const struct mqtt_session *session = conn->session;
+    const struct exchange *exchange = view_find_exchange(
+        broker_view(session->shard->broker, session->vhost), conn->shard->exchange);
+    const struct mqtt_options *known = mqtt_filters_find(&conn->filters, key);
+    uint32_t count = 0;
+
+    if (!exchange || exchange->ops != &topic_exchange_ops)
+        return false;
+    *out = (struct bound){.has_wanted = wanted && find_own(conn, exchange, key, wanted)};
+    if (known && !(wanted && mqtt_options_equal(*wanted, *known)))
+        out->stale = find_own(conn, exchange, key, known);
+    for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
+        const struct queue_record *queue = mqtt_queue_find(session, kind);
+        count += queue ? topic_count_bindings(exchange, key, queue->mark) : 0;
+    }
+    return count == (out->has_wanted ? 1U : 0U) + (out->stale ? 1U : 0U);
+}
+
+static struct bound search_bound(const struct mqtt_conn *conn, struct str key,
+                                 const struct mqtt_options *wanted)
+{
     const struct binding *binding;
     struct binding_walk walk;
-    bool is_bound = false;
+    struct bound bound = {0};
 
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
         for (walk_begin(&walk, conn, kind); (binding = walk_next(&walk));) {
             if (!str_equals(binding->routing_key, key))
                 continue;
-            if (options && mqtt_options_equal(*options, options_of(binding, kind)))
-                is_bound = true;
+            if (wanted && mqtt_options_equal(*wanted, options_of(binding, kind)))
+                bound.has_wanted = true;
             else
-                stale = binding;
+                bound.stale = binding;
         }
     }
-    if (options && !is_bound)
+    return bound;
+}
+
+/* The new binding comes before the old one goes, so no message is lost in between. */
+int mqtt_bindings_set(struct mqtt_conn *conn, struct str key, const struct mqtt_options *options)
+{
+    struct bound bound;
+
+    if (!look_up_bound(conn, key, options, &bound))
+        bound = search_bound(conn, key, options);
+    if (options && !bound.has_wanted)
         return add_binding(conn, key, options);
-    if (!stale)
+    if (!bound.stale)
         return 0;
-    return start_bind(conn, &(struct bind){.destination = stale->destination,
+    return start_bind(conn, &(struct bind){.destination = bound.stale->destination,
                                            .routing_key = key,
-                                           .arguments = stale->arguments,
+                                           .arguments = bound.stale->arguments,
                                            .is_unbind = true});
 }

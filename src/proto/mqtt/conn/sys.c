@@ -82,14 +82,6 @@ static void send_figures(struct mqtt_conn *conn)
     send_number(conn, "$SYS/broker/retained messages/bytes", service->retained.bytes, "");
 }
 
-static bool is_subscribed(const struct mqtt_conn *conn)
-{
-    for (uint32_t i = 0; i < conn->filters.count; i++)
-        if (str_starts_with(conn->filters.all[i].key, STR("$SYS.")))
-            return true;
-    return false;
-}
-
 static void on_timer(struct timer *timer)
 {
     mqtt_sys_watch(CONTAINER_OF(timer, struct mqtt_sys_watch, timer)->conn);
@@ -100,7 +92,8 @@ void mqtt_sys_watch(struct mqtt_conn *conn)
     struct shard *shard = conn->client.broker->shard;
     uint64_t interval_ms = conn->shard->settings->sys_interval_s * 1000ULL;
 
-    if (interval_ms == 0 || conn->client.state != CLIENT_OPEN || !is_subscribed(conn))
+    if (interval_ms == 0 || conn->client.state != CLIENT_OPEN ||
+        !mqtt_filters_have_prefix(&conn->filters, STR("$SYS.")))
         return;
     send_figures(conn);
     if (!conn->sys) {

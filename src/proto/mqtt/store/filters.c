@@ -76,7 +76,21 @@ void mqtt_filters_remove(struct mqtt_filters *filters, struct str key)
 
 bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key)
 {
-    return has_at(filters, find_place(filters, key), key);
+    return mqtt_filters_find(filters, key) != NULL;
+}
+
+bool mqtt_filters_have_prefix(const struct mqtt_filters *filters, struct str prefix)
+{
+    uint32_t place = find_place(filters, prefix);
+
+    return place < filters->count && str_starts_with(filters->all[place].key, prefix);
+}
+
+const struct mqtt_options *mqtt_filters_find(const struct mqtt_filters *filters, struct str key)
+{
+    uint32_t place = find_place(filters, key);
+
+    return has_at(filters, place, key) ? &filters->all[place].options : NULL;
 }
 
 void mqtt_filters_fini(struct mqtt_filters *filters)

@@ -5,7 +5,7 @@
 
 #include "proto/mqtt/codec/codec.h"
 
-/* A SUBSCRIBE looks at every binding of its session. */
+/* A CONNECT reads every binding of its session in one turn. */
 #define MQTT_FILTERS_MAX 10000U
 
 struct mqtt_filter {
@@ -27,6 +27,9 @@ void mqtt_filters_append(struct mqtt_filters *filters, struct str key, struct mq
 void mqtt_filters_sort(struct mqtt_filters *filters);
 void mqtt_filters_remove(struct mqtt_filters *filters, struct str key);
 bool mqtt_filters_have(const struct mqtt_filters *filters, struct str key);
+bool mqtt_filters_have_prefix(const struct mqtt_filters *filters, struct str prefix);
+/* NULL: there is none. The answer is valid until the next change. */
+const struct mqtt_options *mqtt_filters_find(const struct mqtt_filters *filters, struct str key);
 void mqtt_filters_fini(struct mqtt_filters *filters);
 
 /* Visit the subscriptions that match the key of a topic, without a look at the others. */
