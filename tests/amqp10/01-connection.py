@@ -83,6 +83,20 @@ def sessions_end_alone_and_their_channel_is_free_again():
 
 
 @check
+def the_newest_session_or_link_ends_and_another_begins():
+    first = Session()
+    queue = first.queue()
+    for _ in range(2):
+        newest = Session(first.peer, 1)
+        newest.sender(queue).detach()
+        newest.sender(queue).put(b"x")
+        newest.send("end")
+        newest.wait("end")
+        first.sender(queue).put(b"x")
+    eq(first.count(queue), 4)
+
+
+@check
 def the_end_of_a_link_session_or_connection_requeues():
     for end in Link.detach, lambda link: link.session.send("end"), lambda link: link.session.peer.sock.close():
         s = Session()

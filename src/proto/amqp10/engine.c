@@ -134,7 +134,9 @@ pn_session_t *engine_begin(struct engine *engine, const struct frame *begin, uin
 
     if (!engine_feed(engine, begin))
         return NULL;
-    session = pn_session_head(engine->driver.connection, PN_LOCAL_UNINIT);
+    session = engine->last_session ? pn_session_next(engine->last_session, PN_LOCAL_UNINIT)
+                                   : pn_session_head(engine->driver.connection, PN_LOCAL_UNINIT);
+    engine->last_session = session;
     pn_session_open(session);
     output = engine_peek(engine);
     cursor_bytes(&output, AMQP10_FRAME_HEADER - sizeof *channel);
@@ -154,6 +156,10 @@ void engine_ended(struct engine *engine, pn_session_t *session, const struct fra
 {
     engine_feed(engine, end);
     engine_end(engine, session, NULL);
+    if (engine->last_session == session)
+        engine->last_session = NULL;
+    if (engine->last_link && pn_link_session(engine->last_link) == session)
+        engine->last_link = NULL;
     pn_session_free(session);
     engine_flush(engine);
 }

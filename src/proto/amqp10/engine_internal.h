@@ -13,6 +13,9 @@ struct engine {
     engine_output_fn *output;
     void *context;
     const char *failure;
+    /* Proton appends new sessions and links to one list, so the search for the next one begins at these. NULL: it has ended. */
+    pn_session_t *last_session;
+    pn_link_t *last_link;
 };
 
 /* Give Proton a frame. False: the engine has failed. */

@@ -4,12 +4,13 @@
 
 static pn_link_t *newest_link(struct engine *engine)
 {
-    pn_link_t *newest = NULL;
+    pn_link_t *link = engine->last_link ? pn_link_next(engine->last_link, PN_LOCAL_UNINIT) : NULL;
 
-    for (pn_link_t *link = pn_link_head(engine->driver.connection, PN_LOCAL_UNINIT); link;
-         link = pn_link_next(link, PN_LOCAL_UNINIT))
-        newest = link;
-    return newest;
+    if (!link)
+        link = pn_link_head(engine->driver.connection, PN_LOCAL_UNINIT);
+    for (engine->last_link = NULL; link; link = pn_link_next(link, PN_LOCAL_UNINIT))
+        engine->last_link = link;
+    return engine->last_link;
 }
 
 pn_link_t *engine_attach(struct engine *engine, const struct frame *attach)
@@ -86,6 +87,8 @@ void engine_detached(struct engine *engine, pn_link_t *link, const struct frame 
     else
         pn_link_detach(link);
     engine_flush(engine);
+    if (engine->last_link == link)
+        engine->last_link = NULL;
     pn_link_free(link);
     engine_flush(engine);
 }
