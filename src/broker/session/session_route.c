@@ -205,6 +205,9 @@ static bool leads_nowhere(struct broker_shard *broker, const struct vhost_view *
     return broker->route.count == 0;
 }
 
+/* A JMS topic exchange evaluates the selector of each binding, and that counts so much in broker->work. */
+#define SELECTOR_WORK 4U
+
 static int compute(struct session *session, const struct publication *publication,
                    struct route_cache *cache, struct refusal *refusal)
 {
@@ -216,6 +219,8 @@ static int compute(struct session *session, const struct publication *publicatio
     if (find_exchange(session, publication, view, &exchange, refusal) != 0 ||
         find_queues(session, view, exchange, publication, out, refusal) != 0)
         return ERR_REFUSED;
+    if (UNLIKELY(exchange->routes_as == EXCHANGE_JMS_TOPIC))
+        broker->work += SELECTOR_WORK * exchange->bindings_from.count;
     set_targets(cache, out->queues, out->count);
     if (UNLIKELY(view->replicated.count > 0))
         route_mind_failovers(broker, session->vhost, cache);
