@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rows of bench/growth for what an administrator can make large. An import adds, and requests do the rest."""
+import json
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from growth_node import Node, Row
+from growth_node import Node, Row, method, publish
+from harness import until
 
 Definitions = dict[str, Any]
 EVERYTHING = {"configure": ".*", "write": ".*", "read": ".*"}
@@ -79,6 +81,45 @@ def shovel(i: int) -> Definitions:
     return {"queues": queue(f"q{i}"), "parameters": parameter}
 
 
+def await_links(node: Node, count: int) -> None:
+    """Links follow a change after a pause. A listing costs CPU time too, so this asks only a broker at rest."""
+
+    def are_running() -> bool:
+        node.await_quiet()
+        return [link["status"] for link in json.loads(node.api("GET", "/federation-links"))] == ["running"] * count
+
+    until(are_running, f"{count} federation links")
+
+
+def federation(node: Node, n: int, shares_upstream: bool) -> None:
+    """Link `i` draws from the exchange `x{i}` of another vhost. Either all have one upstream, or all lead to `x0`."""
+
+    def exchanges(vhost: str, count: int) -> list[Definitions]:
+        return [{**queue(f"x{i}"), "vhost": vhost, "type": "fanout"} for i in range(count)]
+
+    def upstream(i: int) -> Definitions:
+        value = {"uri": "amqp:///far"} | ({} if shares_upstream else {"exchange": f"x{i}"})
+        return {"vhost": "/", "component": "federation-upstream", "name": f"u{i}", "value": value}
+
+    node.api("PUT", "/vhosts/far", {})
+    federated = exchanges("/", n if shares_upstream else 1)
+    node.define(exchanges=exchanges("far", n) + federated, queues=[queue("q")])
+    c, publisher = node.amqp(), node.amqp("far")
+    c.run(method("queue.bind", queue="q", exchange=each["name"]) for each in federated)
+    policy = {"vhost": "/", "name": "p", "pattern": "^x", "definition": {"federation-upstream-set": "all"}}
+    with node.phase("add"):
+        node.define(parameters=[upstream(i) for i in range(1 if shares_upstream else n)], policies=[policy])
+        await_links(node, n)
+    with node.phase("find"):
+        publisher.run(publish(f"x{i}", "") for i in range(n))
+        c.ask([method("basic.consume", queue="q", no_ack=True)], "basic.deliver", n)
+    path = "/exchanges/%2F/x{}" if shares_upstream else "/parameters/federation-upstream/%2F/u{}"
+    with node.phase("remove"):
+        for i in range(n):
+            node.api("DELETE", path.format(i))
+        await_links(node, 0)
+
+
 ROWS = {
     "policies": Row("policies with a prefix, over as many queues", 100, partial(policies, pattern=r"^team{}\.")),
     "unanchored-policies": Row("the same without `^`", 100, partial(policies, pattern=r"team{}\.")),
@@ -95,4 +136,6 @@ ROWS = {
     "api-queues": imported_row("queues, by the API", "/queues/%2F/q{}", lambda i: {"queues": queue(f"q{i}")}),
     "api-bindings": imported_row("bindings, by the API", "/bindings/%2F/e/amq.direct/q/q{}/k", binding),
     "shovels": imported_row("shovels", "/parameters/shovel/%2F/s{}", shovel, 100),
+    "upstreams": Row("federation upstreams of one exchange", 100, partial(federation, shares_upstream=False)),
+    "federated": Row("federated exchanges of one upstream", 100, partial(federation, shares_upstream=True)),
 }

@@ -33,6 +33,28 @@ def exclusive_queues(node: Node, n: int) -> None:
         c.close()
 
 
+def generated_queues(node: Node, n: int) -> None:
+    """A cluster shares these without etcd. The messages come through the other node."""
+    publisher, c = node.add_node(), node.amqp()
+
+    def declare_and_bind() -> list[str]:
+        answers = c.ask([method("queue.declare", exclusive=True)] * n, "queue.declare-ok", n)
+        names = [answer[1 : 1 + answer[0]].decode() for answer in answers]
+        c.run(method("queue.bind", queue=name, exchange="amq.direct", routing_key=name) for name in names)
+        return names
+
+    with node.phase("add"):
+        names = declare_and_bind()
+    with node.phase("find"):
+        publisher.run(publish("amq.direct", name) for name in names)
+    c.ask([method("basic.get", queue=names[-1], no_ack=True)], "basic.get-ok")
+    with node.phase("remove"):
+        c.run(method("queue.delete", queue=name) for name in names)
+    declare_and_bind()
+    with node.phase("drop"):
+        c.close()
+
+
 def vhost_contents(node: Node, n: int) -> None:
     node.api("PUT", "/vhosts/v", {})
     c = node.amqp("v")
@@ -78,6 +100,11 @@ def bindings_row(
     kind: str, binding: Callable[[int], Table], messages: Callable[[int], int] = lambda n: n, size: int = 10_000
 ) -> Row:
     return Row(f"bindings of one `{kind}` exchange", size, lambda node, n: bindings(node, n, kind, binding, messages))
+
+
+def jms_selector(i: int) -> Table:
+    """The arguments are also the headers of a message, and `id` makes that match."""
+    return {"arguments": {"rjms_erlang_selector": f"{{'=',{{'ident',<<\"id\">>}},{i}}}.", "id": i}}
 
 
 def bindings_to_one(node: Node, n: int, to: str) -> None:
@@ -166,6 +193,19 @@ def delayed_messages(node: Node, n: int) -> None:
         c.run([method("exchange.delete", exchange="x")])
 
 
+def exchange_keys(node: Node, n: int) -> None:
+    c = node.amqp()
+    keys = [publish("x", "", headers={"x-deduplication-header": str(i)}) for i in range(2 * n)]
+    c.run([method("exchange.declare", exchange="x", type="x-message-deduplication", arguments={"x-cache-size": n})])
+    for phase in ("add", "find"):
+        with node.phase(phase):
+            c.run(keys[:n])
+    with node.phase("remove"):  # each new key takes the place of an old one
+        c.run(keys[n:])
+    with node.phase("drop"):
+        c.run([method("exchange.delete", exchange="x")])
+
+
 def transaction(node: Node, n: int) -> None:
     c = node.amqp()
     declare(c, 1)
@@ -184,6 +224,7 @@ ROWS = {
     "queues": Row("queues", 10_000, queues),
     "durable-queues": Row("durable queues", 1000, partial(queues, durable=True)),
     "exclusive-queues": Row("exclusive queues of a connection", 10_000, exclusive_queues),
+    "generated-queues": Row("the same with generated names and a binding, on two nodes", 1000, generated_queues),
     "vhost-contents": Row("bound queues of a vhost", 10_000, vhost_contents),
     "exchanges": Row("exchanges", 10_000, partial(exchanges, kind="direct")),
     "history-exchanges": Row("`x-recent-history` exchanges", 1000, partial(exchanges, kind="x-recent-history")),
@@ -194,6 +235,7 @@ ROWS = {
     "consistent-hash": bindings_row("x-consistent-hash", lambda i: {"routing_key": str(i % 7 + 1)}, lambda _: 100),
     "modulus-hash": bindings_row("x-modulus-hash", lambda i: {"routing_key": f"k{i}"}),
     "random": bindings_row("x-random", lambda _: {}),
+    "jms-topic": bindings_row("x-jms-topic", jms_selector, lambda _: 100, 2000),
     "weights": bindings_row("x-consistent-hash", lambda i: {"queue": "q0", "routing_key": str(i + 1)}, size=1000)
     ._replace(title="weights of one queue in an `x-consistent-hash` exchange"),
     "queue-bindings": Row("bindings to one queue", 10_000, partial(bindings_to_one, to="queue")),
@@ -215,6 +257,7 @@ ROWS = {
         {"x-message-deduplication": True},
         lambda i: {"headers": {"x-deduplication-header": str(i)}},
     ),
+    "exchange-keys": Row("keys of an `x-message-deduplication` exchange", 10_000, exchange_keys),
     "message-groups": messages_row(
         "message groups", {"x-message-group": "group"}, lambda i: {"headers": {"group": str(i)}}
     ),

@@ -2,10 +2,10 @@
 """The broker of bench/growth: it has every protocol, and measures its CPU time and its longest turn for each phase."""
 import base64
 import contextlib
+import glob
 import http.client
 import json
 import mmap
-import os
 import struct
 import sys
 import tempfile
@@ -14,11 +14,12 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
+import cluster
 import codec
 import wire
-from broker import TokkiMQ, free_port
+from broker import free_port
 
-PLUGINS = "management mqtt stomp stream shovel consistent_hash_exchange"
+PLUGINS = "management mqtt stomp stream shovel federation_management consistent_hash_exchange"
 SETTINGS = """channel_max = 65535
 session_max_per_connection = 32767
 link_max_per_session = 32767
@@ -74,16 +75,19 @@ class Amqp:
         self.ask([limits, method("connection.open", 0, virtual_host=vhost)], "connection.open-ok")
         self.ask([method("channel.open")], "channel.open-ok")
 
-    def ask(self, frames: Iterable[bytes], answer: str, count: int = 1) -> None:
-        """Sends the frames, and reads until `count` methods of this name have come."""
+    def ask(self, frames: Iterable[bytes], answer: str, count: int = 1) -> list[bytes]:
+        """Sends the frames, and reads until `count` methods of this name have come. Returns their encoded arguments."""
+        answers: list[bytes] = []
         with sending(self.sock.sendall, frames):
-            while count > 0:
+            while len(answers) < count:
                 kind, _, size = struct.unpack(">BHI", self.input.read(7))
                 payload = self.input.read(size + 1)
                 ids = int.from_bytes(payload[:2], "big"), int.from_bytes(payload[2:4], "big")
                 name = codec.NAMES[ids] if kind == codec.METHOD else ""
                 assert name not in ("channel.close", "connection.close"), payload
-                count -= name == answer
+                if name == answer:
+                    answers.append(payload[4:-1])
+        return answers
 
     def run(self, frames: Iterable[bytes]) -> None:
         """Sends the frames on channel 1, and waits until they are done."""
@@ -100,39 +104,57 @@ class Node:
         self.turn_file = tempfile.NamedTemporaryFile(prefix="tokki-turn-")
         self.turn_file.truncate(mmap.PAGESIZE)
         self.turn = mmap.mmap(self.turn_file.fileno(), mmap.PAGESIZE)
-        self.broker = TokkiMQ(f"{build}/tokkimq", starts=False)
+        self.broker = cluster.Node("a", binary=f"{build}/tokkimq", starts=False)
+        self.brokers = [self.broker]
         config, plugins = (f"{self.broker.directory}/{name}" for name in ("growth.conf", "enabled_plugins"))
         with open(config, "w") as file:
             file.write(SETTINGS + "".join(f"{name}.listeners.tcp.1 = {port}\n" for name, port in self.ports.items()))
         with open(plugins, "w") as file:
             file.write("[" + ",".join("rabbitmq_" + name for name in PLUGINS.split()) + "].")
-        self.broker.options += ["--config", config, "--shards", str(shards), "--spin", "0"]
-        self.broker.wrapper += ["env", f"RABBITMQ_ENABLED_PLUGINS_FILE={plugins}", f"LD_PRELOAD={turn_clock}"]
-        self.broker.wrapper += [f"TOKKI_TURN_FILE={self.turn_file.name}"]
+        self.options = ["--shards", str(shards), "--spin", "0"]
+        self.wrapper = ["env", f"LD_PRELOAD={turn_clock}", f"TOKKI_TURN_FILE={self.turn_file.name}"]
+        self.broker.options += ["--config", config, *self.options]
+        self.broker.wrapper += [*self.wrapper, f"RABBITMQ_ENABLED_PLUGINS_FILE={plugins}"]
         self.broker.start()
         self.http = http.client.HTTPConnection("127.0.0.1", self.broker.http_port(), timeout=wire.PATIENCE)
+
+    def add_node(self) -> Amqp:
+        """Makes a cluster with a second broker, and connects to that. The costs are those of both, without etcd's."""
+        other = cluster.Node("b", binary=self.broker.binary, options=self.options, wrapper=self.wrapper, starts=False)
+        self.brokers.append(other)
+        other.configure(SETTINGS)
+        other.start()
+        other.join(self.broker)
+        cluster.await_cluster(self.brokers)
+        return Amqp(other.port, "/")
+
+    def remove(self) -> None:
+        for broker in self.brokers:
+            broker.power_off()
+            broker.remove()
 
     def amqp(self, vhost: str = "/") -> Amqp:
         return Amqp(self.broker.port, vhost)
 
-    def api(self, verb: str, path: str, body: object = None) -> None:
+    def api(self, verb: str, path: str, body: object = None) -> bytes:
         login = "Basic " + base64.b64encode(b"guest:guest").decode()
         headers = {"Authorization": login, "Content-Type": "application/json"}
         self.http.request(verb, "/api" + path, None if body is None else json.dumps(body), headers)
         answer = self.http.getresponse()
         text = answer.read()
         assert answer.status < 300, f"{verb} {path}: {answer.status} {text[:200]!r}"
+        return text
 
     def define(self, **definitions: object) -> None:
         self.api("POST", "/definitions", definitions)
 
     def cpu_ns(self) -> int:
         """This clock of the whole process includes threads that have ended."""
-        return time.clock_gettime_ns(~self.broker.pid << 3 | 2)
+        return sum(time.clock_gettime_ns(~broker.pid << 3 | 2) for broker in self.brokers)
 
     def is_running(self) -> bool:
-        for task in os.listdir(f"/proc/{self.broker.pid}/task"):
-            with contextlib.suppress(OSError), open(f"/proc/{self.broker.pid}/task/{task}/stat") as stat:
+        for path in (path for broker in self.brokers for path in glob.glob(f"/proc/{broker.pid}/task/*/stat")):
+            with contextlib.suppress(OSError), open(path) as stat:
                 if stat.read().rpartition(")")[2].split()[0] == "R":
                     return True
         return False

@@ -191,6 +191,28 @@ def stream_offsets(node: Node, n: int) -> None:
         c.ask("delete", name)
 
 
+def stream_publishers(node: Node, n: int) -> None:
+    """The stream remembers a name when its publisher has gone. They come 100 at a time, and share a sync."""
+    c = stream(node)
+    name = c.create()
+    with node.phase("add"):
+        for first in range(0, n, 100):
+            ids = range(min(100, n - first))
+            for i in ids:
+                c.declare(name, i, f"publisher{first + i}")
+            for i in ids:
+                c.send_entries([stream_client.entry(b"x")], i, first_id=7)
+            for _ in ids:
+                c.wait("confirm")
+            for i in ids:
+                c.ask("delete_publisher", bytes([i]))
+    with node.phase("find"):
+        for i in range(n):
+            assert c.sequence(name, f"publisher{i}") == 7
+    with node.phase("drop"):
+        c.ask("delete", name)
+
+
 def stream_groups(node: Node, n: int) -> None:
     clients = [stream(node) for _ in range(0, n, 100)]
     name = clients[0].create()
@@ -214,5 +236,6 @@ ROWS = {
     "streams": Row("streams", 200, streams),
     "super-stream": Row("partitions of a super stream", 100, super_stream),
     "stream-offsets": Row("stored offsets of a stream", 1000, stream_offsets),
+    "stream-publishers": Row("publisher names of a stream", 1000, stream_publishers),
     "stream-groups": Row("consumer groups of a stream", 300, stream_groups),
 }
