@@ -23,6 +23,30 @@ def health(node, name):
 
 
 @check
+def an_acknowledgement_does_not_confirm_for_replicas_or_from_another_node():
+    a.declare("plain")
+    a.declare("mirrored-jobs")
+    until(lambda: a.tool("check_if_node_is_mirror_sync_critical", tool="rabbitmq-queues")[0] == 0, "mirrors in sync")
+    with a.visit() as publisher, a.visit() as near, b.visit() as far:
+        exchange = publisher.exchange("both", "fanout")
+        for queue in "plain", "mirrored-jobs":
+            publisher.bind(queue, exchange)
+        publisher.rpc("confirm.select")
+        for number, (consumer, to) in enumerate([(far, ("", "plain")), (near, (exchange, ""))], 1):
+            tag = consumer.consume("plain")
+            with hung_disk(a):
+                publisher.publish(*to, "job", {"delivery_mode": 2})
+                consumer.ack(consumer.delivery().delivery_tag)
+                for channel in consumer, publisher:
+                    channel.rpc("queue.declare", queue="plain", passive=True)
+                publisher.quiet()
+            publisher.confirms(1, number)
+            consumer.rpc("basic.cancel", consumer_tag=tag)
+        for queue in "plain", "mirrored-jobs":
+            publisher.rpc("queue.delete", queue=queue)
+
+
+@check
 def queues_leave_a_disk_that_hangs():
     for name, arguments in QUEUES.items():
         a.declare(name, arguments)

@@ -1,23 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
 # While the disk hangs, a consumer's acknowledgement confirms a message, unless something must outlive it. timeout: 120
 import contextlib
+import glob
+import json
 import os
+import re
 import subprocess
 
 import amqp10_client
+import codec
 import mqtt_wire
 import stomp_client
 from broker import free_port
 from durable import PERSISTENT, Node, Publisher, bodies
-from harness import TOKKI, check, eq, main, skip, unique
+from harness import TOKKI, check, eq, main, skip, unique, until
 from slow_disk import hung_disk
 
 if not TOKKI:
     skip("RabbitMQ's syncs cannot be held up here")
 
+# Kind 5 and version 1, for one message at the position 0 (src/core/record.h).
+SETTLE_RECORD = re.compile(rb"\x05\x01\0\0.{32}\0{15}\x01", re.DOTALL)
+
 
 def durable(ch, **arguments):
     return ch.queue(unique(), exclusive=False, durable=True, arguments=arguments)
+
+
+def ctl(node, *words):
+    tool = os.path.join(os.path.dirname(node.broker.binary), "rabbitmqctl")
+    subprocess.run([tool, "--data-dir", node.broker.data, *words], check=True, capture_output=True)
 
 
 def consumer_of(node, queue, **options):
@@ -120,6 +132,9 @@ EXCLUDED = [
     (lambda *_: None, {}, {"no_ack": True}),
     (acknowledges, {"x-history": "1h"}, {}),
     (acknowledges, {"x-message-deduplication": True}, {}),
+    (acknowledges, {"x-message-group": "order"}, {}),
+    (acknowledges, {"x-fair-by": "customer"}, {}),
+    (acknowledges, {"x-rate-limit": 1000}, {}),
 ]
 
 
@@ -137,12 +152,63 @@ def everything_else_waits_for_the_disk():
 
 
 @check
+def a_stream_beside_the_queue_waits_for_the_disk():
+    with two_shards() as (node, publisher):
+        exchange = publisher.ch.exchange(unique(), "fanout")
+        queues = [durable(publisher.ch), durable(publisher.ch, **{"x-queue-type": "stream"})]
+        for queue in queues:
+            publisher.ch.bind(queue, exchange)
+        consumer = consumer_of(node, queues[0])
+        with hung_disk(node.broker):
+            publisher.send("", "both", exchange=exchange)
+            consumer.ack(consumer.delivery().delivery_tag)
+            assert_unconfirmed(publisher, consumer, queues)
+        publisher.confirm()
+
+
+@check
+def a_result_for_a_stream_is_in_the_log_before_the_end_of_its_job():
+    """The log is written in order, and a crash may keep any beginning of it."""
+    with Node(["--shards", "1"]) as node:
+        publisher = Publisher(node)
+        jobs, results = durable(publisher.ch), durable(publisher.ch, **{"x-queue-type": "stream"})
+        publisher.put(jobs, "job")
+        worker = consumer_of(node, jobs)
+        result = codec.method_frame(1, "basic.publish", exchange="", routing_key=results)
+        result += codec.content_frames(1, b"the result")
+        worker.c.write(result + codec.method_frame(1, "basic.ack", delivery_tag=worker.delivery().delivery_tag))
+        until(lambda: worker.rpc("queue.declare", queue=results, passive=True).message_count == 1, "the result")
+        publisher.put(results, "a later one")
+        with open(min(glob.glob(f"{node.broker.data}/**/segment-*", recursive=True)), "rb") as segment:
+            log = segment.read(1 << 20)
+        assert 0 < log.find(b"the result") < SETTLE_RECORD.search(log).start()
+
+
+@check
+def a_shovel_that_does_not_wait_for_confirms_confirms_nothing():
+    with stomp_client.Server("", plugins="rabbitmq_shovel,rabbitmq_stomp") as server:
+        node = Node(own=server.broker)
+        publisher = Publisher(node)
+        source, destination = durable(publisher.ch), publisher.ch.queue(unique(), exclusive=False)
+        shovel = {"src-uri": "amqp://", "src-queue": source, "dest-uri": "amqp://", "dest-queue": destination}
+        ctl(node, "set_parameter", "shovel", "s", json.dumps({**shovel, "ack-mode": "on-publish"}))
+        consumer = consumer_of(node, destination, no_ack=True)
+        publisher.put(source, "the shovel runs")
+        consumer.delivery()
+        with hung_disk(server.broker):
+            publisher.send(source, "job")
+            consumer.delivery()
+            assert_unconfirmed(publisher, consumer, [destination, source])
+        publisher.confirm()
+        node.forget()
+
+
+@check
 def a_result_that_waits_for_a_paused_queue_is_not_safe():
     with two_shards() as (node, publisher):
         queues = [durable(publisher.ch), durable(publisher.ch)]
         consumer = consumer_of(node, queues[0])
-        tool = [os.path.join(os.path.dirname(node.broker.binary), "rabbitmqctl"), "--data-dir", node.broker.data]
-        subprocess.run([*tool, "pause_queue", queues[1], "--publishing"], check=True, capture_output=True)
+        ctl(node, "pause_queue", queues[1], "--publishing")
         with hung_disk(node.broker):
             publisher.send(queues[0], "job")
             publishes_first_on_another_channel(consumer, consumer.delivery(), queues[1])
@@ -174,6 +240,28 @@ def other_protocols_acknowledge_too():
             publisher.confirm()
         for sock in (stomp.sock, session.peer.sock):
             sock.close()
+        mqtt.drop()
+        node.forget()
+
+
+@check
+def mqtt_waits_for_the_disk_with_qos_2():
+    mqtt_port = free_port()
+    with stomp_client.Server(f"mqtt.listeners.tcp.1 = {mqtt_port}", plugins="rabbitmq_mqtt,rabbitmq_stomp") as server:
+        node = Node(own=server.broker)
+        publisher = Publisher(node)
+        jobs = durable(publisher.ch)
+        publisher.ch.bind(jobs, "amq.topic", "jobs")
+        consumer = consumer_of(node, jobs)
+        mqtt = mqtt_wire.Client(mqtt_port, version=4).connect(id="sender", login=("guest", "guest"))
+        with hung_disk(server.broker):
+            for id, qos in enumerate((1, 2), 1):
+                mqtt.write(mqtt.publish_packet("jobs", b"job", qos, id))
+                consumer.ack(consumer.delivery().delivery_tag)
+                consumer.rpc("queue.declare", queue=jobs, passive=True)
+            eq(mqtt.wait(mqtt_wire.PUBACK).id, 1)
+            mqtt.quiet()
+        eq(mqtt.wait(mqtt_wire.PUBREC).id, 2)
         mqtt.drop()
         node.forget()
 

@@ -172,8 +172,11 @@ static void send_fence(struct broker_shard *here, struct fences *fences)
     fences->wanted = 0;
     for (uint64_t rest = fences->awaited; rest != 0; rest &= rest - 1)
         mail_fence(here, (uint16_t)__builtin_ctzll(rest), fences->writes);
-    if (fences->writes)
+    if (fences->writes) {
         queue_host_write_deferred(&here->queues);
+        broker_dispatch(
+            here); /* streams close their chunks; other shards do so before their answer leaves */
+    }
     fences->writes = false;
 }
 

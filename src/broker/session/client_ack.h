@@ -17,7 +17,8 @@
  *   result is in the log's hands.
  *
  * The last two rely on the order of the log, so a connection that consumes never has its publishes deferred; what it has
- * published before is written by its first fence. They do not cover other nodes, exchanges that route later, or a publish
+ * published before is written by its first fence. A stream stages a message only at its next dispatch, so a result for a stream
+ * always takes a fence. They do not cover other nodes, exchanges that route later, or a publish
  * that the protocol still holds back. Only the result's confirm does. */
 
 /* How far a queue's shard goes with a run of deliveries. */
@@ -27,11 +28,12 @@ enum ack_step {
 };
 
 /* The session publishes a message that durable queues of these shards keep. */
-static inline void client_note_publish(struct session *session, uint64_t shards)
+static inline void client_note_publish(struct session *session, uint64_t shards, bool is_to_stream)
 {
     struct connection_safety *safety = &session->connection->safety;
 
     safety->shards |= shards;
+    safety->has_deferred |= is_to_stream;
     if (!session->is_confirming || session->broker->stage.transaction != 0)
         safety->is_unknown = true;
     else if (!list_is_linked(&session->unsafe))

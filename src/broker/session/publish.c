@@ -264,7 +264,7 @@ static inline __attribute__((always_inline)) bool count_publish(struct session *
     cache->published++;
     if (kept_on == 0 || !is_client(session))
         return false;
-    client_note_publish(session, kept_on);
+    client_note_publish(session, kept_on, cache->has_stream);
     return true;
 }
 

@@ -111,9 +111,11 @@ static void set_targets(struct route_cache *cache, const struct queue_ref *targe
         memcpy(cache->targets, targets, count * sizeof *targets);
     cache->count = count;
     cache->kept_on[0] = cache->kept_on[1] = 0;
+    cache->has_stream = false;
     for (uint32_t i = 0; i < count; i++) {
         /* A delayed exchange has no shard yet, so it may be any. */
         uint64_t shard = targets[i].slot == DELAY_SLOT ? UINT64_MAX : 1ULL << targets[i].shard;
+        cache->has_stream |= targets[i].type == QUEUE_STREAM;
         cache->kept_on[0] |= targets[i].type != QUEUE_CLASSIC ? shard : 0;
         cache->kept_on[1] |= targets[i].is_durable || target_routes_again(&targets[i]) ? shard : 0;
     }

@@ -31,9 +31,10 @@ struct connection_safety {
     uint64_t shards;      /* bit i: such a message went to shard i, and no fence has followed it */
     uint64_t fence;       /* its acknowledgements wait until this one has passed */
     uint32_t held_back;   /* not 0: the protocol holds frames back, which may be such messages */
-    bool has_deferred;    /* some were published before it consumed, and may have no record yet */
-    bool is_unknown;      /* no confirm will say when some of them are safe */
-    bool consumes;        /* it has asked for deliveries that it must acknowledge */
+    bool
+        has_deferred; /* some may have no record yet: they are in a stream, or older than `consumes` */
+    bool is_unknown; /* no confirm will say when some of them are safe */
+    bool consumes;   /* it has asked for deliveries that it must acknowledge */
 };
 
 /* A connection of any protocol, as the broker sees it. Owner: the protocol. Thread: its shard. */
