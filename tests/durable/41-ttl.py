@@ -20,6 +20,23 @@ def stays_down(node, published_at):
 
 
 @after("restart", "kill")
+def a_message_with_no_time_that_a_consumer_holds_is_dead_lettered(node):
+    p = Publisher(node)
+    dead = durable(p.ch)
+    queue = durable(p.ch, arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
+    consumer = node.channel()
+    consumer.consume(queue)
+    p.put(queue, "acknowledged")
+    consumer.ack(consumer.delivery().delivery_tag)
+    consumer.rpc("queue.declare", queue=queue, passive=True)
+    p.put(queue, "held")
+    eq(consumer.delivery().body, b"held")
+    ch = node.again()
+    ch.consume(dead)
+    eq(ch.delivery().body, b"held")
+
+
+@after("restart", "kill")
 def expiration_runs_while_down(node):
     p = Publisher(node)
     queue = durable(p.ch)

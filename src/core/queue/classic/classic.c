@@ -213,7 +213,7 @@ HOT void classic_dispatch(struct queue *queue)
 }
 
 /* A message with TTL 0 is delivered at once or not at all (RabbitMQ, TTL guide). */
-static COLD bool deliver_at_once(struct lane *lane, const struct message *message)
+static COLD bool deliver_at_once(struct lane *lane, const struct message *message, lsn_t *lsn)
 {
     struct gone_run none = {.kind = RECORD_SETTLE};
     struct consumer *consumer;
@@ -232,7 +232,9 @@ static COLD bool deliver_at_once(struct lane *lane, const struct message *messag
     lane->host->messages++;
     if (message->flags & MESSAGE_IN_RECEIVE)
         lane_note_unmoved(lane, position); /* it may wait long for its acknowledgement */
-    /* The message was never in the log, so its end need not be. */
+    /* After a crash it would only expire. So the log needs it, and its end, only if it would then be dead-lettered. */
+    if (!consumer->no_ack && has_dead_letters(lane) && is_kept(lane, message))
+        *lsn = log_message(lane, position, message);
     deliver_message(lane, consumer, position, entries_at(&lane->entries, position), &none);
     return true;
 }
@@ -318,12 +320,13 @@ static lsn_t bury(struct lane *lane, const struct message *message, enum queue_d
 static lsn_t append_dated(struct lane *lane, const struct message *from)
 {
     struct message message = *from;
+    lsn_t lsn = 0;
 
     set_expiry(lane, &message);
     if (!is_expired(lane, &message))
         return append_ready(lane, &message);
-    if (deliver_at_once(lane, &message))
-        return 0;
+    if (deliver_at_once(lane, &message, &lsn))
+        return lsn;
     lane->queue->stats.expired++;
     return bury(lane, &message, DEATH_EXPIRED);
 }
