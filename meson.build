@@ -216,7 +216,8 @@ if fuzzing or (cc.get_id() == 'clang' and sanitizers.contains('address'))
   fuzz_programs = []
   foreach name, srcs : fuzzers
     fuzz_programs += executable('fuzz-' + name, srcs, include_directories: inc,
-      link_with: program_libs['tokkimq'], dependencies: lib_deps, build_by_default: fuzzing,
+      link_with: program_libs[name == 'tool_settings' ? 'tokkictl' : 'tokkimq'],
+      dependencies: [lib_deps, curl], build_by_default: fuzzing,
       c_args: ['-Wno-missing-prototypes'], link_args: ['-fsanitize=fuzzer'])
   endforeach
   alias_target('fuzzers', fuzz_programs)

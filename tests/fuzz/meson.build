@@ -14,6 +14,7 @@ fuzzers += {
   'links': files('links/fuzz_links.c'),
   'local_files': files('local_files/fuzz_local_files.c'),
   'log_files': files('log_files/fuzz_log_files.c'),
+  'manifests': files('manifests/fuzz_manifests.c'),
   'methods': files('methods/fuzz_methods.c'),
   'mqtt': files('mqtt/fuzz_mqtt.c'),
   'node_answers': files('node_answers/fuzz_node_answers.c'),
@@ -29,5 +30,6 @@ fuzzers += {
   'terms': files('terms/fuzz_terms.c'),
   'texts': files('texts/fuzz_texts.c'),
   'tokens': files('tokens/fuzz_tokens.c'),
+  'tool_settings': files('tool_settings/fuzz_tool_settings.c'),
   'websocket': files('websocket/fuzz_websocket.c'),
 }
