@@ -51,6 +51,7 @@ struct limits {
     uint64_t upstream_sets_max;
     uint32_t partitions_max; /* of a super stream */
     bool takes_queues[QUEUE_TYPES];
+    bool takes_local_random; /* exchanges of that type may be declared */
 
     /* Resources. */
     uint64_t memory_total_bytes; /* relative limits are parts of this */
@@ -85,7 +86,7 @@ static inline void limits_set_level(struct limits *limits, enum compatibility_le
         .vhosts_max = NO_LIMIT, .queues_max = NO_LIMIT, .exchanges_max = NO_LIMIT,                 \
         .policies_max = NO_LIMIT, .operator_policies_max = NO_LIMIT, .vhost_limits_max = NO_LIMIT, \
         .shovels_max = NO_LIMIT, .upstreams_max = NO_LIMIT, .upstream_sets_max = NO_LIMIT,         \
-        .partitions_max = 1000, .takes_queues = {                                                  \
+        .partitions_max = 1000, .takes_local_random = true, .takes_queues = {                      \
             true,                                                                                  \
             true,                                                                                  \
             true                                                                                   \

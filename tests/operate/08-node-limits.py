@@ -113,6 +113,18 @@ def types_of_queues():
 
 
 @check
+def exchanges_of_the_type_local_random():
+    with Limited("") as broker:
+        broker.connect().channel().exchange("old", "x-local-random")
+        broker.write("exchange_types.local_random.enabled = false\n")
+        broker.ctl("reload")
+        ch = broker.connect().channel()
+        ch.exchange("old", "x-local-random")
+        text = "PRECONDITION_FAILED - x-local-random exchange is disabled by configuration"
+        ch.refused(406, text, "exchange.declare", exchange="new", type="x-local-random")
+
+
+@check
 def default_prefetch_and_server_properties():
     properties = '{product, "Shop"}, {<<"answer">>, signedint, 42}'
     for prefetch, others in ("{false, 2}", 2), ("{true, 2}", 0):

@@ -52,12 +52,12 @@ if not CAN_MOUNT:
     leave_out("replacing the CA directory that is built into libcurl needs the right to mount")
 
 
-def broker_with(conf, begin, options, **more):
+def broker_with(conf, begin, options, wait=True, **more):
     conf += "".join(f"{begin}.{name} = {value}\n" for name, value in options.items())
     environment = {"SSL_CERT_FILE": None, "SSL_CERT_DIR": None if CAN_MOUNT else MACHINE}
     broker = Configured(conf, environment=environment, starts=False, **more)
     broker.wrapper = MOUNT if CAN_MOUNT else []
-    broker.start()
+    broker.start(wait)
     return broker
 
 
@@ -134,6 +134,38 @@ def a_shovel():
 
             until(lambda: runs() or b"TLS failed" in broker.log(), "the shovel's attempt")
             eq(runs(), is_accepted, f"{options}:")
+
+
+@check
+def a_collector_of_spans():
+    for options, is_accepted in CASES[:2]:
+        service = https_service(lambda kind, fields: "{}")
+        conf = f"tokkimq.otlp_traces_url = https://127.0.0.1:{service.port}/v1/traces\n"
+        with broker_with(conf, "tokkimq.otlp_ssl_options", options) as broker:
+            broker.ctl("trace_messages", "vhost", "/")
+            channel = connect(port=broker.port).channel()
+            channel.publish("", channel.queue(), "a")
+            until(lambda service=service: service.asked or b"cannot send spans" in broker.log(), "the first export")
+            eq(bool(service.asked), is_accepted, f"{options}:")
+            channel.c.end()
+
+
+@check
+def a_consul_server():
+    for options, is_accepted in CASES[:2]:
+        service = https_service(lambda kind, fields: "[]")
+        conf = f"""
+            cluster_formation.peer_discovery_backend = consul
+            cluster_formation.consul.scheme = https
+            cluster_formation.consul.host = 127.0.0.1
+            cluster_formation.consul.port = {service.port}
+        """
+        broker = broker_with(conf, "cluster_formation.consul.ssl_options", options, wait=False)
+        try:
+            until(lambda service=service, log=broker.log: service.asked or b"certificate" in log(), "the first request", 30)
+            eq(bool(service.asked), is_accepted, f"{options}:")
+        finally:
+            broker.remove()
 
 
 def receive_line(server, context):

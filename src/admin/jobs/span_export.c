@@ -164,7 +164,8 @@ static void *export_main(void *arg)
     return NULL;
 }
 
-struct span_export *span_export_start(struct node *node, const char *url)
+struct span_export *span_export_start(struct node *node, const char *url,
+                                      const struct tls_client_options *tls)
 {
     char error[HTTP_ERROR_MAX] = "cannot start a thread";
     struct span_export *self;
@@ -174,9 +175,10 @@ struct span_export *span_export_start(struct node *node, const char *url)
     self = mem_alloc_zero(sizeof *self + strlen(url) + 1);
     self->node = node;
     memcpy(self->url, url, strlen(url) + 1);
-    if (http_client_new(
-            &(struct http_client_settings){.total_ms = TIMEOUT_MS, .stops = &self->stops},
-            &self->client, error) == 0) {
+    if (http_client_new(&(struct http_client_settings){.total_ms = TIMEOUT_MS,
+                                                       .tls = *tls,
+                                                       .stops = &self->stops},
+                        &self->client, error) == 0) {
         if (thread_start(&self->thread, "span-export", export_main, self) == 0)
             return self;
         http_client_free(self->client);

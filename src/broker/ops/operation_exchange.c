@@ -70,12 +70,16 @@ static void declare_applied(struct operation *operation, struct broker_shard *he
     operation_return(operation, here);
 }
 
-/* A node of an older release would stop at a command that it cannot read. */
-static int check_cluster(struct exchange_declare *declare, const struct node *node,
-                         enum exchange_type type)
+static int check_type_is_allowed(struct exchange_declare *declare, const struct node *node,
+                                 enum exchange_type type)
 {
-    if (exchange_routes_as(type, declare->arguments) != EXCHANGE_JMS_TOPIC ||
-        !peers_have_older(node, PEER_VERSION_0_8))
+    enum exchange_type routes_as = exchange_routes_as(type, declare->arguments);
+
+    if (routes_as == EXCHANGE_LOCAL_RANDOM && !node_limits(node)->takes_local_random)
+        return refuse(&declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
+                      "x-local-random exchange is disabled by configuration");
+    /* A node of an older release would stop at a command that it cannot read. */
+    if (routes_as != EXCHANGE_JMS_TOPIC || !peers_have_older(node, PEER_VERSION_0_8))
         return 0;
     return refuse(
         &declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
@@ -107,7 +111,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         .arguments = declare->arguments,
     };
     BUG_ON(!exchange_type_find(declare->type, &command.exchange_declare.type), "type was checked");
-    if (check_cluster(declare, here->node, command.exchange_declare.type) != 0)
+    if (check_type_is_allowed(declare, here->node, command.exchange_declare.type) != 0)
         operation_return(operation, here);
     else if (declare_needs_queues(declare, here)) /* the client's next request may name them */
         catalog_propose(operation, here, &command, declare_applied);

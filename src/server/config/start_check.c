@@ -92,6 +92,8 @@ int start_check_backends(const struct settings *settings, struct lines *errors)
     }
     if (is_https(settings->definitions_url))
         check_client("definitions.tls", &settings->definitions_tls, errors);
+    if (settings->otlp_tls.ca_file || settings->otlp_tls.cert_file)
+        check_client("tokkimq.otlp_ssl_options", &settings->otlp_tls, errors);
     if (has_https_endpoint(&formation->etcd.client))
         check_client("cluster_formation.etcd.ssl_options", &formation->etcd.client.tls, errors);
     if (formation->backend == &discovery_consul && strcmp(formation->consul.scheme, "https") == 0)

@@ -248,7 +248,7 @@ static int serve(struct node *node, const struct settings *settings,
         (void)node_stop(node);
         return rc;
     }
-    out->spans = span_export_start(node, settings->otlp_traces_url);
+    out->spans = span_export_start(node, settings->otlp_traces_url, &settings->otlp_tls);
     return 0;
 }
 

@@ -90,6 +90,7 @@ struct settings {
     /* Queues and events, and who may connect from this machine only. */
     const char *event_protocol;
     const char *otlp_traces_url; /* NULL: no spans are sent */
+    struct tls_client_options otlp_tls;
     struct replicas_settings replicas;
     const char *queue_leader_locator; /* NULL: see the next one, then client-local */
     const char *queue_master_locator;
