@@ -79,6 +79,7 @@ def a_node_that_was_taken_for_stopped_learns_the_queue_from_a_third_one():
     since = {node: len(node.log()) for node in (b, c)}
     firewall = refuse_connections(b, c)
     await_lost_links(since)
+    until(lambda: b.log()[since[b] :].count(b"inter-node connection closed") >= 2, "the end of both directions", 60)
     _, exchange = subscribe()
     run("nft", f"delete table {firewall}")
     until(lambda: exchange in c.ctl("-s", "list_bindings", "source_name").split(), "the binding on the other node", 60)

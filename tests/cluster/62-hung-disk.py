@@ -23,26 +23,38 @@ def health(node, name):
 
 
 @check
-def an_acknowledgement_does_not_confirm_for_replicas_or_from_another_node():
+def an_acknowledgement_on_another_node_confirms_nothing():
     a.declare("plain")
-    a.declare("mirrored-jobs")
-    until(lambda: a.tool("check_if_node_is_mirror_sync_critical", tool="rabbitmq-queues")[0] == 0, "mirrors in sync")
-    with a.visit() as publisher, a.visit() as near, b.visit() as far:
+    with a.visit() as publisher, b.visit() as consumer:
+        publisher.rpc("confirm.select")
+        consumer.consume("plain")
+        with hung_disk(a):
+            publisher.publish("", "plain", "job", {"delivery_mode": 2})
+            consumer.ack(consumer.delivery().delivery_tag)
+            for channel in consumer, publisher:
+                channel.rpc("queue.declare", queue="plain", passive=True)
+            publisher.quiet()
+        publisher.confirms(1)
+
+
+@check
+def the_leaders_disk_confirms_nothing_for_a_quorum_queue_with_a_consumer():
+    a.declare("replicated", QUORUM)
+    a.publish("replicated", "the replicas are in sync")
+    with a.visit() as publisher, a.visit() as consumer:
         exchange = publisher.exchange("both", "fanout")
-        for queue in "plain", "mirrored-jobs":
+        for queue in "plain", "replicated":
             publisher.bind(queue, exchange)
         publisher.rpc("confirm.select")
-        for number, (consumer, to) in enumerate([(far, ("", "plain")), (near, (exchange, ""))], 1):
-            tag = consumer.consume("plain")
-            with hung_disk(a):
-                publisher.publish(*to, "job", {"delivery_mode": 2})
-                consumer.ack(consumer.delivery().delivery_tag)
-                for channel in consumer, publisher:
-                    channel.rpc("queue.declare", queue="plain", passive=True)
-                publisher.quiet()
-            publisher.confirms(1, number)
-            consumer.rpc("basic.cancel", consumer_tag=tag)
-        for queue in "plain", "mirrored-jobs":
+        consumer.consume("replicated")
+        consumer.delivery()
+        with hung_disk(b), hung_disk(c):
+            publisher.publish(exchange, "", "both", {"delivery_mode": 2})
+            publisher.publish("", "plain", "behind it", {"delivery_mode": 2})
+            confirm = publisher.wait("basic.ack")
+            eq((confirm.delivery_tag, confirm.multiple), (2, False))
+        publisher.confirms(1)
+        for queue in "plain", "replicated":
             publisher.rpc("queue.delete", queue=queue)
 
 

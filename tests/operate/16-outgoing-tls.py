@@ -162,7 +162,7 @@ def a_consul_server():
         """
         broker = broker_with(conf, "cluster_formation.consul.ssl_options", options, wait=False)
         try:
-            until(lambda service=service, log=broker.log: service.asked or b"certificate" in log(), "the first request", 30)
+            until(lambda service=service, log=broker.log: service.asked or b"certificate" in log(), "a request", 30)
             eq(bool(service.asked), is_accepted, f"{options}:")
         finally:
             broker.remove()
