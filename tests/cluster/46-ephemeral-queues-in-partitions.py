@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Two nodes that cannot reach each other learn of each other's exclusive queues through etcd or a third node. timeout: 300
+# Two nodes that cannot reach each other learn of each other's exclusive queues through etcd or a third node.
+# timeout: 300
 from harness import check, eq, main, unique, until
 from hosts import Network, run
 
@@ -24,10 +25,11 @@ def answer_on_c(exchange):
 
 def refuse_connections(one, other):
     """Returns the name of the firewall's table."""
-    table = f"ip {unique('refusal').replace('-', '_').replace('.', '_')}"
+    table = f"ip {unique('refusal').replace('-', '_')}"
     hosts = f"{{ {one.address}, {other.address} }}"
     rule = f"ip saddr {hosts} ip daddr {hosts} meta l4proto tcp reject with tcp reset"
-    run("nft", "-f", "-", script=f"table {table} {{ chain forward {{ type filter hook forward priority -1; {rule}; }}; }}")
+    chain = f"chain forward {{ type filter hook forward priority -1; {rule}; }}"
+    run("nft", "-f", "-", script=f"table {table} {{ {chain}; }}")
     return table
 
 
