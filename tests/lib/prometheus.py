@@ -16,7 +16,7 @@ SHIPPED = os.path.join(os.path.dirname(TESTS), "packaging", "monitoring")
 
 def need_prometheus():
     if not shutil.which("prometheus") or not shutil.which("promtool"):
-        skip("Debian's package prometheus is not installed")
+        skip("prometheus or promtool is not installed: run tools/install-deps test")
 
 
 class Prometheus:
