@@ -119,6 +119,7 @@ def checks_tell_when_the_majority_is_in_danger():
     eq(letters([listed(b, "pid")["classic"]["pid"]]), "a")
     assert {"classic", "load.q0"} <= {row["name"] for row in Api(b.http_port()).get("/queues?page=1&view=attention")["items"]}
     assert "queue 'old' in vhost '/' would lose quorum" in tool(b, "queues", "check_if_node_is_quorum_critical", code=69)
+    assert "queue 'old' in vhost '/' would lose quorum" in tool(b, "upgrade", "await_online_quorum_plus_one", "-t", "5", code=69)
     Api(b.http_port()).get("/health/checks/node-is-quorum-critical", 503)
     assert "'load.q0'" in tool(b, "diagnostics", "check_for_quorum_queues_without_an_elected_leader", "--across-all-vhosts", "^load", code=69)
     assert "noproc" in tool(b, "queues", "quorum_status", "load.q0")

@@ -13,8 +13,7 @@ def thread_stopped(broker, name):
     """Stops one thread as a debugger does. Yields False where that is not allowed."""
     libc = ctypes.CDLL(None)
     libc.ptrace.argtypes = [ctypes.c_long] * 4
-    paths = glob.glob(f"/proc/{broker.pid}/task/*/comm")
-    thread = next(int(path.split("/")[4]) for path in paths if read_name(path) == name)
+    thread = thread_id(broker, name)
     if libc.ptrace(PTRACE_SEIZE, thread, 0, 0) != 0:
         yield False
         return
@@ -24,6 +23,11 @@ def thread_stopped(broker, name):
         yield True
     finally:
         libc.ptrace(PTRACE_DETACH, thread, 0, 0)
+
+
+def thread_id(broker, name):
+    paths = glob.glob(f"/proc/{broker.pid}/task/*/comm")
+    return next(int(path.split("/")[4]) for path in paths if read_name(path) == name)
 
 
 def read_name(path):

@@ -14,10 +14,10 @@ def is_log_writer(path):
 
 
 @contextlib.contextmanager
-def hung_disk(broker):
-    """Each sync of its log waits until the block ends."""
+def hung_disk(broker, delay="600s"):
+    """Each sync of its log waits until the block ends, or for `delay` at most."""
     thread = next(filter(is_log_writer, glob.glob(f"/proc/{broker.pid}/task/*/comm"))).split("/")[4]
-    command = ["strace", "-o/dev/null", "-etrace=fdatasync", "-einject=fdatasync:delay_enter=600s", "-p", thread]
+    command = ["strace", "-o/dev/null", "-etrace=fdatasync", f"-einject=fdatasync:delay_enter={delay}", "-p", thread]
     with subprocess.Popen(command, stderr=subprocess.PIPE) as tracer:
         try:
             if b"attached" not in tracer.stderr.readline():

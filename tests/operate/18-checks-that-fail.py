@@ -7,14 +7,16 @@ import re
 import shutil
 import socket
 import ssl
+import time
 
 import metrics
 from broker import free_port
 from certificates import Authority
 from configured import Configured, run_tool
-from frozen import thread_stopped
+from frozen import thread_id, thread_stopped
 from harness import TOKKI, check, eq, main, skip, until
 from management import Api
+from slow_disk import hung_disk
 from wire import connect
 
 if not TOKKI:
@@ -27,8 +29,12 @@ def health(broker, path, status):
     return Api(broker.http_port()).get(f"/health/checks/{path}", status)
 
 
+def scrape(broker):
+    return metrics.read(port=broker.http_port("metrics"))
+
+
 def metric(broker, name):
-    return metrics.read(port=broker.http_port("metrics"))[f"rabbitmq_alarms_{name}"]
+    return scrape(broker)[f"rabbitmq_alarms_{name}"]
 
 
 def tls_options(begin, files):
@@ -109,6 +115,60 @@ def alarms():
             until(lambda: metric(broker, name) == 0, f"the end of {name}")
             publisher.close()
         health(broker, "alarms", 200)
+
+
+@check
+def a_slow_sync_is_counted_above_the_limit_of_its_alert():
+    def syncs(broker):
+        """How many took more than 0.25 s, and the seconds of all."""
+        page, name = scrape(broker), "tokkimq_log_sync_duration_seconds"
+        return page[name + '_bucket{le="+Inf"}'] - page[name + '_bucket{le="0.25"}'], page[name + "_sum"]
+
+    began = time.monotonic()
+    with Configured(plugins=BOTH_PLUGINS) as broker:
+        ch = connect(port=broker.port).channel()
+        ch.queue("q", exclusive=False, durable=True)
+        ch.rpc("confirm.select")
+        slow_before, seconds_before = syncs(broker)
+        with hung_disk(broker, delay="300ms"):
+            ch.publish("", "q", b"x", {"delivery_mode": 2})
+            ch.confirms(1)
+        slow, seconds = syncs(broker)
+        assert slow > slow_before, (slow_before, slow)
+        assert seconds_before + 0.25 < seconds < time.monotonic() - began, (seconds_before, seconds)
+
+
+@check
+def the_busy_time_of_a_thread_is_what_the_kernel_counts():
+    def kernel_seconds(broker, shard):
+        with open(f"/proc/{broker.pid}/task/{thread_id(broker, f'shard-{shard}')}/stat") as file:
+            user, system = file.read().split()[13:15]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+    with Configured(plugins=BOTH_PLUGINS) as broker:
+        ch = connect(port=broker.port).channel()
+        idle = [kernel_seconds(broker, shard) for shard in (0, 1)]
+        while all(kernel_seconds(broker, shard) < idle[shard] + 0.15 for shard in (0, 1)):
+            for _ in range(50):
+                ch.rpc("queue.delete", queue=ch.queue())
+        before = [kernel_seconds(broker, shard) for shard in (0, 1)]
+        page = scrape(broker)
+        for shard, least in enumerate(before):
+            busy = page[f'tokkimq_shard_busy_seconds_total{{shard="{shard}"}}']
+            most = kernel_seconds(broker, shard) + 0.05  # The kernel rounds down to its ticks.
+            assert least <= busy <= most, (shard, least, busy, most)
+
+
+@check
+def a_static_shovel_that_cannot_run():
+    def shovel(name, uri):
+        end = f'[{{uris, ["{uri}"]}}, {{declarations, [{{\'queue.declare\', [{{queue, <<"q">>}}]}}]}}'
+        return f'{{{name}, [{{source, {end}, {{queue, <<"q">>}}]}}, {{destination, {end}]}}]}}'
+
+    terms = f'[{{rabbitmq_shovel, [{{shovels, [{shovel("good", "amqp://")}, {shovel("bad", "amqp:///missing")}]}}]}}].'
+    wanted = {f'rabbitmq_shovel_static{{status="{status}"}}': 1 for status in ("running", "terminated")}
+    with Configured(terms=terms, plugins="[rabbitmq_prometheus, rabbitmq_shovel].") as broker:
+        until(lambda: wanted.items() <= scrape(broker).items(), "one shovel that runs and one that has ended")
 
 
 @check
