@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/policy/policy.h"
 #include "broker/policy/queue_controls.h"
+#include "core/validation.h"
 
 /* ---- how many ---- */
 
@@ -61,9 +62,8 @@ int parameters_check_count(struct node *node, struct str vhost,
     reclaim_unpin(node->reclaim, &pin);
     if (fits)
         return 0;
-    return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                  "Validation failed\n\ncomponent %.*s is limited to %llu\n", STR_ARG(component),
-                  (unsigned long long)limit);
+    return validation_refuse(refusal, "component %.*s is limited to %llu", STR_ARG(component),
+                             (unsigned long long)limit);
 }
 
 int parameters_check_room(struct node *node, struct str vhost, enum setting_kind kind,
@@ -142,13 +142,11 @@ static int check_limits(struct str limits, struct refusal *refusal)
         table_term_text(&value, term, sizeof term);
         if (!str_equals(name, STR("max-connections")) && !str_equals(name, STR("max-queues")) &&
             !str_equals(name, STR(LIMIT_PUBLISH_RATE)))
-            return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                          "Validation failed\n\nUnrecognised terms [{<<\"%.*s\">>,%s}] in limits\n",
-                          STR_ARG(name), term);
+            return validation_refuse(refusal, "Unrecognised terms [{<<\"%.*s\">>,%s}] in limits",
+                                     STR_ARG(name), term);
         if (!table_tag_is_integer(value.tag))
-            return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                          "Validation failed\n\n%.*s should be a number, actually was %s\n",
-                          STR_ARG(name), term);
+            return validation_refuse(refusal, "%.*s should be a number, actually was %s",
+                                     STR_ARG(name), term);
     }
     return 0;
 }
@@ -166,8 +164,7 @@ int parameters_put(struct node *node, const struct identity *by, struct str vhos
         return policies_put(node, by, vhost, SETTING_OPERATOR_POLICY, name, value, was_there,
                             refusal);
     if (!str_equals(component, STR("vhost-limits")))
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "Validation failed\n\ncomponent %.*s not found\n", STR_ARG(component));
+        return validation_refuse(refusal, "component %.*s not found", STR_ARG(component));
     if (parameters_check_room(node, vhost, SETTING_VHOST_LIMITS, STR(""), refusal) != 0 ||
         check_limits(value, refusal) != 0)
         return ERR_REFUSED;

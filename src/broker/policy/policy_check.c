@@ -4,22 +4,12 @@
 
 #include "auth/user/pattern.h"
 #include "base/err.h"
+#include "core/validation.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
 /* Erlang terms of a client's values are cut here. */
 #define TERM_MAX 100
-
-PRINTF_LIKE(2, 3) static void add_text(struct refusal *refusal, const char *format, ...)
-{
-    size_t len = strlen(refusal->text);
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(refusal->text + len, sizeof refusal->text - len, format, args);
-    va_end(args);
-}
 
 static const char *term_of(const struct table_value *value, char text[TERM_MAX])
 {
@@ -61,15 +51,17 @@ static void add_unknown(enum setting_kind kind, struct str definition, struct re
     const char *separator = "[";
     char name[TERM_MAX];
     char term[TERM_MAX];
+    char list[REFUSAL_TEXT_MAX] = "";
+    size_t len = 0;
 
-    while (next_by_name(definition, &key, &value) &&
-           strlen(refusal->text) < sizeof refusal->text - 1)
+    while (next_by_name(definition, &key, &value) && len < sizeof list)
         if (!find_rule(kind, key)) {
             const struct table_value text = {.tag = 'S', .bytes = key};
-            add_text(refusal, "%s{%s,%s}", separator, term_of(&text, name), term_of(&value, term));
+            len += (size_t)snprintf(list + len, sizeof list - len, "%s{%s,%s}", separator,
+                                    term_of(&text, name), term_of(&value, term));
             separator = ",";
         }
-    add_text(refusal, "] are not recognised policy settings\n");
+    validation_add(refusal, "%s] are not recognised policy settings", list);
 }
 
 static void check_keys(enum setting_kind kind, struct str definition, struct refusal *refusal)
@@ -85,12 +77,12 @@ static void check_keys(enum setting_kind kind, struct str definition, struct ref
         is_known &= rule != NULL;
         if (!rule || rule_check_policy(rule, &value))
             continue;
-        add_text(refusal, "%s is not a valid %s\n", term_of(&value, term), rule->what);
+        validation_add(refusal, "%s is not a valid %s", term_of(&value, term), rule->what);
         return;
     }
     policy_check_together(definition, wrong, sizeof wrong);
     if (wrong[0] != '\0')
-        add_text(refusal, "%s\n", wrong);
+        validation_add(refusal, "%s", wrong);
     else if (!is_known)
         add_unknown(kind, definition, refusal);
 }
@@ -104,11 +96,11 @@ static void check_definition(enum setting_kind kind, struct str name, struct str
     char term[TERM_MAX];
 
     if (!table_find(setting, STR("definition"), &value))
-        add_text(refusal, "Key \"definition\" not found in %.*s\n", STR_ARG(name));
+        validation_add(refusal, "Key \"definition\" not found in %.*s", STR_ARG(name));
     else if (value.tag != 'F')
-        add_text(refusal, "definition must be a dictionary: %s\n", term_of(&value, term));
+        validation_add(refusal, "definition must be a dictionary: %s", term_of(&value, term));
     else if (value.bytes.len == 0)
-        add_text(refusal, "no policy provided\n");
+        validation_add(refusal, "no policy provided");
     else
         check_keys(kind, value.bytes, refusal);
 }
@@ -119,11 +111,12 @@ static void check_apply_to(struct str setting, struct refusal *refusal)
 
     if (table_find(setting, STR("apply-to"), &value) &&
         (value.tag != 'S' || policy_types(value.bytes) == 0))
-        add_text(refusal,
-                 "apply-to '%.*s' unrecognised; should be one of: 'queues', 'classic_queues', "
-                 "'quorum_queues', 'streams', 'exchanges', or 'all'\n",
-                 value.tag == 'S' ? (int)MIN(value.bytes.len, (size_t)TERM_MAX) : 0,
-                 value.tag == 'S' ? value.bytes.data : "");
+        validation_add(
+            refusal,
+            "apply-to '%.*s' unrecognised; should be one of: 'queues', 'classic_queues', "
+            "'quorum_queues', 'streams', 'exchanges', or 'all'",
+            value.tag == 'S' ? (int)MIN(value.bytes.len, (size_t)TERM_MAX) : 0,
+            value.tag == 'S' ? value.bytes.data : "");
 }
 
 static void check_pattern(struct str name, struct str setting, struct refusal *refusal)
@@ -134,15 +127,15 @@ static void check_pattern(struct str name, struct str setting, struct refusal *r
     char error[200];
 
     if (!table_find(setting, STR("pattern"), &value)) {
-        add_text(refusal, "Key \"pattern\" not found in %.*s\n", STR_ARG(name));
+        validation_add(refusal, "Key \"pattern\" not found in %.*s", STR_ARG(name));
         return;
     }
     if (value.tag != 'S') {
-        add_text(refusal, "pattern should be a binary but was %s\n", term_of(&value, term));
+        validation_add(refusal, "pattern should be a binary but was %s", term_of(&value, term));
         return;
     }
     if (pattern_init(&pattern, value.bytes, error, sizeof error) != 0)
-        add_text(refusal, "pattern should be regular expression but is invalid: %s\n", error);
+        validation_add(refusal, "pattern should be regular expression but is invalid: %s", error);
     pattern_fini(&pattern);
 }
 
@@ -153,22 +146,17 @@ static void check_priority(struct str setting, struct refusal *refusal)
 
     if (table_find(setting, STR("priority"), &value) && value.tag != 'd' &&
         !table_tag_is_integer(value.tag))
-        add_text(refusal, "priority should be a number, actually was %s\n", term_of(&value, term));
+        validation_add(refusal, "priority should be a number, actually was %s",
+                       term_of(&value, term));
 }
 
 int policy_check(enum setting_kind kind, struct str name, struct str setting,
                  struct refusal *refusal)
 {
-    static const char begin[] = "Validation failed\n\n";
-
-    *refusal = (struct refusal){.code = REFUSAL_PRECONDITION_FAILED};
-    add_text(refusal, "%s", begin);
+    *refusal = (struct refusal){0};
     check_definition(kind, name, setting, refusal);
     check_apply_to(setting, refusal);
     check_pattern(name, setting, refusal);
     check_priority(setting, refusal);
-    if (strlen(refusal->text) > sizeof begin - 1)
-        return ERR_REFUSED;
-    *refusal = (struct refusal){0};
-    return 0;
+    return refusal->code != 0 ? ERR_REFUSED : 0;
 }

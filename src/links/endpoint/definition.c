@@ -2,6 +2,7 @@
 /* Complaints never quote a value, which may hold a password. */
 #include "links/endpoint/definition.h"
 
+#include "core/validation.h"
 #include "links/client/address.h"
 
 #include <stdarg.h>
@@ -105,19 +106,11 @@ struct str definition_uri(struct str definition, const char *key, uint64_t turn)
 
 void definition_complain(struct mistakes *mistakes, const char *format, ...)
 {
-    struct refusal *refusal = &mistakes->refusal;
-    char line[REFUSAL_TEXT_MAX];
     va_list args;
-    size_t len;
 
-    if (refusal->code == 0)
-        refuse(refusal, REFUSAL_PRECONDITION_FAILED, "Validation failed\n\n");
     va_start(args, format);
-    vsnprintf(line, sizeof line, format, args);
+    validation_vadd(&mistakes->refusal, format, args);
     va_end(args);
-    len = strlen(refusal->text);
-    if (snprintf(refusal->text + len, sizeof refusal->text - len, "%s\n", line) < 0)
-        refusal->text[len] = '\0';
 }
 
 static void check_uris(struct str definition, const char *key, struct mistakes *mistakes)
