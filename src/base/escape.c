@@ -4,7 +4,6 @@
 
 #include "base/bug.h"
 
-#include <stdarg.h>
 #include <stdlib.h>
 
 #define REPLACEMENT_CHARACTER 0xFFFDU
@@ -111,19 +110,24 @@ void escape_print_lines(FILE *to, struct str text)
     print_escaped(to, text, STR("\n\t"), spell_in_octal);
 }
 
-void escape_print_line(FILE *to, const char *format, ...)
+void escape_vprint_line(FILE *to, const char *format, va_list args)
 {
-    va_list args;
     char *line;
-    int len;
+    int len = vasprintf(&line, format, args);
 
-    va_start(args, format);
-    len = vasprintf(&line, format, args);
-    va_end(args);
     BUG_ON(len < 0, "out of memory for a line of the format '%s'", format);
     escape_print(to, str_of(line, (size_t)len));
     (void)fputc('\n', to);
     free(line);
+}
+
+void escape_print_line(FILE *to, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    escape_vprint_line(to, format, args);
+    va_end(args);
 }
 
 void escape_print_json(FILE *to, struct str json)

@@ -9,6 +9,7 @@
 
 #include "base/str.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
 /* Takes the safe beginning off `*rest` and returns it. It also takes the unsafe character behind that, if there is
@@ -22,6 +23,7 @@ void escape_print(FILE *to, struct str text);
 void escape_print_lines(FILE *to, struct str text);
 /* Formats one line, escapes all of it and adds the newline. */
 PRINTF_LIKE(2, 3) void escape_print_line(FILE *to, const char *format, ...);
+PRINTF_LIKE(2, 0) void escape_vprint_line(FILE *to, const char *format, va_list args);
 
 /* For serialised JSON, where only the C0 controls are escaped already: the others become \uXXXX. The value stays. */
 void escape_print_json(FILE *to, struct str json);

@@ -2,9 +2,16 @@
 /* Files are read and written whole. */
 #include "tools/rabbitmqadmin/files.h"
 
+#include "base/escape.h"
 #include "base/mem.h"
 
 #include <openssl/evp.h>
+
+static void tell_failure(const char *verb, const char *path)
+{
+    escape_print_line(stderr, "*** Could not %s %s: %m", verb, path);
+    (void)fputc('\n', stderr);
+}
 
 char *files_read_all(FILE *file, size_t *len)
 {
@@ -27,7 +34,7 @@ char *files_read(const char *path, size_t *len)
     char *data;
 
     if (!file) {
-        (void)fprintf(stderr, "*** Could not read %s: %m\n\n", path);
+        tell_failure("read", path);
         return NULL;
     }
     data = files_read_all(file, len);
@@ -43,7 +50,7 @@ bool files_write(const char *path, const void *data, size_t len)
     if (file && fclose(file) != 0)
         is_good = false;
     if (!is_good)
-        (void)fprintf(stderr, "*** Could not write %s: %m\n\n", path);
+        tell_failure("write", path);
     return is_good;
 }
 

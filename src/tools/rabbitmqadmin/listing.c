@@ -297,7 +297,7 @@ bool listing_check_format(const struct admin_options *options)
 static void print_rows(const struct admin_options *options, const json_t *list, json_t *columns,
                        const char *json)
 {
-    struct table table = {.columns = columns,
+    struct table table = {.columns = json_array(),
                           .rows = json_array(),
                           .json = json,
                           .has_titles = !option_is_on(options, OPTION_QUIET)};
@@ -305,6 +305,11 @@ static void print_rows(const struct admin_options *options, const json_t *list, 
     json_t *row;
     size_t i;
 
+    for (i = 0; i < json_array_size(columns); i++) {
+        char *title = title_of("", json_string_value(json_array_get(columns, i)));
+        json_array_append_new(table.columns, json_string(title));
+        free(title);
+    }
     json_array_foreach(list, i, row)
     {
         json_t *cells = json_object();
@@ -317,6 +322,7 @@ static void print_rows(const struct admin_options *options, const json_t *list, 
         formats[find_format(options)].print(&table);
     else if (table.has_titles)
         puts("No items");
+    json_decref(table.columns);
     json_decref(table.rows);
 }
 
@@ -329,7 +335,8 @@ bool listing_print(const struct admin_options *options, const char *text, size_t
     const char *format = options->value[OPTION_FORMAT];
 
     if (!answer) {
-        fprintf(stderr, "*** The response is not valid JSON: %s\n\n", error.text);
+        escape_print_line(stderr, "*** The response is not valid JSON: %s", error.text);
+        fputc('\n', stderr);
         return false;
     }
     if (strcmp(format, "raw_json") == 0) {

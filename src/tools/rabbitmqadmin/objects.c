@@ -2,6 +2,8 @@
 /* Two tables, and how arguments become a request. */
 #include "tools/rabbitmqadmin/objects.h"
 
+#include "base/escape.h"
+
 #include <curl/curl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -121,11 +123,13 @@ static bool set_value(json_t *values, const char *key, const char *text)
     bool is_json = has_name("arguments definition value priority properties", key);
     json_t *value = is_json ? json_loads(text, JSON_DECODE_ANY, NULL) : json_string(text);
 
-    if (!value && is_json)
-        fprintf(stderr, "ERROR: Could not parse JSON:\n  %s\n", text);
-    else if (!value)
+    if (value)
+        return json_object_set_new(values, key, value) == 0;
+    if (!is_json)
         return refuse_words("Argument \"%s\" is not UTF-8", key);
-    return value && json_object_set_new(values, key, value) == 0;
+    fputs("ERROR: Could not parse JSON:\n", stderr);
+    escape_print_line(stderr, "  %s", text);
+    return false;
 }
 
 static bool read_word(const struct action *action, const char *word, json_t *values)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* getopt_long knows options as Python's optparse does: in any place, and shortened. */
+#include "base/escape.h"
 #include "base/text.h"
 #include "tools/rabbitmqadmin/options.h"
 
@@ -59,9 +60,9 @@ bool refuse_words(const char *format, ...)
 
     fputs("\nERROR: ", stderr);
     va_start(values, format);
-    vfprintf(stderr, format, values);
+    escape_vprint_line(stderr, format, values);
     va_end(values);
-    fputs("\n\nrabbitmqadmin --help for help\n\n", stderr);
+    fputs("\nrabbitmqadmin --help for help\n\n", stderr);
     return false;
 }
 
@@ -114,19 +115,34 @@ static int find_letter(int letter)
     return i;
 }
 
+/* getopt's own messages would repeat the word unescaped. `word` is the last one that it has read to its end. */
+static bool refuse_option(int code, const char *word)
+{
+    const char letter[] = {'-', (char)optopt, '\0'};
+    const char *problem = "is unknown or ambiguous";
+
+    if (optopt != 0 && optopt < LONG_ONLY)
+        word = letter;
+    if (code == ':')
+        problem = "requires an argument";
+    else if (optopt >= LONG_ONLY)
+        problem = "takes no argument";
+    escape_print_line(stderr, "rabbitmqadmin: error: option '%.*s' %s", (int)strcspn(word, "="),
+                      word, problem);
+    return false;
+}
+
 static bool read_command_line(int argc, char **argv, struct admin_options *out)
 {
-    static char told_name[] = "rabbitmqadmin: error";
     struct option names[OPTION_COUNT + 1];
-    char letters[2 * OPTION_COUNT + 1];
+    char letters[2 * OPTION_COUNT + 2] = ":"; /* The colon keeps getopt silent. */
     int code;
 
-    fill_getopt(names, letters);
-    argv[0] = told_name; /* getopt tells the rest */
+    fill_getopt(names, letters + 1);
     while ((code = getopt_long(argc, argv, letters, names, NULL)) != -1) {
         int i;
-        if (code == '?')
-            return false;
+        if (code == '?' || code == ':')
+            return refuse_option(code, argv[optind - 1]);
         i = code >= LONG_ONLY ? code - LONG_ONLY : find_letter(code);
         if (i == OPTION_PASSWORD)
             take_password(optarg, out);
@@ -270,8 +286,7 @@ static bool read_file(struct admin_options *out)
         options_read_section(file, "DEFAULT", out); /* it counts for all sections */
     fclose(file);
     return is_found || !node ||
-           refuse_words("Could not read section '%s' in config file '%s':\n   No section: '%s'",
-                        node, path, node);
+           refuse_words("Could not read section '%s' in config file '%s'", node, path);
 }
 
 /* ---- all together ---- */

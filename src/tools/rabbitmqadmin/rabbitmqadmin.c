@@ -2,6 +2,7 @@
 /* The verbs. */
 #include "tools/rabbitmqadmin/rabbitmqadmin.h"
 
+#include "base/escape.h"
 #include "base/mem.h"
 #include "core/compatibility.h"
 #include "tools/rabbitmqadmin/files.h"
@@ -288,8 +289,8 @@ static int export_definitions(const struct admin_options *options)
     bool is_good = text && files_write(options->words[1], text, len);
 
     if (is_good && !option_is_on(options, OPTION_QUIET))
-        printf("Exported definitions for %s to \"%s\"\n", options->value[OPTION_HOST],
-               options->words[1]);
+        escape_print_line(stdout, "Exported definitions for %s to \"%s\"",
+                          options->value[OPTION_HOST], options->words[1]);
     free(text);
     free(path);
     return is_good ? EXIT_SUCCESS : EXIT_FAILURE;
@@ -309,9 +310,11 @@ static int import_definitions(const struct admin_options *options)
     path = definitions_path(options);
     text = request_send(options, "POST", path, data, len, &answer_len);
     if (text && !option_is_on(options, OPTION_QUIET))
-        printf("Uploaded definitions from \"%s\" to %s. The import process may take some time. "
-               "Consult server logs to track progress.\n",
-               options->value[OPTION_HOST], options->words[1]);
+        escape_print_line(
+            stdout,
+            "Uploaded definitions from \"%s\" to %s. The import process may take some time. "
+            "Consult server logs to track progress.",
+            options->value[OPTION_HOST], options->words[1]);
     free(path);
     mem_free(data);
     free(text);

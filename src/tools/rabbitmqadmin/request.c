@@ -72,15 +72,20 @@ static void tell_response(long status, const char *prefix, const char *path, str
     fputs("\n\n", stderr);
 }
 
-/* The reasons of a refused import or a failed validation are lists, with one mistake on each line. */
-static void tell_reason(const char *text, size_t len, bool is_import)
+bool request_reason_is_list(const char *path, struct str reason)
+{
+    return str_starts_with(str_from_c(path), STR("/definitions")) ||
+           str_starts_with(reason, STR("Validation failed\n"));
+}
+
+static void tell_reason(const char *path, const char *text, size_t len)
 {
     json_t *answer = json_loadb(text, len, JSON_ALLOW_NUL, NULL);
     const json_t *reason = json_object_get(answer, "reason");
     struct str words = str_from_c(json_string_value(reason));
 
     fputs("*** ", stderr);
-    if (words.len > 0 && (is_import || str_starts_with(words, STR("Validation failed\n"))))
+    if (words.len > 0 && request_reason_is_list(path, words))
         escape_print_lines(stderr, words);
     else if (reason)
         print_reason(reason);
@@ -98,7 +103,7 @@ static bool is_accepted(const struct admin_options *options, long status, const 
     if (status >= 200 && status <= 299)
         return true;
     if (status == 400)
-        tell_reason(text, len, str_starts_with(str_from_c(path), STR("/definitions")));
+        tell_reason(path, text, len);
     else if (status == 401)
         fprintf(stderr, "*** Access refused: %s/api%s\n\n", prefix, path);
     else if (status == 404)

@@ -23,4 +23,7 @@ MUST_CHECK bool request_exchange(const struct admin_options *options, const char
 char *request_send(const struct admin_options *options, const char *method, const char *path,
                    const char *body, size_t body_len, size_t *len);
 
+/* A refused import or a failed validation has one mistake on each line. In any other reason a newline is part of a name. */
+bool request_reason_is_list(const char *path, struct str reason);
+
 #endif

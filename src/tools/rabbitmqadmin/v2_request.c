@@ -109,7 +109,11 @@ static int judge(const struct v2_call *call, const struct v2_answer *answer)
     if (answer->status / 100 == 2 || (answer->status == 404 && v2_is_on(call, "idempotently")))
         return 0;
     words = v2_describe_failure(answer);
-    escape_print_lines(stderr, json_text(words));
+    if (request_reason_is_list(call->command->path,
+                               json_text(json_object_get(answer->body, "reason"))))
+        escape_print_lines(stderr, json_text(words));
+    else
+        escape_print(stderr, json_text(words));
     (void)fputc('\n', stderr);
     json_decref(words);
     /* A script that restarts an unhealthy node must not do so for a wrong password. */

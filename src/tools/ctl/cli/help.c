@@ -55,7 +55,8 @@ int print_help(struct invocation *invocation, const struct command *command)
     }
     command = command_find(invocation->arguments[0], invocation->tools);
     if (!command) {
-        fprintf(stderr, "Error:\n\nCommand '%s' not found.\n", invocation->arguments[0]);
+        fputs("Error:\n\n", stderr);
+        escape_print_line(stderr, "Command '%s' not found.", invocation->arguments[0]);
         return EXIT_USAGE;
     }
     print_usage(invocation, command, stdout);
@@ -120,9 +121,11 @@ int refuse_command(const struct invocation *invocation)
         fprintf(stderr, "Error:\nthe command '%s' is not supported: it needs %s\n", name, feature);
         return EXIT_UNAVAILABLE;
     }
-    fprintf(stderr, "\nCommand '%s' not found.%s%s%s\n", name, guess ? " \nDid you mean '" : "",
-            guess ? guess->name : "", guess ? "'?" : "");
-    if (!guess)
+    fputc('\n', stderr);
+    escape_print_line(stderr, "Command '%s' not found.%s", name, guess ? " " : "");
+    if (guess)
+        fprintf(stderr, "Did you mean '%s'?\n", guess->name);
+    else
         print_commands(invocation, stderr);
     return EXIT_USAGE;
 }

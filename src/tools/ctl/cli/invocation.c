@@ -2,6 +2,7 @@
 /* Options may stand before and behind the command. */
 #include "tools/ctl/cli/invocation.h"
 
+#include "base/escape.h"
 #include "tools/ctl/cli/help.h"
 
 #include <errno.h>
@@ -43,10 +44,11 @@ static bool read_format(const char *name, enum format *out)
             *out = (enum format)i;
             return true;
         }
-    fprintf(stderr,
-            "Error: the formatter '%s' is not supported; use table, pretty_table, json, csv or "
-            "erlang\n",
-            name);
+    escape_print_line(
+        stderr,
+        "Error: the formatter '%s' is not supported; use table, pretty_table, json, csv or "
+        "erlang",
+        name);
     return false;
 }
 

@@ -181,6 +181,16 @@ void print_error(const char *line)
     escape_print_line(stderr, "%s", line);
 }
 
+void print_errorf(const char *format, ...)
+{
+    va_list values;
+
+    fputs("Error:\n", stderr);
+    va_start(values, format);
+    escape_vprint_line(stderr, format, values);
+    va_end(values);
+}
+
 void print_notes(const char *notes)
 {
     fputs("Left out, or without effect:\n", stderr);

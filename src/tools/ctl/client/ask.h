@@ -3,6 +3,7 @@
 #ifndef TOKKI_MAIN_CTL_ASK_H
 #define TOKKI_MAIN_CTL_ASK_H
 
+#include "base/attr.h"
 #include "tools/ctl/cli/commands.h"
 #include "tools/ctl/client/client.h"
 
@@ -41,6 +42,8 @@ int ask_path(const struct invocation *invocation, const struct command *command,
 /* "Error:" and one line, on stderr. The linker knows it by another name, or it would replace cmocka's print_error in
  * unit tests, and swallow their reports. */
 void print_error(const char *line) __asm__("ctl_print_error");
+/* The same with a format, which has no newline. */
+PRINTF_LIKE(1, 2) void print_errorf(const char *format, ...);
 /* What an import has left out, on stderr. */
 void print_notes(const char *notes);
 

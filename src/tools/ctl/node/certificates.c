@@ -2,6 +2,7 @@
 /* The node reads its certificates and asks its own library, since the tool may run on another machine. */
 #include "tools/ctl/node/certificates.h"
 
+#include "base/escape.h"
 #include "base/text.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
@@ -43,9 +44,9 @@ static void print_dates(const json_t *listener, const char *option, const char *
     const json_t *dates = json_object_get(listener, list);
 
     for (size_t i = 0; i < json_array_size(dates); i++)
-        fprintf(stderr, "Listener %s on port %d, %s %s: %s\n", member(listener, "protocol"),
-                (int)json_integer_value(json_object_get(listener, "port")), option,
-                member(listener, option), json_string_value(json_array_get(dates, i)));
+        escape_print_line(stderr, "Listener %s on port %d, %s %s: %s", member(listener, "protocol"),
+                          (int)json_integer_value(json_object_get(listener, "port")), option,
+                          member(listener, option), json_string_value(json_array_get(dates, i)));
 }
 
 static void print_expired(const struct invocation *invocation, json_t *expired)

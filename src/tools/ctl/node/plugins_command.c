@@ -5,6 +5,7 @@
 #include "base/config/node_place.h"
 #include "base/config/plugins.h"
 #include "base/err.h"
+#include "base/escape.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/client/far_node.h"
@@ -69,7 +70,7 @@ static int open_file(struct invocation *invocation, struct plugin_file *out)
         out->all = plugins_with_needs(out->explicitly);
         return EXIT_SUCCESS;
     }
-    fprintf(stderr, "Error:\n%s:%u: %s\n", error.file, error.line, error.reason);
+    print_errorf("%s:%u: %s", error.file, error.line, error.reason);
     arena_fini(&out->arena);
     return EXIT_CONFIGURATION;
 }
@@ -118,7 +119,7 @@ static plugin_set choose(const struct invocation *invocation, const struct plugi
     regex_t regex;
 
     if (regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0) {
-        fprintf(stderr, "Error:\n'%s' is not a valid regular expression\n", pattern);
+        print_errorf("'%s' is not a valid regular expression", pattern);
         *code = EXIT_DATA;
         return 0;
     }
@@ -135,11 +136,8 @@ static plugin_set choose(const struct invocation *invocation, const struct plugi
 
 static void print_legend(const struct invocation *invocation)
 {
-    char line[400];
-
-    snprintf(line, sizeof line, "Listing plugins with pattern \"%s\" ...",
-             invocation->count > 0 ? invocation->arguments[0] : ".*");
-    print_remark(invocation, line);
+    print_remark(invocation, invocation->count > 0 ? "Listing plugins with pattern \"$1\" ..."
+                                                   : "Listing plugins with pattern \".*\" ...");
     if (!invocation_option(invocation, "minimal"))
         print_remark(invocation, " Configured: E = explicitly enabled; e = implicitly enabled\n"
                                  " | Status: * = running on $N\n |/");
@@ -209,7 +207,8 @@ static bool are_known(const struct invocation *invocation)
     for (size_t i = 0; i < invocation->count; i++) {
         if (plugin_of(str_from_c(invocation->arguments[i])) != 0)
             continue;
-        fprintf(stderr, "%s%s", separator, invocation->arguments[i]);
+        fputs(separator, stderr);
+        escape_print(stderr, str_from_c(invocation->arguments[i]));
         separator = ", :";
         are = false;
     }
@@ -266,7 +265,7 @@ static int tell_node(const struct invocation *invocation, const struct plugin_fi
     client_request(invocation, "POST", "/api/node/plugins", NULL, false, &answer);
     if (answer.status != 204) {
         const char *reason = json_string_value(json_object_get(answer.body, "reason"));
-        fprintf(stderr, "Error:\n%s\n", reason ? reason : answer.error);
+        print_error(reason ? reason : answer.error);
         code = EXIT_UNAVAILABLE;
     }
     json_decref(answer.body);
@@ -282,8 +281,8 @@ static int store(const struct invocation *invocation, const struct plugin_file *
     if (rc != 0) {
         bool needs_sudo = rc == -EACCES || node_is_forbidden(invocation->node_name);
 
-        fprintf(stderr, "Error:\n%s cannot be written: %s%s\n", file->path, err_text(rc),
-                needs_sudo ? "; run this command with sudo" : "");
+        print_errorf("%s cannot be written: %s%s", file->path, err_text(rc),
+                     needs_sudo ? "; run this command with sudo" : "");
         return EXIT_UNAVAILABLE;
     }
     if (!invocation->is_silent && invocation->format == FORMAT_TABLE)
@@ -321,8 +320,11 @@ static int change_plugins(struct invocation *invocation, const char *banner, cha
     if (code != EXIT_SUCCESS)
         return code;
     print_remark(invocation, banner);
-    for (size_t i = 0; i < invocation->count; i++)
-        print_remark(invocation, invocation->arguments[i]);
+    for (size_t i = 0; i < invocation->count; i++) {
+        struct invocation one = *invocation;
+        one.arguments[0] = invocation->arguments[i];
+        print_remark(&one, "$1");
+    }
     if (change != without && !are_known(invocation))
         code = change == only ? EXIT_DATA : EXIT_SOFTWARE;
     else
@@ -375,8 +377,8 @@ int check_plugins(struct invocation *invocation, const struct command *command)
             len += (size_t)snprintf(missing + len, sizeof missing - len, "%s%s",
                                     count++ ? ", " : "", invocation->arguments[i]);
     if (count > 0 && !invocation->is_silent)
-        fprintf(stderr, "Error:\nPlugin%s %s %s not enabled on node %s.\n", count > 1 ? "s" : "",
-                missing, count > 1 ? "are" : "is", invocation->node_name);
+        print_errorf("Plugin%s %s %s not enabled on node %s.", count > 1 ? "s" : "", missing,
+                     count > 1 ? "are" : "is", invocation->node_name);
     else if (count == 0)
         print_remark(invocation,
                      invocation->count > 1 ? "Plugins $a are enabled on node $N" : command->done);

@@ -3,6 +3,7 @@
 #include "tools/ctl/node/secrets.h"
 
 #include "base/config/secret.h"
+#include "base/escape.h"
 #include "base/text.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
@@ -20,7 +21,7 @@ struct work {
 
 static int bad_argument(const char *detail)
 {
-    fprintf(stderr, "Error (argument validation): Bad argument: %s\n", detail);
+    escape_print_line(stderr, "Error (argument validation): Bad argument: %s", detail);
     return EXIT_DATA;
 }
 

@@ -17,7 +17,7 @@
 
 static int complain_of(const char *what, const char *why)
 {
-    fprintf(stderr, "Error:\n%s: %s\n", what, why);
+    print_errorf("%s: %s", what, why);
     return EXIT_UNAVAILABLE;
 }
 

@@ -88,7 +88,7 @@ static json_t *get(struct import_source *source, const char *what, const char *v
                  reply.status == 401 ? " (an administrator's user name and password are required)"
                                      : "");
     if (!answer)
-        fprintf(stderr, "Error:\ncannot read the %s of %s: %s\n", what, shown, reply.error);
+        print_errorf("cannot read the %s of %s: %s", what, shown, reply.error);
     http_reply_fini(&reply);
     return answer;
 }

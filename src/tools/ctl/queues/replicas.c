@@ -81,7 +81,7 @@ int rebalance(struct invocation *invocation, const struct command *command)
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
         if (strcmp(type, types[i]) == 0)
             return show_in_boxes(invocation, command);
-    fprintf(stderr, "Error:\ntype %s is not supported. Try one of all, classic, quorum.\n", type);
+    print_errorf("type %s is not supported. Try one of all, classic, quorum.", type);
     return EXIT_UNAVAILABLE;
 }
 

@@ -3,6 +3,7 @@
 #include "tools/ctl/cli/commands.h"
 
 #include "base/str.h"
+#include "tools/ctl/client/ask.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -26,8 +27,8 @@ static json_t *parse_limits(const char *text)
     if (json_is_object(limits))
         return limits;
     json_decref(limits);
-    fprintf(stderr, "Error:\nJSON decoding error. Reason: %s\n",
-            limits ? "the limits must be an object" : error.text);
+    print_errorf("JSON decoding error. Reason: %s",
+                 limits ? "the limits must be an object" : error.text);
     return NULL;
 }
 
@@ -70,7 +71,7 @@ static json_t *route_body(const struct invocation *invocation)
     if (key && invocation->count > 2) {
         headers = json_loads(invocation->arguments[2], JSON_REJECT_DUPLICATES, &error);
         if (!headers) {
-            fprintf(stderr, "Error:\nJSON decoding error. Reason: %s\n", error.text);
+            print_errorf("JSON decoding error. Reason: %s", error.text);
             json_decref(key);
             return NULL;
         }

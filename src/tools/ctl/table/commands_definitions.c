@@ -17,7 +17,7 @@ static bool is_json(const struct invocation *invocation)
 
     if (!format || strcmp(format, "json") == 0)
         return true;
-    fprintf(stderr, "Error:\nthe format '%s' is not supported; use json\n", format);
+    print_errorf("the format '%s' is not supported; use json", format);
     return false;
 }
 
@@ -37,7 +37,7 @@ static int write_file(const json_t *definitions, const char *path)
         is_written = false;
     if (is_written)
         return EXIT_SUCCESS;
-    fprintf(stderr, "Error:\nthe file '%s' cannot be written: %s\n", path, strerror(errno));
+    print_errorf("the file '%s' cannot be written: %s", path, strerror(errno));
     return EXIT_DATA;
 }
 
@@ -72,7 +72,7 @@ static json_t *definitions_body(const struct invocation *invocation)
     json_t *definitions = NULL;
 
     if (!file) {
-        fprintf(stderr, "Error:\nthe file '%s' cannot be read: %s\n", path, strerror(errno));
+        print_errorf("the file '%s' cannot be read: %s", path, strerror(errno));
         return NULL;
     }
     /* The broker takes an empty file, but here it most often comes from an export that failed. */
@@ -82,8 +82,8 @@ static json_t *definitions_body(const struct invocation *invocation)
         (void)fclose(file);
     if (json_is_object(definitions))
         return definitions;
-    fprintf(stderr, "Error:\nFailed to deserialise input (format: JSON) (error: line %d: %s)\n",
-            definitions ? 1 : error.line, definitions ? "it is not an object" : error.text);
+    print_errorf("Failed to deserialise input (format: JSON) (error: line %d: %s)",
+                 definitions ? 1 : error.line, definitions ? "it is not an object" : error.text);
     json_decref(definitions);
     return NULL;
 }

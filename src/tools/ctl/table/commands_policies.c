@@ -20,7 +20,7 @@ static json_t *json_argument(const struct invocation *invocation, size_t argumen
                                JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
 
     if (!value)
-        fprintf(stderr, "Error:\nJSON decoding error. Reason: %s\n", error.text);
+        print_errorf("JSON decoding error. Reason: %s", error.text);
     return value;
 }
 

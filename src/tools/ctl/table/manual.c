@@ -2,6 +2,9 @@
 /* One page per tool; one file per shell, for all tools. */
 #include "tools/ctl/table/manual.h"
 
+#include "base/escape.h"
+#include "tools/ctl/cli/help.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +42,8 @@ int print_manual(struct invocation *invocation, const struct command *command)
     const char *name = invocation->arguments[0];
     unsigned tools = tools_of(name);
 
-    (void)command;
+    if (escape_is_needed(str_from_c(name)))
+        return refuse_usage(invocation, command, "The name of a tool has no control characters.");
     printf(
         ".TH %s 8 \"\" \"TokkiMQ " TOKKIMQ_VERSION "\"\n.SH NAME\n%s \\- administer a TokkiMQ "
         "broker\n.SH SYNOPSIS\n.B %s\n[options] command [arguments]\n.SH DESCRIPTION\n"
@@ -122,7 +126,7 @@ int print_completion(struct invocation *invocation, const struct command *comman
             shells[i].complete(tools[tool]);
         return EXIT_SUCCESS;
     }
-    fprintf(stderr, "Error: the shell must be bash, zsh or fish, not '%s'\n",
-            invocation->arguments[0]);
+    escape_print_line(stderr, "Error: the shell must be bash, zsh or fish, not '%s'",
+                      invocation->arguments[0]);
     return EXIT_USAGE;
 }
