@@ -89,7 +89,7 @@ class HostileNames:
                 text = process.communicate(input_text.encode(), 4 * PATIENCE)[0].decode()
             finally:
                 process.kill()
-        assert process.returncode >= 0 and "Sanitizer" not in text, (words, text)
+        assert process.returncode >= 0 and not re.search("Sanitizer|runtime error:", text), (words, text)
         assert_plain(text, words)
         return text
 
