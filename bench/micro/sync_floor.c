@@ -23,6 +23,7 @@
 #define MESSAGE_BYTES 1200U /* with its record */
 #define BLOCK_BYTES 4096U
 #define FILE_BYTES ((size_t)MESSAGES * BLOCK_BYTES)
+#define WINDOW_BYTES ((size_t)256 * MESSAGE_BYTES)
 #define REPLICAS_MAX 3U
 #define NAP_NS 2000000U
 
@@ -38,6 +39,7 @@ struct replica {
     uint8_t *bytes;
     uint64_t start_ns;
     pthread_t thread;
+    pthread_barrier_t *round_end;
     int file;
     uint64_t waited_ns[MESSAGES];
 };
@@ -125,6 +127,38 @@ static void measure(const struct way *way, struct replica *replicas)
            (double)slowest[p99] / 1e6, (double)overslept_ns / 1e6);
 }
 
+/* ---- a publisher with a full window, as in the row quorum ---- */
+
+static void *write_windows(void *context)
+{
+    struct replica *replica = context;
+
+    for (size_t offset = 0; offset < FILE_BYTES; offset += WINDOW_BYTES) {
+        write_safely(replica, WINDOW_BYTES, offset);
+        (void)pthread_barrier_wait(replica->round_end);
+    }
+    return NULL;
+}
+
+static double messages_per_s(const struct way *way, struct replica *replicas)
+{
+    uint64_t start_ns = clock_mono_ns();
+    const size_t messages = FILE_BYTES / MESSAGE_BYTES;
+    pthread_barrier_t round_end;
+
+    (void)pthread_barrier_init(&round_end, NULL, REPLICAS_MAX);
+    for (unsigned i = 0; i < REPLICAS_MAX; i++) {
+        replicas[i].way = way;
+        replicas[i].round_end = &round_end;
+        BUG_ON(pthread_create(&replicas[i].thread, NULL, write_windows, &replicas[i]) != 0,
+               "no thread");
+    }
+    for (unsigned i = 0; i < REPLICAS_MAX; i++)
+        (void)pthread_join(replicas[i].thread, NULL);
+    (void)pthread_barrier_destroy(&round_end);
+    return (double)messages * 1e9 / (double)(clock_mono_ns() - start_ns);
+}
+
 int main(int count, char **words)
 {
     static const struct way ways[] = {
@@ -151,6 +185,8 @@ int main(int count, char **words)
            "|---|---|---|---|\n");
     for (size_t i = 0; i < ARRAY_LEN(ways); i++)
         measure(&ways[i], replicas);
+    printf("\nThree logs that each write and sync 256 messages at a time: %.0f messages/s\n",
+           messages_per_s(&ways[0], replicas));
     mem_free(bytes);
     mem_free(replicas);
     return 0;
