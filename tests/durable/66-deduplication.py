@@ -2,6 +2,7 @@
 # Queues that take no duplicates know after a restart what they have, in memory or not; hashes stay, too. timeout: 300
 import subprocess
 
+import codec
 from durable import *
 from harness import *
 
@@ -152,6 +153,25 @@ def hashing_exchanges(node):
     eq({exchange: spread(p, exchange, queues) for exchange, queues in made.items()}, before)
     for exchange, queues in made.items():
         assert len([bodies for bodies in before[exchange] if bodies]) > 2, before
+
+
+@check
+def a_key_is_free_when_its_job_is_acknowledged_behind_a_result():
+    with Node(["--shards", "1"]) as node:
+        p = Publisher(node)
+        jobs = p.ch.queue(unique(), exclusive=False, durable=True, arguments=ONCE)
+        results = p.ch.queue(unique(), exclusive=False, durable=True, arguments={"x-queue-type": "stream"})
+        put(p, jobs, [1])
+        worker = node.channel()
+        worker.consume(jobs)
+
+        def publish(queue, body):
+            properties = {**PERSISTENT, "headers": {"x-deduplication-header": "id 1"}}
+            return codec.method_frame(1, "basic.publish", exchange="", routing_key=queue) + codec.content_frames(1, body, properties)
+
+        ack = codec.method_frame(1, "basic.ack", delivery_tag=worker.delivery().delivery_tag)
+        worker.c.write(publish(results, b"result") + ack + publish(jobs, b"next"))
+        eq(worker.delivery().body, b"next")
 
 
 def spread(p, exchange, queues):

@@ -40,6 +40,15 @@ void client_acks_free(struct broker_shard *here)
 
 /* ---- on the queue's shard ---- */
 
+/* For its client the job has ended, so the next one with its deduplication key is no duplicate. */
+static void forget_keys(struct queue *queue, const struct ledger_run *run)
+{
+    struct lane *lane = queue_lane(queue, (uint32_t)(run->position >> LANE_SHIFT));
+
+    for (uint64_t i = 0; lane && lane->entries.keys && i < run->count; i++)
+        message_keys_forget(lane->entries.keys, (run->position & LANE_REST) + i);
+}
+
 void acknowledge_here(struct broker_shard *here, const struct ledger_run *run, enum ack_step step)
 {
     struct queue *queue = queue_find(&here->queues, run->queue);
@@ -51,8 +60,10 @@ void acknowledge_here(struct broker_shard *here, const struct ledger_run *run, e
         settle_here(here, run, QUEUE_SETTLE_ACK);
         return;
     }
-    if (queue)
+    if (queue) {
         queue_write_deferred(queue, run->position, run->count);
+        forget_keys(queue, run);
+    }
     consumer = consumer_find(&here->queues, run->consumer);
     if (consumer)
         consumer_finished(&here->queues, consumer, run->count, QUEUE_SETTLE_ACK);
@@ -174,8 +185,8 @@ static void send_fence(struct broker_shard *here, struct fences *fences)
         mail_fence(here, (uint16_t)__builtin_ctzll(rest), fences->writes);
     if (fences->writes) {
         queue_host_write_deferred(&here->queues);
-        broker_dispatch(
-            here); /* streams close their chunks; other shards do so before their answer leaves */
+        /* Streams close their chunks. Other shards do so before their answer leaves. */
+        broker_dispatch(here);
     }
     fences->writes = false;
 }
