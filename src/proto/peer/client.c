@@ -249,6 +249,8 @@ static void on_lost(struct peer_link *link)
     client->is_cut_off = (client->is_up || client->is_cut_off) && link_is_silent(link);
     replication_set_reach(client, client->is_up ? REACH_UNSURE : REACH_DOWN);
     ephemeral_links_reset(client);
+    if (client->is_up && client->is_cut_off)
+        ephemeral_copies_ask_about(client);
     if (client->is_up) {
         client->pause_ms = PAUSE_MS_FIRST;
         set_up(client, false);

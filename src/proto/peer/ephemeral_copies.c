@@ -16,25 +16,37 @@ static bool is_wanted(const struct peer_client *home)
     return !home->ephemeral.has_received_set && !home->has_left;
 }
 
+static void ask_about(struct peer_client *client, const struct peer_client *home)
+{
+    if (client->version < PEER_VERSION_COPIES || home == client || !is_wanted(home))
+        return;
+    client->ephemeral.copies.unanswered++;
+    link_send_note(&client->wire, PEER_EPHEMERAL_COPY, &(struct peer_note){.consumer = home->home});
+}
+
 static void ask(struct peer_client *client, bool only_for_unknown)
 {
-    if (client->version < PEER_VERSION_COPIES)
-        return;
     LIST_FOR_EACH (link, &client->links->clients) {
         const struct peer_client *home = CONTAINER_OF(link, struct peer_client, link);
 
-        if (home == client || !is_wanted(home) ||
-            (only_for_unknown && home->ephemeral.knows_queues))
-            continue;
-        client->ephemeral.copies.unanswered++;
-        link_send_note(&client->wire, PEER_EPHEMERAL_COPY,
-                       &(struct peer_note){.consumer = home->home});
+        if (!only_for_unknown || !home->ephemeral.knows_queues)
+            ask_about(client, home);
     }
 }
 
 void ephemeral_copies_ask(struct peer_client *client)
 {
     ask(client, false);
+}
+
+void ephemeral_copies_ask_about(const struct peer_client *home)
+{
+    LIST_FOR_EACH (link, &home->links->clients) {
+        struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
+
+        if (client->ephemeral.has_applied_set)
+            ask_about(client, home);
+    }
 }
 
 void ephemeral_copies_ask_again(struct peer_links *links)

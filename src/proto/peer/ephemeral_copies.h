@@ -23,6 +23,8 @@ struct ephemeral_copies {
 
 /* The link is new: ask about each home that has no link to this node. */
 void ephemeral_copies_ask(struct peer_client *client);
+/* The link to this home has fallen silent, and may have been dead for seconds: ask all other nodes about it. */
+void ephemeral_copies_ask_about(const struct peer_client *home);
 /* Ask all nodes about the homes of which nothing is known. One that had no copy may have got one since. */
 void ephemeral_copies_ask_again(struct peer_links *links);
 enum link_progress ephemeral_copies_take_note(struct peer_client *client,
