@@ -131,6 +131,7 @@ EXCLUDED = [
     (acknowledges_in_a_transaction, {}, {}),
     (lambda *_: None, {}, {"no_ack": True}),
     (acknowledges, {"x-history": "1h"}, {}),
+    (acknowledges, {"x-history": "1h", "x-message-ttl": 0}, {}),
     (acknowledges, {"x-message-deduplication": True}, {}),
     (acknowledges, {"x-message-group": "order"}, {}),
     (acknowledges, {"x-fair-by": "customer"}, {}),

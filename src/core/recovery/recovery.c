@@ -370,7 +370,7 @@ static int settle(struct recovery *recovery, struct cursor *in, uint64_t id, boo
 }
 
 /* A record says something of the messages [first, first + count). They need not be in the log: one with TTL 0 that was
- * delivered at once never is, and the end of the log may lie between a message and the time that it waits for. If a new
+ * delivered at once may not be, and the end of the log may lie between a message and the time that it waits for. If a new
  * message got such a position, what was said of the old one would be true of it. So none does. */
 static bool name_positions(struct recovered_queue *queue, uint64_t first, uint32_t count)
 {

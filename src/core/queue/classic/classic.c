@@ -232,8 +232,9 @@ static COLD bool deliver_at_once(struct lane *lane, const struct message *messag
     lane->host->messages++;
     if (message->flags & MESSAGE_IN_RECEIVE)
         lane_note_unmoved(lane, position); /* it may wait long for its acknowledgement */
-    /* After a crash it would only expire. So the log needs it, and its end, only if it would then be dead-lettered. */
-    if (!consumer->no_ack && has_dead_letters(lane) && is_kept(lane, message))
+    /* After a crash it would only expire. So the log needs it only for a dead letter, or for a policy that may keep a history. */
+    if (!consumer->no_ack && is_kept(lane, message) &&
+        (has_dead_letters(lane) || classic_of(lane->queue)->policy))
         *lsn = log_message(lane, position, message);
     deliver_message(lane, consumer, position, entries_at(&lane->entries, position), &none);
     return true;
