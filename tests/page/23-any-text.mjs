@@ -100,8 +100,8 @@ check("queues, exchanges, bindings and messages", async ({ open, api }) => {
   const queue = `queues/${NAME}/${NAME}`;
   await visit(page, "vhosts");
   await fillIn(page, { opener: "Add virtual host", within: "Description" });
-  assert.equal((await exists(api, `vhosts/${NAME}`)).description, TEXT);
   await page.getByRole("heading", { name: TEXT }).waitFor();
+  assert.equal((await exists(api, `vhosts/${NAME}`)).description, TEXT);
   await visit(page, "exchanges");
   await fillIn(page, { opener: "Add exchange", within: "Name", choices: inVhost, clicks: ["Custom key"] });
   assert.equal((await exists(api, `exchanges/${NAME}/${NAME}`)).arguments[TEXT], TEXT);
