@@ -73,6 +73,7 @@ sources += files(
   'http/local_socket.c',
   'http/metrics_rules.c',
   'http/open_ports.c',
+  'http/silence_watch.c',
   'http/statistics_switch.c',
   'http/tls_door.c',
   'http/upload.c',

@@ -6,6 +6,7 @@
 #include "admin/http/body_budget.h"
 #include "admin/http/client_slots.h"
 #include "admin/http/local_socket.h"
+#include "admin/http/silence_watch.h"
 #include "admin/http/tls_door.h"
 #include "admin/http/upload.h"
 #include "admin/json/json_document.h"
@@ -51,6 +52,7 @@ struct http_port {
     struct client_slots connections;
     struct client_slots scrapes;
     struct body_budget bodies;
+    struct silence_watch silences;
     struct keep_alive_rules keep_alive;
     struct keep_alive_rules tls_keep_alive;
     struct access_log *access_log; /* NULL: there is none */
@@ -60,6 +62,7 @@ struct http_port {
 struct http_connection {
     struct client_slot slot;
     const struct keep_alive_rules *keep_alive;
+    struct watched_socket watched;
     uint64_t requests; /* that have begun */
 };
 
@@ -90,14 +93,34 @@ static struct http_connection *state_of(struct MHD_Connection *connection)
 }
 
 /* The silence counts from now: the library restarts its clock when a connection without a timeout gets one. */
-static void allow_silence(struct MHD_Connection *connection, const struct http_connection *state,
-                          bool has_request)
+static void allow_silence(struct http_port *port, struct MHD_Connection *connection,
+                          struct http_connection *state, bool has_request)
 {
     unsigned seconds = state->slot.is_taken ? keep_alive_seconds(state->keep_alive, has_request)
                                             : REFUSED_IDLE_SECONDS;
+    int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    unsigned taken;
 
     (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, 0U);
     (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
+    taken = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_TIMEOUT)
+                ->connection_timeout;
+    silence_watch_set(&port->silences, &state->watched, fd, taken == seconds ? 0 : seconds);
+}
+
+/* The client has nothing to send any more. Only the library sees whether it reads. */
+static void stop_watching(struct http_port *port, struct http_connection *state)
+{
+    silence_watch_set(&port->silences, &state->watched, -1, 0);
+}
+
+/* The watch can only shorten the library's time, so that is the longest of the port. 0: none. */
+static unsigned longest_silence(const struct http_port *port)
+{
+    uint64_t ms =
+        MAX(keep_alive_longest_ms(&port->keep_alive), keep_alive_longest_ms(&port->tls_keep_alive));
+
+    return ms == UINT64_MAX ? 0 : (unsigned)((ms + 999) / 1000);
 }
 
 /* Connections with TLS come from their door by a socket pair. */
@@ -643,14 +666,16 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
     if (!arrival->has_begun) {
         begin(port, arrival, method);
         state_of(connection)->requests++;
-        allow_silence(connection, state_of(connection), true);
+        allow_silence(port, connection, state_of(connection), true);
         if (!refuse_by_length(arrival))
             return MHD_YES;
     } else if (*len > 0) {
         enum MHD_Result result = take_body(port, arrival, data, *len);
         *len = 0;
+        allow_silence(port, connection, state_of(connection), true);
         return result;
     }
+    stop_watching(port, state_of(connection));
     if (arrival->request.status == 0)
         serve(port, arrival); /* else it was refused before */
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
@@ -672,7 +697,7 @@ static void on_end(void *context, struct MHD_Connection *connection, void **stat
     if (arrival->has_unread_body && code == MHD_REQUEST_TERMINATED_COMPLETED_OK)
         discard_unread_body(connection);
     if (code == MHD_REQUEST_TERMINATED_COMPLETED_OK)
-        allow_silence(connection, state_of(connection), false);
+        allow_silence(port, connection, state_of(connection), false);
     if (arrival->request.ends_program)
         port->events->end(port->events->context);
     drop_body(port, arrival);
@@ -698,11 +723,13 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
 
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         state = *kept = mem_alloc_zero(sizeof *state);
+        list_init(&state->watched.link);
         state->keep_alive = has_tls(connection) ? &port->tls_keep_alive : &port->keep_alive;
         read_peer(connection, &peer);
         (void)client_slot_take(&port->connections, &state->slot, &peer);
-        allow_silence(connection, state, false);
+        allow_silence(port, connection, state, false);
     } else if (state) {
+        stop_watching(port, state);
         client_slot_release(&port->connections, &state->slot);
         mem_free(state);
     }
@@ -712,7 +739,7 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
 #define DAEMON_FLAGS                                                                               \
     (MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL)
 #define DAEMON_OPTIONS(self)                                                                       \
-    MHD_OPTION_CONNECTION_TIMEOUT, KEEP_ALIVE_IDLE_SECONDS, MHD_OPTION_NOTIFY_COMPLETED, on_end,   \
+    MHD_OPTION_CONNECTION_TIMEOUT, longest_silence(self), MHD_OPTION_NOTIFY_COMPLETED, on_end,     \
         self, MHD_OPTION_URI_LOG_CALLBACK, on_address, self, MHD_OPTION_NOTIFY_CONNECTION,         \
         on_connection, self, MHD_OPTION_CONNECTION_LIMIT,                                          \
         (self)->connections.max + REFUSED_CLIENTS_MAX
@@ -731,6 +758,7 @@ static struct http_port *make_port(const struct http_events *events, enum http_r
     else
         client_slots_init(&self->connections, CLIENTS_MAX, CLIENTS_MAX / 2);
     client_slots_init(&self->scrapes, SCRAPES_MAX, SCRAPES_MAX / 2);
+    silence_watch_init(&self->silences);
     return self;
 }
 
@@ -864,5 +892,6 @@ void http_port_close(struct http_port *self)
     access_log_close(self->access_log);
     client_slots_fini(&self->connections);
     client_slots_fini(&self->scrapes);
+    silence_watch_fini(&self->silences);
     mem_free(self);
 }
