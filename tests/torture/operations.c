@@ -37,6 +37,9 @@ void enqueue_here(struct sim *sim, struct sim_queue *queue, struct message *mess
     noted = queue_remember(queue, &live); /* it may be delivered at once */
     is_refused = queue_enqueue(queue->queue, message).is_refused;
     rules_enqueued(sim, queue, noted, is_refused);
+    /* One that is delivered at once has a record only if something may have to outlive it. */
+    is_late &= !noted->is_unacked ||
+               !(rules_keep_letters(queue) || needs_steering(&queue->queue->settings.effective));
     is_kept = is_durable && (noted->is_dead || (!is_refused && !is_late));
     noted->is_kept = is_kept;
     queue_observe(sim, queue); /* what became of others is in the log before the message */

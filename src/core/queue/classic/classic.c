@@ -237,6 +237,8 @@ static COLD bool deliver_at_once(struct lane *lane, const struct message *messag
         (has_dead_letters(lane) || classic_of(lane->queue)->policy))
         *lsn = log_message(lane, position, message);
     deliver_message(lane, consumer, position, entries_at(&lane->entries, position), &none);
+    if (*lsn != 0 && lane->to_mark > lane->marked)
+        mark_delivered(lane);
     return true;
 }
 
