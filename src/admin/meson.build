@@ -78,6 +78,7 @@ sources += files(
   'http/tls_door.c',
   'http/upload.c',
   'jobs/backup_cluster.c',
+  'jobs/backup_watch.c',
   'jobs/backups.c',
   'jobs/job_choice.c',
   'jobs/jobs.c',

@@ -95,6 +95,38 @@ def a_frozen_node_does_not_hold_up_the_pause_of_another_and_gets_the_blame():
     until(lambda: backs_up(a, path), "a backup", 60)
 
 
+def is_abandoned(node):
+    part = as_a_node(node, "GET", "part")
+    return part["state"] == "failed" and "has not gone on with it" in part["reason"]
+
+
+@check
+def parts_that_wait_for_the_pin_end_when_the_coordinator_has_restarted():
+    path = f"{a.directory}/restarted"
+    with only_one_ready(path, b, c) as (tool, _):
+        a.power_off()
+    tool.communicate()
+    a.start()
+    until(lambda: is_abandoned(b) and is_abandoned(c), "the parts' end", 60)
+    until(lambda: backs_up(a, path), "a backup", 60)
+
+
+@check
+def a_part_that_copies_ends_when_the_coordinator_stays_down():
+    b.declare("slow")
+    fill(b, "slow", [bytes(100_000)] * 20)
+    earlier = as_a_node(b, "GET", "part")["id"]
+    tool = begin(a.data, "backup", f"{a.directory}/down", "--rate", "1000")
+    until(lambda: (part := as_a_node(b, "GET", "part"))["id"] != earlier and part["bytes"], "the copy")
+    a.power_off()
+    tool.communicate()
+    until(lambda: is_abandoned(b), "the part's end", 60)
+    a.start()
+    with b.visit() as channel:
+        channel.rpc("queue.delete", queue="slow")
+    until(lambda: backs_up(a, f"{a.directory}/down"), "a backup", 60)
+
+
 @check
 def a_restored_node_keeps_what_becomes_due_for_a_queue_of_another():
     path = f"{a.directory}/due"

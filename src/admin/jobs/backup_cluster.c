@@ -15,8 +15,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#define PART_PATH "/api/backup/part"
-#define PIN_PATH "/api/backup/part/pin"
+#define PIN_PATH BACKUP_PART_PATH "/pin"
 #define LOOK_NS 100000000
 /* A pause may run out on a machine that is busy for a moment. */
 #define TRIES 3
@@ -84,7 +83,7 @@ json_t *backup_cluster_id(const struct node *node)
 json_t *backup_cluster_nodes(const struct program_access *program, const struct node *node,
                              struct backup_failure *failure)
 {
-    json_t *answers = program->send_on(program->program, NULL, "GET", PART_PATH, NULL);
+    json_t *answers = program->send_on(program->program, NULL, "GET", BACKUP_PART_PATH, NULL);
     json_t *nodes = json_pack("[o]", json_of_text(program->node_name));
     json_t *id = backup_cluster_id(node);
 
@@ -114,10 +113,8 @@ static bool is_of(const json_t *part, const json_t *whole)
     return part && json_equal(json_object_get(part, "id"), json_object_get(whole, "id"));
 }
 
-static bool is_of_any_try(const json_t *part, const json_t *description)
+bool backup_cluster_is_try_of(const char *id, const json_t *description)
 {
-    const char *id = json_string_in(part, "id");
-
     return str_equals(str_of(id, strcspn(id, ".")), json_text(json_object_get(description, "id")));
 }
 
@@ -128,9 +125,10 @@ void backup_cluster_add_figures(const struct program_access *program, const json
     struct backup_failure failure;
 
     for (size_t i = 1; i < json_array_size(nodes); i++) {
-        json_t *part = ask(program, name_at(nodes, i), "GET", PART_PATH, NULL, &failure);
+        json_t *part = ask(program, name_at(nodes, i), "GET", BACKUP_PART_PATH, NULL, &failure);
+        bool counts = backup_cluster_is_try_of(json_string_in(part, "id"), description);
 
-        for (size_t k = 0; k < ARRAY_LEN(figures) && is_of_any_try(part, description); k++)
+        for (size_t k = 0; k < ARRAY_LEN(figures) && counts; k++)
             json_object_set_new(description, figures[k],
                                 json_integer((json_int_t)json_count(description, figures[k]) +
                                              (json_int_t)json_count(part, figures[k])));
@@ -145,7 +143,8 @@ static int start_others(struct coordinator *self)
 {
     while (self->started < json_array_size(self->order->nodes)) {
         const char *node = name_at(self->order->nodes, self->started++);
-        json_t *part = ask(self->program, node, "POST", PART_PATH, self->request, self->failure);
+        json_t *part =
+            ask(self->program, node, "POST", BACKUP_PART_PATH, self->request, self->failure);
         bool waits;
 
         if (!part)
@@ -165,7 +164,8 @@ static int start_others(struct coordinator *self)
 static int look_at(struct coordinator *self, const char *node, bool is_before_pin,
                    struct backup_failure *failure)
 {
-    json_t *part = ask(self->program, node, "GET", PART_PATH "?left-out=true", NULL, failure);
+    json_t *part =
+        ask(self->program, node, "GET", BACKUP_PART_PATH "?left-out=true", NULL, failure);
     const char *state = json_string_in(part, "state");
     int rc = 0;
 
@@ -311,7 +311,7 @@ static void stop_others(struct coordinator *self)
     uint64_t until_ms = clock_mono_ms() + STOP_PATIENCE_MS;
     char path[100];
 
-    (void)snprintf(path, sizeof path, PART_PATH "?id=%s", self->order->set);
+    (void)snprintf(path, sizeof path, BACKUP_PART_PATH "?id=%s", self->order->set);
     for (size_t i = 1; i < self->started; i++)
         json_decref(
             ask(self->program, name_at(self->order->nodes, i), "DELETE", path, NULL, &failure));
@@ -330,7 +330,7 @@ static void settle(struct coordinator *self, bool keeps)
     for (size_t i = 0; i < self->started; i++) {
         json_t *answer = i == 0 ? NULL
                                 : ask(self->program, name_at(self->order->nodes, i), "PUT",
-                                      PART_PATH, self->request, &failure);
+                                      BACKUP_PART_PATH, self->request, &failure);
         bool is_done = i == 0 ? backup_settle(self->order, keeps, &failure) == 0 : answer != NULL;
 
         if (!is_done && keeps)

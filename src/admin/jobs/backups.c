@@ -3,6 +3,7 @@
 #include "admin/jobs/backups.h"
 
 #include "admin/definitions/definitions.h"
+#include "admin/jobs/backup_watch.h"
 #include "admin/json/json.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -85,6 +86,12 @@ void backups_open(struct backups *backups)
 
 /* ---- the pin of a part ---- */
 
+static int fail_as_abandoned(struct backup_failure *failure)
+{
+    return backup_fail(failure, ERR_REFUSED,
+                       "the node that began the backup has not gone on with it");
+}
+
 static int await_pin_request(void *context, struct backup_failure *failure)
 {
     struct backups *backups = context;
@@ -101,8 +108,7 @@ static int await_pin_request(void *context, struct backup_failure *failure)
     if (may_pin)
         return 0;
     return has_time ? backup_fail(failure, ERR_STOPPED, "it was interrupted")
-                    : backup_fail(failure, ERR_REFUSED,
-                                  "the node that began the backup has not gone on with it");
+                    : fail_as_abandoned(failure);
 }
 
 /* Under the mutex. False: the pause had run out. */
@@ -190,6 +196,15 @@ static int take_of_cluster(struct backups *backups, struct backup_order *order,
     return rc;
 }
 
+static int take_part(struct backups *backups, const struct backup_order *order, json_t **claims,
+                     struct backup_failure *failure)
+{
+    struct backup_watch *watch = backup_watch_begin(backups->program, backups, order);
+    int rc = backup_take(backups->node, order, &backups->progress, claims, failure);
+
+    return backup_watch_end(watch) && rc == ERR_STOPPED ? fail_as_abandoned(failure) : rc;
+}
+
 /* `asked` is the thread's own copy of the order. */
 static int take(struct backups *backups, const json_t *asked, json_t **claims,
                 struct backup_failure *failure)
@@ -211,6 +226,8 @@ static int take(struct backups *backups, const json_t *asked, json_t **claims,
     log_info("backup started", "path='%s' rate=%llu", order.path, (unsigned long long)order.rate);
     if (backups->scope == BACKUP_OF_CLUSTER)
         rc = take_of_cluster(backups, &order, failure);
+    else if (backups->scope == BACKUP_OF_PART)
+        rc = take_part(backups, &order, claims, failure);
     else
         rc = backup_take(backups->node, &order, &backups->progress, claims, failure);
     if (rc == 0)

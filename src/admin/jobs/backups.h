@@ -8,6 +8,7 @@
 
 /* So long may confirms wait for the pins of the other nodes. */
 #define BACKUP_PAUSE_MS 2000U
+#define BACKUP_PART_PATH "/api/backup/part"
 
 /* Owner: the server. Thread: any. Freed by: backups_free. */
 struct backups;
@@ -56,6 +57,8 @@ MUST_CHECK int backup_cluster_take(const struct program_access *program, struct 
                                    const struct backup_order *order,
                                    struct backup_progress *progress, json_t *older,
                                    struct backup_failure *failure);
+/* Whether the part `id` belongs to any try of the backup that its coordinator describes. */
+bool backup_cluster_is_try_of(const char *id, const json_t *description);
 /* Adds the figures of the other `nodes` to a description. */
 void backup_cluster_add_figures(const struct program_access *program, const json_t *nodes,
                                 json_t *description);
