@@ -76,6 +76,22 @@ def a_connection_of_another_node_is_closed():
 
 
 @check
+def traces_of_two_nodes_have_queues_of_their_own():
+    a.ctl("set_policy", "spread", "^amq", '{"queue-leader-locator": "balanced"}')
+    for name in "one", "two", "three":  # so that b has the fewest
+        a.declare(name, {"x-queue-leader-locator": "client-local"})
+    queues = {}
+    for node in a, b:
+        api(node).put("/traces/%2F/both", {"format": "json", "pattern": "#"})
+        queues[node] = api(node).get("/traces/%2F/both")["queue"]["name"]
+    eq([api(a).get(f"/queues/%2F/{queues[node]}")["node"] for node in (a, b)], [a.name, b.name])
+    api(a).delete("/traces/%2F/both")
+    b.publish("one", b"traced")
+    until(lambda: b'"one"' in api(b).send("GET", "/trace-files/both.log")[2], "the line in the file")
+    api(b).delete("/traces/%2F/both")
+
+
+@check
 def who_sees_nothing_here_sees_nothing_there():
     a.ctl("add_user", "anna", "secret")
     a.ctl("set_user_tags", "anna", "management")

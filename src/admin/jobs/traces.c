@@ -32,7 +32,7 @@ struct trace {
     struct traces *traces;
     struct node *node;
     json_t *order;
-    char queue[40];
+    char queue[48];
     uint64_t next_position; /* of the queue; a message behind it: those between were dropped */
     uint64_t missing;       /* since the last message in the file */
     bool must_stop;
@@ -64,7 +64,9 @@ static int open_queue(struct trace *trace, struct refusal *refusal)
     struct str queue = str_from_c(trace->queue);
     char bytes[128];
     struct writer w = writer_of(bytes, sizeof bytes);
-    struct object_change declare = {.kind = QUEUE_DECLARE, .name = queue};
+    /* On another node it would outlive a crash of this one, and nobody would delete it. */
+    struct object_change declare = {
+        .kind = QUEUE_DECLARE, .name = queue, .is_placed = !trace->node->settings.is_witness};
     struct object_change bind = {.kind = BIND,
                                  .name = queue,
                                  .source = STR(TRACE_EXCHANGE),
@@ -293,8 +295,9 @@ int traces_start(struct traces *traces, struct node *node, const json_t *order,
     trace->traces = traces;
     trace->node = node;
     trace->order = json_deep_copy(order);
-    snprintf(trace->queue, sizeof trace->queue, "amq.trace-%llu",
-             (unsigned long long)++traces->last_id);
+    /* The name must differ from those of the other nodes of a cluster. */
+    snprintf(trace->queue, sizeof trace->queue, "amq.trace-%016llx-%llu",
+             (unsigned long long)node->run, (unsigned long long)++traces->last_id);
     rc = check_file(trace);
     if (rc == 0)
         rc = open_queue(trace, refusal);
