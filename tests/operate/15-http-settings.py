@@ -11,6 +11,7 @@ from broker import free_port
 from certificates import Authority
 from configured import Configured, assert_refused
 from harness import PATIENCE, TOKKI, check, eq, main, skip, until
+from login_service import LoginService
 from management import Api
 from wire import connect
 
@@ -63,6 +64,38 @@ def each_listener_has_its_own_timeouts():
         assert_closed_after(broker.http_port(), b"GET /api/whoami HTTP/1.1\r\nHost: a\r\n\r\n")
         assert_closed_after(metrics_port, b"POST /metrics HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nhalf")
         eq([says_close(secure), says_close(secure)], [False, True])
+
+
+@check
+def a_slow_login_does_not_count_as_the_silence_of_its_client():
+    def answer_after_the_timeout(kind, fields):
+        assert_closed_after(broker.http_port(), b"")
+        return "allow administrator"
+
+    conf = LoginService(answer_after_the_timeout).settings() + "auth_backends.1 = http\n"
+    with Configured(conf + "management.tcp.request_timeout = 3000\n") as broker:
+        eq(says_close(http.client.HTTPConnection("127.0.0.1", broker.http_port(), timeout=WAIT)), False)
+
+
+@check
+def a_client_that_stops_reading_is_closed():
+    def is_established(client):
+        """As the broker's end of the connection is: the client's hears nothing while its window is full."""
+        rows = (line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines())
+        ports = [f"{end[1]:04X}" for end in (client.getpeername(), client.getsockname())]
+        return any([row[1][-4:], row[2][-4:]] == ports and row[3] == "01" for row in rows)
+
+    conf = "management.tcp.idle_timeout = 3000\nmanagement.tcp.request_timeout = 600000\n"
+    with Configured(conf) as broker, socket.socket() as client:
+        for name in "abcdefgh":
+            Api(broker.http_port()).put(f"/global-parameters/{name}", {"value": "x" * 50_000})
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        client.settimeout(WAIT)
+        client.connect(("127.0.0.1", broker.http_port()))
+        head = f"GET /api/global-parameters HTTP/1.1\r\nHost: a\r\nAuthorization: {GUEST['Authorization']}\r\n\r\n"
+        client.sendall(100 * head.encode())
+        eq(client.recv(12), b"HTTP/1.1 200")
+        until(lambda: not is_established(client), "the end of the connection", WAIT)
 
 
 @check

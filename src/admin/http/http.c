@@ -22,6 +22,7 @@
 
 #include <errno.h>
 #include <microhttpd.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/resource.h>
 #include <sys/un.h>
@@ -92,6 +93,15 @@ static struct http_connection *state_of(struct MHD_Connection *connection)
     return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
 }
 
+/* The kernel ends a connection whose client takes nothing for so long. That fails for the socket pair of a connection with
+ * TLS, whose door has a limit of its own. */
+static void limit_sending(int fd, unsigned seconds)
+{
+    int ms = (int)MIN(seconds * 1000ULL, (unsigned long long)INT32_MAX);
+
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+}
+
 /* The silence counts from now: the library restarts its clock when a connection without a timeout gets one. */
 static void allow_silence(struct http_port *port, struct MHD_Connection *connection,
                           struct http_connection *state, bool has_request)
@@ -106,9 +116,11 @@ static void allow_silence(struct http_port *port, struct MHD_Connection *connect
     taken = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_TIMEOUT)
                 ->connection_timeout;
     silence_watch_set(&port->silences, &state->watched, fd, taken == seconds ? 0 : seconds);
+    if (taken != seconds && has_request)
+        limit_sending(fd, seconds);
 }
 
-/* The client has nothing to send any more. Only the library sees whether it reads. */
+/* It is the broker's turn. The watch cannot see whether the client reads the answer. */
 static void stop_watching(struct http_port *port, struct http_connection *state)
 {
     silence_watch_set(&port->silences, &state->watched, -1, 0);
@@ -664,6 +676,7 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
 
     (void)path;
     if (!arrival->has_begun) {
+        stop_watching(port, state_of(connection)); /* a login may wait for its backend */
         begin(port, arrival, method);
         state_of(connection)->requests++;
         allow_silence(port, connection, state_of(connection), true);
