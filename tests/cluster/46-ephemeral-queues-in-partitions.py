@@ -5,8 +5,9 @@ from harness import check, eq, main, unique, until
 from hosts import Network, run
 
 network = Network()
-# The first node leads etcd, and reaches both others at all times.
+# The first node leads etcd until the last check restarts it.
 b, a, c = network.cluster("bac")
+firewalls = []
 
 
 def subscribe():
@@ -53,24 +54,9 @@ def a_queue_that_ends_meanwhile_ends_there_too():
 
 
 @check
-def a_node_that_starts_without_reaching_the_home_refuses_messages_for_its_queue():
-    channel, exchange = subscribe()
-    network.cut([a], [b, c])
-    # Each of the two starts again, so that the second gets the queue from a node that has only a copy itself.
-    for node in c, b, c:
-        node.kill()
-        node.start()
-        eq(answer_on_c(exchange), "basic.nack")
-    network.heal()
-    until(lambda: answer_on_c(exchange) == "basic.ack", "the link", 60)
-    channel.c.end()
-    until(lambda: answer_on_c(exchange) == "basic.return", "the end of the queue", 60)
-
-
-@check
 def a_firewall_that_refuses_is_not_taken_for_a_stopped_node():
     since = {node: len(node.log()) for node in (a, c)}
-    refuse_connections(a, c)
+    firewalls.append(refuse_connections(a, c))
     await_lost_links(since)
     _, exchange = subscribe()
     until(lambda: answer_on_c(exchange) == "basic.nack", "the binding on the other node", 60)
@@ -86,6 +72,25 @@ def a_node_that_was_taken_for_stopped_learns_the_queue_from_a_third_one():
     run("nft", f"delete table {firewall}")
     until(lambda: exchange in c.ctl("-s", "list_bindings", "source_name").split(), "the binding on the other node", 60)
     eq(answer_on_c(exchange), "basic.nack")
+
+
+@check
+def a_node_that_starts_without_reaching_the_home_refuses_messages_for_its_queue():
+    for firewall in firewalls:
+        run("nft", f"delete table {firewall}")
+    _, exchange = subscribe()
+    until(lambda: answer_on_c(exchange) == "basic.ack", "the link", 60)
+    channel, exchange = subscribe()
+    network.cut([a], [b, c])
+    # Each of the two starts again, so that the second gets the queue from a node that has only a copy itself.
+    for node in c, b, c:
+        node.kill()
+        node.start()
+        eq(answer_on_c(exchange), "basic.nack")
+    network.heal()
+    until(lambda: answer_on_c(exchange) == "basic.ack", "the link", 60)
+    channel.c.end()
+    until(lambda: answer_on_c(exchange) == "basic.return", "the end of the queue", 60)
 
 
 main()
