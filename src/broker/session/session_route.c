@@ -207,8 +207,18 @@ static bool leads_nowhere(struct broker_shard *broker, const struct vhost_view *
     return broker->route.count == 0;
 }
 
-/* A JMS topic exchange evaluates the selector of each binding, and that counts so much in broker->work. */
 #define SELECTOR_WORK 4U
+#define HASHES_PER_WORK 16U
+
+/* What a message counts in broker->work for the types of exchanges that look at each of their bindings. */
+static uint64_t work_of_bindings(const struct exchange *exchange)
+{
+    if (UNLIKELY(exchange->routes_as == EXCHANGE_JMS_TOPIC))
+        return SELECTOR_WORK * (uint64_t)exchange->bindings_from.count;
+    if (UNLIKELY(exchange->routes_as == EXCHANGE_CONSISTENT_HASH))
+        return exchange->bindings_from.count / HASHES_PER_WORK;
+    return 0;
+}
 
 static int compute(struct session *session, const struct publication *publication,
                    struct route_cache *cache, struct refusal *refusal)
@@ -221,8 +231,7 @@ static int compute(struct session *session, const struct publication *publicatio
     if (find_exchange(session, publication, view, &exchange, refusal) != 0 ||
         find_queues(session, view, exchange, publication, out, refusal) != 0)
         return ERR_REFUSED;
-    if (UNLIKELY(exchange->routes_as == EXCHANGE_JMS_TOPIC))
-        broker->work += SELECTOR_WORK * exchange->bindings_from.count;
+    broker->work += work_of_bindings(exchange);
     set_targets(cache, out->queues, out->count);
     if (UNLIKELY(view->replicated.count > 0))
         route_mind_failovers(broker, session->vhost, cache);
@@ -251,8 +260,9 @@ static bool matches(const struct route_cache *cache, const struct publication *p
            str_equals(route_exchange(cache), publication->exchange);
 }
 
-/* A route that is not cached counts so much in broker->work: it may cost as much as that many publishes. */
-#define ROUTE_WORK 15U
+/* A route that is not cached counts so much in broker->work: it may lead to an empty queue, whose first message needs
+ * fresh memory and costs as much as that many publishes. */
+#define ROUTE_WORK 95U
 
 int session_route(struct session *session, const struct publication *publication,
                   struct publish_result *result, struct refusal *refusal)

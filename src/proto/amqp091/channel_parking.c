@@ -7,7 +7,7 @@
 #include "proto/amqp091/publish.h"
 
 /* An operation counts so much towards CONN_WORK_MAX. One read can hold 20,000 declarations. */
-#define OPERATION_WORK 64U
+#define OPERATION_WORK 128U
 
 void channel_park(struct amqp_channel *channel, const struct amqp_frame *frame)
 {
