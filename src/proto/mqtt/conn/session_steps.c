@@ -2,12 +2,14 @@
 /* What a session does next: change its node or connection, publish its will, expire. */
 #include "proto/mqtt/conn/session.h"
 
+#include "base/log.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
 #include "core/table.h"
 #include "proto/mqtt/store/message.h"
 #include "proto/mqtt/conn/queues.h"
+#include "proto/mqtt/store/quota.h"
 #include "proto/mqtt/store/will.h"
 #include "proto/mqtt/conn/shared.h"
 
@@ -150,6 +152,8 @@ static bool follow_catalog(struct mqtt_session *session)
 /* ---- the will ---- */
 
 #define ALARM_POLL_MS 500U
+/* So much of the wills that cannot wait does a vhost take during an alarm. */
+#define WILLS_ALARM_BYTES (1024U * 1024U)
 
 /* Time until so many seconds have passed since the connection ended. */
 static uint64_t time_left_ms(const struct mqtt_session *session, uint32_t seconds)
@@ -192,6 +196,25 @@ static bool must_will_wait(struct mqtt_session *session)
         return false;
     mqtt_session_wake_in(session, ALARM_POLL_MS);
     return true;
+}
+
+/* Each new connection of a client could bring another will past the alarm, without an end. */
+static void limit_wills_in_alarm(struct mqtt_session *session)
+{
+    struct mqtt_usage *usage = mqtt_usage_of(session->shard->service, session->vhost);
+    size_t bytes = session->record.will.len;
+
+    if (node_alarms(session->shard->broker->node) == 0) {
+        usage->wills_in_alarm = 0;
+        return;
+    }
+    if (!session->next || !is_will_due(session) ||
+        atomic_fetch_add(&usage->wills_in_alarm, bytes) + bytes <= WILLS_ALARM_BYTES)
+        return;
+    log_warn_rarely("an MQTT will was dropped, because its client came back during an alarm and "
+                    "too many such wills have been published. End the alarm",
+                    "vhost='%.*s'", STR_ARG(session->vhost->name));
+    mqtt_session_drop_will(session);
 }
 
 static bool publish_will(struct mqtt_session *session)
@@ -292,6 +315,7 @@ static bool step_without_connection(struct mqtt_session *session)
                           (session->next && session->next->clean_start);
     if (must_will_wait(session))
         return false;
+    limit_wills_in_alarm(session);
     if (publish_will(session) || (session->is_ending && delete_parts(session)))
         return true;
     if (session->next && forget_packet_ids(session))
