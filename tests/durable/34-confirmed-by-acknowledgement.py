@@ -118,6 +118,13 @@ def publishes_first_on_another_channel(ch, delivery, results):
     ch.ack(delivery.delivery_tag)
 
 
+def publishes_first_in_an_open_transaction(ch, delivery, results):
+    other = ch.c.channel(2)
+    other.rpc("tx.select")
+    other.publish("", results, "result", PERSISTENT)
+    ch.ack(delivery.delivery_tag)
+
+
 def acknowledges_in_a_transaction(ch, delivery, results):
     ch.rpc("tx.select")
     ch.ack(delivery.delivery_tag)
@@ -128,6 +135,7 @@ EXCLUDED = [
     (rejects, {}, {}),
     (publishes_first, {}, {}),
     (publishes_first_on_another_channel, {}, {}),
+    (publishes_first_in_an_open_transaction, {}, {}),
     (acknowledges_in_a_transaction, {}, {}),
     (lambda *_: None, {}, {"no_ack": True}),
     (acknowledges, {"x-history": "1h"}, {}),
@@ -150,6 +158,58 @@ def everything_else_waits_for_the_disk():
                 settle(consumer, consumer.delivery(), queues[1])
                 assert_unconfirmed(publisher, consumer.c.channel(3), queues)
             publisher.confirm()
+
+
+@check
+def an_open_transaction_counts_only_until_its_end():
+    with stomp_client.Server("", plugins="rabbitmq_stomp") as server:
+        node = Node(own=server.broker)
+        publisher = Publisher(node)
+        for_stomp, for_amqp, results = (durable(publisher.ch) for _ in range(3))
+        stomp = server.client().subscribe(f"/amq/queue/{for_stomp}", ack="client-individual")
+        stomp.call("BEGIN", transaction="t")
+        stomp.send("SEND", b"result", destination=f"/amq/queue/{results}", persistent="true", transaction="t")
+        with hung_disk(server.broker):
+            publisher.send(for_stomp, "job")
+            stomp.send("ACK", id=stomp.message()["ack"])
+            stomp.call("ABORT", transaction="t")
+            assert_unconfirmed(publisher, publisher.ch, [for_stomp])
+        publisher.confirm()
+        consumer = consumer_of(node, for_amqp)
+        other = consumer.c.channel(2)
+        other.rpc("tx.select")
+        other.publish("", results, "result", PERSISTENT)
+        other.rpc("tx.rollback")
+        with hung_disk(server.broker):
+            publisher.send(for_stomp, "job")
+            stomp.send("ACK", id=stomp.message()["ack"])
+            publisher.confirm()
+            publisher.send(for_amqp, "job")
+            consumer.ack(consumer.delivery().delivery_tag)
+            publisher.confirm()
+        stomp.sock.close()
+        node.forget()
+
+
+def first_segment(node):
+    with open(min(glob.glob(f"{node.broker.data}/**/segment-*", recursive=True)), "rb") as segment:
+        return segment.read(1 << 20)
+
+
+@check
+def a_queue_with_priorities_writes_every_message():
+    """Else the record of one priority could overtake an earlier message of another."""
+    with Node(["--shards", "1"]) as node:
+        publisher = Publisher(node)
+        queue, jobs = durable(publisher.ch, **{"x-max-priority": 3}), [b"job %03d" % number for number in range(100)]
+        consumer = consumer_of(node, queue)
+        for job in jobs:
+            publisher.send(queue, job)
+            consumer.ack(consumer.delivery().delivery_tag)
+            publisher.confirm()
+        publisher.put(durable(publisher.ch), "a later one")
+        log = first_segment(node)
+        eq([job for job in jobs if job not in log], [])
 
 
 @check
@@ -180,8 +240,7 @@ def a_result_for_a_stream_is_in_the_log_before_the_end_of_its_job():
         worker.c.write(result + codec.method_frame(1, "basic.ack", delivery_tag=worker.delivery().delivery_tag))
         until(lambda: worker.rpc("queue.declare", queue=results, passive=True).message_count == 1, "the result")
         publisher.put(results, "a later one")
-        with open(min(glob.glob(f"{node.broker.data}/**/segment-*", recursive=True)), "rb") as segment:
-            log = segment.read(1 << 20)
+        log = first_segment(node)
         assert 0 < log.find(b"the result") < SETTLE_RECORD.search(log).start()
 
 

@@ -66,7 +66,18 @@ void transaction_publish(struct amqp_channel *channel, const struct message *mes
     struct transaction *tx = channel->transaction;
 
     ARRAY_RESERVE(tx->publishes, tx->publish_capacity, tx->publish_count + 1, 16);
+    channel->conn->base.safety.held_back += tx->publish_count == 0;
     tx->publishes[tx->publish_count++] = (struct kept_publish){*message, mandatory};
+}
+
+/* The transaction gives up its publishes. Returns how many they were. */
+static size_t take_publishes(struct amqp_channel *channel)
+{
+    size_t count = channel->transaction->publish_count;
+
+    channel->conn->base.safety.held_back -= count > 0;
+    channel->transaction->publish_count = 0;
+    return count;
 }
 
 static void keep_settle(const struct ledger_run *run, void *context)
@@ -105,10 +116,10 @@ static void drop_publishes(struct amqp_channel *channel)
 {
     struct transaction *tx = channel->transaction;
     struct broker_shard *broker = channel->session.broker;
+    size_t count = take_publishes(channel);
 
-    for (size_t i = 0; i < tx->publish_count; i++)
+    for (size_t i = 0; i < count; i++)
         message_unref(broker->shard, &broker->queues.descriptors, &tx->publishes[i].message);
-    tx->publish_count = 0;
 }
 
 static void restore_settles(struct amqp_channel *channel)
@@ -152,9 +163,8 @@ void channel_tx_commit(struct amqp_channel *channel, union amqp_args *args, uint
     (void)args;
     if (!is_in_tx(channel, id))
         return;
-    count = tx->publish_count;
-    tx->publish_count =
-        0; /* a refusal in between ends the channel, which must not drop them twice */
+    /* A refusal in between ends the channel, which must not drop them twice. */
+    count = take_publishes(channel);
     channel_begin_queue_operation(channel, &barrier.operation, on_committed);
     transaction_begin(&channel->session);
     for (size_t i = 0; i < count; i++)

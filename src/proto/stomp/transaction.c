@@ -40,6 +40,7 @@ static void free_transaction(struct stomp_conn *conn, struct stomp_transaction *
 
     for (uint32_t i = 0; i < transaction->actions.count; i++) {
         struct action *action = action_at(transaction, i);
+        conn->client.base.safety.held_back -= action->kind == ACTION_SEND;
         if (action->kind == ACTION_SEND)
             message_unref(broker->shard, &broker->queues.descriptors, &action->message);
         stomp_release(conn, sizeof *action + action->receipt.len);
@@ -137,6 +138,7 @@ enum stomp_result stomp_defer_send(struct stomp_conn *conn, struct stomp_transac
                                    const struct message *message)
 {
     conn->client.flow.has_published = true;
+    conn->client.base.safety.held_back++;
     return add_action(conn, transaction, (struct action){.kind = ACTION_SEND, .message = *message});
 }
 
@@ -170,6 +172,7 @@ static void apply(struct stomp_conn *conn, struct action *action)
 {
     struct refusal refusal;
 
+    conn->client.base.safety.held_back -= action->kind == ACTION_SEND;
     if (action->kind == ACTION_SETTLE)
         stomp_settle(conn, &action->settlement);
     else if (client_publish(&conn->client, &conn->session, &action->message, &refusal) < 0)

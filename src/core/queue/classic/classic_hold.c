@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "core/content.h"
 #include "core/queue/classic/classic_internal.h"
+#include "core/queue/lane/unconfirmed.h"
 #include "core/queue/paging/relocate.h"
 
 /* Releasing so many messages takes as long as one that expires (classic_expire.c). */
@@ -20,6 +21,7 @@ struct lane *classic_delay_lane(struct classic_queue *classic)
 {
     if (classic->queue.delayed || classic->queue.lane_count > 1)
         return classic->queue.delayed;
+    lane_write_deferred(&classic->lanes[0], UINT64_MAX);
     classic->queue.delayed = mem_alloc_zero(sizeof *classic->queue.delayed);
     lane_init(classic->queue.delayed, &classic->queue, classic->lanes[0].host,
               classic->lanes[0].incarnation, classic->queue.lane_count);

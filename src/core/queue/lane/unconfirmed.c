@@ -167,6 +167,12 @@ static bool takes_tickets(const struct lane *lane)
            !host->shard->stopping;
 }
 
+/* Invariant 1 holds within a lane, so a record of another lane could overtake a deferred message. */
+static bool has_one_lane(const struct queue *queue)
+{
+    return queue->lane_count == 1 && !queue->delayed;
+}
+
 static COLD struct unconfirmed *unconfirmed_new(struct lane *lane)
 {
     struct unconfirmed *all = mem_alloc_zero(sizeof *all);
@@ -193,7 +199,8 @@ bool lane_take_ticket(struct lane *lane, uint64_t position, const struct message
     all->was_used = true;
     lane->queue->ticket = NULL;
     if (deferral_arrives(&all->deferral, position, now_ns) && ticket->may_defer &&
-        all->deferred_bytes < DEFERRED_BYTES_MAX && all->items.count < ITEMS_MAX) {
+        has_one_lane(lane->queue) && all->deferred_bytes < DEFERRED_BYTES_MAX &&
+        all->items.count < ITEMS_MAX) {
         *RING_PUSH(&all->items, struct awaited) = (struct awaited){*ticket, position, 0, now_ns};
         all->deferred_bytes += message->body_bytes;
         if (lane->deferred_from == NOTHING_DEFERRED)

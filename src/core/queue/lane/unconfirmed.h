@@ -15,7 +15,7 @@
  *
  * Invariants:
  * 1. The persistent messages from lane->deferred_from on have no record, and all before it have one. So no record of a
- *    message overtakes that of an earlier one which is still in the lane.
+ *    message overtakes that of an earlier one which is still in the lane. A queue with several lanes defers nothing.
  * 2. Only queue_acknowledge lets a message go without a record. Before anything else changes a deferred message, pages it
  *    out or puts its lane into a checkpoint, lane_write_deferred is called.
  * 3. Deferred messages belong to no transaction, whatever is under way when they are written.
