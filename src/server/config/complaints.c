@@ -2,6 +2,7 @@
 /* Lines, one by one. */
 #include "server/config/complaints.h"
 
+#include "base/escape.h"
 #include "base/log.h"
 
 #include <stdio.h>
@@ -18,7 +19,7 @@ static void tell_each(struct lines *complaints, const char *event,
 static void print(const char *event, struct str line)
 {
     (void)event;
-    fprintf(stderr, "tokkimq: %.*s\n", STR_ARG(line));
+    escape_print_line(stderr, "tokkimq: %.*s", STR_ARG(line));
 }
 
 void complaints_print(struct lines *complaints)

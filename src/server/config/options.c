@@ -2,6 +2,7 @@
 /* getopt_long over one table of options; most of them are settings. */
 #include "server/config/options.h"
 
+#include "base/escape.h"
 #include "server/config/settings_list.h"
 
 #include <getopt.h>
@@ -143,6 +144,22 @@ static enum options_result take(int code, struct options *out, struct config_ite
     }
 }
 
+/* getopt repeats a wrong word as it is, so it may only speak when all words are safe for a terminal. */
+static int next_option(int argc, char **argv, const struct option *options)
+{
+    int code;
+
+    opterr = 1;
+    for (int i = 1; i < argc; i++)
+        if (escape_is_needed(str_from_c(argv[i])))
+            opterr = 0;
+    /* _only: guides write "rabbitmq-server -detached". */
+    code = getopt_long_only(argc, argv, "", options, NULL);
+    if (code == '?' && !opterr)
+        escape_print_line(stderr, "tokkimq: invalid option '%s'", argv[optind - 1]);
+    return code;
+}
+
 enum options_result options_parse(int argc, char **argv, struct options *out,
                                   struct config_items *items)
 {
@@ -152,11 +169,11 @@ enum options_result options_parse(int argc, char **argv, struct options *out,
 
     *out = (struct options){.arguments = argc > 0 ? argv + 1 : argv};
     fill_options(options);
-    /* _only: guides write "rabbitmq-server -detached". */
-    while (result == OPTIONS_RUN && (code = getopt_long_only(argc, argv, "", options, NULL)) != -1)
+    while (result == OPTIONS_RUN && (code = next_option(argc, argv, options)) != -1)
         result = take(code, out, items);
     if (result == OPTIONS_RUN && optind < argc) {
-        fprintf(stderr, "tokkimq: unexpected argument '%s' (see tokkimq --help)\n", argv[optind]);
+        escape_print_line(stderr, "tokkimq: unexpected argument '%s' (see tokkimq --help)",
+                          argv[optind]);
         return OPTIONS_WRONG;
     }
     return result;

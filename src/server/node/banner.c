@@ -4,6 +4,7 @@
 
 #include "admin/server/server.h"
 #include "admin/views/advice.h"
+#include "base/escape.h"
 #include "base/log.h"
 #include "base/programs.h"
 #include "broker/limits/alarm.h"
@@ -20,7 +21,8 @@
 static void print_address(const char *what, const char *scheme, const char *address, uint16_t port)
 {
     if (port != 0)
-        printf("  %-15s %s://%s:%u\n", what, scheme, address ? address : "localhost", port);
+        escape_print_line(stdout, "  %-15s %s://%s:%u", what, scheme,
+                          address ? address : "localhost", port);
 }
 
 static void print_http_port(const struct settings *settings, struct admin_server *admin,
@@ -92,7 +94,7 @@ static void print_advice(const struct node *node, bool is_logged)
     text = lines_end(&advice);
     while (text.len > 0) {
         struct str line = lines_take(&text);
-        printf("  Advice: %.*s.\n", STR_ARG(line));
+        escape_print_line(stdout, "  Advice: %.*s.", STR_ARG(line));
         if (is_logged)
             log_warn("a resource limit is low", "advice=\"%.*s\"", STR_ARG(line));
     }
@@ -149,16 +151,14 @@ void banner_print(const struct configuration *configuration, const struct node *
 {
     const struct settings *settings = &configuration->settings;
 
-    printf("\n  TokkiMQ %s\n\n"
-           "  node            %.*s\n",
-           TOKKIMQ_VERSION, STR_ARG(node->settings.name));
+    printf("\n  TokkiMQ %s\n\n", TOKKIMQ_VERSION);
+    escape_print_line(stdout, "  node            %.*s", STR_ARG(node->settings.name));
     for (uint32_t i = 0; i < node->port_count; i++)
         print_port(&node->ports[i], i == 0 ? "listeners" : "");
     print_http_port(settings, admin, HTTP_MANAGEMENT, "management");
     print_http_port(settings, admin, HTTP_METRICS, "metrics");
-    printf("  data directory  %s\n"
-           "  shards          %u\n",
-           settings->data_dir, node->settings.shards);
+    escape_print_line(stdout, "  data directory  %s", settings->data_dir);
+    printf("  shards          %u\n", node->settings.shards);
     print_limits(node);
     print_tools();
     print_advice(node, !configuration->logs_to_stderr);

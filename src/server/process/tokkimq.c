@@ -2,6 +2,7 @@
 /* The broker's program: options and configuration, then it serves. */
 #include "base/config/environment_file.h"
 #include "base/err.h"
+#include "base/escape.h"
 #include "base/logger/logger.h"
 #include "base/programs.h"
 #include "cluster/net/cookie.h"
@@ -41,7 +42,7 @@ static void print_warnings(const struct settings *settings)
     start_check_warn(settings, &warnings);
     for (struct str rest = lines_end(&warnings); rest.len > 0;) {
         struct str warning = lines_take(&rest);
-        printf("Warning: %.*s\n", STR_ARG(warning));
+        escape_print_line(stdout, "Warning: %.*s", STR_ARG(warning));
     }
     lines_fini(&warnings);
 }
@@ -64,7 +65,7 @@ static void print_setting(void *context, const struct setting_row *row)
 {
     (void)context;
     if (row->source[0] != '\0')
-        printf("%s = %s    # %s\n", row->name, row->value, row->source);
+        escape_print_line(stdout, "%s = %s    # %s", row->name, row->value, row->source);
 }
 
 /* What is set where, what a lenient start passes over, and what would keep the node from starting. The exit code. */
@@ -83,11 +84,14 @@ static int check(struct configuration *configuration, struct lines *complaints)
     configuration_list(configuration, NULL, print_setting, NULL);
     print_warnings(&configuration->settings);
     if (cookie_check(environment_value("ERLANG_COOKIE"), error) != 0)
-        printf("Warning: %s; other nodes and remote tools cannot reach this node\n", error);
+        escape_print_line(
+            stdout, "Warning: %s; other nodes and remote tools cannot reach this node", error);
     settings_name_missing(&configuration->settings, &missing);
-    if (missing.count > 0)
-        printf("Ignored, because this version does not support it:\n%s\n",
-               lines_end(&missing).data);
+    if (missing.count > 0) {
+        puts("Ignored, because this version does not support it:");
+        escape_print_lines(stdout, lines_end(&missing));
+        putchar('\n');
+    }
     if (rc == 0)
         puts("The configuration is good.");
     lines_fini(&missing);
