@@ -189,6 +189,28 @@ def a_node_that_takes_no_more_clients():
 
 
 @check
+def listeners_that_are_suspended():
+    """RabbitMQ 4.2 passes the two commands. It closes its HTTP port too, so a probe of the routes fails."""
+    with Configured() as broker:
+
+        def expect(is_open):
+            broker.diagnostics("check_port_listener", str(broker.port))
+            broker.diagnostics("check_protocol_listener", "amqp")
+            broker.diagnostics("check_port_connectivity", code=0 if is_open else 69)
+            for path in f"port-listener/{broker.port}", "protocol-listener/amqp", "protocol-listener/http,amqp":
+                health(broker, path, 200 if is_open else 503)
+            health(broker, "ready-to-serve-clients", 200 if is_open else 503)
+            health(broker, f"port-listener/{broker.http_port()}", 200)
+
+        for close, reopen, in_service in ("suspend_listeners", "resume_listeners", 200), ("drain", "revive", 503):
+            run_tool("tokkictl", "--data-dir", broker.data, close)
+            expect(is_open=False)
+            health(broker, "is-in-service", in_service)
+            run_tool("tokkictl", "--data-dir", broker.data, reopen)
+            expect(is_open=True)
+
+
+@check
 def a_cluster_that_is_too_small_and_metadata_without_data():
     with Configured("cluster_formation.target_cluster_size_hint = 2\n") as broker:
         assert "target_cluster_size_hint" in health(broker, "reached-target-cluster-size", 503)["reason"]

@@ -39,7 +39,7 @@ static void add_http(const struct request *request, json_t *rows, struct http_nu
     }
 }
 
-json_t *node_listener_rows(const struct request *request)
+static json_t *http_rows(const struct request *request)
 {
     static const char *const management[] = {"http", "https"};
     static const char *const management_purposes[] = {"HTTP API", "HTTP API over TLS (HTTPS)"};
@@ -55,6 +55,13 @@ json_t *node_listener_rows(const struct request *request)
     add_http(request, rows, open_ports_second_numbers(request->ports), management,
              management_purposes);
     add_http(request, rows, request->metrics, metrics, metrics_purposes);
+    return rows;
+}
+
+json_t *node_listener_rows(const struct request *request)
+{
+    json_t *rows = http_rows(request);
+
     for (uint32_t i = 0; i < request->node->port_count && !node_is_paused(request->node); i++) {
         const struct port *port = &request->node->ports[i];
         char text[ADDRESS_TEXT_MAX];
@@ -69,6 +76,12 @@ json_t *node_listener_rows(const struct request *request)
                                                       port_protocol(port), purpose));
     }
     return rows;
+}
+
+json_t *node_open_listener_rows(const struct request *request)
+{
+    return listeners_suspensions(request->node) != 0 ? http_rows(request)
+                                                     : node_listener_rows(request);
 }
 
 /* ---- alarms ---- */

@@ -7,6 +7,8 @@
 
 /* Each with node, interface, port, protocol ("amqp", "http" ...) and purpose. The caller's. */
 json_t *node_listener_rows(const struct request *request);
+/* The same without those that are suspended, which RabbitMQ's tools go on listing. */
+json_t *node_open_listener_rows(const struct request *request);
 /* Each with node, type and resource ("memory", "disk", "disk_io", "file_descriptors"); empty: all is well. The caller's. */
 json_t *node_alarm_rows(const struct request *request);
 /* Likewise of the other nodes that are linked: their alarms block publishers here, too. */

@@ -101,7 +101,7 @@ static bool has(const json_t *values, const json_t *value)
 static void check_listener(struct request *request, const char *column, const char *list,
                            json_t *wanted)
 {
-    json_t *rows = node_listener_rows(request);
+    json_t *rows = node_open_listener_rows(request);
     json_t *there = column_of(rows, column);
 
     if (has(there, wanted))
@@ -130,7 +130,7 @@ static void check_port(struct request *request)
 /* Several protocols have commas between them, and each must have a listener. */
 static void check_protocols(struct request *request, struct str names)
 {
-    json_t *rows = node_listener_rows(request);
+    json_t *rows = node_open_listener_rows(request);
     json_t *there = column_of(rows, "protocol");
     json_t *missing = json_array();
 
@@ -484,11 +484,12 @@ static const struct admin_operation health_check_operations[] = {
     ROUTE("GET", "/api/health/checks/local-alarms", check_local_alarms, FOR_MANAGEMENT,
           .help = "check for alarms on this node; 503 if there are any"),
     ROUTE("GET", "/api/health/checks/port-listener/*", check_port, FOR_MANAGEMENT,
-          .help = "check that the node listens on a port"),
+          .help = "check that the node listens on a port; a suspended listener does not count"),
     ROUTE(
         "GET", "/api/health/checks/protocol-listener/*", check_protocol, FOR_MANAGEMENT,
         .help =
-            "check that the node has a listener for a protocol, or for each of a list with commas"),
+            "check that the node has a listener for a protocol, or for each of a list with commas; "
+            "a suspended listener does not count"),
     ROUTE("GET", "/api/health/checks/virtual-hosts", check_vhosts, FOR_MANAGEMENT,
           .help = "check that all virtual hosts are running"),
     ROUTE("GET", "/api/health/checks/is-in-service", check_service, FOR_EVERYBODY,
