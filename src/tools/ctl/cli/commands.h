@@ -49,6 +49,7 @@ struct command {
     const char *columns;
     const char *more_columns;
     bool has_no_header;
+    bool has_csv;           /* it has no `columns`, but `run` follows --formatter csv */
     const char *when_empty; /* the line that a table without rows has; NULL: none */
     const char *help;
 };

@@ -182,16 +182,21 @@ static void print_table_row(const char *cells, const struct columns *columns)
     putchar('\n');
 }
 
+static void print_csv_cell(struct str cell, const struct column *column, bool escapes_formulas)
+{
+    bool is_negative_number = str_starts_with(cell, STR("-"));
+    char *text = text_of(cell, column);
+
+    escape_print_csv(stdout, str_from_c(text), escapes_formulas && !is_negative_number);
+    free(text);
+}
+
 static void print_csv_row(const char *cells, const struct columns *columns, bool escapes_formulas)
 {
     for (size_t i = 0; i < columns->count; i++) {
-        struct str cell = cell_next(&cells);
-        bool is_negative_number = str_starts_with(cell, STR("-"));
-        char *text = text_of(cell, &columns->all[i]);
         if (i > 0)
             putchar(',');
-        escape_print_csv(stdout, str_from_c(text), escapes_formulas && !is_negative_number);
-        free(text);
+        print_csv_cell(cell_next(&cells), &columns->all[i], escapes_formulas);
     }
     putchar('\n');
 }
@@ -303,4 +308,39 @@ void rows_print(const json_t *rows, const struct columns *columns,
     rows_print_text(text, columns, invocation, has_header);
     free(text);
     json_decref(list);
+}
+
+/* ---- objects whose keys are the titles ---- */
+
+/* Prints a line with what `row` has for each key of `titles`, or with those keys if `row` is NULL. */
+static void print_csv_object(json_t *titles, const json_t *row, bool escapes_formulas)
+{
+    const struct column column = {.key = "any"};
+
+    for (void *at = json_object_iter(titles); at; at = json_object_iter_next(titles, at)) {
+        const char *title = json_object_iter_key(at);
+        char *cell = json_dumps(json_object_get(row, title),
+                                JSON_ENCODE_ANY | JSON_COMPACT | JSON_REAL_PRECISION(15));
+        if (at != json_object_iter(titles))
+            putchar(',');
+        if (row)
+            print_csv_cell(str_from_c(cell ? cell : "null"), &column, escapes_formulas);
+        else
+            escape_print_csv(stdout, str_from_c(title), escapes_formulas);
+        free(cell);
+    }
+    putchar('\n');
+}
+
+bool rows_print_as_csv(const json_t *rows, const struct invocation *invocation)
+{
+    json_t *first = json_array_get(rows, 0);
+
+    if (invocation->format != FORMAT_CSV)
+        return false;
+    if (first)
+        print_csv_object(first, NULL, invocation->escapes_formulas);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        print_csv_object(first, json_array_get(rows, i), invocation->escapes_formulas);
+    return true;
 }

@@ -27,5 +27,7 @@ void rows_print(const json_t *rows, const struct columns *columns,
 /* The same of an answer's text, in which each is an array of the columns' values. */
 void rows_print_text(const char *text, const struct columns *columns,
                      const struct invocation *invocation, bool has_header);
+/* With --formatter csv: print objects that have the same keys, which are the titles, and true. */
+bool rows_print_as_csv(const json_t *rows, const struct invocation *invocation);
 
 #endif

@@ -20,7 +20,7 @@ static void print_attempts(const struct invocation *invocation, json_t *attempts
     columns_read(by_source ? "remote_address username " COUNTS : COUNTS, &columns);
     if (print_as_data(invocation, answer))
         ;
-    else if (json_array_size(attempts) > 0)
+    else if (json_array_size(attempts) > 0 || invocation->format == FORMAT_CSV)
         rows_print(attempts, &columns, invocation, !invocation->is_silent);
     else if (!invocation->is_silent)
         printf("Node %s reported no authentication attempt stats\n", invocation->node_name);

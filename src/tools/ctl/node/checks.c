@@ -6,6 +6,7 @@
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/client/far_node.h"
+#include "tools/ctl/format/rows.h"
 #include "tools/ctl/node/status.h"
 
 #include <arpa/inet.h>
@@ -213,10 +214,26 @@ int list_alarms(struct invocation *invocation, const struct command *command)
 
 /* ---- listeners ---- */
 
+/* With the keys in the order of RabbitMQ's CSV. The caller's. */
+static json_t *listener_rows(const json_t *listeners)
+{
+    static const char *const keys[] = {"node", "protocol", "interface", "port", "purpose"};
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < json_array_size(listeners); i++) {
+        json_t *row = json_object();
+        for (size_t k = 0; k < ARRAY_LEN(keys); k++)
+            json_object_set(row, keys[k], json_object_get(json_array_get(listeners, i), keys[k]));
+        json_array_append_new(rows, row);
+    }
+    return rows;
+}
+
 int list_listeners(struct invocation *invocation, const struct command *command)
 {
     json_t *status;
     json_t *answer;
+    json_t *rows;
     const json_t *listener;
     size_t i;
     int code = ask_node(invocation, command, &status);
@@ -225,9 +242,11 @@ int list_listeners(struct invocation *invocation, const struct command *command)
         return code;
     answer = json_pack("{s:s, s:s, s:O}", "result", "ok", "node", invocation->node_name,
                        "listeners", json_object_get(status, "listeners"));
-    if (!print_as_data(invocation, answer))
+    rows = listener_rows(json_object_get(status, "listeners"));
+    if (!print_as_data(invocation, answer) && !rows_print_as_csv(rows, invocation))
         json_array_foreach(json_object_get(status, "listeners"), i, listener)
             print_listener(listener, stdout);
+    json_decref(rows);
     json_decref(answer);
     json_decref(status);
     return EXIT_SUCCESS;

@@ -5,8 +5,10 @@
 #include "admin/json/json.h"
 #include "admin/json/json_print.h"
 #include "base/escape.h"
+#include "base/text.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
+#include "tools/ctl/format/rows.h"
 #include "tools/ctl/format/terms.h"
 
 #include <math.h>
@@ -146,6 +148,24 @@ static json_t *relative_memory(const json_t *memory)
     return parts;
 }
 
+/* The one row of RabbitMQ's CSV: [{"binary.percentage": 0.01, "binary.bytes": 5}] */
+static json_t *memory_rows(json_t *parts)
+{
+    json_t *row = json_object();
+    const char *name;
+    json_t *part;
+
+    json_object_foreach(parts, name, part)
+    {
+        char title[100];
+        snprintf(title, sizeof title, "%s.percentage", name);
+        json_object_set(row, title, json_object_get(part, "percentage"));
+        snprintf(title, sizeof title, "%s.bytes", name);
+        json_object_set(row, title, json_object_get(part, "bytes"));
+    }
+    return json_pack("[o]", row);
+}
+
 static bool is_drained(const json_t *status)
 {
     return json_is_true(json_object_get(status, "is_under_maintenance"));
@@ -262,13 +282,16 @@ int show_memory(struct invocation *invocation, const struct command *command)
     const struct unit *unit = unit_of(invocation);
     json_t *status;
     json_t *parts;
+    json_t *rows;
     int code = unit ? ask_node(invocation, command, &status) : EXIT_USAGE;
 
     if (code != EXIT_SUCCESS)
         return code;
     parts = relative_memory(json_object_get(status, "memory"));
-    if (!print_as_data(invocation, parts))
+    rows = memory_rows(parts);
+    if (!print_as_data(invocation, parts) && !rows_print_as_csv(rows, invocation))
         print_memory(json_object_get(status, "memory"), unit);
+    json_decref(rows);
     json_decref(parts);
     json_decref(status);
     return EXIT_SUCCESS;
@@ -295,17 +318,34 @@ int show_settings(struct invocation *invocation, const struct command *command)
     return EXIT_SUCCESS;
 }
 
+/* The lines are NAME=VALUE. The caller's. */
+static json_t *variable_rows(const json_t *lines)
+{
+    json_t *rows = json_array();
+
+    for (size_t i = 0; i < json_array_size(lines); i++) {
+        struct str value = str_from_c(json_string_value(json_array_get(lines, i)));
+        struct str name = text_cut(&value, '=');
+        json_array_append_new(rows, json_pack("{s:o, s:o}", "variable", json_of_text(name), "value",
+                                              json_of_text(value)));
+    }
+    return rows;
+}
+
 int show_lines(struct invocation *invocation, const struct command *command)
 {
     json_t *lines;
+    json_t *rows;
     const json_t *line;
     size_t i;
     int code = ask_node(invocation, command, &lines);
 
     if (code != EXIT_SUCCESS)
         return code;
-    if (!print_as_data(invocation, lines))
+    rows = variable_rows(lines);
+    if (!print_as_data(invocation, lines) && !rows_print_as_csv(rows, invocation))
         json_array_foreach(lines, i, line) escape_print_line(stdout, "%s", json_string_value(line));
+    json_decref(rows);
     json_decref(lines);
     return EXIT_SUCCESS;
 }

@@ -2,6 +2,7 @@
 /* peek: the ready message at a position of a quorum queue, found by browsing. */
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
+#include "tools/ctl/format/rows.h"
 #include "tools/ctl/node/status.h"
 #include "tools/ctl/queues/replicas.h"
 
@@ -111,7 +112,8 @@ static json_t *flatten(const json_t *message, bool is_data)
 
 static void print_message(const struct invocation *invocation, const json_t *message)
 {
-    json_t *fields = flatten(message, !is_for_people(invocation));
+    json_t *fields =
+        flatten(message, !is_for_people(invocation) && invocation->format != FORMAT_CSV);
     json_t *data = json_pack("{s:s, s:o}", "result", "ok", "message", fields);
     json_t *rows = json_array();
     const char *name;
@@ -121,7 +123,7 @@ static void print_message(const struct invocation *invocation, const json_t *mes
     {
         json_array_append_new(rows, json_pack("{s:s, s:O}", "keys", name, "values", value));
     }
-    if (!print_as_data(invocation, data))
+    if (!print_as_data(invocation, data) && !rows_print_as_csv(rows, invocation))
         print_in_boxes(rows);
     json_decref(rows);
     json_decref(data);

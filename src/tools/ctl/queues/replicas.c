@@ -57,7 +57,8 @@ int show_in_boxes(struct invocation *invocation, const struct command *command)
     json_t *rows;
     int code = ask_node(invocation, command, &rows);
 
-    if (code == EXIT_SUCCESS && !print_as_data(invocation, rows))
+    if (code == EXIT_SUCCESS && !print_as_data(invocation, rows) &&
+        !rows_print_as_csv(rows, invocation))
         print_in_boxes(rows);
     json_decref(rows);
     return code;

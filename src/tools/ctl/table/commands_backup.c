@@ -21,6 +21,7 @@ static const struct command commands[] = {
      .most = 1,
      .banner = "Verifying the backup in \"$1\" ...",
      .run = verify_backup,
+     .has_csv = true,
      .help = "check every checksum of a backup and list its queues; it needs no broker"},
     {.name = "restore",
      .usage = "<directory> [--from-node <node>] [--queue <pattern> [-p <vhost>]]",
@@ -29,6 +30,7 @@ static const struct command commands[] = {
      .most = 1,
      .banner = "Restoring the backup in \"$1\" ...",
      .run = restore_backup,
+     .has_csv = true,
      .help =
          "make a new data directory (--data-dir) of a backup; with --queue, add the messages of "
          "the matching queues and delayed exchanges to the running broker instead"},

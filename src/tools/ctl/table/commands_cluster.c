@@ -18,6 +18,7 @@ static const struct command commands[] = {
      .method = "GET",
      .path = "/api/cluster/metadata-store",
      .run = show_in_boxes,
+     .has_csv = true,
      .help = "show the members of the cluster's etcd: which vote, which answer, and which leads"},
     {.name = "join_cluster",
      .usage = "[--disc|--ram] <existing_cluster_member>",

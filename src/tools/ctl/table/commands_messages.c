@@ -15,6 +15,7 @@ static const struct command commands[] = {
      .method = "GET",
      .path = "/api/queues/$p/$1/browse?from=$2&count=$3&filter=$4&truncate=$5",
      .run = browse_messages,
+     .has_csv = true,
      .help = "show messages without consuming them; a filter is TEXT, routing_key=TEXT, "
              "header.NAME=VALUE or body=TEXT"},
     {.name = "move_messages",

@@ -143,6 +143,7 @@ static const struct command commands[] = {
      .method = "GET",
      .path = "/api/vhosts/$p/policies/$o/$1",
      .run = list_matching,
+     .has_csv = true,
      .missing = EXIT_DATA,
      .help = "list the policies that match a queue or exchange; the highest priority applies"},
     {.name = "set_operator_policy",

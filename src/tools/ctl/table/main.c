@@ -2,6 +2,7 @@
 /* tokkictl, also called rabbitmqctl: runs one command and ends with RabbitMQ's exit code. */
 #include "admin/json/json.h"
 #include "base/config/environment_file.h"
+#include "base/escape.h"
 #include "base/mem.h"
 #include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
@@ -22,7 +23,8 @@ static void print_done(const struct invocation *invocation, const struct command
 
     print_result(invocation, command);
     if (settings) /* admin/api/node/node.c */
-        fprintf(stderr, "Warning: these settings take effect only after a restart: %s\n", settings);
+        escape_print_line(stderr, "Warning: these settings take effect only after a restart: %s",
+                          settings);
 }
 
 /* add_vhost has found its virtual host, and its options describe a new one. */
@@ -172,13 +174,37 @@ static int run(struct invocation *invocation, const struct command *command)
     return code;
 }
 
+/* Text that is not CSV must not pass for it, least of all for CSV that is safe in a spreadsheet. Commands that change
+ * something take --formatter csv without a word, as in RabbitMQ. */
+static int run_in_format(struct invocation *invocation, const struct command *command)
+{
+    bool has_csv = command->columns || command->has_csv;
+    bool wants_csv = invocation->format == FORMAT_CSV;
+    bool only_looks = !command->method || strcmp(command->method, "GET") == 0;
+    int code;
+
+    if (invocation->escapes_formulas && !has_csv)
+        return refuse_usage(invocation, command,
+                            "this command prints no CSV, so --escape-formulas does not apply.");
+    if (invocation->escapes_formulas && !wants_csv)
+        return refuse_usage(invocation, command, "--escape-formulas needs --formatter csv.");
+    code = run(invocation, command);
+    if (code == EXIT_SUCCESS && wants_csv && !has_csv && only_looks)
+        fprintf(stderr, "Warning: %s prints no CSV, so --formatter csv is ignored\n",
+                command->name);
+    return code;
+}
+
 /* The broker does not start with such a file, but one that runs may be asked. */
 static void load_environment(void)
 {
     struct lines errors = {0};
 
-    if (environment_file_load(&errors) != 0)
-        fprintf(stderr, "Warning: %s\n", lines_end(&errors).data);
+    if (environment_file_load(&errors) != 0) {
+        fputs("Warning: ", stderr);
+        escape_print_lines(stderr, lines_end(&errors));
+        fputc('\n', stderr);
+    }
     lines_fini(&errors);
 }
 
@@ -198,7 +224,7 @@ static int follow(struct invocation *invocation)
     command = command_find(invocation->command, invocation->tools);
     if (command && command->for_all && invocation->is_global)
         command = command->for_all;
-    return command ? run(invocation, command) : refuse_command(invocation);
+    return command ? run_in_format(invocation, command) : refuse_command(invocation);
 }
 
 int main(int argc, char **argv)
