@@ -209,19 +209,15 @@ def a_will_waits_until_the_alarm_ends_or_its_client_comes_back():
 
 @check
 def a_client_that_keeps_coming_back_cannot_fill_the_disk_with_wills():
-    def come_and_go(times):
-        for _ in range(times):
-            mqtt_wire.Client(MQTT_PORT).connect("flapping", will=("t", "x" * 60_000, 1, False, {})).drop()
-        mqtt_wire.Client(MQTT_PORT).connect("flapping").disconnect()
-
     with Site() as site:
         for alarms in 1, 2:
             site.set_alarm()
-            come_and_go(40)
+            for _ in range(40):
+                mqtt_wire.Client(MQTT_PORT).connect("flapping", will=("t", "x" * 60_000, 1, False, {})).drop()
+            mqtt_wire.Client(MQTT_PORT).connect("flapping").disconnect()
             until(lambda count=17 * alarms: site.taken() == count, "1 MiB of wills")
             site.clear_alarm()
             until(lambda: site.api.send("GET", "/health/checks/alarms")[0] == 200, "the end of the alarm")
-            come_and_go(0)
         eq(site.taken(), 34)
         assert b"an MQTT will was dropped" in site.broker.log()
 

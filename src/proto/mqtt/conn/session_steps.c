@@ -3,6 +3,7 @@
 #include "proto/mqtt/conn/session.h"
 
 #include "base/log.h"
+#include "broker/limits/alarm.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
@@ -202,13 +203,16 @@ static bool must_will_wait(struct mqtt_session *session)
 static void limit_wills_in_alarm(struct mqtt_session *session)
 {
     struct mqtt_usage *usage = mqtt_usage_of(session->shard->service, session->vhost);
+    const struct node *node = session->shard->broker->node;
     size_t bytes = session->record.will.len;
+    bool has_alarm = node_alarms(node) != 0;
+    uint64_t begun = 0;
 
-    if (node_alarms(session->shard->broker->node) == 0) {
+    for (uint32_t i = 0; i < ALARM_COUNT; i++)
+        begun += alarm_count(node, i);
+    if (atomic_exchange(&usage->alarms_begun, begun) != begun || !has_alarm)
         usage->wills_in_alarm = 0;
-        return;
-    }
-    if (!session->next || !is_will_due(session) ||
+    if (!has_alarm || !session->next || !is_will_due(session) ||
         atomic_fetch_add(&usage->wills_in_alarm, bytes) + bytes <= WILLS_ALARM_BYTES)
         return;
     log_warn_rarely("an MQTT will was dropped, because its client came back during an alarm and "
