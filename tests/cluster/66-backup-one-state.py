@@ -115,16 +115,17 @@ def parts_that_wait_for_the_pin_end_when_the_coordinator_has_restarted():
 def a_part_that_copies_ends_when_the_coordinator_stays_down():
     b.declare("slow")
     fill(b, "slow", [bytes(100_000)] * 20)
-    earlier = as_a_node(b, "GET", "part")["id"]
-    tool = begin(a.data, "backup", f"{a.directory}/down", "--rate", "1000")
-    until(lambda: (part := as_a_node(b, "GET", "part"))["id"] != earlier and part["bytes"], "the copy")
+    path = f"{a.directory}/down"
+    tool = begin(a.data, "backup", path, "--rate", "1000")
+    for node in a, b:  # once the coordinator copies, no other try follows
+        until(lambda: (part := as_a_node(node, "GET", "part")).get("path") == path and part["bytes"], "the copy", 60)
     a.power_off()
     tool.communicate()
     until(lambda: is_abandoned(b), "the part's end", 60)
     a.start()
     with b.visit() as channel:
         channel.rpc("queue.delete", queue="slow")
-    until(lambda: backs_up(a, f"{a.directory}/down"), "a backup", 60)
+    until(lambda: backs_up(a, path), "a backup", 60)
 
 
 @check

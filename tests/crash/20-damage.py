@@ -4,11 +4,13 @@ import contextlib
 import hashlib
 import re
 import shutil
+import signal
 
 from crash import *
 from damage import crc32c
 from durable import Node, Publisher, bodies
 from harness import *
+from replicated import stop_threads
 
 # Damaged places per kind of file. TOKKI_CRASH_PLACES makes a long run of it.
 PLACES = int(os.environ.get("TOKKI_CRASH_PLACES", "25"))
@@ -356,6 +358,7 @@ def in_use():
     with Original([10]) as original:
         assert original.start()
         first = original.broker.process
+        stop_threads(original.broker)  # it keeps its lock, and does not write the seal of its log meanwhile
         original.broker.port, port = broker.free_port(), original.broker.port
         try:
             before = digest(original.broker.data)
@@ -364,6 +367,7 @@ def in_use():
             assert not original.start("--recover")
             eq(changed(before, digest(original.broker.data)), [])
         finally:
+            first.send_signal(signal.SIGCONT)
             original.broker.process, original.broker.port = first, port
         original.must_hold_all("after the second broker")
         original.stop()

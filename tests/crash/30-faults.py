@@ -71,7 +71,10 @@ class FaultyNode(Node):
 def streams_of(node, label, n=3, **options):
     ch = node.channel()
     queues = [ch.queue(f"{label}-{k}", exclusive=False, durable=True) for k in range(2 * n)]
-    return [Stream(node, f"{label}/{k}", queues[2 * k : 2 * k + 2], **options) for k in range(n)]
+    streams = [Stream(node, f"{label}/{k}", queues[2 * k : 2 * k + 2], starts=False, **options) for k in range(n)]
+    for stream in streams:  # only now, or the first could bring on the fault while the others connect
+        stream.start()
+    return streams
 
 
 def ended(streams):

@@ -199,14 +199,15 @@ class Stream(threading.Thread):
     """Publishes message n to queue n modulo their number (or to an exchange that knows the way) until the connection
     ends; keeps which were confirmed."""
 
-    def __init__(self, node, label, queues, window=200, exchange=""):
+    def __init__(self, node, label, queues, window=200, exchange="", starts=True):
         super().__init__(daemon=True)
         self.label, self.queues, self.window, self.exchange = label, queues, window, exchange
         self.ch = node.channel()
         self.ch.rpc("confirm.select")
         node.connections.remove(self.ch.c)  # this thread closes it
         self.sent, self.open, self.confirmed, self.error = 0, set(), set(), None
-        self.start()
+        if starts:
+            self.start()
 
     def has_room(self):
         """Whether a burst can be written at once. A broker with a full disk reads nothing, but it still confirms: who
