@@ -121,10 +121,17 @@ def a_shovel():
         ssl_options.certfile = {CERTIFICATE}
         ssl_options.keyfile = {KEY}
         ssl_options.versions.1 = tlsv1.2
+        ssl_options.ciphers.1 = ECDHE-ECDSA-AES128-GCM-SHA256
+        ssl_options.ciphers.2 = ECDHE-RSA-AES128-GCM-SHA256
     """
+    restrictions = [
+        ({"crl_check": "true", "crl_file": public.revocation_list()}, True),
+        ({"crl_check": "true", "crl_file": public.revocation_list(CERTIFICATE)}, False),
+        ({"ciphers.1": "ECDHE-ECDSA-AES256-GCM-SHA384"}, False),
+    ]
     shovel = {"src-uri": "amqp://", "src-queue": "in", "dest-uri": f"amqps://127.0.0.1:{port}", "dest-queue": "out"}
     plugins = "[rabbitmq_management, rabbitmq_shovel_management]."
-    for options, is_accepted in CASES:
+    for options, is_accepted in CASES + restrictions:
         with broker_with(conf, "amqp_client.ssl_options", options, plugins=plugins) as broker:
             api = Api(broker.http_port())
             api.put("/parameters/shovel/%2F/s", {"value": shovel})

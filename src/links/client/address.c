@@ -143,7 +143,7 @@ void address_add_defaults(struct address *address, const struct tls_client_optio
     default_to(address->key_file, defaults->key_file);
     default_to(address->key_password, defaults->key_password);
     default_to(address->server_name, defaults->server_name);
-    address->tls_versions = defaults->versions;
+    address->configured_tls = *defaults;
     if (!address->has_depth && defaults->has_depth)
         address->depth = defaults->depth;
     if (!address->has_verify)
@@ -157,17 +157,17 @@ static const char *text_or_null(const char *text)
 
 struct tls_client_options address_tls(const struct address *address)
 {
-    return (struct tls_client_options){
-        .ca_file = text_or_null(address->ca_file),
-        .cert_file = text_or_null(address->certificate_file),
-        .key_file = text_or_null(address->key_file),
-        .key_password = text_or_null(address->key_password),
-        .server_name = text_or_null(address->server_name),
-        .versions = address->tls_versions,
-        .depth = address->depth,
-        .has_depth = true,
-        .trusts_anyone = address->trusts_anyone,
-    };
+    struct tls_client_options options = address->configured_tls;
+
+    options.ca_file = text_or_null(address->ca_file);
+    options.cert_file = text_or_null(address->certificate_file);
+    options.key_file = text_or_null(address->key_file);
+    options.key_password = text_or_null(address->key_password);
+    options.server_name = text_or_null(address->server_name);
+    options.depth = address->depth;
+    options.has_depth = true;
+    options.trusts_anyone = address->trusts_anyone;
+    return options;
 }
 
 bool address_is_http(struct str text)

@@ -22,10 +22,9 @@ struct address {
     uint32_t timeout_ms; /* to connect, and again to log in */
     uint32_t frame_max;
     uint32_t channel_max;
-    uint32_t depth;        /* of the server's certificate chain */
-    uint32_t tls_versions; /* enum tls_version; 0: the usual ones */
-    unsigned mechanisms;   /* enum address_mechanism */
-    bool trusts_anyone;    /* verify=verify_none */
+    uint32_t depth;      /* of the server's certificate chain */
+    unsigned mechanisms; /* enum address_mechanism */
+    bool trusts_anyone;  /* verify=verify_none */
     bool has_verify;
     bool has_depth;
     bool
@@ -35,6 +34,7 @@ struct address {
     char key_file[URI_PART_MAX + 1];
     char key_password[URI_PART_MAX + 1];
     char server_name[URI_PART_MAX + 1];
+    struct tls_client_options configured_tls; /* for all options that a URI cannot set */
     /* AMQP 1.0 only. */
     char hostname[URI_PART_MAX + 1]; /* in the open frame */
     uint32_t idle_timeout_ms;        /* 0: as `heartbeat_s` says */
@@ -45,7 +45,7 @@ struct address {
 MUST_CHECK int address_parse(struct str text, struct address *out, char why[URI_ERROR_MAX]);
 
 void address_add_defaults(struct address *address, const struct tls_client_options *defaults);
-/* The result points into `address`. */
+/* The result points into `address`, and to the strings of its defaults. */
 struct tls_client_options address_tls(const struct address *address);
 
 /* A URI without a host means this broker. */

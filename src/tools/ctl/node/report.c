@@ -3,7 +3,6 @@
 #include "tools/ctl/node/report.h"
 
 #include "base/programs.h"
-#include "tools/ctl/cli/help.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/client/far_node.h"
 
@@ -54,11 +53,8 @@ int make_report(struct invocation *invocation, const struct command *command)
     json_t *vhosts;
     const json_t *vhost;
     size_t i;
-    int code;
+    int code = ask_node(invocation, command, &vhosts);
 
-    if (invocation->format == FORMAT_CSV)
-        return refuse_usage(invocation, command, "\"Only report formatter is supported\"");
-    code = ask_node(invocation, command, &vhosts);
     if (code != EXIT_SUCCESS)
         return code;
     for (size_t part = 0; part < ARRAY_LEN(of_node); part++)

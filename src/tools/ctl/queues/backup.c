@@ -364,8 +364,6 @@ int restore_backup(struct invocation *invocation, const struct command *command)
 
     if (!is_online && invocation->has_vhost)
         return refuse_usage(invocation, command, "a virtual host can be chosen only with --queue.");
-    if (!is_online && invocation->escapes_formulas)
-        return refuse_usage(invocation, command, "--escape-formulas applies only with --queue.");
     if (!is_online && far_node_refuses(invocation))
         return EXIT_UNAVAILABLE;
     rc = backup_open(invocation->arguments[0], &backup, &failure);
