@@ -84,14 +84,13 @@ def other_tables_take_the_guard():
 
 @check
 def commands_without_csv_say_so():
-    assert "Only report formatter is supported" in ctl("report", CSV, code=64)
-    assert "Warning: status prints no CSV" in ctl("status", CSV)
+    for command in "status", "report":
+        assert f"Warning: {command} prints no CSV, so --formatter csv is ignored" in ctl(command, CSV)
     eq(ctl("add_vhost", "made", CSV), "")
-    for words in ["report"], ["status"], ["environment"], ["add_vhost", "refused"]:
-        assert "prints no CSV" in ctl(*words, CSV, GUARD, code=64), words
+    for words in ["report"], ["status"], ["environment"], ["add_vhost", "made"]:
+        assert "prints no CSV, so --escape-formulas is ignored" in ctl(*words, CSV, GUARD), words
     for options in [], ["--formatter=json"]:
-        assert "needs --formatter csv" in ctl("list_queues", GUARD, *options, code=64)
-    assert "only with --queue" in ctl("restore", broker.directory, CSV, GUARD, code=64)
+        assert "--escape-formulas is ignored without --formatter csv" in ctl("list_queues", GUARD, *options)
     eq(table("list_vhosts"), [["name"], ["/"], ["made"]])
 
 

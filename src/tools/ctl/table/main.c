@@ -174,24 +174,23 @@ static int run(struct invocation *invocation, const struct command *command)
     return code;
 }
 
-/* Text that is not CSV must not pass for it, least of all for CSV that is safe in a spreadsheet. Commands that change
- * something take --formatter csv without a word, as in RabbitMQ. */
+/* Text that is not CSV must not pass for it, least of all for CSV that is safe in a spreadsheet. These are only warnings,
+ * because scripts may pass the options to every command. Those that change something take --formatter csv without a word,
+ * as in RabbitMQ. */
 static int run_in_format(struct invocation *invocation, const struct command *command)
 {
     bool has_csv = command->columns || command->has_csv;
     bool wants_csv = invocation->format == FORMAT_CSV;
     bool only_looks = !command->method || strcmp(command->method, "GET") == 0;
-    int code;
+    int code = run(invocation, command);
 
-    if (invocation->escapes_formulas && !has_csv)
-        return refuse_usage(invocation, command,
-                            "this command prints no CSV, so --escape-formulas does not apply.");
-    if (invocation->escapes_formulas && !wants_csv)
-        return refuse_usage(invocation, command, "--escape-formulas needs --formatter csv.");
-    code = run(invocation, command);
-    if (code == EXIT_SUCCESS && wants_csv && !has_csv && only_looks)
-        fprintf(stderr, "Warning: %s prints no CSV, so --formatter csv is ignored\n",
-                command->name);
+    if (code != EXIT_SUCCESS)
+        return code;
+    if (!has_csv && (invocation->escapes_formulas || (wants_csv && only_looks)))
+        fprintf(stderr, "Warning: %s prints no CSV, so %s is ignored\n", command->name,
+                invocation->escapes_formulas ? "--escape-formulas" : "--formatter csv");
+    else if (invocation->escapes_formulas && !wants_csv)
+        fputs("Warning: --escape-formulas is ignored without --formatter csv\n", stderr);
     return code;
 }
 
