@@ -6,9 +6,10 @@
 #include "base/err.h"
 #include "cluster/net/authority.h"
 #include "server/config/environment.h"
-#include "server/settings/settings.h"
+#include "server/settings/settings_keys.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,13 +26,34 @@ static bool equip(void *context, struct ssl_ctx_st *ssl)
     return is_good;
 }
 
+/* Does the configuration give the usual port to a listener of any protocol? */
+static bool gives_usual_port_away(const struct settings *settings)
+{
+    for (size_t i = 0; i < settings->items.count; i++) {
+        const struct config_item *item = &settings->items.all[i];
+        const struct setting_key *key = setting_key_find(item->key);
+        const char *colon = strrchr(item->value.data, ':');
+        bool is_port =
+            key->type == SETTING_LISTENER ||
+            fnmatch("@(management|prometheus|web_*)*.port", key->name, FNM_EXTMATCH) == 0;
+        if (is_port && strtoul(colon ? colon + 1 : item->value.data, NULL, 10) == DOOR_USUAL_PORT)
+            return true;
+    }
+    return false;
+}
+
+/* Where no port follows from that of plain AMQP, the node has RabbitMQ's default, unless it is to listen just anywhere. */
 uint16_t far_door_port(const struct settings *settings)
 {
-    uint32_t amqp = settings->amqp.plain.count > 0 ? settings->amqp.plain.all[0].port : 0;
+    const struct listener_list *plain = &settings->amqp.plain;
 
     if (settings->far_tools.first != 0)
         return (uint16_t)settings->far_tools.first;
-    return amqp != 0 && amqp + ABOVE_AMQP <= UINT16_MAX ? (uint16_t)(amqp + ABOVE_AMQP) : 0;
+    if (plain->count > 0 && plain->all[0].port == 0)
+        return 0;
+    if (plain->count > 0 && plain->all[0].port + ABOVE_AMQP <= UINT16_MAX)
+        return (uint16_t)(plain->all[0].port + ABOVE_AMQP);
+    return gives_usual_port_away(settings) ? 0 : DOOR_USUAL_PORT;
 }
 
 static const char *address_of(const struct settings *settings)
@@ -68,8 +90,12 @@ struct door *far_door_open(struct admin_server *server, const struct settings *s
     char error[COOKIE_ERROR_MAX];
     struct door *door;
 
-    if (port == 0)
+    if (port == 0) {
+        log_info("this node has no distribution port; set RABBITMQ_DIST_PORT if other nodes or "
+                 "remote CLI tools are to reach it",
+                 "%s", "");
         return NULL;
+    }
     if (cookie_of_node(environment_value("ERLANG_COOKIE"), cookie, error) != 0) {
         log_warn("remote CLI tools cannot reach this node; correct the Erlang cookie and restart "
                  "the node",
