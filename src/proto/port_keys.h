@@ -7,6 +7,9 @@
 #include "proto/port_settings.h"
 
 #define SOCKET_ADDRESS "addresses among the options of sockets (name the address with the listener)"
+#define SOCKET_LIMIT                                                                               \
+    "limits among the options of sockets (set ranch_connection_max, or the plugin's "              \
+    "max_connections)"
 
 #define TLS_LOG "the levels of the log decide what is logged about TLS"
 #define CRL_DOWNLOADS "downloads of revocation lists (keep them in a directory, or in 'crl_file')"
@@ -44,10 +47,10 @@
         WARNED(begin ".log_alert", TLS_LOG, .agrees = "true"),                                     \
         WARNED(begin ".log_level", TLS_LOG, .agrees = "notice")
 
-#define SOCKET_OPTIONS(begin)                                                                      \
-    GUARD(begin ".ip", SOCKET_ADDRESS), GUARD(begin ".ifaddr*", SOCKET_ADDRESS),                   \
-        GUARD(begin ".bind_to_device", SOCKET_ADDRESS), GUARD(begin ".netns", SOCKET_ADDRESS),     \
-        TUNING(begin "*")
+/* Besides "ip", these options of Erlang's sockets decide where a listener can be reached. Each list of options needs them. */
+#define SOCKET_PLACES(begin)                                                                       \
+    GUARD(begin ".ifaddr*", SOCKET_ADDRESS), GUARD(begin ".bind_to_device", SOCKET_ADDRESS),       \
+        GUARD(begin ".netns", SOCKET_ADDRESS)
 
 /* `field` is a struct socket_options. The rest tunes Erlang's driver for sockets. */
 #define LISTEN_OPTIONS(begin, field)                                                               \
@@ -64,7 +67,8 @@
         WORKS(begin ".dontroute", SETTING_BOOL, field.avoids_routers, 0, 0),                       \
         WARNED(begin ".linger.on",                                                                 \
                "a connection is closed without a reset, so that its last frames arrive"),          \
-        SOCKET_OPTIONS(begin)
+        GUARD(begin ".max_connections", SOCKET_LIMIT), GUARD(begin ".ip", SOCKET_ADDRESS),         \
+        SOCKET_PLACES(begin), TUNING(begin "*")
 
 /* The listeners of a plugin: `field` is a struct tcp_ports. */
 #define PORT_RULES(begin, field)                                                                   \
@@ -109,7 +113,11 @@
         WARNED(begin ".cowboy_opts.idle_timeout", WEB_TIMEOUTS), TUNING(begin ".cowboy_opts.*"),   \
         WORKS(begin ".tcp.backlog", SETTING_NUMBER32, field.tcp.socket.backlog, 0, INT32_MAX),     \
         WORKS(begin ".ssl.backlog", SETTING_NUMBER32, field.tcp.socket.backlog, 0, INT32_MAX),     \
-        TLS_OPTIONS(begin ".ssl"), PORT_RULES(begin, field.tcp),                                   \
+        WORKS(begin ".tcp.max_connections", SETTING_LIMIT, field.http.clients_max, 0,              \
+              SIZE_MAX_BYTES),                                                                     \
+        WORKS(begin ".ssl.max_connections", SETTING_LIMIT, field.http.tls_clients_max, 0,          \
+              SIZE_MAX_BYTES),                                                                     \
+        SOCKET_PLACES(begin ".tcp"), TLS_OPTIONS(begin ".ssl"), PORT_RULES(begin, field.tcp),      \
         TERMS(begin ".tcp.*", "rabbitmq_" begin ".tcp_config.*"),                                  \
         TERMS(begin ".ssl.*", "rabbitmq_" begin ".ssl_config.*"),                                  \
         TERMS(begin ".tcp.listener", "rabbitmq_" begin ".tcp_config"),                             \

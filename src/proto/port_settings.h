@@ -31,10 +31,10 @@ struct http_setting {
     struct tls_settings tls;
     bool has_tls;     /* a port for it is configured */
     bool is_only_tls; /* there is no plain one */
-    /* The rest is for the management and metrics ports only. */
-    struct listener_list listener; /* it takes the place of `address` and `port` */
     uint64_t clients_max;
     uint64_t tls_clients_max;
+    /* For the management and metrics ports only, it takes the place of `address` and `port`. */
+    struct listener_list listener;
 };
 #define HTTP_SETTING_DEFAULT(number, tls_number)                                                   \
     {                                                                                              \
@@ -63,7 +63,7 @@ struct web_ports {
 };
 #define WEB_PORTS_DEFAULT(number)                                                                  \
     {                                                                                              \
-        .tcp = {.clients_max = NO_LIMIT}, .http = {.port = (number)}, .websocket = {               \
+        .tcp = {.clients_max = NO_LIMIT}, .http = HTTP_SETTING_DEFAULT(number, 0), .websocket = {  \
             .path = "/ws",                                                                         \
             .message_max_bytes = NO_LIMIT,                                                         \
             .idle_ms = 60000                                                                       \

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# tcp_listen_options reach the sockets of each protocol, and ssl_handshake_timeout ends a handshake of TLS.
+# The options of a listener reach its sockets or stop the start, and ssl_handshake_timeout ends a handshake of TLS.
 # timeout: 120
+import contextlib
 import shutil
 import socket
 import subprocess
@@ -9,6 +10,7 @@ from broker import free_port
 from certificates import Authority
 from configured import Configured
 from harness import PATIENCE, TOKKI, check, eq, main, skip, until
+from websocket_client import WebSocket
 from wire import connect
 
 if not TOKKI:
@@ -80,6 +82,51 @@ def the_handshake_of_tls_has_its_own_time():
             client.settimeout(PATIENCE)
             client.sendall(hello)
             eq(client.recv(1)[0], answer)
+
+
+@check
+def no_list_of_options_passes_over_a_restriction():
+    places = {"ifaddr": "{127,0,0,1}", "bind_to_device": '<<"lo">>', "netns": '"/run/netns/a"'}
+    lists = {f"rabbitmq_{name}.{kind}_config": places for kind in ("tcp", "ssl")
+             for name in ("web_mqtt", "web_stomp", "web_amqp", "management", "prometheus")}
+    lists["rabbitmq_management.tcp_config"] = places | {"ssl": "true"}
+    for name in "rabbit", "rabbitmq_mqtt", "rabbitmq_stomp", "rabbitmq_stream":
+        lists[f"{name}.tcp_listen_options"] = places | {"ip": "{127,0,0,1}", "max_connections": "1"}
+    for name in ("rabbit.ssl_options", "rabbitmq_management.listener", "kernel.inet_dist_listen_options",
+                 "kernel.inet_default_listen_options"):
+        lists[name] = places
+    terms = ", ".join("{%s, [{%s, [{%s, %s}]}]}" % (*name.split("."), *option)
+                      for name, options in lists.items() for option in options.items())
+    with Configured(terms=f"[{terms}].", options=["--lenient"], starts=False) as broker:
+        told = broker.refused()
+        eq([f"{name}.{key}" for name, options in lists.items() for key in options if f"'{name}.{key}'" not in told], [])
+        harmless = "{tcp_config, [{ifaddr, {0,0,0,0}}, {nodelay, true}]}"
+        broker.write("advanced.config", f"[{{rabbitmq_web_stomp, [{harmless}]}}].")
+        eq(broker.check()[0], 0)
+        broker.environment["RABBITMQ_SERVER_ERL_ARGS"] = '-kernel inet_dist_listen_options [{bind_to_device,<<"lo">>}]'
+        eq(broker.check()[0], 2)
+
+
+@check
+def each_websocket_listener_has_its_own_limit():
+    authority, plain, tls = Authority(), free_port(), free_port()
+    files = '{certfile, "%s"}, {keyfile, "%s"}' % authority.sign("server")
+    terms = f"""[{{rabbitmq_web_mqtt, [{{tcp_config, [{{port, {plain}}}, {{max_connections, 1}}]}},
+        {{ssl_config, [{{port, {tls}}}, {{max_connections, 2}}, {files}]}}]}}]."""
+    conf = "mqtt.listeners.tcp = none\nmqtt.login_timeout = 3000000\n"
+    kept = []
+
+    def is_admitted(port):
+        with contextlib.suppress(OSError, IndexError):  # The second means that no line of HTTP came.
+            sock = socket.create_connection(("127.0.0.1", port), timeout=2 * PATIENCE)
+            if port == tls:
+                sock = authority.client().wrap_socket(sock, server_hostname="localhost")
+            kept.append(WebSocket(sock, "mqtt"))
+            return kept[-1].status == 101
+        return False
+
+    with Configured(conf, terms, plugins="[rabbitmq_web_mqtt]."):
+        eq([is_admitted(port) for port in (plain, plain, tls, tls, tls)], [True, False, True, True, False])
 
 
 main()

@@ -287,7 +287,9 @@ static bool places_distribution_port(struct str key, struct str rest)
 
     if (str_has_word(STR("inet_dist_listen_options inet_default_listen_options"), key))
         return memmem(value.data, value.len, "{ip,", 4) ||
-               memmem(value.data, value.len, "{ifaddr,", 8);
+               memmem(value.data, value.len, "{ifaddr,", 8) ||
+               memmem(value.data, value.len, "{bind_to_device,", 16) ||
+               memmem(value.data, value.len, "{netns,", 7);
     return str_has_word(STR("inet_dist_use_interface inet_dist_listen_min inet_dist_listen_max"),
                         key);
 }

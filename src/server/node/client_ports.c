@@ -26,6 +26,8 @@ struct plan {
     const struct protocol_listeners *row;
     struct tcp_ports ports;
     struct port_rules rules;
+    uint64_t plain_clients_max; /* These two count beside the limit of `ports`. */
+    uint64_t tls_clients_max;
     const struct tls_settings *tls;
     const char *trust_store;         /* or NULL */
     const struct settings *at_start; /* NULL when an administrator has asked for the plugin. */
@@ -45,6 +47,8 @@ static void plan_web(struct plan *plan, const struct web_ports *web)
     default_listener(&plan->ports.plain, web->http.address, web->http.port);
     if (web->http.tls_port != 0)
         default_listener(&plan->ports.tls, web->http.tls_address, web->http.tls_port);
+    plan->plain_clients_max = web->http.clients_max;
+    plan->tls_clients_max = web->http.tls_clients_max;
     plan->tls = &web->http.tls;
     plan->trust_store = NULL;
     plan->rules.websocket = web->websocket;
@@ -55,7 +59,11 @@ static void plan_web(struct plan *plan, const struct web_ports *web)
 static struct plan plan_of(const struct protocol_listeners *row, const void *ports,
                            const void *configuration, const struct settings *settings)
 {
-    struct plan plan = {.row = row, .tls = &settings->tls, .trust_store = settings->trust_store};
+    struct plan plan = {.row = row,
+                        .plain_clients_max = NO_LIMIT,
+                        .tls_clients_max = NO_LIMIT,
+                        .tls = &settings->tls,
+                        .trust_store = settings->trust_store};
 
     if (row->protocol->subprotocols)
         plan_web(&plan, ports);
@@ -65,7 +73,6 @@ static struct plan plan_of(const struct protocol_listeners *row, const void *por
     plan.rules.adopt = row->protocol == &amqp_protocol ? amqp10_adopt : NULL;
     plan.rules.socket = plan.ports.socket;
     plan.rules.tls_handshake_ms = settings->tls_handshake_ms;
-    plan.rules.clients_max = plan.ports.clients_max;
     plan.rules.proxy = plan.ports.expects_proxy ? &settings->proxy : NULL;
     return plan;
 }
@@ -103,6 +110,7 @@ static int open_listener(struct node *node, const struct plan *plan, const char 
                          uint16_t port, bool has_tls, struct lines *errors)
 {
     const char *key = has_tls ? plan->row->tls_key : plan->row->plain_key;
+    struct port_rules rules = plan->rules;
     struct tls_context *tls = NULL;
     char error[TLS_ERROR_MAX];
     int rc = has_tls ? tls_context_new_trusting(plan->tls, plan->trust_store, &tls, error) : 0;
@@ -111,7 +119,9 @@ static int open_listener(struct node *node, const struct plan *plan, const char 
         lines_add(errors, "%.*s: %s", (int)(strrchr(key, '.') - key), key, error);
         return rc;
     }
-    rc = node_listen(node, address, port, plan->row->protocol, &plan->rules, tls);
+    rules.clients_max =
+        MIN(plan->ports.clients_max, has_tls ? plan->tls_clients_max : plan->plain_clients_max);
+    rc = node_listen(node, address, port, plan->row->protocol, &rules, tls);
     if (rc == -EADDRINUSE && starts_without(plan, port))
         return 0;
     if (rc == -EADDRINUSE)
