@@ -16,27 +16,13 @@
 #include <unistd.h>
 
 #define SALT_BYTES 16
-#define VALUE_MAX 65535U
-/* The version, the tag and the length of a term take at most so many bytes. */
-#define TERM_HEAD_MAX 6U
+/* A binary of 65535 bytes takes so many with its version, its tag and its length. */
+#define TERM_BYTES_MAX (65535U + 6U)
 
 /* These defaults are weak, but they are RabbitMQ's, and each must read what the other has encrypted. */
 #define DEFAULT_CIPHER "aes_128_cbc"
 #define DEFAULT_HASH "sha256"
 #define DEFAULT_ITERATIONS "1"
-
-enum external_tag {
-    EXTERNAL_VERSION = 131,
-    EXTERNAL_SMALL_INTEGER = 97,
-    EXTERNAL_INTEGER = 98,
-    EXTERNAL_ATOM = 100,
-    EXTERNAL_EMPTY_LIST = 106,
-    EXTERNAL_STRING = 107,
-    EXTERNAL_BINARY = 109,
-    EXTERNAL_SMALL_ATOM = 115,
-    EXTERNAL_UTF8_ATOM = 118,
-    EXTERNAL_SMALL_UTF8_ATOM = 119,
-};
 
 const char *const secret_ciphers[] = {
     "aes_256_cbc", "aes_192_cbc",    "aes_128_cbc",    "aes_256_ctr",    "aes_192_ctr",
@@ -111,88 +97,23 @@ static bool crypt_in_place(const struct secret_method *method, struct str passph
     return is_done;
 }
 
-/* ---- the term ---- */
-
-static void write_term(struct writer *w, struct secret_value value, struct arena *arena)
-{
-    writer_u8(w, EXTERNAL_VERSION);
-    if (value.kind == TERM_INTEGER) {
-        writer_u8(w, EXTERNAL_INTEGER);
-        writer_u32(w, (uint32_t)strtol(arena_copy(arena, value.text).data, NULL, 10));
-        return;
-    }
-    if (value.kind == TERM_BINARY) {
-        writer_u8(w, EXTERNAL_BINARY);
-        writer_u32(w, (uint32_t)value.text.len);
-    } else {
-        writer_u8(w, value.kind == TERM_STRING ? EXTERNAL_STRING : EXTERNAL_ATOM);
-        writer_u16(w, (uint16_t)value.text.len);
-    }
-    writer_str(w, value.text);
-}
-
-/* The format has no checksum. Only a term that fills the bytes exactly shows that the passphrase was right. */
-static bool read_term(struct str bytes, struct arena *arena, struct secret_value *out)
-{
-    struct cursor r = cursor_of_str(bytes);
-    size_t len = 0;
-
-    if (cursor_u8(&r) != EXTERNAL_VERSION)
-        return false;
-    switch (cursor_u8(&r)) {
-    case EXTERNAL_SMALL_INTEGER:
-        *out = (struct secret_value){TERM_INTEGER, arena_print(arena, "%u", cursor_u8(&r))};
-        return cursor_is_done(&r);
-    case EXTERNAL_INTEGER:
-        *out =
-            (struct secret_value){TERM_INTEGER, arena_print(arena, "%d", (int32_t)cursor_u32(&r))};
-        return cursor_is_done(&r);
-    case EXTERNAL_EMPTY_LIST:
-        out->kind = TERM_STRING;
-        break;
-    case EXTERNAL_STRING:
-        out->kind = TERM_STRING;
-        len = cursor_u16(&r);
-        break;
-    case EXTERNAL_BINARY:
-        out->kind = TERM_BINARY;
-        len = cursor_u32(&r);
-        break;
-    case EXTERNAL_ATOM:
-    case EXTERNAL_UTF8_ATOM:
-        out->kind = TERM_ATOM;
-        len = cursor_u16(&r);
-        break;
-    case EXTERNAL_SMALL_ATOM:
-    case EXTERNAL_SMALL_UTF8_ATOM:
-        out->kind = TERM_ATOM;
-        len = cursor_u8(&r);
-        break;
-    default:
-        return false;
-    }
-    if (r.failed || cursor_left(&r) != len)
-        return false;
-    out->text = arena_copy(arena, str_of(bytes.data + bytes.len - len, len));
-    return true;
-}
-
 /* ---- both directions ---- */
 
 struct str secret_encrypt(const struct secret_method *method, struct str passphrase,
-                          struct secret_value value, struct arena *arena)
+                          struct term_value value, struct arena *arena)
 {
     size_t block = (size_t)EVP_CIPHER_get_block_size(method->cipher);
     size_t head = head_bytes(method);
-    size_t room = TERM_HEAD_MAX + value.text.len + block;
+    struct str term = external_term_write(value, arena);
+    size_t room = term.len + block;
     uint8_t *whole = arena_take(arena, head + room);
     uint8_t *text = arena_take(arena, 2 * (head + room));
     struct writer w = writer_of(whole + head, room);
     size_t padding;
 
-    if (value.text.len > VALUE_MAX)
+    if (!term.data || term.len > TERM_BYTES_MAX)
         return str_of(NULL, 0);
-    write_term(&w, value, arena);
+    writer_str(&w, term);
     padding = block - writer_len(&w) % block;
     for (size_t i = 0; i < padding; i++)
         writer_u8(&w, (uint8_t)padding);
@@ -203,14 +124,14 @@ struct str secret_encrypt(const struct secret_method *method, struct str passphr
 }
 
 bool secret_decrypt(const struct secret_method *method, struct str passphrase, struct str base64,
-                    struct arena *arena, struct secret_value *out)
+                    struct arena *arena, struct term_value *out)
 {
     struct str text = text_trim(base64);
     size_t head = head_bytes(method);
     uint8_t *whole;
     size_t len;
 
-    if (text.len < 4 || text.len > 2 * (size_t)VALUE_MAX)
+    if (text.len < 4 || text.len > 2 * (size_t)TERM_BYTES_MAX)
         return false;
     whole = arena_take(arena, text.len);
     if (EVP_DecodeBlock(whole, (const uint8_t *)text.data, (int)text.len) < 0)
@@ -218,9 +139,10 @@ bool secret_decrypt(const struct secret_method *method, struct str passphrase, s
     len = text.len / 4 * 3 - (text.data[text.len - 1] == '=') - (text.data[text.len - 2] == '=');
     if (len <= head || !crypt_in_place(method, passphrase, whole, len - head, false))
         return false;
-    /* The last byte says how many bytes of padding there are. */
+    /* The last byte says how many bytes of padding there are. The format has no checksum, so only a term that fills the rest
+     * exactly shows that the passphrase was right. */
     return whole[len - 1] <= len - head &&
-           read_term(str_of(whole + head, len - head - whole[len - 1]), arena, out);
+           external_term_read(str_of(whole + head, len - head - whole[len - 1]), arena, out);
 }
 
 char *secret_ask(const char *prompt)

@@ -3,7 +3,7 @@
 #ifndef TOKKI_BASE_CONFIG_SECRET_H
 #define TOKKI_BASE_CONFIG_SECRET_H
 
-#include "base/config/term.h"
+#include "base/config/external_term.h"
 
 /* This stands in front of an encrypted value in rabbitmq.conf. */
 #define SECRET_PREFIX "encrypted:"
@@ -22,19 +22,13 @@ struct secret_method {
 MUST_CHECK const char *secret_method_find(const char *cipher, const char *hash,
                                           const char *iterations, struct secret_method *out);
 
-/* What is encrypted is one Erlang term: an atom, an integer, a string or a binary. */
-struct secret_value {
-    enum term_kind kind;
-    struct str text; /* an integer is in decimal digits */
-};
-
 /* Returns base64 without the prefix, in `arena`. It has no data if the value is too long or OpenSSL fails. */
 MUST_CHECK struct str secret_encrypt(const struct secret_method *method, struct str passphrase,
-                                     struct secret_value value, struct arena *arena);
+                                     struct term_value value, struct arena *arena);
 
 /* The text is in `arena` and ends with a NUL. False means that the method, the passphrase or the value is wrong. */
 MUST_CHECK bool secret_decrypt(const struct secret_method *method, struct str passphrase,
-                               struct str base64, struct arena *arena, struct secret_value *out);
+                               struct str base64, struct arena *arena, struct term_value *out);
 
 /* Reads a line of standard input. A terminal gets the prompt and does not show what is typed. The caller frees the
  * result, which is NULL if the line is missing or empty. */

@@ -185,6 +185,20 @@ void term_flatten(const struct flattener *to, struct str path, const struct term
         term_add_item(to, path, term->text, term);
 }
 
+void term_flatten_for_item(const struct flattener *to, struct str path, const struct term *term)
+{
+    struct str list = path;
+
+    /* A member of a list has a number, unless it brings its name. */
+    while (list.len > 0 && list.data[list.len - 1] >= '0' && list.data[list.len - 1] <= '9')
+        list.len--;
+    if (list.len > 1 && list.len < path.len && list.data[--list.len] == '.' &&
+        (is_pair(term) || is_named(to, list, term)))
+        flatten_pair(to, list, term->first);
+    else
+        term_flatten(to, path, term);
+}
+
 static int take_terms(const struct flattener *to, struct str text, struct config_error *error)
 {
     struct term_error term_error;

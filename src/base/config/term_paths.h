@@ -17,6 +17,8 @@ struct flattener {
 
 /* Adds the items of `term`, which stands at `path`. */
 void term_flatten(const struct flattener *to, struct str path, const struct term *term);
+/* Adds the items that `term` would have given where the file has an item with the key `path`. */
+void term_flatten_for_item(const struct flattener *to, struct str path, const struct term *term);
 /* Adds one item with the line of `origin`. */
 void term_add_item(const struct flattener *to, struct str path, struct str value,
                    const struct term *origin);

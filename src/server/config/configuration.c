@@ -23,13 +23,19 @@
 #define LOG_ERROR_MAX 1024U
 #define LOG_DIRECTORY "/var/log/rabbitmq"
 
-static void read_all(struct config_items *items, const struct options *options,
+/* The image's variables count only for keys that no file has, and an encrypted list may have some. */
+static void read_all(struct configuration *configuration, struct config_items *items,
                      struct lines *errors)
 {
-    config_files_read(items, options->config_file, errors);
+    size_t decrypted;
+
+    config_files_read(items, configuration->options->config_file, errors);
     erlang_arguments_read(items, errors);
     environment_settings(items);
+    encrypted_values_decrypt(items, 0, &configuration->typed_passphrase, errors);
+    decrypted = items->count;
     environment_follow_image(items, errors);
+    encrypted_values_decrypt(items, decrypted, &configuration->typed_passphrase, errors);
 }
 
 static void name_of_node(const struct config_items *items, char out[NODE_NAME_MAX])
@@ -105,8 +111,7 @@ static int load(struct configuration *configuration, struct settings *out, struc
     const struct options *options = configuration->options;
 
     *out = (struct settings){0};
-    read_all(&out->items, options, errors);
-    encrypted_values_decrypt(&out->items, &configuration->typed_passphrase, errors);
+    read_all(configuration, &out->items, errors);
     config_items_append(&out->items, configuration->command_line);
     host_names_resolve(&out->items);
     find_data_dir(&out->items);
@@ -116,6 +121,7 @@ static int load(struct configuration *configuration, struct settings *out, struc
     if (settings_take_items(out, machine_memory_bytes(), options->is_lenient, errors) == 0 &&
         errors->count == 0 && start_check_backends(out, errors) == 0)
         return 0;
+    encrypted_values_hide(&out->items, errors);
     settings_fini(out);
     return ERR_USAGE;
 }

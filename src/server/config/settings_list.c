@@ -101,18 +101,34 @@ static void add_value(struct text *text, const struct setting_key *key,
     }
 }
 
+static bool sets_field(const struct config_item *item, const struct setting_key *key)
+{
+    const struct setting_key *other = setting_key_find(item->key);
+
+    return other->effect == KEY_WORKS && !setting_key_is_item(other) &&
+           setting_keys_share_field(other, key);
+}
+
 /* The last one that sets this field: other names may stand for it, too. */
 static const struct config_item *item_of(const struct config_items *items,
                                          const struct setting_key *key)
 {
-    for (size_t i = items->count; i-- > 0;) {
-        const struct config_item *item = &items->all[i];
-        const struct setting_key *other = setting_key_find(item->key);
-        if (other->effect == KEY_WORKS && !setting_key_is_item(other) &&
-            setting_keys_share_field(other, key))
-            return item;
-    }
+    for (size_t i = items->count; i-- > 0;)
+        if (sets_field(&items->all[i], key))
+            return &items->all[i];
     return NULL;
+}
+
+/* A field that is a list has the values of several items, and any of them may have been encrypted. */
+static bool has_secret_member(const struct config_items *items, const struct setting_key *key)
+{
+    if (key->type != SETTING_WORDS && key->type != SETTING_LISTENER &&
+        key->type != SETTING_LOOPBACK)
+        return false;
+    for (size_t i = 0; i < items->count; i++)
+        if (items->all[i].is_secret && sets_field(&items->all[i], key))
+            return true;
+    return false;
 }
 
 static void add_source(struct text *text, const struct config_item *item)
@@ -179,7 +195,7 @@ void settings_list(const struct settings *started, const struct settings *curren
             add_source(&(struct text){row.source, sizeof row.source}, item);
         else
             snprintf(row.source, sizeof row.source, "rabbitmqctl");
-        if (item && item->is_secret)
+        if (item && (item->is_secret || has_secret_member(&from->items, key)))
             snprintf(row.value, sizeof row.value, "(hidden)");
         each(context, &row);
     }

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "cluster/discovery/backend.h"
+#include "server/config/encrypted_values.h"
 #include "server/config/environment.h"
 #include "server/config/erlang_arguments.h"
 #include "server/settings/settings_keys.h"
@@ -236,6 +237,7 @@ void start_check_warn(const struct settings *settings, struct lines *warnings)
     warn_of_unknown_terms(settings, warnings);
     environment_warn(&settings->items, warnings);
     erlang_arguments_warn(warnings);
+    encrypted_values_hide(&settings->items, warnings);
 }
 
 void start_check_log(const struct settings *settings)

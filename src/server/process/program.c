@@ -13,6 +13,7 @@
 #include "server/cluster/cluster_tasks.h"
 #include "server/cluster/far_door.h"
 #include "server/config/complaints.h"
+#include "server/config/encrypted_values.h"
 #include "server/node/banner.h"
 #include "server/node/client_ports.h"
 #include "server/node/cluster_state.h"
@@ -287,8 +288,10 @@ static void fulfil_wish(struct program *program)
     if (wish == WISH_NONE) /* who woke this thread wanted something else */
         return;
     rc = fulfil(program, wish, &reasons);
-    if (rc != 0)
+    if (rc != 0) {
+        encrypted_values_hide(&program->configuration->settings.items, &reasons);
         tell_failure(wish, &reasons);
+    }
     pthread_mutex_lock(&program->mutex);
     program->result = rc;
     program->reasons = reasons;
@@ -454,6 +457,7 @@ static int follow_plugins(void *context, struct node *node, struct lines *reason
     if (rc == 0 && node)
         rc = client_ports_follow(node, &program->configuration->settings,
                                  program->plugins_file.data, reasons);
+    encrypted_values_hide(&program->configuration->settings.items, reasons);
     complaints_log("cannot open the listener of a plugin", reasons);
     return rc;
 }

@@ -8,6 +8,7 @@
 #include "cluster/net/cookie.h"
 #include "server/config/complaints.h"
 #include "server/config/configuration.h"
+#include "server/config/encrypted_values.h"
 #include "server/config/environment.h"
 #include "server/config/start_check.h"
 #include "server/node/definitions_file.h"
@@ -113,6 +114,7 @@ static int serve_or_check(const struct options *options, const struct config_ite
         code = check(&configuration, complaints);
     else
         code = serve(&configuration, detached, complaints) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    encrypted_values_hide(&configuration.settings.items, complaints);
     if (complaints->count > 0 && !options->checks_config && !configuration.logs_to_stderr)
         complaints_log("the node does not start", complaints);
     logger_stop();

@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes what a start reads besides the configuration. The first byte chooses the parser, which gets the rest. */
-#include "base/config/secret.c"
-
 #include "base/bug.h"
 #include "base/cgroup.h"
 #include "base/config/environment_file.h"
 #include "base/config/plugins.h"
+#include "base/config/secret.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "server/config/erlang_arguments.h"
 
 #include <ftw.h>
 #include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* The parsers read files, which are below this directory. */
 static char root[] = "/tmp/tokkimq-fuzz-XXXXXX";
@@ -110,14 +113,15 @@ static void check_secret(struct str text)
 {
     const char *cipher = text.len % 2 ? "aes_128_cbc" : "aes_256_ctr";
     struct secret_method method;
-    struct secret_value value;
-    struct secret_value again;
+    struct term_value value;
+    struct term_value again;
     struct arena arena = {0};
     struct str encrypted;
 
     BUG_ON(secret_method_find(cipher, NULL, NULL, &method) != NULL, "%s is missing", cipher);
     (void)!secret_decrypt(&method, STR("passphrase"), text, &arena, &value);
-    if (read_term(text, &arena, &value) && value.text.len <= VALUE_MAX) {
+    /* A longer term may grow past the limit of an encrypted value when it is written again. */
+    if (external_term_read(text, &arena, &value) && text.len <= 8000) {
         encrypted = secret_encrypt(&method, STR("passphrase"), value, &arena);
         BUG_ON(!secret_decrypt(&method, STR("passphrase"), encrypted, &arena, &again) ||
                    again.kind != value.kind || !str_equals(again.text, value.text),

@@ -61,36 +61,40 @@ static int begin(const struct invocation *invocation, struct work *work)
 
 /* ---- encrypting ---- */
 
-/* RabbitMQ takes an Erlang term. A text that is none, such as a password without quotes, becomes a binary here. */
-static struct secret_value read_value(struct str text, struct arena *arena)
+/* RabbitMQ takes an Erlang term. A text that is none, such as a password without quotes, becomes a binary here.
+ * So does one in brackets that is meant for rabbitmq.conf, where no value has members. */
+static struct term_value read_value(struct str text, bool may_have_members, struct arena *arena)
 {
     struct term_error error;
     struct term *term;
 
     if (term_parse(arena, arena_print(arena, "%.*s.", STR_ARG(text)), &term, &error) != 0)
-        return (struct secret_value){TERM_BINARY, text};
+        return (struct term_value){TERM_BINARY, text};
+    if (may_have_members && term_kind_has_members(term->kind))
+        return (struct term_value){term->kind, text};
     if (term->kind == TERM_STRING || term->kind == TERM_BINARY ||
         (term->kind == TERM_ATOM && (text.data[0] == '\'' || term->text.len == text.len)))
-        return (struct secret_value){term->kind, term->text};
+        return (struct term_value){term->kind, term->text};
     /* Only a number that reads the same afterwards is one: the password 007 is not 7. */
     if (term->kind == TERM_INTEGER &&
         str_equals(text, arena_print(arena, "%d", (int32_t)term->integer)))
-        return (struct secret_value){TERM_INTEGER, text};
-    return (struct secret_value){TERM_BINARY, text};
+        return (struct term_value){TERM_INTEGER, text};
+    return (struct term_value){TERM_BINARY, text};
 }
 
 static int run_encryption(const struct invocation *invocation, const struct command *command,
-                          const char *before, const char *behind)
+                          bool is_for_terms)
 {
     struct work work = {0};
     int code = begin(invocation, &work);
 
     if (code == EXIT_SUCCESS) {
-        struct str text = secret_encrypt(&work.method, work.passphrase,
-                                         read_value(work.value, &work.arena), &work.arena);
+        struct term_value value = read_value(work.value, is_for_terms, &work.arena);
+        struct str text = secret_encrypt(&work.method, work.passphrase, value, &work.arena);
         if (text.data) {
             print_remark(invocation, command->banner);
-            printf("%s%.*s%s\n", before, STR_ARG(text), behind);
+            printf(is_for_terms ? "{encrypted,<<\"%.*s\">>}\n" : SECRET_PREFIX "%.*s\n",
+                   STR_ARG(text));
         } else {
             code = bad_argument("the value is too long, or OpenSSL cannot encrypt it");
         }
@@ -101,12 +105,12 @@ static int run_encryption(const struct invocation *invocation, const struct comm
 
 int encode_secret(struct invocation *invocation, const struct command *command)
 {
-    return run_encryption(invocation, command, "{encrypted,<<\"", "\">>}");
+    return run_encryption(invocation, command, true);
 }
 
 int encrypt_conf_value(struct invocation *invocation, const struct command *command)
 {
-    return run_encryption(invocation, command, SECRET_PREFIX, "");
+    return run_encryption(invocation, command, false);
 }
 
 /* ---- decrypting ---- */
@@ -122,12 +126,12 @@ static struct str find_base64(struct str text)
     return text;
 }
 
-static void print_text(struct secret_value value)
+static void print_text(struct term_value value)
 {
     printf("%.*s\n", STR_ARG(value.text));
 }
 
-static void print_term(struct secret_value value)
+static void print_term(struct term_value value)
 {
     bool is_binary = value.kind == TERM_BINARY;
 
@@ -144,9 +148,9 @@ static void print_term(struct secret_value value)
 }
 
 static int run_decryption(const struct invocation *invocation, const struct command *command,
-                          void (*print)(struct secret_value value))
+                          void (*print)(struct term_value value))
 {
-    struct secret_value value;
+    struct term_value value;
     struct work work = {0};
     int code = begin(invocation, &work);
 
