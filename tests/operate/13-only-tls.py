@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A node whose plain AMQP port gives no distribution port has 25672, and starts without it when that is taken.
+# A node without a plain AMQP port has the distribution port 25672, and starts without it when that is taken.
 # timeout: 120
 import json
 import os
@@ -22,7 +22,8 @@ class OnlyTls(Configured):
     def __init__(self, port, conf="listeners.tcp = none", **variables):
         self.name = f"tls{os.getpid()}-{port}@localhost"
         conf += f"\nlisteners.ssl.1 = {port}\nssl_options.certfile = {CERTIFICATE}\nssl_options.keyfile = {KEY}\n"
-        super().__init__(conf, plugins="[].", environment={"RABBITMQ_NODENAME": self.name, **variables})
+        unknown = "[{rabbit, [{colour, blue}]}]."  # The search for the ports of listeners must pass over it.
+        super().__init__(conf, unknown, plugins="[].", environment={"RABBITMQ_NODENAME": self.name, **variables})
 
     def command(self):
         words = super().command()
@@ -55,9 +56,10 @@ def the_variables_choose_another():
 
 
 @check
-def a_plain_port_may_be_too_high_to_add_20000():
+def a_plain_port_that_is_too_high_to_add_20000_gives_none():
     with OnlyTls(5671, "listeners.tcp.1 = 65000") as node:
-        eq(node.distribution_ports(), [25672])
+        eq(node.distribution_ports(), [])
+        assert b"this node has no distribution port" in node.log()
 
 
 @check

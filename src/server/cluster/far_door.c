@@ -34,26 +34,26 @@ static bool gives_usual_port_away(const struct settings *settings)
         const struct setting_key *key = setting_key_find(item->key);
         const char *colon = strrchr(item->value.data, ':');
         bool is_port =
-            key->type == SETTING_LISTENER ||
-            fnmatch("@(management|prometheus|web_*)*.port", key->name, FNM_EXTMATCH) == 0;
+            key && (key->type == SETTING_LISTENER ||
+                    fnmatch("@(management|prometheus|web_*)*.port", key->name, FNM_EXTMATCH) == 0);
         if (is_port && strtoul(colon ? colon + 1 : item->value.data, NULL, 10) == DOOR_USUAL_PORT)
             return true;
     }
     return false;
 }
 
-/* Where no port follows from that of plain AMQP, the node has RabbitMQ's default, unless it is to listen just anywhere. */
+/* A node with only TLS has RabbitMQ's default. One with an unusual plain port may be a machine's second, and must not take that
+ * from the first. */
 uint16_t far_door_port(const struct settings *settings)
 {
     const struct listener_list *plain = &settings->amqp.plain;
+    uint32_t amqp = plain->count > 0 ? plain->all[0].port : 0;
 
     if (settings->far_tools.first != 0)
         return (uint16_t)settings->far_tools.first;
-    if (plain->count > 0 && plain->all[0].port == 0)
-        return 0;
-    if (plain->count > 0 && plain->all[0].port + ABOVE_AMQP <= UINT16_MAX)
-        return (uint16_t)(plain->all[0].port + ABOVE_AMQP);
-    return gives_usual_port_away(settings) ? 0 : DOOR_USUAL_PORT;
+    if (plain->count == 0)
+        return gives_usual_port_away(settings) ? 0 : DOOR_USUAL_PORT;
+    return amqp != 0 && amqp + ABOVE_AMQP <= UINT16_MAX ? (uint16_t)(amqp + ABOVE_AMQP) : 0;
 }
 
 static const char *address_of(const struct settings *settings)
