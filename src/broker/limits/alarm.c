@@ -15,6 +15,7 @@
 /* Owner: the node. Thread: any. */
 struct node_alarm_counts {
     _Atomic uint64_t set[ALARM_COUNT]; /* how often each alarm was set */
+    _Atomic uint64_t periods;          /* how often one was set while there was none */
     _Atomic uint32_t held;             /* alarms that an administrator has set by hand */
 };
 
@@ -98,6 +99,8 @@ static bool change(struct node *node, enum alarm alarm, bool on)
         return false;
     if (on)
         atomic_fetch_add(&counts_of(node)->set[__builtin_ctz(bit)], 1);
+    if (before == 0)
+        atomic_fetch_add(&counts_of(node)->periods, 1);
     alarm_log(node->settings.name, alarm, on);
     event_alarm(node, alarm, on);
     alarm_wake_shards(node);
@@ -126,6 +129,11 @@ void alarm_hold(struct node *node, enum alarm alarm, bool on)
 uint64_t alarm_count(const struct node *node, uint32_t bit)
 {
     return atomic_load(&counts_of(node)->set[bit]);
+}
+
+uint64_t alarm_periods(const struct node *node)
+{
+    return atomic_load(&counts_of(node)->periods);
 }
 
 static void set_alarm(struct node *node, bool on, uint64_t used)

@@ -14,6 +14,8 @@ void alarm_hold(struct node *node, enum alarm alarm, bool on);
 
 /* How often the alarm `1 << bit`, one of the first ALARM_COUNT, was set since the start. Any thread. */
 uint64_t alarm_count(const struct node *node, uint32_t bit);
+/* How often one of them was set while the node had no alarm at all. Any thread. */
+uint64_t alarm_periods(const struct node *node);
 
 /* Say in the log that `node` has set or cleared one, in RabbitMQ's words, for searches and for alerts on them. */
 void alarm_log(struct str node, enum alarm alarm, bool on);

@@ -206,11 +206,9 @@ static void limit_wills_in_alarm(struct mqtt_session *session)
     const struct node *node = session->shard->broker->node;
     size_t bytes = session->record.will.len;
     bool has_alarm = node_alarms(node) != 0;
-    uint64_t begun = 0;
+    uint64_t period = alarm_periods(node);
 
-    for (uint32_t i = 0; i < ALARM_COUNT; i++)
-        begun += alarm_count(node, i);
-    if (atomic_exchange(&usage->alarms_begun, begun) != begun || !has_alarm)
+    if (atomic_exchange(&usage->alarm_period, period) != period || !has_alarm)
         usage->wills_in_alarm = 0;
     if (!has_alarm || !session->next || !is_will_due(session) ||
         atomic_fetch_add(&usage->wills_in_alarm, bytes) + bytes <= WILLS_ALARM_BYTES)

@@ -13,7 +13,7 @@ struct mqtt_usage {
     _Atomic uint64_t retained_bytes;
     _Atomic uint64_t copied_in_alarm; /* bytes of retained messages, for lasting sessions */
     _Atomic uint64_t wills_in_alarm;  /* bytes of wills whose clients have come back */
-    _Atomic uint64_t alarms_begun;    /* on this node, when that sum began */
+    _Atomic uint64_t alarm_period;    /* alarm_periods when that sum began */
 };
 
 struct mqtt_usage *mqtt_usage_of(struct mqtt_service *service, const struct vhost *vhost);
