@@ -188,10 +188,15 @@ static void change_log(struct configuration *configuration, const struct setting
     log_settings_build(&settings->items, str_from_c(configuration->node_name), &arena, &setup);
     log_exchange_join(&configuration->log_exchange, &setup);
     rc = open_outputs(settings, &setup, logger_change, error);
-    if (rc != 0)
+    if (rc != 0) {
+        struct lines reason = {0};
+        lines_add(&reason, "%s", error);
+        encrypted_values_hide(&settings->items, &reason);
         log_error("cannot open the new log file; logging continues in the old one. Check its path "
                   "and permissions, and reload the configuration",
-                  "reason=\"%s\"", error);
+                  "reason=\"%s\"", lines_end(&reason).data);
+        lines_fini(&reason);
+    }
     arena_fini(&arena);
 }
 

@@ -232,7 +232,7 @@ void encrypted_values_hide(const struct config_items *items, struct lines *compl
     struct lines hidden = {0};
     struct arena arena = {0};
 
-    for (struct str rest = lines_end(complaints); rest.len > 0;) {
+    for (struct str rest = str_of(complaints->text, complaints->len); rest.len > 0;) {
         struct str line = lines_take(&rest);
         struct str done = STR("");
         for (size_t at = 0; at < line.len;) {
@@ -248,6 +248,7 @@ void encrypted_values_hide(const struct config_items *items, struct lines *compl
         }
         lines_add(&hidden, "%.*s%.*s", STR_ARG(done), STR_ARG(line));
     }
+    hidden.count += complaints->count - complaints->kept;
     lines_fini(complaints);
     *complaints = hidden;
     arena_fini(&arena);

@@ -269,8 +269,9 @@ static int fulfil(struct program *program, enum node_wish wish, struct lines *re
     return 0;
 }
 
-static void tell_failure(enum node_wish wish, struct lines *reasons)
+static void tell_failure(const struct program *program, enum node_wish wish, struct lines *reasons)
 {
+    encrypted_values_hide(&program->configuration->settings.items, reasons);
     complaints_log(wish == WISH_RELOAD ? "the configuration has an error and was not reloaded"
                                        : "the node does not start",
                    reasons);
@@ -288,10 +289,8 @@ static void fulfil_wish(struct program *program)
     if (wish == WISH_NONE) /* who woke this thread wanted something else */
         return;
     rc = fulfil(program, wish, &reasons);
-    if (rc != 0) {
-        encrypted_values_hide(&program->configuration->settings.items, &reasons);
-        tell_failure(wish, &reasons);
-    }
+    if (rc != 0)
+        tell_failure(program, wish, &reasons);
     pthread_mutex_lock(&program->mutex);
     program->result = rc;
     program->reasons = reasons;
@@ -362,7 +361,7 @@ static void restart(struct program *program)
 
     log_warn("restarting the node to reload the cluster's metadata from etcd", "%s", "");
     if (stop(program) != 0 || start(program, &reasons) != 0)
-        tell_failure(WISH_START, &reasons);
+        tell_failure(program, WISH_START, &reasons);
     lines_fini(&reasons);
 }
 
@@ -385,7 +384,7 @@ static void reload(void *context)
     struct lines reasons = {0};
 
     if (configuration_reload(((struct program *)context)->configuration, &reasons) != 0)
-        tell_failure(WISH_RELOAD, &reasons);
+        tell_failure(context, WISH_RELOAD, &reasons);
     look_around(context);
     lines_fini(&reasons);
 }
