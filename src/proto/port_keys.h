@@ -7,9 +7,6 @@
 #include "proto/port_settings.h"
 
 #define SOCKET_ADDRESS "addresses among the options of sockets (name the address with the listener)"
-#define SOCKET_LIMIT                                                                               \
-    "limits among the options of sockets (set ranch_connection_max, or the plugin's "              \
-    "max_connections)"
 
 #define TLS_LOG "the levels of the log decide what is logged about TLS"
 #define CRL_DOWNLOADS "downloads of revocation lists (keep them in a directory, or in 'crl_file')"
@@ -67,8 +64,9 @@
         WORKS(begin ".dontroute", SETTING_BOOL, field.avoids_routers, 0, 0),                       \
         WARNED(begin ".linger.on",                                                                 \
                "a connection is closed without a reset, so that its last frames arrive"),          \
-        GUARD(begin ".max_connections", SOCKET_LIMIT), GUARD(begin ".ip", SOCKET_ADDRESS),         \
-        SOCKET_PLACES(begin), TUNING(begin "*")
+        WARNED(begin ".max_connections", "it is no option of a socket; use connection_max",        \
+               .agrees = "infinity"),                                                              \
+        GUARD(begin ".ip", SOCKET_ADDRESS), SOCKET_PLACES(begin), TUNING(begin "*")
 
 /* The listeners of a plugin: `field` is a struct tcp_ports. */
 #define PORT_RULES(begin, field)                                                                   \

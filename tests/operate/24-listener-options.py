@@ -91,7 +91,7 @@ def no_list_of_options_passes_over_a_restriction():
              for name in ("web_mqtt", "web_stomp", "web_amqp", "management", "prometheus")}
     lists["rabbitmq_management.tcp_config"] = places | {"ssl": "true"}
     for name in "rabbit", "rabbitmq_mqtt", "rabbitmq_stomp", "rabbitmq_stream":
-        lists[f"{name}.tcp_listen_options"] = places | {"ip": "{127,0,0,1}", "max_connections": "1"}
+        lists[f"{name}.tcp_listen_options"] = places | {"ip": "{127,0,0,1}"}
     for name in ("rabbit.ssl_options", "rabbitmq_management.listener", "kernel.inet_dist_listen_options",
                  "kernel.inet_default_listen_options"):
         lists[name] = places
@@ -103,6 +103,9 @@ def no_list_of_options_passes_over_a_restriction():
         harmless = "{tcp_config, [{ifaddr, {0,0,0,0}}, {nodelay, true}]}"
         broker.write("advanced.config", f"[{{rabbitmq_web_stomp, [{harmless}]}}].")
         eq(broker.check()[0], 0)
+        broker.write("advanced.config", "[{rabbit, [{tcp_listen_options, [{max_connections, 1}]}]}].")
+        code, said = broker.check()
+        assert code == 0 and "no option of a socket" in said, said
         broker.environment["RABBITMQ_SERVER_ERL_ARGS"] = '-kernel inet_dist_listen_options [{bind_to_device,<<"lo">>}]'
         eq(broker.check()[0], 2)
 

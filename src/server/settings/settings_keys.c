@@ -559,8 +559,6 @@ const struct value_feature value_features[] = {
     ANY_ADDRESS("tcp_listen_options.$"),
     ANY_ADDRESS("$.tcp_listen_options.$"),
     ANY_ADDRESS("$.tcp.ifaddr"),
-    ALLOWED("tcp_listen_options.max_connections", "infinity"),
-    ALLOWED("$.tcp_listen_options.max_connections", "infinity"),
     ANY_ADDRESS("erlang.inet_dist_listen_address"),
     {"auth_mechanisms*", "RABBIT-CR-DEMO", "the plugin of this mechanism", KEY_GUARD},
     {"ssl_options.crl_sources.$", "http", CRL_DOWNLOADS, KEY_GUARD},
