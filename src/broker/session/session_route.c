@@ -260,9 +260,22 @@ static bool matches(const struct route_cache *cache, const struct publication *p
            str_equals(route_exchange(cache), publication->exchange);
 }
 
-/* A route that is not cached counts so much in broker->work: it may lead to an empty queue, whose first message needs
- * fresh memory and costs as much as that many publishes. */
-#define ROUTE_WORK 95U
+/* A route that is not cached counts so much in broker->work: it may cost as much as that many publishes. */
+#define ROUTE_WORK 15U
+/* The first message of an empty queue needs a chunk, and one of fresh memory costs a page fault. */
+#define FRESH_CHUNK_WORK 80U
+
+/* Only a change of the route leads to another empty queue, so the path of a cached route need not look. */
+static void count_route(struct broker_shard *broker)
+{
+    size_t chunks = broker->queues.store.chunks.capacity;
+
+    broker->work += ROUTE_WORK;
+    if (UNLIKELY(chunks > broker->chunks_in_work)) {
+        broker->work += FRESH_CHUNK_WORK * (chunks - broker->chunks_in_work);
+        broker->chunks_in_work = chunks;
+    }
+}
 
 int session_route(struct session *session, const struct publication *publication,
                   struct publish_result *result, struct refusal *refusal)
@@ -271,7 +284,7 @@ int session_route(struct session *session, const struct publication *publication
 
     if (publication->has_copies || publication->delay_ms != 0 || !matches(cache, publication) ||
         !session_route_is_current(session)) {
-        session->broker->work += ROUTE_WORK;
+        count_route(session->broker);
         cache = prepare_cache(session, publication);
         if (compute(session, publication, cache, refusal) != 0)
             return ERR_REFUSED;
