@@ -269,10 +269,11 @@ def what_lies_behind_damage():
 @check
 def the_checkpoint():
     with Original([50000] * 40, lives=2) as original:
-        names = original.names("checkpoint-")
-        eq(len(names), 1)
-        damage_everywhere(original, names[0], PLACES // 2)
-        original.probe(names[0], None, "without its checkpoint")  # fine when no segment was recycled
+        *older, newest = original.names("checkpoint-")
+        for name in older:  # the kill may come before the checkpoint that was replaced is removed
+            os.unlink(os.path.join(original.saved, name))
+        damage_everywhere(original, newest, PLACES // 2)
+        original.probe(newest, None, "without its checkpoint")  # fine when no segment was recycled
 
 
 @check

@@ -32,13 +32,6 @@ def times_in_log(node, text):
             continue
 
 
-def leave_a_trace(p):
-    """Returns a text that is in the log's newest segment, and that no queue needs."""
-    p.put(queue := durable_queue(p.ch), trace := unique("trace").encode())
-    discard(p.ch, queue)
-    return trace
-
-
 def reuse_segments(node, p):
     """Messages come and go until the segments that have been written so far are gone, unless a queue needs them."""
     queue = durable_queue(p.ch)
@@ -48,8 +41,9 @@ def reuse_segments(node, p):
         take(p.ch, queue)
 
     churn()
-    trace = leave_a_trace(p)
-    until(lambda: churn() or times_in_log(node, trace) == 0, "the reuse of the segments", 60)
+    # Only the churn is in this one. Its name tells when it has gone: its bytes may stay in a file that is used again.
+    newest = max(pathlib.Path(node.broker.data).glob("segment-*"))
+    until(lambda: churn() or not newest.exists(), "the reuse of the segments", 60)
 
 
 def survive(node, p, queues):
