@@ -55,6 +55,8 @@ class Original:
                 self.broker.start()
         self.saved = self.broker.data + ".saved"
         shutil.copytree(self.broker.data, self.saved, ignore=shutil.ignore_patterns("admin.sock"))
+        for name in self.names("checkpoint-")[:-1]:  # the kill may come before the one that was replaced is removed
+            os.unlink(os.path.join(self.saved, name))
 
     def fill(self, life, sizes):
         p = Publisher(self.node)
@@ -70,8 +72,8 @@ class Original:
             self.expected[name] = self.published[name][len(texts) // 4 :]
         # Idle for half a second: then the log is sealed, and all before the seal is known to have been whole.
         confirmed, before = time.monotonic(), self.written()
-        is_late = time.monotonic() > confirmed + 0.4  # the seal may have come before this look
-        until(lambda: self.written() != before or is_late and time.monotonic() > confirmed + 5, "a seal")
+        # The seal may have come before this look.
+        until(lambda: self.written() != before or time.monotonic() > confirmed + 5, "a seal")
 
     def written(self):
         return {name: h for name, h in digest(self.broker.data).items() if name.startswith("segment-")}
@@ -269,9 +271,7 @@ def what_lies_behind_damage():
 @check
 def the_checkpoint():
     with Original([50000] * 40, lives=2) as original:
-        *older, newest = original.names("checkpoint-")
-        for name in older:  # the kill may come before the checkpoint that was replaced is removed
-            os.unlink(os.path.join(original.saved, name))
+        (newest,) = original.names("checkpoint-")
         damage_everywhere(original, newest, PLACES // 2)
         original.probe(newest, None, "without its checkpoint")  # fine when no segment was recycled
 

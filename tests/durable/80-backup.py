@@ -8,7 +8,7 @@ from pathlib import Path
 
 import codec
 import streams
-from backups import SMALL_FILES, back_up, begin, counts, ctl, finish, holding_up, largest, restored
+from backups import SMALL_FILES, await_stored, back_up, begin, counts, ctl, finish, holding_up, largest, restored
 from durable import Node, Publisher, bodies, body_of, exists, take
 from harness import TOKKI, check, eq, main, skip, until
 from management import Api
@@ -106,6 +106,7 @@ def the_second_backup_copies_only_what_is_new():
         streams.declare(ch, "log", segment=1_000_000)
         Publisher(node).put("q", *streams.entries(0, 3000))
         fill_stream(node, 0, 3000)
+        await_stored(node, "log", 3)
         assert back_up(node.broker, path)["bytes_copied"] > 6_000_000
         for end in 3100, 3200:
             Publisher(node).put("q", *streams.entries(end - 100, end))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import broker
 import streams
-from backups import SMALL_FILES, back_up, begin, counts, ctl, fingerprint, finish, holding_up, largest
+from backups import SMALL_FILES, await_stored, back_up, begin, counts, ctl, fingerprint, finish, holding_up, largest
 from damage import crc32c, flip
 from durable import Node, Publisher
 from harness import TOKKI, check, eq, lacks, main, skip, until
@@ -124,7 +124,7 @@ def damage_is_found_and_nothing_is_restored():
         good, bad, new = home / "good", home / "bad", home / "new"
         fill(node)
         streams.append(node.channel(), streams.declare(node.channel(), "log", segment=100_000), streams.entries(0, 300))
-        until(lambda: len(streams.files(node.broker)) > 1, "the stream's files")
+        await_stored(node, "log", 2)
         Publisher(node).put("q", "last")
         back_up(node.broker, good)
 
@@ -182,7 +182,7 @@ def root_follows_no_link_that_the_directory_s_owner_makes_during_a_restore():
         path, new, private = home / "backup", home / "new", home / "private"
         fill(node, 10)
         streams.append(node.channel(), streams.declare(node.channel(), "log", segment=100_000), streams.entries(0, 300))
-        until(lambda: len(streams.files(node.broker)) > 1, "the stream's files")
+        await_stored(node, "log", 2)
         Publisher(node).put("q", "last")
         back_up(node.broker, path)
         private.mkdir()

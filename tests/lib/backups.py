@@ -11,7 +11,8 @@ from pathlib import Path
 
 from broker import SLOW, TokkiMQ
 from durable import Node
-from harness import eq
+from harness import eq, until
+from management import Api
 
 TOOL = os.path.join(os.path.dirname(os.environ["TOKKI_BIN"]), "tokkictl")
 SMALL_FILES = ["--log-segment-size=1MiB", "--shards=2"]
@@ -60,6 +61,12 @@ def restored(path, *words, options=SMALL_FILES):
     ctl(broker.data, "restore", path, *words)
     broker.start()
     return Node(own=broker)
+
+
+def await_stored(node, stream, segments):
+    """A stream's file exists before it counts as stored, and until then a backup takes its entries from the log."""
+    api = Api(node.broker.http_port())
+    until(lambda: api.get(f"/queues/%2F/{stream}")["segments"] >= segments, "the stream's files")
 
 
 def fingerprint(path):

@@ -46,7 +46,7 @@ static void names_and_no_values(void **state)
     setenv("RABBITMQ_MOTD_FILE", "somewhere", 1);
     setenv("RABBITMQ_ERLANG_COOKIE", "secret", 1);
     setenv("RABBITMQ_MNESIA_BASE", "", 1);
-    setenv("RABBITMQ_IO_THREAD_POOL_SIZE", "128", 1);
+    setenv("RABBITMQ_IO_THREAD_POOL_SIZE", "plenty", 1);
     setenv("RABBITMQ_NODE_PORT", "5673", 1);
     setenv("RABBITMQ_URL", "amqp://a:b@c", 1); /* a client's */
     text = reported();
@@ -57,7 +57,7 @@ static void names_and_no_values(void **state)
     assert_non_null(strstr(info, "names=RABBITMQ_IO_THREAD_POOL_SIZE\n"));
     assert_null(strstr(text, "somewhere"));
     assert_null(strstr(text, "secret"));
-    assert_null(strstr(text, "128"));
+    assert_null(strstr(text, "plenty"));
     assert_null(strstr(text, "NODE_PORT"));
     assert_null(strstr(text, "URL"));
     assert_null(strstr(text, "MNESIA"));
