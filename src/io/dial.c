@@ -81,15 +81,20 @@ static void on_ended(struct call *call)
     let_go(CONTAINER_OF(call, struct dial, call));
 }
 
-/* On the shard, where nobody gives it up meanwhile. */
+/* On the shard, where nobody gives it up meanwhile. The mutex makes it wait until the thread has finished waking the shard,
+ * which may be freed once this call has ended. */
 static void answer(struct call *call, struct shard *here)
 {
     struct dial *dial = CONTAINER_OF(call, struct dial, call);
     int fd = dial->fd;
+    bool is_wanted;
 
     (void)here;
-    if (dial->shard) {
-        dial->shard = NULL;
+    pthread_mutex_lock(&dial->mutex);
+    is_wanted = dial->shard != NULL;
+    dial->shard = NULL;
+    pthread_mutex_unlock(&dial->mutex);
+    if (is_wanted) {
         dial->fd = -1;
         dial->done(dial->context, fd);
         let_go(dial); /* for who has dialled */
