@@ -3,13 +3,12 @@
 #include "admin/jobs/backup_watch.h"
 
 #include "admin/json/json.h"
-#include "base/clock.h"
+#include "base/chore.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/thread.h"
 
-#define ASK_EVERY_NS 1000000000ULL
+#define ASK_EVERY_MS 1000U
 /* The end of a part waits for a question that is under way. */
 #define ANSWER_MS 2000U
 /* A short fault of the network does not cost a backup that has run for an hour. Questions are counted instead of time, so
@@ -21,12 +20,11 @@ struct backup_watch {
     struct backups *backups;
     const char *id;
     const char *coordinator;
-    pthread_t thread;
-    bool has_stopped_part; /* the thread's, until it is joined */
+    struct chore chore;
 
-    pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    bool must_end; /* under the mutex */
+    /* The chore's, until it has stopped. */
+    uint32_t unanswered;
+    bool has_stopped_part;
 };
 
 enum coordinator_state { COORDINATOR_GOES_ON, COORDINATOR_HAS_ENDED, COORDINATOR_IS_SILENT };
@@ -50,42 +48,17 @@ static enum coordinator_state ask_coordinator(const struct backup_watch *watch)
     return state;
 }
 
-/* False: the watch ends. */
-static bool await_next_question(struct backup_watch *watch)
+static uint32_t look(void *context)
 {
-    uint64_t until_ns = clock_mono_ns() + ASK_EVERY_NS;
-    bool has_time = true;
-    bool goes_on;
+    struct backup_watch *watch = context;
+    enum coordinator_state state = ask_coordinator(watch);
 
-    pthread_mutex_lock(&watch->mutex);
-    while (!watch->must_end && has_time)
-        has_time = thread_wait_until(&watch->changed, &watch->mutex, until_ns);
-    goes_on = !watch->must_end;
-    pthread_mutex_unlock(&watch->mutex);
-    return goes_on;
-}
-
-static void *watch_main(void *arg)
-{
-    struct backup_watch *watch = arg;
-    uint32_t unanswered = 0;
-
-    while (!watch->has_stopped_part && await_next_question(watch)) {
-        enum coordinator_state state = ask_coordinator(watch);
-
-        unanswered = state == COORDINATOR_IS_SILENT ? unanswered + 1 : 0;
-        watch->has_stopped_part = state == COORDINATOR_HAS_ENDED || unanswered == UNANSWERED_MAX;
-    }
-    if (watch->has_stopped_part)
+    watch->unanswered = state == COORDINATOR_IS_SILENT ? watch->unanswered + 1 : 0;
+    if (state == COORDINATOR_HAS_ENDED || watch->unanswered == UNANSWERED_MAX) {
+        watch->has_stopped_part = true;
         backups_stop(watch->backups, watch->id);
-    return NULL;
-}
-
-static void free_watch(struct backup_watch *watch)
-{
-    pthread_cond_destroy(&watch->changed);
-    pthread_mutex_destroy(&watch->mutex);
-    mem_free(watch);
+    }
+    return ASK_EVERY_MS;
 }
 
 struct backup_watch *backup_watch_begin(const struct program_access *program,
@@ -100,15 +73,14 @@ struct backup_watch *backup_watch_begin(const struct program_access *program,
     watch = mem_alloc(sizeof *watch);
     *watch = (struct backup_watch){
         .program = program, .backups = backups, .id = order->set, .coordinator = coordinator};
-    pthread_mutex_init(&watch->mutex, NULL);
-    pthread_cond_init(&watch->changed, NULL);
-    rc = thread_start(&watch->thread, "backup-watch", watch_main, watch);
+    watch->chore = (struct chore){.name = "backup-watch", .run = look, .context = watch};
+    rc = chore_start(&watch->chore);
     if (rc == 0)
         return watch;
     log_warn("cannot start a thread, so this part of the backup goes on even if the node that "
              "began it stops",
              "error='%s'", err_text(rc));
-    free_watch(watch);
+    mem_free(watch);
     return NULL;
 }
 
@@ -118,12 +90,8 @@ bool backup_watch_end(struct backup_watch *watch)
 
     if (!watch)
         return false;
-    pthread_mutex_lock(&watch->mutex);
-    watch->must_end = true;
-    pthread_cond_signal(&watch->changed);
-    pthread_mutex_unlock(&watch->mutex);
-    pthread_join(watch->thread, NULL);
+    chore_stop(&watch->chore);
     has_stopped_part = watch->has_stopped_part;
-    free_watch(watch);
+    mem_free(watch);
     return has_stopped_part;
 }
