@@ -64,7 +64,7 @@
         WORKS(begin ".dontroute", SETTING_BOOL, field.avoids_routers, 0, 0),                       \
         WARNED(begin ".linger.on",                                                                 \
                "a connection is closed without a reset, so that its last frames arrive"),          \
-        WARNED(begin ".max_connections", "it is no option of a socket; use connection_max",        \
+        WARNED(begin ".max_connections", "it is not a socket option; use connection_max",          \
                .agrees = "infinity"),                                                              \
         GUARD(begin ".ip", SOCKET_ADDRESS), SOCKET_PLACES(begin), TUNING(begin "*")
 

@@ -105,7 +105,7 @@ def no_list_of_options_passes_over_a_restriction():
         eq(broker.check()[0], 0)
         broker.write("advanced.config", "[{rabbit, [{tcp_listen_options, [{max_connections, 1}]}]}].")
         code, said = broker.check()
-        assert code == 0 and "no option of a socket" in said, said
+        assert code == 0 and "not a socket option" in said, said
         broker.environment["RABBITMQ_SERVER_ERL_ARGS"] = '-kernel inet_dist_listen_options [{bind_to_device,<<"lo">>}]'
         eq(broker.check()[0], 2)
 

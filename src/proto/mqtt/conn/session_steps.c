@@ -213,8 +213,8 @@ static void limit_wills_in_alarm(struct mqtt_session *session)
     if (!has_alarm || !session->next || !is_will_due(session) ||
         atomic_fetch_add(&usage->wills_in_alarm, bytes) + bytes <= WILLS_ALARM_BYTES)
         return;
-    log_warn_rarely("an MQTT will was dropped, because its client came back during an alarm and "
-                    "too many such wills have been published. End the alarm",
+    log_warn_rarely("an MQTT will was dropped, because its client reconnected during a resource "
+                    "alarm and the vhost's 1 MiB for such wills is used up. Clear the alarm",
                     "vhost='%.*s'", STR_ARG(session->vhost->name));
     mqtt_session_drop_will(session);
 }
