@@ -13,6 +13,9 @@ from broker import free_port
 from certificates import Authority
 from cluster import Node, await_cluster, form
 from harness import *
+from links import Cable
+from replicated import in_sync
+from streams import STREAM, subscribe
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
@@ -146,6 +149,30 @@ def a_cluster_keeps_its_kind_of_etcd():
     b.configure("")
     assert "was formed with cluster_formation.etcd" in b.refused()
     b.configure(SETTINGS)
+
+
+@check
+def a_node_far_from_etcd_reads_its_own_replica_of_a_new_stream():
+    cable = Cable(etcd.port)
+    b.configure(SETTINGS.replace(f":{etcd.port}\n", f":{cable.port}\n"))
+    b.start()
+    await_cluster([a, b])
+    a.declare("linked", STREAM)
+    until(lambda: in_sync(a, "linked") == "ab", "replication between the nodes")
+    cable.latency, began = 0.1, time.monotonic()
+    a.declare("new", STREAM)
+    try:
+        if time.monotonic() - began >= 2:
+            skip("on this busy machine, the declaration may have given up on a node")
+        with b.visit() as reader, a.visit() as channel:
+            subscribe(reader, "new")
+            eq(channel.rpc("queue.declare", queue="new", passive=True).consumer_count, 0, "readers at the leader")
+    finally:
+        cable.latency = 0
+        for name in "linked", "new":
+            a.ctl("delete_queue", name)
+        eq(b.halt(), [])
+        b.configure(SETTINGS)
 
 
 @check

@@ -6,6 +6,7 @@ import os
 import socket
 import subprocess
 import threading
+import time
 from urllib.parse import quote
 
 from broker import SLOW, Oracle, TokkiMQ
@@ -154,6 +155,8 @@ def numbers(count, first=0):
 class Cable:
     """A TCP relay to a port. While `flows` is clear it passes nothing on; `cut` ends its connections."""
 
+    latency = 0  # It holds each piece for this many seconds.
+
     def __init__(self, port):
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port, self.sockets, self.flows = self.listener.getsockname()[1], [], threading.Event()
@@ -176,6 +179,7 @@ class Cable:
     def relay(self, source, sink):
         with contextlib.suppress(OSError):
             while (data := source.recv(65536)) and self.flows.wait():
+                time.sleep(self.latency)
                 sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)

@@ -88,6 +88,12 @@ def letters(names):
     return "".join(sorted(name.lstrip("<")[0] for name in names))
 
 
+def in_sync(node, name):
+    """The replicas that are in sync, as far as this node knows."""
+    rows = Api(node.http_port()).get(f"/queues/%2F/{name}/replicas")
+    return letters(row["node"] for row in rows if row["synchronised"])
+
+
 def shows(node, queue, **wanted):
     """Waits until the HTTP API shows these values; nodes are given by their letters, and `on` is the column "node"."""
     api, seen = Api(node.http_port()), {}

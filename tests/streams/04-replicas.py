@@ -49,10 +49,6 @@ def a_copy_that_retention_has_left_behind_begins_afresh():
 
 @check
 def a_node_that_is_low_on_disk_is_not_filled():
-    def in_sync():
-        rows = Api(a.http_port()).get("/queues/%2F/large/replicas")
-        return letters(row["node"] for row in rows if row["synchronised"])
-
     a.declare("large", arguments_of(initial_cluster_size=1))
     fill(a, "large", entries(0, 50))
     c.ctl("set_disk_free_limit", "1000000GB")
@@ -60,9 +56,9 @@ def a_node_that_is_low_on_disk_is_not_filled():
     for node in c, b:
         tool(a, "streams", "add_replica", "large", node.name)
     a.await_log("a replica is paused")
-    until(lambda: in_sync() == "ab")
+    until(lambda: in_sync(a, "large") == "ab")
     c.ctl("set_disk_free_limit", "1MB")
-    until(lambda: in_sync() == "abc")
+    until(lambda: in_sync(a, "large") == "abc")
     eq(all_of(c, "large", 50), list(enumerate(entries(0, 50))))
     a.ctl("delete_queue", "large")
 
@@ -117,6 +113,7 @@ def leaders_die_under_load():
 @check
 def a_reader_of_a_copy_does_not_notice_that_the_leader_goes():
     a.declare("calm", STREAM)
+    until(lambda: in_sync(b, "calm") == "abc", "the replicas")  # A declaration does not wait long for a slow one.
     with b.visit() as ch:
         subscribe(ch, "calm")
         fill(c, "calm", [b"before"])

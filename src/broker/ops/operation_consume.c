@@ -144,7 +144,7 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     struct consumer_settings settings = settings_for(consume, is_local);
     struct consumer *consumer;
     const struct queue_errand errand = consume_errand(consume);
-    bool reads_copy = streams_read_copy(queue, consume->subscription->arguments);
+    bool reads_copy = streams_read_copy(here, queue, consume->subscription->arguments);
 
     if (!reads_copy && failover_defers(here, queue, &errand))
         return;

@@ -328,6 +328,15 @@ static struct queue_errand declare_errand(struct queue_declare *declare)
                                  .give_up = operation_return};
 }
 
+/* The first replicas are agreed after the declaration. A node that has not heard of its own yet would send the readers of a
+ * stream to the leader, so the answer waits until all nodes know them, too. */
+static void declare_counted(struct queue_declare *declare, struct broker_shard *here)
+{
+    if (declare->awaits_copies)
+        agreed_hold_answer(&declare->operation, atomic_load(&here->node->catalog_place));
+    operation_return(&declare->operation, here);
+}
+
 static void declare_counted_far(struct operation *operation, struct broker_shard *here,
                                 const struct far_answer *answer)
 {
@@ -342,7 +351,7 @@ static void declare_counted_far(struct operation *operation, struct broker_shard
     }
     declare->message_count = answer->messages;
     declare->consumer_count = answer->consumers;
-    operation_return(operation, here);
+    declare_counted(declare, here);
 }
 
 /* On the queue's shard: it is there already; tell its counts. */
@@ -359,7 +368,8 @@ static void declare_count(struct operation *operation, struct broker_shard *here
                 &(struct far_question){.kind = FAR_COUNT,
                                        .queue = declare->queue,
                                        .vhost = declare->vhost->name,
-                                       .name = declare->name},
+                                       .name = declare->name,
+                                       .is_new = declare->awaits_copies},
                 declare_counted_far);
         return;
     }
@@ -390,7 +400,7 @@ static void declare_count(struct operation *operation, struct broker_shard *here
     declare->consumer_count = queue->consumer_count;
     if (!declare->passive && !declare->awaits_copies)
         sampler_count(here, COUNTER_QUEUE_DECLARED);
-    operation_return(operation, here);
+    declare_counted(declare, here);
 }
 
 static int declare_check_existing(const struct node *node, struct queue_declare *declare,

@@ -193,11 +193,14 @@ int streams_check_consumer(struct broker_shard *here, struct consume *consume, s
     return 0;
 }
 
-bool streams_read_copy(const struct queue *queue, struct str arguments)
+bool streams_read_copy(struct broker_shard *here, struct queue *queue, struct str arguments)
 {
-    const struct replica *replica = queue && stream_of(queue) ? replica_of(queue) : NULL;
+    const struct replica *replica;
 
-    return replica && queue->state == QUEUE_FOLLOWING && !joins_group(arguments) &&
-           queue->copy_id != 0 &&
+    if (!queue || !stream_of(queue) || queue->state != QUEUE_FOLLOWING || joins_group(arguments))
+        return false;
+    replicas_update(here, queue); /* The asker may have seen first that this copy is in sync. */
+    replica = replica_of(queue);
+    return replica && queue->state == QUEUE_FOLLOWING && queue->copy_id != 0 &&
            group_copy_of(&replica->group, replica->host->node) == queue->copy_id;
 }

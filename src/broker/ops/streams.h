@@ -31,6 +31,6 @@ MUST_CHECK int streams_check_not_one(struct queue_ref queue, const char *what, s
 MUST_CHECK int streams_check_consumer(struct broker_shard *here, struct consume *consume,
                                       struct str arguments);
 /* Does a consumer with these arguments read `queue` though it does not lead? `queue` may be NULL. */
-bool streams_read_copy(const struct queue *queue, struct str arguments);
+bool streams_read_copy(struct broker_shard *here, struct queue *queue, struct str arguments);
 
 #endif

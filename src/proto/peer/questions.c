@@ -228,7 +228,7 @@ void questions_go_on(struct peer_links *links)
 /* What the client is told of a change must be true here, too: for that the answer waits. */
 static bool tells_of_change(const struct peer_request *question)
 {
-    return question->answer.is_gone || question->asked.kind == FAR_DELETE;
+    return question->answer.is_gone || question->asked.kind == FAR_DELETE || question->asked.is_new;
 }
 
 static void fill(struct peer_request *question, const struct peer_answer *read)
