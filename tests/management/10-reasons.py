@@ -28,7 +28,7 @@ class Traffic(threading.Thread):
         ch = self.publisher.channel()
         for name in ROWS:
             ch.rpc("queue.declare", queue=name, durable=True)
-        for _ in range(400):
+        for _ in range(4000):  # Up to 20 go each second, and some must be left for as long as the checks may wait.
             ch.publish("", "drains", body=b"x")
         for exchange, key in ("amq.fanout", ""), ("amq.direct", "k"), ("amq.topic", "a"), ("amq.topic", "b"):
             ch.rpc("queue.bind", queue="no_consumers", exchange=exchange, routing_key=key)

@@ -62,9 +62,10 @@ def dashboard_works(ch):
         ask = prometheus.values
         cluster = re.search(r'rabbitmq_cluster="([^"]*)"', metrics.page()[1]).group(1)
         identity = IDENTITY % (cluster, ',rabbitmq_endpoint="aggregated"' if TOKKI else "")  # since 4.0
-        eq(ask(f"count({identity})"), [1])
+        # A scrape that takes more than its second fails, and then no series has a value until the next one.
+        until(lambda: ask(f"count({identity})") == [1], "one node")
         for expression in expressions(identity):
-            eq(len(ask(expression)), 1, expression)
+            until(lambda: len(ask(expression)) == 1, f"one result of {expression}")
         found = f"sum(rabbitmq_queue_messages_ready {JOIN + identity}) >= 1"
         until(lambda: ask(found), "the message", 20)
 
