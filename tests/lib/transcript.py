@@ -104,7 +104,9 @@ class Stage:
         text = text.replace(self.node, "NODE").replace(self.directory, "DIR")
         text = re.sub(r"<NODE\.\d+\.\d+\.\d+>", "<PID>", text)
         text = re.sub(r"\b(3\.10\.8|3\.13\.7)\b", "VERSION", text)
-        text = text.replace(str(self.client.sock.getsockname()[1]), "CLIENT").replace(str(self.port), "PORT")
+        # Other numbers may have the digits of a port: a TTL of 60000, or the frame size 131072.
+        text = re.sub(rf"(?<=127\.0\.0\.1[\t:]){self.client.sock.getsockname()[1]}\b", "CLIENT", text)
+        text = re.sub(rf"\b{self.port}\b", "PORT", text)
         text = re.sub(r"ports(:?) (?:(?:\d+|PORT)(?:, )?)+ ?", r"ports\1 PORTS ", text)
         if "\x1b(0" in text and "NODE" in text:  # boxes are as wide as the name
             text = re.sub("q{3,}", "qqq", re.sub(" {2,}", " ", text))

@@ -53,6 +53,8 @@ def check_alone(function):
 
     @functools.wraps(function)
     def run():
+        # The event connection.closed comes after close-ok, when the broker sees the end of the socket.
+        until(lambda: ctl("list_connections", "-s", "state") == "", "the end of other clients")
         try:
             function()
         finally:
