@@ -71,7 +71,7 @@ def has(text, pattern):
 @check
 def words_of_rabbitmq():
     """Searches and alerts that were made for RabbitMQ 3.10 find these."""
-    with Logging("log.file = {logs}/x.log", "handshake_timeout = 300") as broker:
+    with Logging("log.file = {logs}/x.log", f"handshake_timeout = {int(1000 * SLOWNESS)}") as broker:
         client = connect(port=broker.port, connection_name="my app")
         client.channel().refused(
             404, "NOT_FOUND - no queue 'none' in vhost '/'", "queue.declare", queue="none", passive=True

@@ -376,11 +376,11 @@ def in_listings():
     ch.queue("listed-a")
     ch.queue("listed-b")
     set_policy("user", "listed-a|fanout", {"message-ttl": 5000, "max-length": 7})
-    set_policy("op", "listed", {"message-ttl": 6000, "max-length": 3, "expires": 9000}, kind="operator_policy")
+    set_policy("op", "listed", {"message-ttl": 6000, "max-length": 3, "expires": 900000}, kind="operator_policy")
     rows = {row["name"]: row for row in json.loads(ctl("list_queues", "--formatter", "json", *COLUMNS))}
-    definition = {"message-ttl": 5000, "max-length": 3, "expires": 9000}
+    definition = {"message-ttl": 5000, "max-length": 3, "expires": 900000}
     eq(rows["listed-a"], dict(zip(COLUMNS, ("listed-a", "user", "op", definition))))
-    definition = {"message-ttl": 6000, "max-length": 3, "expires": 9000}
+    definition = {"message-ttl": 6000, "max-length": 3, "expires": 900000}
     eq(rows["listed-b"], dict(zip(COLUMNS, ("listed-b", "", "op", definition))))
     assert "amq.fanout\tuser\n" in ctl("list_exchanges", "name", "policy")
     assert "amq.topic\t\n" in ctl("list_exchanges", "name", "policy")
