@@ -22,6 +22,7 @@ def let_mirrors_follow(name):
     for i in range(4):
         a.declare(f"{name}{i}")
         fill(a, f"{name}{i}", [b""])
+        shows(a, f"{name}{i}", synchronised_slave_nodes="bc")
 
 
 def metric(node, name):
@@ -66,6 +67,7 @@ def a_queue_waits_for_the_node_that_stopped_last():
     mirror(a, "order", mode="nodes", params=[a.name, b.name], sync_mode="automatic")
     a.declare("order")
     fill(a, "order", [b"0"])
+    shows(a, "order", synchronised_slave_nodes="b")
     a.halt()
     fill(b, "order", [b"1"])
     b.halt()
