@@ -132,7 +132,8 @@ def a_vhost_is_deleted_while_a_member_is_down():
     b.ctl("add_vhost", "gone")
     a.start()
     eq(a.ctl("-s", "list_queues", "-p", "gone"), "")
-    eq(listed(a).keys(), listed(b).keys())
+    # A timer deletes "ha.orphan" at about this time, perhaps between the two lists.
+    eq(listed(a).keys() - {"ha.orphan"}, listed(b).keys() - {"ha.orphan"})
     b.ctl("delete_queue", "stuck")
     tool(b, "upgrade", "await_online_quorum_plus_one")
 
