@@ -4,6 +4,7 @@ import json
 import os
 import random
 import signal
+import socket
 import subprocess
 import tempfile
 
@@ -14,13 +15,24 @@ if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 programs = os.path.dirname(os.environ["TOKKI_BIN"])
+claims = []
+
+
+def claim(port):
+    """Tests hold the UDP port of each port that they use, also while nothing listens there (broker.free_port)."""
+    claims.append(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+    try:
+        claims[-1].bind(("127.0.0.1", port))
+    except OSError:
+        return False
+    return not answers(port)
 
 
 def free_ports():
     """The first of three neighbours. All are below those that the kernel gives to clients."""
     while True:
         base = random.randrange(3000, 12000, 3)
-        if not any(answers(base + i) for i in (0, 1, 2, 10000, 10001, 10002, 20001, 20002)):
+        if all(claim(base + offset + i) for offset in (0, 10000, 20000) for i in range(3)):
             return base
 
 
