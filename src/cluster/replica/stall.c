@@ -13,10 +13,15 @@
 /* When a follower has not taken over after this time, another one is asked. */
 #define ASK_AGAIN_MS 1000U
 
+static bool was_stalled_at_last_beat(const struct replica_host *host)
+{
+    return host->stall.beats >= STALLED_BEATS;
+}
+
 void stall_watch_disk(struct replica_host *host)
 {
     const struct stage *stage = host->queues->stage;
-    bool was_stalled = host_is_stalled(host);
+    bool was_stalled = was_stalled_at_last_beat(host);
 
     if (!stage_keeps(stage))
         return;
@@ -25,13 +30,15 @@ void stall_watch_disk(struct replica_host *host)
     else
         host->stall.beats = 0;
     host->stall.durable = log_durable(stage->stream);
-    if (host_is_stalled(host) != was_stalled)
+    if (was_stalled_at_last_beat(host) != was_stalled)
         replica_host_plan_again(host);
 }
 
+/* The end of a stall does not wait for a beat: where nodes share storage, followers come back at the same moment. */
 bool host_is_stalled(const struct replica_host *host)
 {
-    return host->stall.beats >= STALLED_BEATS;
+    return was_stalled_at_last_beat(host) &&
+           log_durable(host->queues->stage->stream) == host->stall.durable;
 }
 
 /* Its disk must have written a round since the stall began, or it may hang as well. */

@@ -42,10 +42,31 @@ static void test_the_pause_of_a_backup_does_not_count(void **state)
     fixture_free(&f);
 }
 
+/* A follower on the same disk answers at once, and would get the lead before the next beat. */
+static void test_a_stall_ends_when_the_log_moves(void **state)
+{
+    struct stage stage = {0};
+    struct queue_host queues = {.stage = &stage};
+    struct replica_host host = {.queues = &queues};
+    struct log_fixture f;
+    (void)state;
+
+    fixture_new(&f);
+    list_init(&host.all);
+    stage.stream = log_stream(f.log, 0);
+    stage_one(&f, 0, 0);
+    log_submit(stage.stream);
+    assert_true(is_stalled_after(&host, 4000));
+    write_batch(&f, 1);
+    assert_false(host_is_stalled(&host));
+    fixture_free(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_pause_of_a_backup_does_not_count),
+        cmocka_unit_test(test_a_stall_ends_when_the_log_moves),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
