@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "broker/metadata/agreed.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -204,5 +205,7 @@ size_t orders_run(struct orders *orders, struct request *request)
             orders->all[i].error = explain_timeout(&orders->all[i]);
         failed += orders->all[i].error != NULL;
     }
+    if (failed < orders->count)
+        agreed_await_nodes(request->node); /* The next command may go to another node. */
     return failed;
 }

@@ -81,6 +81,9 @@ void agreed_committed(struct broker_shard *here);
  * to other nodes, which wait until they are there (proto/peer). */
 void agreed_committing(struct broker_shard *here);
 
+/* Wait, as an answer would, until all nodes have what this one sees. Thread: none of a shard. */
+void agreed_await_nodes(struct node *node);
+
 /* Is the node in a cluster, and has no contact to a majority just now? Thread: any, like those below. */
 bool agreed_lacks_majority(const struct node *node);
 /* Has no majority answered for so long that changes are refused? */

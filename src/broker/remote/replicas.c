@@ -140,12 +140,7 @@ static bool has_older_nodes(struct replica_host *host)
 
 static bool is_known_everywhere(struct replica *replica)
 {
-    const struct peers *peers = &replicas_of(replica->host)->here->node->peers;
-
-    for (uint32_t i = 0; i < atomic_load(&peers->count); i++)
-        if (atomic_load(&peers->seen[i]) < replica->place)
-            return false;
-    return true;
+    return peers_have_seen(replicas_of(replica->host)->here->node, replica->place);
 }
 
 static void on_joined_transaction(struct replica *replica, uint64_t round)

@@ -108,6 +108,16 @@ void peer_has_seen(struct node *node, uint32_t home, uint64_t place)
     shard_poke(node->shards->shards[CATALOG_SHARD]);
 }
 
+bool peers_have_seen(const struct node *node, uint64_t place)
+{
+    uint32_t count = atomic_load(&node->peers.count);
+
+    for (uint32_t i = 0; i < count; i++)
+        if (atomic_load(&node->peers.seen[i]) < place)
+            return false;
+    return true;
+}
+
 void peers_number(struct node *node)
 {
     struct peer_facts facts;

@@ -47,6 +47,8 @@ uint32_t peer_of(struct node *node, uint32_t home);
 void peer_set_up(struct node *node, uint32_t home, bool is_up);
 void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on);
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place);
+/* Do the readers of all nodes that are not away see the agreement up to `place`? Thread: any. */
+bool peers_have_seen(const struct node *node, uint64_t place);
 /* Give a number to each node that the settings name. Thread: the catalog's writer. */
 void peers_number(struct node *node);
 
