@@ -24,19 +24,22 @@ def answer_on_c(exchange):
         return channel.wait("basic.return", "basic.ack", "basic.nack").name
 
 
+def is_linked(node, other):
+    """Each of two nodes opens a link of its own, at its own time."""
+    lines = [line for line in node.log().decode().splitlines() if f"available here node='{other.name}'" in line]
+    return bool(lines) and "remote node is linked" in lines[-1]
+
+
 def refuse_connections(one, other):
-    """Returns the name of the firewall's table."""
+    """Waits until both have lost their links. Returns the name of the firewall's table."""
+    until(lambda: is_linked(one, other) and is_linked(other, one), "both links", 60)
     table = f"ip {unique('refusal').replace('-', '_')}"
     hosts = f"{{ {one.address}, {other.address} }}"
     rule = f"ip saddr {hosts} ip daddr {hosts} meta l4proto tcp reject with tcp reset"
     chain = f"chain forward {{ type filter hook forward priority -1; {rule}; }}"
     run("nft", "-f", "-", script=f"table {table} {{ {chain}; }}")
+    until(lambda: not is_linked(one, other) and not is_linked(other, one), "the end of both links", 60)
     return table
-
-
-def await_lost_links(since):
-    for node in since:
-        until(lambda: b"link to a node is down" in node.log()[since[node] :], "the end of the link", 60)
 
 
 @check
@@ -55,19 +58,16 @@ def a_queue_that_ends_meanwhile_ends_there_too():
 
 @check
 def a_firewall_that_refuses_is_not_taken_for_a_stopped_node():
-    since = {node: len(node.log()) for node in (a, c)}
     firewalls.append(refuse_connections(a, c))
-    await_lost_links(since)
     _, exchange = subscribe()
     until(lambda: answer_on_c(exchange) == "basic.nack", "the binding on the other node", 60)
 
 
 @check
 def a_node_that_was_taken_for_stopped_learns_the_queue_from_a_third_one():
-    since = {node: len(node.log()) for node in (b, c)}
+    since = len(b.log())
     firewall = refuse_connections(b, c)
-    await_lost_links(since)
-    until(lambda: b.log()[since[b] :].count(b"inter-node connection closed") >= 2, "the end of both directions", 60)
+    until(lambda: b.log()[since:].count(b"inter-node connection closed") >= 2, "the end of both directions", 60)
     _, exchange = subscribe()
     run("nft", f"delete table {firewall}")
     until(lambda: exchange in c.ctl("-s", "list_bindings", "source_name").split(), "the binding on the other node", 60)

@@ -6,7 +6,7 @@ import time
 import metrics
 from harness import check, eq, main, until
 from management import Api
-from replicated import QUORUM, fill, letters, mirror, numbers, shows, three_nodes, tool
+from replicated import QUORUM, fill, in_sync, mirror, numbers, shows, three_nodes, tool
 
 nodes = a, b, c = three_nodes("--management-port=0")
 QUEUES = {"quorum": QUORUM, "mirrored": {}, "stream": {"x-queue-type": "stream"}}
@@ -36,11 +36,6 @@ def lengths(path):
     return answer.get("queue_totals", answer).get("messages_details", {})
 
 
-def in_sync(queue):
-    rows = Api(a.http_port()).get(f"/queues/%2F/{queue}/replicas")
-    return letters(row["node"] for row in rows if row["synchronised"])
-
-
 @check
 def each_message_counts_once():
     mirror(a, "mirrored", sync_mode="automatic")
@@ -58,7 +53,7 @@ def each_message_counts_once():
 @check
 def also_with_another_leader():
     for name in "quorum", "mirrored":
-        until(lambda: in_sync(name) == "abc", f"the replicas of {name}")
+        until(lambda: in_sync(a, name) == "abc", f"the replicas of {name}")
         tool(a, "queues", "transfer_leadership", name, b.name)
         shows(a, name, on="b")
     # The new leader has no samples of the past, and says from when on it has.
@@ -93,7 +88,7 @@ def a_node_that_is_low_on_disk_is_not_filled():
         tool(a, "queues", "add_member", "large", node.name)
     mirror(a, "plain", sync_mode="automatic")
     a.await_log("a replica is paused")
-    until(lambda: [in_sync("large"), in_sync("plain")] == ["ab", "ab"])
+    until(lambda: [in_sync(a, "large"), in_sync(a, "plain")] == ["ab", "ab"])
 
 
 @check
@@ -101,11 +96,11 @@ def unless_the_queue_has_no_majority_without_it():
     before = int(time.time())
     b.kill()
     until(lambda: lengths("/overview").get("complete_since", 0) >= (before - 1) * 1000, "the loss of the past of b")
-    until(lambda: "c" in in_sync("large"))
+    until(lambda: "c" in in_sync(a, "large"))
     eq(a.take("large"), b"0")
-    assert "c" not in in_sync("plain")
+    assert "c" not in in_sync(a, "plain")
     c.ctl("set_disk_free_limit", "1MB")
-    until(lambda: "c" in in_sync("plain"))
+    until(lambda: "c" in in_sync(a, "plain"))
 
 
 main()

@@ -5,8 +5,7 @@ import json
 import metrics
 from cluster import Node
 from harness import check, eq, main, until
-from management import Api
-from replicated import QUORUM, bodies, empty, fill, letters, numbers, shows, tool
+from replicated import QUORUM, bodies, empty, fill, in_sync, numbers, shows, tool
 
 STREAM = {"x-queue-type": "stream"}
 SHOVEL = {"src-uri": "amqp://", "src-queue": "inbox", "dest-uri": "amqp://", "dest-queue": "defined"}
@@ -32,11 +31,7 @@ def degraded():
 
 
 def await_in_sync(**wanted):
-    def in_sync(queue):
-        rows = Api(a.http_port()).get(f"/queues/%2F/{queue}/replicas")
-        return letters(row["node"] for row in rows if row["synchronised"])
-
-    until(lambda: {queue: in_sync(queue) for queue in wanted} == wanted, f"replicas on {wanted}")
+    until(lambda: {queue: in_sync(a, queue) for queue in wanted} == wanted, f"replicas on {wanted}")
 
 
 def add(node):
