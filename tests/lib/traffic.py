@@ -13,6 +13,9 @@ from harness import until
 from wire import Closed
 
 BATCH = 20
+# On a busy machine, consumers in Python are slower than publishers of batches. Above this backlog of a queue its
+# publishers send single messages, so that a new message never waits behind minutes of older ones.
+BACKLOG = 500
 PACE_S = 0.02  # between batches, and before a retry: the load must leave the brokers some CPU
 
 
@@ -26,6 +29,7 @@ class Traffic:
         self.numbers = itertools.count()
         self.sources = [(queue, host.name) for queue in queues for host in publishers]
         self.newest = collections.defaultdict(int)  # by source: the highest number received
+        self.backlog = collections.Counter()  # by queue: how many more messages were confirmed than received
         self.lock, self.stop_publishing, self.stop_consuming = threading.Lock(), threading.Event(), threading.Event()
         self.consumers = [self.spawn(self.consume, h, q, self.stop_consuming) for q in queues for h in consumers]
         self.publishers = [self.spawn(self.publish, h, q, self.stop_publishing) for q in queues for h in publishers]
@@ -51,7 +55,8 @@ class Traffic:
         channel.rpc("confirm.select")
         tags = itertools.count(1)
         while not self.stop_publishing.wait(PACE_S):
-            waiting = {next(tags): (queue, host.name, next(self.numbers)) for _ in range(BATCH)}
+            count = 1 if self.consumers and self.backlog[queue] > BACKLOG else BATCH
+            waiting = {next(tags): (queue, host.name, next(self.numbers)) for _ in range(count)}
             for _, name, number in waiting.values():
                 channel.publish("", queue, f"{name} {number}", {"delivery_mode": 2})
             while waiting:
@@ -62,6 +67,8 @@ class Traffic:
         messages = [waiting.pop(tag) for tag in tags]
         if answer.name == "basic.ack":
             self.confirmed.update(messages)
+            with self.lock:
+                self.backlog.update(queue for queue, _, _ in messages)
         else:
             self.disturbances.append(f"nack of {messages[0]}")
 
@@ -78,6 +85,7 @@ class Traffic:
             name, number = got.body.decode().split()
             with self.lock:
                 self.received[queue, name, int(number)] += 1
+                self.backlog[queue] -= self.received[queue, name, int(number)] == 1
                 self.newest[queue, name] = max(self.newest[queue, name], int(number))
             channel.ack(got.delivery_tag)
         channel.c.end()
