@@ -59,6 +59,7 @@ def one_large_body_in_two_queues(node):
     ch = node.again()
     got = ch.get(queues[0], no_ack=False)
     ch.ack(got.delivery_tag)
+    ch.count(queues[0])  # the queue has the ack before another connection publishes
     p = Publisher(node)
     p.put(queues[0], "behind")  # and with it the ack is on the disk
     ch = node.again()

@@ -108,11 +108,11 @@ if TOKKI:
         p.ch.send("basic.nack", delivery_tag=0, multiple=True, requeue=True)
         got = p.ch.deliveries(400)  # 100 of the first 400 are gone, now the last are there
         eq([count_of(m) for m in got], [2] * 100 + [1] * 200 + [0] * 100)
-        p.put(other, "fence")
+        p.put(queue, "fence")  # the prefetch keeps it from being delivered
         ch = node.again()
-        eq(ch.count(queue), 400)
+        eq(ch.count(queue), 401)
         unseen = 1 if node.way == "restart" else 0  # a stop ends the consumer, and that counts
-        eq(counts(ch, queue), [2 + unseen] * 100 + [1 + unseen] * 200 + [unseen] * 100)
+        eq(counts(ch, queue), [2 + unseen] * 100 + [1 + unseen] * 200 + [unseen] * 100 + [0])
         for name in queue, other:
             ch.rpc("queue.delete", queue=name)
 

@@ -77,6 +77,7 @@ def queue_of_waiting_messages(node, delay_ms=4000):
 def many_that_left_memory(node):
     """Among them ordinary ones, and several checkpoints."""
     queue = queue_of_waiting_messages(node)
+    Publisher(node).put(queue, "fence", **at(now_ms() + FAR_MS))  # the disk knows that the ordinary ones were taken
     node.again()
     ch = node.again()
     got = check_times(ch, queue, 4000)
@@ -124,7 +125,7 @@ def in_transactions(node):
     eq([m.body for m in got], [b"%d in" % due] * 3)
 
 
-@after("restart", "kill")
+@after("restart", "kill", options=["--shards", "2"])
 def those_that_came_back(node):
     """They go on waiting, and the next wait is longer."""
     p = Publisher(node)

@@ -225,13 +225,14 @@ def there_again(node):
     for tag in tags[:600:3]:
         ch.ack(tag)
     eq(len(ch.deliveries(200)), 200)
+    fill(p, queues, range(MANY // 2, MANY // 2 + 1))  # with its confirm the disk knows what was delivered
     gone = set(range(0, 600, 3))
     left = [n for n in range(MANY // 2) if n not in gone]
     p = None
     for life in range(2):
         node.again()
     p = Publisher(node)
-    fill(p, queues, range(MANY // 2, MANY // 2 + 500))
+    fill(p, queues, range(MANY // 2 + 1, MANY // 2 + 500))
     ch = node.again()
     messages = take(ch, queues[0])
     same(sorted(set(numbers(messages)) - gone), left + [*range(MANY // 2, MANY // 2 + 500)])

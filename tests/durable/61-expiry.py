@@ -69,8 +69,9 @@ def after_a_start(node):
     fill(p, queue, MANY)
     ch = node.again()
     expect_count(ch, queue, MANY // 2)
-    eq(node.again().count(queue), MANY // 2)
-    eq([m.body for m in take(node.channel(), queue)] == whose(MANY, None, 600_000), True)
+    Publisher(node).put(queue, "fence")  # with its confirm the disk knows what has expired
+    eq(node.again().count(queue), MANY // 2 + 1)
+    eq([m.body for m in take(node.channel(), queue)] == [*whose(MANY, None, 600_000), b"fence"], True)
 
 
 @check

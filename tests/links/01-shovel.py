@@ -183,7 +183,8 @@ def a_stream_is_read_from_an_offset_and_only_once():
             lambda: ctl(ours, "restart_shovel", "-p", here.vhost, "s"),
             lambda: here.shovel(src_consumer_args={"x-stream-offset": 6}, src_prefetch_count=5, **shovel),
             lambda: (eq(ours.halt(), []), ours.start()),
-            lambda: (until(lambda: stored(here) == [13]), ours.kill(), ours.start()),
+            # A new vhost is answered when it is on the disk, and so is the offset before it.
+            lambda: (until(lambda: stored(here) == [13]), Site(ours).ch.c.end(), ours.kill(), ours.start()),
         )
         for i, interrupt in enumerate(interrupts):
             interrupt()
