@@ -48,7 +48,7 @@ def filled(node, queue="q"):
 
 def named(node):
     """How many the log says are set aside, since the start."""
-    said = node.broker.log().decode().split("node started")[-1]
+    said = node.broker.log()[node.broker.log_begin :].decode()
     lines = re.findall(r"are quarantined.* messages=(\d+) queue='q' vhost='/' file=segment-\w+ offset=\d+ error=", said)
     return sum(map(int, lines))
 

@@ -61,7 +61,7 @@ def ttl_of_the_queue_runs_while_down(node):
     for queue in short, long:
         p.put(queue, "1", "2", "3")
     ch = stays_down(node, time.monotonic())
-    eq((bodies(ch, short), bodies(ch, long)), ([], ["1", "2", "3"]))
+    eq((ch.drain(short), ch.count(short), bodies(ch, long)), ([], 0, ["1", "2", "3"]))
 
 
 @after("restart", "kill")
@@ -84,7 +84,8 @@ def expired_ones_do_not_come_back(node):
     p.put(queue, *["x" * 1000] * 200)
     until(lambda: p.ch.count(queue) == 0)
     for _ in range(2):
-        eq(node.again().count(queue), 0)
+        ch = node.again()
+        eq((ch.get(queue), ch.count(queue)), (None, 0))
 
 
 @after("restart", "kill")
@@ -95,7 +96,7 @@ def unacknowledged_past_its_time(node):
     p.put(queue, "short", expiration=str(LIFE_MS))
     p.ch.get(queue, no_ack=False)
     p.put(queue, "behind")
-    eq(bodies(stays_down(node, time.monotonic()), queue), ["behind"])
+    eq(stays_down(node, time.monotonic()).drain(queue), ["behind"])
 
 
 main()

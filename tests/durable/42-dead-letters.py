@@ -66,8 +66,9 @@ def limits_hold_in_the_next_life(node):
     ch = node.again()
     p = Publisher(node)
     p.put(queue, "f")
-    until(lambda: ch.count(dead) >= 3)
-    eq((bodies(ch, queue), set(bodies(ch, dead))), (list("def"), set("abc")))  # a crash may have them die twice
+    letters = set()  # a crash may have them die twice
+    until(lambda: letters.update(ch.drain(dead)) or len(letters) >= 3, "three different dead letters")
+    eq((bodies(ch, queue), letters | set(ch.drain(dead))), (list("def"), set("abc")))
 
 
 @after("restart", "kill")

@@ -28,7 +28,7 @@ def consumers_reconnect(node):
     ch = node.channel()
     ch.consume(queue, "worker")  # the tag is free again
     ch.rpc("basic.cancel", consumer_tag="worker")
-    node.forget()
+    ch.close()  # its deliveries are back in the queue at close-ok
     left = [int(body) for body in bodies(node.channel(), queue)]
     eq(left, sorted(set(range(n)) - acknowledged))
 

@@ -219,7 +219,7 @@ def a_client_that_keeps_coming_back_cannot_fill_the_disk_with_wills():
             site.clear_alarm()
             until(lambda: site.api.send("GET", "/health/checks/alarms")[0] == 200, "the end of the alarm")
         eq(site.taken(), 34)
-        assert b"an MQTT will was dropped" in site.broker.log()
+        until(lambda: b"an MQTT will was dropped" in site.broker.log(), "the line in the log")
 
 
 @check

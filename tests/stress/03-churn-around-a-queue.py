@@ -158,13 +158,16 @@ def churn():
         crowd.add(responder(crowd, port, questions))
         crowd.run()
         until(lambda: ch.rpc("queue.declare", queue=queue, passive=True).consumer_count == 0)
-        settled = [0, -1]  # requeues of vanished connections may still be on their way
-        while settled[-1] != settled[-2]:
-            while (got := ch.get(queue)) is not None:
+
+        def has_all():  # requeues of vanished connections may still be on their way
+            for got in iter(lambda: ch.get(queue), None):
                 account.receive(queue, got)
-            settled.append(sum(account.received.values()))
-            ch.count(queue)
-        account.balance()
+            return not account.missing()
+
+        try:
+            until(has_all, "all confirmed messages")
+        finally:
+            account.balance()
         for name in queue, questions:
             ch.rpc("queue.delete", queue=name)
         ch.c.end()
