@@ -2,6 +2,7 @@
 # A damaged data directory: everything, or a refusal that names the place and changes nothing; --recover keeps the readable. timeout: 150
 import contextlib
 import hashlib
+import itertools
 import re
 import shutil
 import signal
@@ -48,8 +49,13 @@ class Original:
         self.node = Node(OPTIONS)
         self.published, self.expected = {}, {}
         self.broker = self.node.broker
+        ch = self.node.channel()
+        for life, q in itertools.product(range(lives), range(3)):
+            ch.queue(f"queue-{life}-{q}", exclusive=False, durable=True)
         for life in range(lives):
             self.fill(life, sizes)
+            if lives > 1:  # else damage could take a declaration along, and with it the whole queue
+                until(self.checkpoint, "a checkpoint with all declarations")
             self.node.kill()
             if life + 1 < lives:
                 self.broker.start()
@@ -62,7 +68,6 @@ class Original:
         p = Publisher(self.node)
         for q in range(3):
             name = f"queue-{life}-{q}"
-            p.ch.queue(name, exclusive=False, durable=True)
             texts = [f"{name}/{i}/" + "x" * size for i, size in enumerate(sizes)]
             p.put(name, *texts)
             for _ in range(len(texts) // 4):

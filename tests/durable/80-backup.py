@@ -114,6 +114,7 @@ def the_second_backup_copies_only_what_is_new():
             assert 100_000 < back_up(node.broker, path)["bytes_copied"] < 2_000_000
         Publisher(node).put("q", *streams.entries(3200, 3300))
         fill_stream(node, 3000, 5000)
+        await_stored(node, "log", 5)
         assert 2_100_000 < back_up(node.broker, path)["bytes_copied"] < 5_000_000
         with restored(path) as copy:
             assert [message.body for message in take(copy.channel(), "q")] == streams.entries(0, 3300)

@@ -164,8 +164,9 @@ def damage_is_found_and_nothing_is_restored():
 
         # Damage in the node does not replace a good backup. A new one has it, although its own checksums are right.
         node.halt()
-        segment = min(Path(node.broker.data).glob("segment-*"))
-        flip(segment, segment.read_bytes().index(b"<77>") + 10)
+        for file in *Path(node.broker.data).glob("segment-*"), *Path(node.broker.data).glob("cold-*"):
+            if (at := file.read_bytes().find(b"<777>")) >= 0:  # which file has it depends on the sizes of the batches
+                flip(file, at + 10)
         node.up()
         assert "the previous backup is kept" in ctl(node.broker.data, "backup", good, code=69)
         eq(counts(good), {"q": 2001, "log": 300})
