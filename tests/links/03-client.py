@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 120
 # The AMQP client of links: TLS, EXTERNAL, lists of URIs, heartbeats, and servers that misbehave.
+import concurrent.futures
 import os
 import socket
 import struct
@@ -177,12 +178,16 @@ def a_bad_server_fails_only_its_shovel():
         (running + deliver + header(0, 0x8000), "malformed content properties"),
         (running + deliver + frame(2, struct.pack(">HHQ", 60, 0, 0) + bytes(300000)), "the headers of a message"),
     ):
-        with socket.create_server(("127.0.0.1", 0)) as listener:
+        with socket.create_server(("127.0.0.1", 0)) as listener, concurrent.futures.ThreadPoolExecutor(1) as thread:
             uri = here.uri_at(listener.getsockname()[1]) + ("?connection_timeout=700" if raw == opened else "")
-            here.shovel(state=None, src_uri=uri, src_queue="in", dest_uri=here.local, reconnect_delay=0)
+            # The shovel connects, and its timeout runs, while the answer to this request still waits for the disk.
+            created = thread.submit(
+                here.shovel, state=None, src_uri=uri, src_queue="in", dest_uri=here.local, reconnect_delay=0
+            )
             listener.settimeout(SLOW)
             with listener.accept()[0] as peer:
                 peer.sendall(raw)
+                created.result()
                 here.status(state="terminated", reason=text)
         here.delete_shovel()
 
