@@ -180,11 +180,12 @@ def one_life(node, rule, counts):
     node.forget()  # it would wait for an answer to its close
     enough = time.monotonic() + 0.7
     until(lambda: not node.broker.alive() or time.monotonic() > enough, "an end")
+    is_alive = node.broker.alive()  # before the log is read: it may fail and end in between
     if "the message store has failed" in node.said():
         node.has_failed("Input/output error")
         counts["failed"] += 1
     else:
-        assert node.broker.alive(), f"{rule}: {node.broker.obituary()}"
+        assert is_alive, f"{rule}: {node.broker.obituary()}"
         node.broker.kill()
         counts["went on"] += 1
     ended(streams)
@@ -378,7 +379,14 @@ def told_together(node, ch, request, answer, exchange, key):
     publisher = node.channel()
     publisher.rpc("confirm.select")
     ch.send(request[0], **request[1])
-    time.sleep(0.1)  # it is on its way to a disk that takes a second; the publish comes second
+    prober = node.channel()
+
+    def is_unroutable():
+        prober.publish(exchange, key, mandatory=True)
+        prober.rpc("basic.qos")
+        return any(method.name == "basic.return" for method in prober.c.methods)
+
+    until(is_unroutable, "the change")  # it is on its way to a disk that takes a second; the publish comes second
     raw = codec.method_frame(1, "basic.publish", exchange=exchange, routing_key=key)
     publisher.c.write(raw + codec.content_frames(1, b"late", PERSISTENT))
     publisher.confirms(1)

@@ -5,6 +5,7 @@ from crowd import Crowd, sharded_port
 from harness import *
 
 ONCE, HISTORY = "x-message-deduplication", "x-recent-history"
+COUNTING = threading.Lock()  # guards the newest key
 
 
 def publisher(port, exchange, crowd, sent):
@@ -16,7 +17,8 @@ def publisher(port, exchange, crowd, sent):
         while crowd.going():
             count = rng.randrange(1, 60)
             for _ in range(count):
-                key = sent[0] = max(sent[0], sent[0] + (rng.random() < 0.05))
+                with COUNTING:
+                    key = sent[0] = sent[0] + (rng.random() < 0.05)
                 body = str(key) + " " * (rng.choice((0, 100, 5000)) if rng.random() > 0.01 else 300_000)
                 ch.publish(exchange, "", body, {"headers": {"x-deduplication-header": key}})
             ch.confirms(count, number + 1)
