@@ -61,7 +61,8 @@ def alarms_are_counted():
         p = node.channel()
         for _ in range(84):
             p.publish("", queue, FILLER[:100_000])
-        until(lambda: status(node)["alarms"] == "memory,", "the alarm")
+        # These may be too few, if the broker has given back other memory meanwhile.
+        until(lambda: status(node)["alarms"] == "memory," or p.publish("", queue, FILLER[:100_000]), "the alarm")
         ch = node.channel()
         ch.rpc("queue.purge", queue=queue)
         until(lambda: status(node)["alarms"] == "none", "its end")
