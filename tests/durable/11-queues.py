@@ -5,7 +5,7 @@ from harness import *
 
 
 def durable(ch, name=None, **args):
-    return ch.queue(name or unique(), exclusive=False, durable=True, **args)
+    return ch.queue(unique() if name is None else name, exclusive=False, durable=True, **args)
 
 
 def inequivalent(arg, name, received, current):

@@ -7,7 +7,7 @@ from management import Api
 if not TOKKI:
     skip("RabbitMQ has no such jobs")
 
-MANY = 2000
+MANY = 10000  # The job needs two seconds for them, so that a late kill still finds it at work.
 KILLS = 4
 
 
@@ -33,7 +33,7 @@ def nothing_is_lost():
             if kill == KILLS:
                 until(lambda: api.get(f"/jobs/{job['id']}")["state"] == "done", "the end of the job")
                 break
-            done = chance.randrange(1, MANY // KILLS)
+            done = chance.randrange(1, 500)
 
             until(lambda: has_moved(api, job["id"], done), f"{done} moved messages")
             node.kill()

@@ -100,6 +100,8 @@ class Stage:
         text = re.sub(r"\n\s*(\x1b\[1m)?Usage(\x1b\[0m)?:?\n.*", "\n", text, flags=re.S)
         text = re.sub(r"--script-name [a-z-]+ ?", "", text)  # of the shims
         text = re.sub(r"(?m)^\n?\d\d:\d\d:\d\d\.\d+ \[.*\n", "", text)  # what RabbitMQ logs into its errors
+        # A machine that reaches no name server has other words for an unknown host.
+        text = text.replace("Temporary failure in name resolution", "Name or service not known")
         text = re.sub(r"/\S*/tokkimq-oracle-\w+", "HOME", text)
         text = text.replace(self.node, "NODE").replace(self.directory, "DIR")
         text = re.sub(r"<NODE\.\d+\.\d+\.\d+>", "<PID>", text)
