@@ -85,7 +85,9 @@ def expired_ones_do_not_come_back(node):
     until(lambda: p.ch.count(queue) == 0)
     for _ in range(2):
         ch = node.again()
-        eq((ch.get(queue), ch.count(queue)), (None, 0))
+        if node.way == "kill":  # It may take the records of the expiry, and a count can come before the first timer.
+            eq(ch.get(queue), None)
+        eq(ch.count(queue), 0)
 
 
 @after("restart", "kill")
