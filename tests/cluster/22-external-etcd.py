@@ -14,7 +14,8 @@ from certificates import Authority
 from cluster import Node, await_cluster, form
 from harness import *
 from links import Cable
-from replicated import in_sync
+from management import Api
+from replicated import in_sync, tool
 from streams import STREAM, subscribe
 
 if not TOKKI:
@@ -151,28 +152,57 @@ def a_cluster_keeps_its_kind_of_etcd():
     b.configure(SETTINGS)
 
 
+def readers_at_the_leader(stream):
+    """Is 0 if a new reader on b uses the replica there, and else 1."""
+    with b.visit() as reader, a.visit() as channel:
+        subscribe(reader, stream)
+        return channel.rpc("queue.declare", queue=stream, passive=True).consumer_count
+
+
+def readers_after(change, prepare=lambda stream: None):
+    """Changes new streams until that takes less than the 2 s after which a node is given up, and reads that stream."""
+
+    def attempt():
+        prepare(stream := unique("stream"))
+        b.declare("linked", STREAM)  # b catches up, so that it is waited for again
+        began = time.monotonic()
+        change(stream)
+        found = [readers_at_the_leader(stream)] if time.monotonic() - began < 2 else None
+        a.ctl("delete_queue", stream)
+        return found
+
+    return until(attempt, "a change in less than 2 s", 120)[0]
+
+
 @check
-def a_node_far_from_etcd_reads_its_own_replica_of_a_new_stream():
-    cable = Cable(etcd.port)
+def a_node_far_from_etcd_knows_its_replicas_when_a_change_is_answered():
+    def declare(stream):
+        a.declare(stream, STREAM)
+
+    def declare_on_both(stream):
+        creator = threading.Thread(target=declare, args=(stream,))
+        creator.start()
+        until(lambda: Api(b.http_port()).send("GET", f"/queues/%2F/{stream}")[0] == 200, "the stream on b")
+        b.declare(stream, STREAM)
+        creators.append(creator)
+
+    def remove_replica(stream):
+        tool(a, "streams", "delete_replica", stream, b.name)
+
+    cable, creators = Cable(etcd.port), []
     b.configure(SETTINGS.replace(f":{etcd.port}\n", f":{cable.port}\n"))
     b.start()
     await_cluster([a, b])
     a.declare("linked", STREAM)
     until(lambda: in_sync(a, "linked") == "ab", "replication between the nodes")
-    cable.latency, began = 0.1, time.monotonic()
-    a.declare("new", STREAM)
-    try:
-        if time.monotonic() - began >= 2:
-            skip("on this busy machine, the declaration may have given up on a node")
-        with b.visit() as reader, a.visit() as channel:
-            subscribe(reader, "new")
-            eq(channel.rpc("queue.declare", queue="new", passive=True).consumer_count, 0, "readers at the leader")
-    finally:
-        cable.latency = 0
-        for name in "linked", "new":
-            a.ctl("delete_queue", name)
-        eq(b.halt(), [])
-        b.configure(SETTINGS)
+    cable.latency = 0.1
+    found = [readers_after(declare), readers_after(declare_on_both), readers_after(remove_replica, prepare=declare)]
+    for creator in creators:
+        creator.join()
+    a.ctl("delete_queue", "linked")
+    eq(b.halt(), [])
+    b.configure(SETTINGS)
+    eq(found, [0, 0, 1], "readers at the leader")
 
 
 @check

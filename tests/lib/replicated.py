@@ -89,7 +89,7 @@ def letters(names):
 
 
 def in_sync(node, name):
-    """The replicas that are in sync, as far as this node knows."""
+    """The letters of the replicas that are in sync. The node asks the leader."""
     rows = Api(node.http_port()).get(f"/queues/%2F/{name}/replicas")
     return letters(row["node"] for row in rows if row["synchronised"])
 

@@ -114,6 +114,7 @@ def leaders_die_under_load():
 def a_reader_of_a_copy_does_not_notice_that_the_leader_goes():
     a.declare("calm", STREAM)
     until(lambda: in_sync(b, "calm") == "abc", "the replicas")  # A declaration does not wait long for a slow one.
+    b.declare("calm", STREAM)  # With this answer b knows what the leader knows.
     with b.visit() as ch:
         subscribe(ch, "calm")
         fill(c, "calm", [b"before"])

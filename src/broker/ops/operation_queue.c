@@ -368,8 +368,7 @@ static void declare_count(struct operation *operation, struct broker_shard *here
                 &(struct far_question){.kind = FAR_COUNT,
                                        .queue = declare->queue,
                                        .vhost = declare->vhost->name,
-                                       .name = declare->name,
-                                       .is_new = declare->awaits_copies},
+                                       .name = declare->name},
                 declare_counted_far);
         return;
     }

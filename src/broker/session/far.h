@@ -48,7 +48,6 @@ struct far_question {
     bool if_unused;
     bool if_empty;
     bool is_leaving;
-    bool is_new; /* FAR_COUNT: it was just declared, and this node must know its first replicas */
     int32_t priority;
     uint32_t prefetch;
     struct str tag;

@@ -199,12 +199,21 @@ static bool is_due(const struct peer_request *question)
     return links_know(question->client->links, question->place);
 }
 
-/* Without a majority this node's catalog does not get to the place of the answer. True: it is refused. */
+/* What the client is told of a change must be true here, too: for that the answer waits. */
+static bool tells_of_change(const struct peer_request *question)
+{
+    return question->answer.is_gone || question->asked.kind == FAR_DELETE;
+}
+
+/* Without a majority this node's catalog does not get to the place of the answer. True: it waits no more, and is refused if
+ * it tells of a change. */
 static bool time_out(const struct peer_links *links, struct peer_request *question)
 {
     if (question->place == 0 || !question->operation || !links->node->agreed ||
         !(links->is_stopping || agreed_is_alone(links->node->agreed)))
         return false;
+    if (!tells_of_change(question))
+        return true;
     question->answer.is_gone = false;
     agreed_refuse_pending(links->node, &question->operation->refusal);
     return true;
@@ -225,10 +234,10 @@ void questions_go_on(struct peer_links *links)
     }
 }
 
-/* What the client is told of a change must be true here, too: for that the answer waits. */
-static bool tells_of_change(const struct peer_request *question)
+/* A client that has declared a stream reads it next, from this node's replica if the catalog here shows that in sync. */
+static bool precedes_reading(const struct peer_request *question)
 {
-    return question->answer.is_gone || question->asked.kind == FAR_DELETE || question->asked.is_new;
+    return question->asked.kind == FAR_COUNT && question->asked.queue.type == QUEUE_STREAM;
 }
 
 static void fill(struct peer_request *question, const struct peer_answer *read)
@@ -246,7 +255,7 @@ static void fill(struct peer_request *question, const struct peer_answer *read)
     /* The answer may wait, and the link break meanwhile: that must find no consumer to cancel. */
     if (question->asked.kind == FAR_CONSUME && (read->code != 0 || read->is_gone))
         drop_consumer(question->client->links, question->consumer);
-    if (tells_of_change(question))
+    if (tells_of_change(question) || precedes_reading(question))
         question->place = read->place;
     if (read->code != 0 && question->operation)
         refuse(&question->operation->refusal, (enum refusal_code)read->code, "%.*s",

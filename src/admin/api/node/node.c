@@ -10,6 +10,7 @@
 #include "broker/remote/replicas_order.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/entry.h"
+#include "broker/metadata/agreed.h"
 #include "broker/node/replicas_handover.h"
 #include "core/table.h"
 
@@ -215,6 +216,7 @@ static void drain_node(struct request *request)
         log_text(LOG_DEFAULT, LOG_WARN, "Closed %llu local client connections",
                  (unsigned long long)closed);
     left = replicas_hand_over_all(request->node, false);
+    agreed_await_nodes(request->node); /* All must know the new leaders before this node stops. */
     if (rc == 0 && left > 0)
         request_refuse(
             request, REQUEST_UNAVAILABLE,
