@@ -54,8 +54,9 @@ def return_before_confirm(ch):
 
 @check
 def large_and_empty_bodies_return(ch):
+    exchange = ch.exchange(unique(), "fanout")  # Another file may have a queue bound to amq.fanout just now.
     for body in b"", b"z" * 300000:
-        ch.publish("amq.fanout", "", body, mandatory=True)
+        ch.publish(exchange, "", body, mandatory=True)
         got = ch.wait("basic.return")
         assert got.body == body, len(got.body)
 
