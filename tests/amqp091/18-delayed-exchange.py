@@ -5,6 +5,9 @@ from harness import *
 if not TOKKI:
     skip("a plugin that RabbitMQ does not come with")
 
+STEP = int(300 * SLOWNESS)  # Messages that all become due during one pause come in the order of their publishing.
+LONG = int(1000 * SLOWNESS)  # A check has to act within this time.
+
 
 def declare(ch, kind="direct", **more):
     name = unique("delayed")
@@ -22,12 +25,12 @@ def each_at_its_time(ch):
     ch.bind(queue, exchange, "k")
     ch.consume(queue, no_ack=True)
     raw = b""
-    for wait in 400, 100, 250, 0:  # in one write: the last must not come when the first is due
+    for wait in 3 * STEP, STEP, 2 * STEP, 0:  # in one write: the last must not come when the first is due
         raw += codec.method_frame(1, "basic.publish", exchange=exchange, routing_key="k")
         raw += codec.content_frames(1, b"%d" % wait, later(wait) if wait else {})
     sent = time.monotonic()
     ch.c.write(raw)
-    for wait in 0, 100, 250, 400:
+    for wait in 0, STEP, 2 * STEP, 3 * STEP:
         m = ch.delivery()
         assert time.monotonic() - sent >= wait / 1000, f"{wait} came after {time.monotonic() - sent} s"
         eq((m.body, m.exchange, m.routing_key, m.redelivered), (b"%d" % wait, exchange, "k", False))
@@ -39,7 +42,7 @@ def each_at_its_time(ch):
 def routed_by_the_bindings_of_then(ch):
     exchange, early, late = declare(ch, "topic"), ch.queue(), ch.queue()
     ch.bind(early, exchange, "a.*")
-    ch.publish(exchange, "a.b", "x", later(1000))
+    ch.publish(exchange, "a.b", "x", later(LONG))
     ch.rpc("queue.unbind", queue=early, exchange=exchange, routing_key="a.*")
     ch.bind(late, exchange, "#")
     until(lambda: ch.count(late) == 1)
@@ -92,7 +95,7 @@ def copies_are_for_later_too(ch):
 def expiration_begins_in_the_queue(ch):
     exchange, queue = declare(ch), ch.queue()
     ch.bind(queue, exchange, "k")
-    ch.publish(exchange, "k", "x", {**later(1000), "expiration": "1000"})
+    ch.publish(exchange, "k", "x", {**later(LONG), "expiration": str(LONG)})
     until(lambda: ch.count(queue) == 1)
     until(lambda: ch.count(queue) == 0)
     ch.rpc("exchange.delete", exchange=exchange)

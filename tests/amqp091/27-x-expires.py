@@ -45,18 +45,16 @@ def consumer_keeps_it(ch):
 
 @check
 def gets_and_redeclares_keep_it(ch):
-    for use in (
-        lambda n: ch.get(n),
-        lambda n: ch.queue(n, exclusive=False, arguments={"x-expires": 1000}),
-        lambda n: ch.rpc("queue.declare", queue=n, passive=True),
-    ):
-        name = ch.queue(unique(), exclusive=False, arguments={"x-expires": 1000})
-        started = time.monotonic()
-        while time.monotonic() - started < 2:
-            use(name)
-            threading.Event().wait(0.05)
-        assert exists(ch, name)
-        until(lambda: not exists(ch, name))
+    arguments = {"x-expires": int(1000 * SLOWNESS)}
+    names = got, declared, counted = [ch.queue(unique(), exclusive=False, arguments=arguments) for _ in range(3)]
+    started = time.monotonic()
+    while time.monotonic() - started < 2 * SLOWNESS:
+        ch.get(got)
+        ch.queue(declared, exclusive=False, arguments=arguments)
+        ch.rpc("queue.declare", queue=counted, passive=True)
+        threading.Event().wait(0.05)
+    assert all(exists(ch, name) for name in names)
+    until(lambda: not any(exists(ch, name) for name in names))
 
 
 @check

@@ -129,14 +129,14 @@ def mixed_in_one_block_of_tags(ch):
 
 @check
 def every_level_expires(ch):
-    queue = queue_of(ch, 3)
-    send(ch, queue, 0, 1, 2, 3, expiration="200")
+    queue, ttl = queue_of(ch, 3), int(400 * SLOWNESS)  # They are counted before it is over.
+    send(ch, queue, 0, 1, 2, 3, expiration=str(ttl))
     send(ch, queue, 0, 3)
     until(lambda: ch.count(queue) == 6)
     # RabbitMQ looks no further than to the first message that stays.
     until(lambda: ch.count(queue) == by_target(5, 2))
     eq(rest(ch, queue), ["3:1", "0:0"])
-    queue = queue_of(ch, 3, 0, 1, 2, 3, **{"x-message-ttl": 200})
+    queue = queue_of(ch, 3, 0, 1, 2, 3, **{"x-message-ttl": ttl})
     until(lambda: ch.count(queue) == 0)
 
 

@@ -87,11 +87,11 @@ def zero_with_a_consumer(ch):
 
 @check
 def requeued_keeps_its_deadline(ch):
-    queue = ch.queue(arguments={"x-message-ttl": 1000})
+    queue = ch.queue(arguments={"x-message-ttl": int(1000 * SLOWNESS)})
     ch.publish("", queue, "x")
     started = time.monotonic()
     until(lambda: ch.get(queue, no_ack=False))
-    until(lambda: time.monotonic() - started > 1.2)
+    until(lambda: time.monotonic() - started > 1.2 * SLOWNESS)
     ch.send("basic.nack", delivery_tag=1, requeue=True)
     until(lambda: empty(ch, queue))
     eq(ch.get(queue), None)

@@ -10,7 +10,8 @@ TEXT = (
     "PRECONDITION_FAILED - delivery acknowledgement on channel 1 timed out. Timeout value used: 1000 ms. "
     "This timeout value can be configured, see consumers doc guide to learn more"
 )
-os.environ["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] = "-rabbit consumer_timeout 1000"
+TIMEOUT_MS = int(1000 * SLOWNESS)
+os.environ["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] = f"-rabbit consumer_timeout {TIMEOUT_MS}"
 broker = TokkiMQ()
 
 
@@ -36,9 +37,9 @@ def who_hangs_is_closed():
         busy.ack(got.delivery_tag)
         busy.publish("", queue, "b")
         got = busy.delivery()
-    assert time.monotonic() - began > 0.9
+    assert time.monotonic() - began > 0.9 * SLOWNESS
     eq((got.body, got.redelivered), (b"a", True))
-    ch.closed(406, TEXT, None)
+    ch.closed(406, TEXT.replace("1000 ms", f"{TIMEOUT_MS} ms"), None)
     busy.ack(got.delivery_tag)
     busy.rpc("queue.delete", queue=queue)
 
@@ -47,7 +48,7 @@ def who_hangs_is_closed():
 def who_has_nothing_stays():
     ch = opened()
     ch.consume(ch.queue())
-    time.sleep(1.6)
+    time.sleep(1.6 * SLOWNESS)
     ch.rpc("basic.qos", prefetch_count=1)
 
 
@@ -70,7 +71,7 @@ def a_queue_has_its_own():
 def also_a_longer_one():
     ch = opened()
     queue = hangs(ch, **{"x-consumer-timeout": 100_000})
-    time.sleep(1.6)
+    time.sleep(1.6 * SLOWNESS)
     eq(ch.count(queue), 0)
 
 

@@ -6,6 +6,8 @@ if not TOKKI:
     skip("RabbitMQ 3.x does not know the header")
 
 TYPES = {"classic": {}, "quorum": {"x-queue-type": "quorum"}, "priorities": {"x-max-priority": 5}}
+STEP = int(300 * SLOWNESS)  # Messages that all become due during one pause come in the order of their publishing.
+LONG = int(1000 * SLOWNESS)  # A check has to act within this time.
 
 
 def now_ms():
@@ -25,15 +27,15 @@ def each_type(ch):
 def never_before(ch):
     for queue in each_type(ch):
         begin, due, raw = now_ms(), {}, b""
-        for wait in 400, 100, 250, 0:  # in one write: the last must not come when the first is due
+        for wait in 3 * STEP, STEP, 2 * STEP, 0:  # in one write: the last must not come when the first is due
             due[b"%d" % wait] = begin + wait
             raw += codec.method_frame(1, "basic.publish", routing_key=queue)
             raw += codec.content_frames(1, b"%d" % wait, {"headers": {"x-opt-delivery-time": begin + wait}})
         ch.c.write(raw)
         ch.consume(queue, tag=queue)
-        for expected in b"0", b"100", b"250", b"400":
+        for wait in 0, STEP, 2 * STEP, 3 * STEP:
             m = ch.delivery()
-            eq((m.body, m.redelivered), (expected, False))
+            eq((m.body, m.redelivered), (b"%d" % wait, False))
             assert now_ms() >= due[m.body], f"{due[m.body] - now_ms()} ms early"
             ch.ack(m.delivery_tag)
         ch.rpc("basic.cancel", consumer_tag=queue)
@@ -43,7 +45,7 @@ def never_before(ch):
 @check
 def not_ready_until_then(ch):
     for queue in each_type(ch):
-        ch.publish("", queue, "later", later(1000))
+        ch.publish("", queue, "later", later(LONG))
         ch.publish("", queue, "now")
         until(lambda: ch.count(queue) == 1)
         eq(ch.get(queue).body, b"now")
@@ -94,13 +96,13 @@ def a_queue_with_them_is_not_empty(ch):
 @check
 def time_to_live_begins_then(ch):
     """Else a message that waits longer than it may live would never come."""
-    queue = ch.queue(arguments={"x-message-ttl": 400})
+    queue = ch.queue(arguments={"x-message-ttl": STEP + 100})
     ch.consume(queue)
-    ch.publish("", queue, "x", later(600))
-    ch.publish("", queue, "y", later(600, expiration="300"))
+    ch.publish("", queue, "x", later(2 * STEP))
+    ch.publish("", queue, "y", later(2 * STEP, expiration=str(STEP)))
     eq([m.body for m in ch.deliveries(2)], [b"x", b"y"])
     other = ch.queue()
-    ch.publish("", other, "z", later(1000, expiration="1000"))
+    ch.publish("", other, "z", later(LONG, expiration=str(LONG)))
     until(lambda: ch.count(other) == 1)
     until(lambda: ch.count(other) == 0)
 
@@ -109,7 +111,7 @@ def time_to_live_begins_then(ch):
 def in_a_transaction(ch):
     queue = ch.queue()
     ch.rpc("tx.select")
-    ch.publish("", queue, "x", later(1000))
+    ch.publish("", queue, "x", later(LONG))
     ch.publish("", queue, "y")
     ch.rpc("tx.commit")
     eq(ch.get(queue).body, b"y")
@@ -121,7 +123,7 @@ def to_many_queues(ch):
     queues = [ch.queue() for _ in range(5)]
     for queue in queues:
         ch.bind(queue, "amq.fanout")
-    ch.publish("amq.fanout", "", "x" * 100000, later(1000))
+    ch.publish("amq.fanout", "", "x" * 100000, later(LONG))
     eq([ch.count(queue) for queue in queues], [0] * 5)
     ch.publish("amq.fanout", "", "y")
     for queue in queues:

@@ -40,7 +40,7 @@ def back_off(ch):
 
 @check
 def others_pass(ch):
-    queue = declare(ch, least=1000, **QUORUM)
+    queue = declare(ch, least=int(1000 * SLOWNESS), **QUORUM)
     for body in "1", "2":
         ch.publish("", queue, body)
     back(ch, ch.get(queue, no_ack=False))
@@ -67,7 +67,7 @@ def failed_and_returned(ch):
 
 @check
 def the_end_of_a_channel_counts_as_failed(ch, ch2):
-    queue = declare(ch, "failed", least=1000)
+    queue = declare(ch, "failed", least=int(1000 * SLOWNESS))
     ch.publish("", queue, "x")
     eq(ch2.get(queue, no_ack=False).body, b"x")
     ch2.close()
