@@ -278,6 +278,14 @@ class Broker:
     def wait_consumers(self, name, count):
         self.wait(f"queue {name} has {count} consumer(s)", lambda: self.consumers(name) == count)
 
+    def wait_acknowledged(self, name):
+        """Only the management API tells this, so without the runner's MANAGEMENT_PORT nothing is waited for."""
+        if os.environ.get("MANAGEMENT_PORT", "0") == "0":
+            return
+        from management import Api  # The runner puts tests/lib on the path.
+        self.wait(f"all deliveries of queue {name} are acknowledged",
+                  lambda: not Api().get(f"/queues/%2F/{name}").get("messages_unacknowledged"))
+
     def _probe(self, exchange, key):
         self.probe_count += 1
         text = f"{PROBE}-{self.probe_count}"

@@ -6,6 +6,8 @@ the message, {k} for the routing key, {n} for a number and <any> for text that d
 None for a line which that language's program does not print).
 """
 
+import os
+import signal
 import sys
 
 import harness
@@ -85,6 +87,8 @@ class Tutorials:
             message = f"{word} message"
             self._task(message)
             workers[i % 2].expect(lang.text("task.received", m=message), lang.text("task.done"))
+            # A worker says "Done" first, and would miss its next turn while its ack is late.
+            self.broker.wait_acknowledged("task_queue")
         self._killed_worker(*workers)
 
     def _killed_worker(self, first, second):
@@ -93,6 +97,7 @@ class Tutorials:
         slow = "Slow task..."
         self._task(slow)
         first.expect(lang.text("task.received", m=slow))
+        os.killpg(first.process.pid, signal.SIGSTOP)  # The next steps may outlast the three seconds.
         self._task("Quick task")
         second.expect(lang.text("task.received", m="Quick task"), lang.text("task.done"))
         first.kill()
