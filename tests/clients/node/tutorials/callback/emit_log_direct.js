@@ -22,9 +22,9 @@ amqp.connect(`amqp://${process.env.AMQP_HOST}:${process.env.AMQP_PORT}`, functio
     });
     channel.publish(exchange, severity, Buffer.from(msg));
     console.log(" [x] Sent %s: '%s'", severity, msg);
+    setTimeout(function() {
+      connection.close();
+      process.exit(0);
+    }, 500);
   });
-  setTimeout(function() {
-    connection.close();
-    process.exit(0);
-  }, 500);
 });

@@ -22,9 +22,9 @@ amqp.connect(`amqp://${process.env.AMQP_HOST}:${process.env.AMQP_PORT}`, functio
     });
     channel.publish(exchange, key, Buffer.from(msg));
     console.log(" [x] Sent %s:'%s'", key, msg);
+    setTimeout(function() {
+      connection.close();
+      process.exit(0);
+    }, 500);
   });
-  setTimeout(function() {
-    connection.close();
-    process.exit(0);
-  }, 500);
 });

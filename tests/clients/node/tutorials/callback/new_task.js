@@ -22,9 +22,9 @@ amqp.connect(`amqp://${process.env.AMQP_HOST}:${process.env.AMQP_PORT}`, functio
       persistent: true
     });
     console.log(" [x] Sent '%s'", msg);
+    setTimeout(function() {
+      connection.close();
+      process.exit(0);
+    }, 500);
   });
-  setTimeout(function() {
-    connection.close();
-    process.exit(0);
-  }, 500);
 });
