@@ -30,6 +30,20 @@ static inline uint64_t clock_wall_ms(void)
     return clock_read_ns(CLOCK_REALTIME) / 1000000U;
 }
 
+/* The wall clock minus the monotonic one. It is the same at each call until somebody sets the clock: between two ticks
+ * the coarse clocks stand still, so their difference is exact. */
+static inline int64_t clock_wall_offset_ms(void)
+{
+    uint64_t mono_ns;
+    uint64_t wall_ns;
+
+    do {
+        mono_ns = clock_read_ns(CLOCK_MONOTONIC_COARSE);
+        wall_ns = clock_read_ns(CLOCK_REALTIME_COARSE);
+    } while (clock_read_ns(CLOCK_MONOTONIC_COARSE) != mono_ns);
+    return (int64_t)(wall_ns - mono_ns) / 1000000;
+}
+
 static inline uint64_t clock_wall_s(void)
 {
     return clock_wall_ms() / 1000U;

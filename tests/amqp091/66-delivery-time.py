@@ -43,6 +43,20 @@ def never_before(ch):
 
 
 @check
+def those_of_one_time_keep_their_order(ch):
+    queue, first, times = ch.queue(), now_ms() + LONG, 20  # Some of these times lie at a tick of the queue's timer.
+    for i in range(400):
+        ch.publish("", queue, str(i), {"headers": {"x-opt-delivery-time": first + i % times}})
+        ready = ch.count(queue)  # So the broker reads each at another moment.
+    if ready > 0:
+        skip("on this busy machine, their time came before all were published")
+    ch.consume(queue, no_ack=True)
+    got = [int(m.body) for m in ch.deliveries(400)]
+    for offset in range(times):
+        eq([i for i in got if i % times == offset], [*range(offset, 400, times)])
+
+
+@check
 def not_ready_until_then(ch):
     for queue in each_type(ch):
         ch.publish("", queue, "later", later(LONG))

@@ -28,14 +28,14 @@ static int check_user(const struct identity *identity, const struct content_prop
 }
 
 /* From Unix time to the shard's clock; 0: it has come. By the wall clock of now, which may have been set since the
- * start. Both clocks are cut to milliseconds, hence one more. */
+ * start. Equal times give equal results, so that their messages keep their order. */
 static uint64_t due_at(int64_t unix_ms)
 {
     int64_t now_ms = (int64_t)clock_wall_ms();
 
     if (unix_ms <= now_ms)
         return 0;
-    return clock_mono_ms() + 1 + MIN((uint64_t)(unix_ms - now_ms), HOLD_MAX_MS);
+    return (uint64_t)(MIN(unix_ms, now_ms + (int64_t)HOLD_MAX_MS) - clock_wall_offset_ms());
 }
 
 /* A timestamp of AMQP 0-9-1 has seconds. */
