@@ -115,9 +115,19 @@ static struct node *join(struct str name)
 
 /* ---- what they have ---- */
 
+static uint64_t count_entries(void)
+{
+    uint64_t count;
+
+    pthread_mutex_lock(&meeting.mutex);
+    count = meeting.count;
+    pthread_mutex_unlock(&meeting.mutex);
+    return count;
+}
+
 static void wait_for_all(const struct node *node)
 {
-    while (atomic_load(&node->catalog_place) < meeting.count)
+    while (atomic_load(&node->catalog_place) < count_entries())
         usleep(1000);
 }
 

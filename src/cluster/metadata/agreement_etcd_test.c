@@ -398,6 +398,7 @@ static void too_slow_to_follow(void **state)
     for (uint32_t round = 0; round < 3; round++) {
         add(&nodes[0], ++number, 100);
         UNTIL(READ(&nodes[0], count) == NODES + number - 1);
+        UNTIL(READ(&nodes[1], count) == NODES + number - 1); /* It must not be overtaken, too. */
         save(&nodes[0]);
         usleep(500000);
     }

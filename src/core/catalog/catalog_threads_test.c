@@ -3,6 +3,7 @@
 #include "core/catalog/catalog_fixture.h"
 
 #include <pthread.h>
+#include <sched.h>
 
 #define READERS 2
 #define ROUNDS 1500
@@ -11,7 +12,7 @@
 struct reader {
     struct fixture *f;
     unsigned slot;
-    unsigned turns;
+    atomic_uint turns;
     unsigned wrong;
 };
 
@@ -130,12 +131,14 @@ static void readers_see_whole_views(void **state)
         readers[i] = (struct reader){.f = &f, .slot = i};
         assert_int_equal(pthread_create(&threads[i], NULL, read_views, &readers[i]), 0);
     }
+    for (unsigned i = 0; i < READERS; i++)
+        while (readers[i].turns == 0) /* A thread may start late. */
+            sched_yield();
     write_views(&f);
     atomic_store(&stop, true);
     for (unsigned i = 0; i < READERS; i++) {
         pthread_join(threads[i], NULL);
         assert_int_equal(readers[i].wrong, 0);
-        assert_true(readers[i].turns > 0);
     }
     catalog_commit(f.catalog);
     assert_int_equal(catalog_uncollected(f.catalog), 0);

@@ -35,6 +35,7 @@ struct world {
     struct log_checkpoint *checkpoint;
     uint32_t missing; /* shards that have not added yet */
     uint32_t running;
+    _Atomic uint32_t checkpoints;
     _Atomic uint32_t failures; /* cmocka asserts work in the main thread only */
 };
 
@@ -152,6 +153,17 @@ static void add_to_checkpoint(struct shard *shard)
     pthread_mutex_unlock(&world->mutex);
 }
 
+/* On a busy machine the shards could end before the thread that begins checkpoints has had its turn. */
+static void await_checkpoints(struct shard *shard)
+{
+    while (atomic_load(&shard->world->checkpoints) < 3 && log_failure(shard->world->rig.log) == 0) {
+        log_submit(shard->stream);
+        if (atomic_load(&shard->wants_checkpoint))
+            add_to_checkpoint(shard);
+        sleep_ms(1);
+    }
+}
+
 static void *shard_main(void *arg)
 {
     struct shard *shard = arg;
@@ -169,6 +181,8 @@ static void *shard_main(void *arg)
             add_to_checkpoint(shard);
         if (log_under_way(shard->stream) > 100000)
             sleep_ms(1);
+        if (turn == TURNS / 2)
+            await_checkpoints(shard);
     }
     pthread_mutex_lock(&shard->world->mutex);
     shard->world->running--;
@@ -205,7 +219,7 @@ static uint32_t make_checkpoints(struct world *world)
             world->missing = SHARDS;
             for (uint32_t i = 0; i < SHARDS; i++)
                 atomic_store(&world->shards[i].wants_checkpoint, true);
-            count++;
+            atomic_store(&world->checkpoints, ++count);
         }
         pthread_mutex_unlock(&world->mutex);
     }
