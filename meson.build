@@ -12,7 +12,7 @@
 # A test may #include the .c file it tests: the linker then never pulls that member from the archive,
 # because every global it defines is already there. Give all its globals by that one #include.
 project('tokkimq', 'c',
-  version: '0.11.0',
+  version: '0.12.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [

@@ -6,7 +6,7 @@
 #include "broker/state/peers.h"
 
 /* The version that this program states in its facts. */
-#define PEER_VERSION_OWN PEER_VERSION_COPIES
+#define PEER_VERSION_OWN PEER_VERSION_0_12
 
 /* From 0.8.0 on, each node states its version in its facts, and only that makes it count as upgraded. The catalog
  * therefore decides alone whether the cluster is upgraded, and every node still knows the answer after a restart.

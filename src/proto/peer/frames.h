@@ -85,7 +85,7 @@ enum peer_frame {
 };
 
 #define PEER_VERSION_LOWEST 1U
-#define PEER_VERSION_HIGHEST 8U
+#define PEER_VERSION_HIGHEST 9U
 /* The first version with NOTE_ANNOTATE, PEER_ACTIVITY and PEER_OVERFLOW. Older nodes are not sent these. */
 #define PEER_VERSION_OUTCOMES 5U
 

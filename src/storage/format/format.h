@@ -9,7 +9,7 @@
  * that is in the directory. FORMAT.md, section 8, lists them and says how to add one. This program
  * reads the formats from 1 to FORMAT_NEWEST. */
 #define FORMAT_FIRST 1U
-#define FORMAT_NEWEST 8U
+#define FORMAT_NEWEST 9U
 
 /* The layout of segments, batches, parts and frames: the format that brought it. */
 #define LAYOUT_VERSION 1U

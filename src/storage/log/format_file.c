@@ -16,6 +16,7 @@
 static const char *const first_programs[] = {
     [1] = "TokkiMQ 0.1.0", [2] = "TokkiMQ 0.2.0", [3] = "TokkiMQ 0.3.0", [4] = "TokkiMQ 0.4.0",
     [5] = "TokkiMQ 0.5.0", [6] = "TokkiMQ 0.6.0", [7] = "TokkiMQ 0.7.0", [8] = "TokkiMQ 0.8.0",
+    [9] = "TokkiMQ 0.12.0",
 };
 static_assert(ARRAY_LEN(first_programs) == FORMAT_NEWEST + 1, "each format has its first program");
 
