@@ -24,7 +24,7 @@
  *                 Acknowledged, rejected or purged
  *     EXPIRE      command first:64 count:64 time:64
  *     RETURN      command first:64 count:32 returns:32
- *                 Messages of a quorum queue came back, each for the `returns`th time
+ *                 Messages came back, or will have after a crash, each for the `returns`th time
  *     ANNOTATIONS incarnation:64 position:64 map
  *                 All that consumers have added to the message (core/queue/classic/annotations.h). In checkpoints, too
  *     KEY         incarnation:64 position:64 key:128 expires:64

@@ -3,6 +3,8 @@
 from durable import *
 from harness import *
 
+QUORUM = {"x-queue-type": "quorum"}
+
 
 def durable(ch):
     return ch.queue(unique(), exclusive=False, durable=True)
@@ -106,6 +108,22 @@ def of_a_message_in_two_queues(node):
     node.again()
     holds(node, one, ("0", True), ("fence", False))
     holds(node, two, ("0", False))
+
+
+if TOKKI:
+
+    @after("kill")
+    def deliveries_that_the_disk_never_learns_of(node):
+        """Behind a stalled disk a node delivers, and leaves the same data as this one, which delivers nothing."""
+        p = Publisher(node)
+        queues = [durable(p.ch), p.ch.queue(unique(), exclusive=False, durable=True, arguments=QUORUM)]
+        for queue in queues:
+            p.put(queue, *map(str, range(3)))
+        node.halt()  # after an orderly stop, the next crash must still be known as one
+        node.up()
+        node.again()
+        for queue in queues:
+            holds(node, queue, *numbered(0, 3, True))
 
 
 main()

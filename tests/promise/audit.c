@@ -21,7 +21,7 @@ static void note_found(struct sim *sim, const struct client *auditor, uint8_t fo
             &last[delivery->queue][known->publisher][lane_of_message(known, delivery->queue)];
         CHECK(sim, delivery->index > *before, "queue %u has message %u behind message %u",
               delivery->queue, delivery->index, *before);
-        CHECK(sim, delivery->is_redelivered || !(known->flagged >> delivery->queue & 1),
+        CHECK(sim, delivery->is_redelivered || !(known->delivered >> delivery->queue & 1),
               "message %u of queue %u was delivered, and does not say so", delivery->index,
               delivery->queue);
         CHECK(sim, !(known->gone >> delivery->queue & 1),

@@ -56,12 +56,10 @@ static void take_turn(struct sim *sim)
     }
 }
 
-/* The clients pause. Every confirm arrives, and the log learns of every delivery and every purge. */
+/* The clients pause. Every confirm arrives, and the log learns of every purge. */
 static void pause_clients(struct sim *sim)
 {
     say(sim, "pause");
-    for (uint32_t index = 1; index <= sim->count; index++)
-        sim->known[index].flagged = sim->known[index].delivered;
     machine_settle(sim, &sim->machine);
     for (uint32_t index = 1; index <= sim->count; index++)
         sim->known[index].gone |= sim->known[index].purged & (uint8_t)~sim->known[index].delivered;

@@ -20,7 +20,6 @@ struct known {
     uint8_t publisher;
     uint8_t queues;       /* that store it; 0: it is transient, or a crash has taken it */
     uint8_t delivered;    /* by these it was given to a client that must acknowledge it */
-    uint8_t flagged;      /* here a crash must leave it marked as redelivered */
     uint8_t released;     /* here a client has let it go, in any way */
     uint8_t acknowledged; /* here by an acknowledgement that may count */
     uint8_t arrived;      /* here it stands, whatever mail is under way */

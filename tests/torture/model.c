@@ -138,20 +138,14 @@ static bool is_there(const struct model *model, const struct model_message *mess
 
 static void on_queue_event(struct model_queue *queue, const struct event *event)
 {
-    struct model_lane *lane;
-
     if (!queue)
         return; /* what came too late for a queue that was deleted */
-    lane = &queue->lanes[lane_number(event->position)];
     if (event->kind == EVENT_ADD)
         add_message(queue, event);
     else if (event->kind == EVENT_GONE || event->kind == EVENT_RETIRE)
         take_message(queue, event);
-    else if (event->kind == EVENT_RETURN)
-        return_message(queue, event);
     else
-        lane->marked = MAX(lane->marked, event->position & LANE_REST);
-    lane->ever_marked = MAX(lane->ever_marked, lane->marked);
+        return_message(queue, event);
 }
 
 void model_step(struct model *model)
@@ -183,7 +177,6 @@ void model_step(struct model *model)
     case EVENT_ADD:
     case EVENT_GONE:
     case EVENT_RETIRE:
-    case EVENT_MARK:
     case EVENT_RETURN:
         on_queue_event(find_queue(model, event), event);
         break;
@@ -214,12 +207,8 @@ static const char *message_differs(const struct model *model, const struct model
                                    const struct model_message *message,
                                    const struct found_message *there, bool is_clean, char text[256])
 {
-    const struct model_lane *lane = &queue->lanes[lane_number(message->position)];
-    uint64_t position = message->position & LANE_REST;
-    bool must_be_redelivered =
-        message->was_redelivered || message->returns > 0 || (!is_clean && position < lane->marked);
-    /* A mark may run ahead; after a good end each message says for itself. */
-    bool may_be_redelivered = must_be_redelivered || (!is_clean && position < lane->ever_marked);
+    /* After a crash any message may have been delivered. After a good end each message says for itself. */
+    bool must_be_redelivered = message->was_redelivered || message->returns > 0 || !is_clean;
 
     if (there->position != message->position || there->number != message->number)
         snprintf(text, 256,
@@ -242,7 +231,7 @@ static const char *message_differs(const struct model *model, const struct model
     else if (must_be_redelivered && !there->is_redelivered)
         snprintf(text, 256, "queue q%u: message %u at %llu is not flagged redelivered", queue->name,
                  message->number, (unsigned long long)message->position);
-    else if (there->is_redelivered && !may_be_redelivered &&
+    else if (there->is_redelivered && !must_be_redelivered &&
              !was_dead(model, queue, message->position))
         snprintf(text, 256, "queue q%u: message %u at %llu was not delivered, and says so",
                  queue->name, message->number, (unsigned long long)message->position);
@@ -312,7 +301,7 @@ const char *model_differs(const struct model *model, const struct found *found, 
 /* ---- a new life ---- */
 
 static void settle_queue(const struct model *model, struct model_queue *queue,
-                         const struct found_queue *found, bool is_clean)
+                         const struct found_queue *found)
 {
     size_t kept = 0;
 
@@ -329,21 +318,13 @@ static void settle_queue(const struct model *model, struct model_queue *queue,
         queue->messages[kept++] = message;
     }
     queue->count = kept;
-    for (int i = 0; i < SIM_LANES; i++) {
-        struct model_lane *lane = &queue->lanes[i];
-        /* A mark that no message showed may have been there, too; it ran ahead of those that come now. */
-        lane->ever_marked = MAX(lane->ever_marked, found->marked[i]);
-        /* After a good end each entry says for itself whether it was delivered. */
-        if (is_clean)
-            lane->marked = 0;
-    }
 }
 
 void model_settle(struct model *model, const struct found *found)
 {
     for (uint8_t name = 0; name < SIM_QUEUES; name++)
         if (model->queues[name])
-            settle_queue(model, model->queues[name], &found->queues[name], found->is_clean);
+            settle_queue(model, model->queues[name], &found->queues[name]);
     model->committed_count = 0;
     model->events.count = 0;
     model->applied = 0;

@@ -113,8 +113,7 @@ struct search {
 static int find_message(struct search *search, const struct recovered_entry *entry)
 {
     struct sim *sim = search->restoring->sim;
-    bool is_marked =
-        !search->restoring->found.is_clean && entry->position < search->model->delivered;
+    bool has_crashed = !search->restoring->found.is_clean;
     uint32_t returns = return_counts_get(search->model->returns, entry->position);
     struct message message;
     uint32_t number;
@@ -130,7 +129,7 @@ static int find_message(struct search *search, const struct recovered_entry *ent
                                entry->expires_ms,
                                number,
                                returns,
-                               entry->is_redelivered || is_marked || returns > 0,
+                               entry->is_redelivered || has_crashed || returns > 0,
                                false};
     return 0;
 }
@@ -217,11 +216,9 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
         rc = restore_queue(queue, &restoring->recovery, sim->log, &restoring->error);
     if (rc != 0)
         return rc;
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+    restore_flag_deliveries(queue, sim->log);
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         found->tail[i] = lane->entries.tail;
-        found->marked[i] = lane->marked;
-        sim->queues[name].marked[i] = lane->marked;
-    }
     for (size_t i = 0; i < found->count; i++) {
         struct found_message *message = &found->messages[i];
         struct live_message live = {

@@ -146,28 +146,6 @@ void shard_note_change(struct sim *sim, const struct sim_queue *queue,
         note_in(sim, shard, event, sim->shards[shard].began_in);
 }
 
-/* `upto`: positions of the lane below have been delivered. The mark may run ahead, and is staged when it
- * moves. */
-static void note_delivered(struct sim *sim, struct sim_queue *queue, const struct lane *lane,
-                           uint64_t upto)
-{
-    uint64_t marked = lane->marked;
-    uint16_t shard = queue->queue->ref.shard;
-    struct event event = {
-        .kind = EVENT_MARK,
-        .incarnation = queue->queue->ref.incarnation,
-        .position = position_with_lane(lane, marked),
-        .name = queue->name,
-    };
-
-    CHECK(sim, upto <= marked || sim->is_unreadable, "queue %u delivered %llu, and has marked %llu",
-          queue->name, (unsigned long long)upto - 1, (unsigned long long)marked);
-    if (marked <= queue->marked[lane->number])
-        return;
-    queue->marked[lane->number] = marked;
-    note_in(sim, shard, event, sim->shards[shard].began_in);
-}
-
 /* It left, or died, by itself: its time was over, or the queue too long. */
 static void look_at_end(struct sim *sim, const struct sim_queue *queue, struct live_message *live,
                         bool is_gone, bool has_ready_before)
@@ -193,8 +171,6 @@ static void look_at_end(struct sim *sim, const struct sim_queue *queue, struct l
 
 void queue_observe(struct sim *sim, struct sim_queue *queue)
 {
-    uint64_t delivered[SIM_LANES] = {0};
-    const struct lane *lane;
     bool has_ready = false;
     size_t kept = 0;
 
@@ -221,13 +197,9 @@ void queue_observe(struct sim *sim, struct sim_queue *queue)
         live.is_unacked = state == MESSAGE_UNACKED && !live.is_dead;
         live.is_leaving &= live.is_unacked;
         live.is_paged = false;
-        if (live.is_unacked && live.is_kept)
-            delivered[lane_number(live.position)] = (live.position & LANE_REST) + 1;
         queue->messages[kept++] = live;
     }
     queue->count = kept;
-    for (uint32_t i = 0; (lane = queue_lane(queue->queue, i)); i++)
-        note_delivered(sim, queue, lane, delivered[i]);
     queue_check(sim, queue);
     shard_settled(sim, queue->queue->ref.shard);
 }
@@ -289,8 +261,6 @@ void queue_begin(struct sim *sim, uint8_t name, struct queue *queue)
     at->sim = sim;
     at->queue = queue;
     at->name = name;
-    for (uint32_t i = 0; queue_lane(queue, i); i++)
-        at->marked[i] = queue_lane(queue, i)->marked;
     at->count = 0;
     at->consumer = NULL;
     at->getters = 0;

@@ -37,7 +37,6 @@ enum event_kind {
     EVENT_ADD,
     EVENT_GONE,
     EVENT_RETIRE,
-    EVENT_MARK,
     EVENT_RETURN,
     EVENT_COMMIT,
 };
@@ -49,7 +48,7 @@ struct event {
     lsn_t part;
     uint64_t transaction;
     uint64_t incarnation; /* of the queue */
-    uint64_t position;    /* of the message, with its lane; of EVENT_MARK: the mark */
+    uint64_t position;    /* of the message, with its lane */
     uint64_t expires_ms;  /* wall clock */
     uint32_t number;      /* of the message: its bytes follow from it */
     uint32_t returns;     /* how often it came back */
@@ -79,9 +78,7 @@ struct model_message {
 
 /* What holds for all messages of a lane. */
 struct model_lane {
-    uint64_t marked;
-    uint64_t ever_marked; /* in all lives */
-    uint64_t tail;        /* behind the highest position that was given */
+    uint64_t tail; /* behind the highest position that was given */
 };
 
 struct model_queue {
@@ -122,7 +119,6 @@ struct found_message {
 
 struct found_queue {
     uint64_t incarnation;
-    uint64_t marked[SIM_LANES];
     uint64_t tail[SIM_LANES];
     struct found_message *messages;
     size_t count;
@@ -189,7 +185,6 @@ struct sim_queue {
     struct sim *sim;
     struct queue *queue; /* NULL: there is none of this name */
     uint8_t name;
-    uint64_t marked[SIM_LANES];    /* the newest marks that were staged */
     struct live_message *messages; /* by place */
     size_t count;
     size_t capacity;

@@ -118,6 +118,8 @@ static void note_drop(const struct broker_shard *here, const struct queue *queue
     if (death == DEATH_DUE)
         drops_note(here->node, DROP_DELAYED_UNDELIVERABLE, queue->vhost,
                    queue->settings.effective.dead_letter_exchange);
+    else if (death == DEATH_DELIVERY_LIMIT && !queue->settings.effective.dead_letter_exchange.data)
+        drops_note(here->node, DROP_DELIVERY_LIMIT, queue->vhost, queue->name);
     else
         drops_note(here->node, reason, queue->vhost, queue->name);
 }

@@ -19,6 +19,8 @@
 #include <stdio.h>
 #include "broker/ops/undo.h"
 
+#define AWAIT_POLL_NS 100000L
+
 struct recover {
     struct node *node;
     struct recovery recovery;
@@ -297,10 +299,22 @@ static void attach_queues(struct node *node)
         shard_read_clock(broker->shard);
         for (uint32_t slot = 0; slot < slots; slot++) {
             struct queue *queue = queue_table_get(broker->queues.table, slot);
-            if (queue)
-                queue_attach(queue);
+            if (!queue)
+                continue;
+            restore_flag_deliveries(queue, node->log);
+            queue_attach(queue);
         }
     }
+}
+
+/* A crash must be known as one, also if the disk stalls from now on: the message store ends with an orderly stop, and
+ * deliveries do not wait for it. Any record will do, and this one changes nothing. node_await_recovery waits for it. */
+static void log_start_of_node(const struct recover *recover)
+{
+    struct stage *stage = &recover->node->brokers[CATALOG_SHARD]->stage;
+
+    (void)stage_undo(stage, recover->recovery.last_transaction);
+    (void)stage_submit(stage, true);
 }
 
 int node_recover_checked(struct node *node, const struct metadata_check *check,
@@ -328,6 +342,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
     shard_current = NULL;
     if (rc == 0) {
         recovery_log_undone(&recover.recovery, &node->brokers[CATALOG_SHARD]->stage);
+        if (log_was_clean(node->log) && recover.messages > 0)
+            log_start_of_node(&recover);
         node_begin_journal(node);
         if (!node->agreed)
             node_add_defaults(node, log_recovers(node->log));
@@ -348,4 +364,15 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
 int node_recover(struct node *node, struct log_error *error)
 {
     return node_recover_checked(node, &(struct metadata_check){0}, error);
+}
+
+void node_await_recovery(struct node *node)
+{
+    struct stage *stage = &node->brokers[CATALOG_SHARD]->stage;
+    lsn_t lsn = stage_all(stage);
+
+    (void)stage_submit(stage, true);
+    while (log_durable(stage->stream) < lsn && log_failure(node->log) == 0 &&
+           !(node_alarms(node) & ALARM_DISK))
+        (void)nanosleep(&(struct timespec){.tv_nsec = AWAIT_POLL_NS}, NULL);
 }

@@ -32,4 +32,8 @@ struct metadata_check {
 MUST_CHECK int node_recover_checked(struct node *node, const struct metadata_check *check,
                                     struct log_error *error);
 
+/* After log_start, before the shards run: waits until the records that the recovery has staged are durable. It does not
+ * wait for room on a full disk, because consumers must be able to make some. */
+void node_await_recovery(struct node *node);
+
 #endif

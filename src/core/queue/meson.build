@@ -39,6 +39,7 @@ sources += files(
   'lane/arrivals.c',
   'lane/dead.c',
   'lane/deferral.c',
+  'lane/delivery_count.c',
   'lane/lane.c',
   'lane/ready.c',
   'lane/records.c',

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/queue/replica/copy.h"
 #include "core/queue/replica/copy_history.h"
 #include "core/recovery/queue_model.h"
 #include "core/stream/state.h"
@@ -264,4 +265,16 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
             rc = restore_lane(lane, model, log, error);
     }
     return rc;
+}
+
+void restore_flag_deliveries(struct queue *queue, const struct log *log)
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; !log_was_clean(log) && (lane = queue_lane(queue, i)); i++) {
+        if (queue->copy && lane->spans.count > 0)
+            continue;
+        lane->marked = MAX(lane->marked, lane->entries.tail); /* so that nothing is staged */
+        lane_copy_flag(lane, lane->entries.tail);
+    }
 }

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "core/catalog/command_codec.h"
 #include "core/queue/features/remains.h"
+#include "core/queue/lane/delivery_count.h"
 #include "core/queue/lane/ready.h"
 #include "core/queue/lane/records.h"
 #include "storage/format/format.h"
@@ -183,6 +184,40 @@ static uint64_t write_annotations(struct log_gather *gather, const struct lane *
     return written;
 }
 
+static void write_counts(struct log_gather *gather, const struct lane *lane, uint64_t first,
+                         const uint32_t counts[ENTRIES_PER_CHUNK])
+{
+    uint32_t bytes = 16 + ENTRIES_PER_CHUNK * sizeof(uint32_t);
+    struct writer w = writer_of(
+        log_gather_record(gather, RECORD_RETURN_STATE, record_versions[RECORD_RETURN_STATE], bytes),
+        bytes);
+
+    writer_u64(&w, lane->incarnation);
+    writer_u64(&w, first);
+    for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
+        writer_u32(&w, counts[i]);
+}
+
+/* The counts of deliveries that are under way follow those of write_returns, and replace them. Returns the number of records. */
+static uint64_t write_deliveries(struct log_gather *gather, const struct lane *lane, uint64_t from,
+                                 const struct state_part *part)
+{
+    uint32_t counts[ENTRIES_PER_CHUNK];
+    uint64_t written = 0;
+
+    if (!lane_has_counted_deliveries(lane))
+        return 0;
+    for (uint64_t p = entries_next_live(&lane->entries, from); p < part->next;
+         p = entries_next_live(&lane->entries, chunk_end(p))) {
+        uint64_t first = p - p % ENTRIES_PER_CHUNK;
+        if (!lane_counts_to_store(lane, first, counts))
+            continue;
+        write_counts(gather, lane, first, counts);
+        written++;
+    }
+    return written;
+}
+
 /* How often the messages came back that are in chunks of [from, part->next). Returns the number of records. */
 static uint64_t write_returns(struct log_gather *gather, const struct lane *lane, uint64_t from,
                               const struct state_part *part)
@@ -193,14 +228,7 @@ static uint64_t write_returns(struct log_gather *gather, const struct lane *lane
 
     for (const struct returned_chunk *chunk = return_counts_next(counts, from / ENTRIES_PER_CHUNK);
          chunk && chunk->number < end; chunk = return_counts_next(counts, chunk->number + 1)) {
-        uint32_t bytes = 16 + ENTRIES_PER_CHUNK * sizeof(uint32_t);
-        struct writer w = writer_of(log_gather_record(gather, RECORD_RETURN_STATE,
-                                                      record_versions[RECORD_RETURN_STATE], bytes),
-                                    bytes);
-        writer_u64(&w, lane->incarnation);
-        writer_u64(&w, chunk->number * ENTRIES_PER_CHUNK);
-        for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
-            writer_u32(&w, chunk->returns[i]);
+        write_counts(gather, lane, chunk->number * ENTRIES_PER_CHUNK, chunk->returns);
         written += 1 + write_annotations(gather, lane, chunk);
     }
     return written;
@@ -374,7 +402,8 @@ static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
             write_page(gather, stage, lane, part.page_at[i], &w);
         BUG_ON(w.failed || w.pos != w.end, "queue state of %zu bytes", writer_len(&w));
         past_write_states(gather, lane, from, part.next);
-        written += part.looked + write_returns(gather, lane, from, &part) +
+        written += part.looked + write_returns(gather, lane, from, &part);
+        written += write_deliveries(gather, lane, from, &part) +
                    write_keys(gather, lane, from, &part) +
                    write_holds(gather, stage, lane, from, &part);
     } while (part.next < lane->entries.tail && written < max_items);
@@ -393,7 +422,7 @@ static uint64_t write_queue(struct log_gather *gather, const struct stage *stage
     for (uint32_t i = lane_of_walk(walk, queue); (lane = queue_lane(queue, i)); i++) {
         /* Replay adds no message below the end of a state. */
         lane_write_deferred(lane, UINT64_MAX);
-        /* A message that was delivered at once is marked, and never was in the log: its position is given again. */
+        /* A replica may have a mark, although none of its messages was ever in the log. */
         if (lane->sequence > 0 || lane->marked > 0)
             written +=
                 1 + write_lane(gather, stage, lane, walk, max_items - MIN(written, max_items));

@@ -164,6 +164,7 @@ static int load(struct node *node, const struct settings *settings, const struct
         store_complain(settings, &error, rc, errors);
         return rc;
     }
+    node_await_recovery(node);
     if (!log_report_name(node->log))
         return 0;
     log_warn("the data directory was recovered with data loss; see the report", "file=%s/%s",

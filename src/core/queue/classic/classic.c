@@ -69,8 +69,7 @@ static inline __attribute__((always_inline)) void deliver_taken(struct lane *lan
         }
     } else {
         lane->queue->stats.delivered_ack++;
-        if (is_kept(lane, message) && position < lane->deferred_from)
-            lane->to_mark = MAX(lane->to_mark, position + 1);
+        lane_count_delivery(lane, position, message);
         message->state = MESSAGE_UNACKED;
         lane->unacked++;
         consumer->unacked++;
@@ -103,8 +102,7 @@ void lane_end_dispatch(struct lane *lane)
     expire_head(lane);
     if (lane->ahead_to != 0)
         lane_read_ahead(lane);
-    if (lane->to_mark > lane->marked)
-        mark_delivered(lane);
+    lane_flush_deliveries(lane);
 }
 
 /* Deliver what consumers can take. False when a message is left that the next one must wait for. */
@@ -139,8 +137,7 @@ static HOT bool dispatch_lane(struct lane *lane)
         lane_read_ahead(lane);
     if (UNLIKELY(gone.count > 0))
         flush_gone(lane, &gone);
-    if (UNLIKELY(lane->to_mark > lane->marked))
-        mark_delivered(lane);
+    lane_flush_deliveries(lane);
     return is_empty;
 }
 
@@ -237,8 +234,7 @@ static COLD bool deliver_at_once(struct lane *lane, const struct message *messag
         (has_dead_letters(lane) || classic_of(lane->queue)->policy))
         *lsn = log_message(lane, position, message);
     deliver_message(lane, consumer, position, entries_at(&lane->entries, position), &none);
-    if (*lsn != 0 && lane->to_mark > lane->marked)
-        mark_delivered(lane);
+    lane_flush_deliveries(lane);
     return true;
 }
 
@@ -460,10 +456,8 @@ void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct me
     if (!no_ack) {
         entry->state = MESSAGE_UNACKED;
         lane->unacked++;
-        if (is_kept(lane, entry) && position >= lane->marked && position < lane->deferred_from) {
-            lane->to_mark = position + 1;
-            mark_delivered(lane);
-        }
+        lane_count_delivery(lane, position, entry);
+        lane_flush_deliveries(lane);
         *message = message_reference(lane->host->shard, entry);
         if (has_returns(lane, message))
             tell_returns(lane, position, message);

@@ -102,7 +102,7 @@ static uint64_t wait_ms(const struct lane *lane, uint64_t position)
     const struct queue_effective *effective = &lane->queue->settings.effective;
     uint64_t min_ms = effective->retry_min_ms;
     uint64_t max_ms = MAX(effective->retry_max_ms, min_ms);
-    uint64_t returns = lane_returns(lane, position);
+    uint64_t returns = lane_read_returns(lane, position).all;
 
     return returns > max_ms / min_ms ? max_ms : min_ms * MAX(returns, 1ULL);
 }

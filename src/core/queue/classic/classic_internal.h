@@ -4,14 +4,13 @@
 #define TOKKI_CORE_QUEUE_CLASSIC_INTERNAL_H
 
 #include "core/queue/classic/classic.h"
+#include "core/queue/lane/delivery_count.h"
 #include "core/queue/lane/ready.h"
 #include "core/queue/lane/records.h"
 #include "core/queue/lane/retired.h"
 
 /* ---- messages that come back to a quorum queue (classic_return.c) ---- */
 
-/* How often has the message at `position` come back? */
-uint32_t lane_returns(const struct lane *lane, uint64_t position);
 /* The message at `position` came back. False: more often than it may. */
 bool count_entry_return(struct lane *lane, struct returned_run *run, uint64_t position,
                         const struct message *message, enum queue_settle_how how);
@@ -26,17 +25,11 @@ void tell_returns(struct lane *lane, uint64_t position, struct message *message)
 void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,
                       struct message *message);
 
-/* Does the queue count how often messages come back, and tell consumers? Classic ones do it for a limit alone. */
-static inline bool tells_returns(const struct queue *queue)
-{
-    return queue->ref.type == QUEUE_QUORUM ||
-           queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT;
-}
-
 /* It may have come back before. */
 static inline bool has_returns(const struct lane *lane, const struct message *message)
 {
-    return UNLIKELY(message->flags & MESSAGE_REDELIVERED) && tells_returns(lane->queue);
+    return UNLIKELY(message->flags & MESSAGE_REDELIVERED) && lane->entries.returns &&
+           tells_returns(lane->queue);
 }
 
 /* classic.c, for a dispatch policy: deliver a message that is not counted as ready any more. */
@@ -44,7 +37,7 @@ void lane_deliver_taken(struct lane *lane, struct consumer *consumer, uint64_t p
                         struct message *message, bool keeps_entry);
 void lane_get_taken(struct lane *lane, bool no_ack, uint64_t position, struct message *entry,
                     struct message *message);
-/* After the last of them: read ahead, and tell the log how far deliveries went. */
+/* After the last of them: read ahead, and stage the counts of the deliveries. */
 void lane_end_dispatch(struct lane *lane);
 
 /* classic.c: append a message that the leader has taken, whatever the queue's rules say. Takes its reference. */

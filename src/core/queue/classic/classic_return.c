@@ -15,66 +15,16 @@
 /* What the headers add at most: the size of a new table, and for each a short string, a tag and a number. */
 #define COUNT_HEADER_BYTES (4 + 2 * (1 + 16 + 1 + 8))
 
-/* The delivery-count of AMQP 1.0 leaves releases out, also where they count for the limit. So the stored number of
- * such a queue has two parts: all returns in the low bits, and the releases among them above. Neither overflows. */
-#define RELEASES_SHIFT 21U
-#define PACKED_RETURNS_MAX ((1U << RELEASES_SHIFT) - 1)
-#define PACKED_RELEASES_MAX (INT32_MAX >> RELEASES_SHIFT)
-
-struct returns {
-    uint32_t all;
-    uint32_t releases;
-};
-
-/* ---- the log ---- */
-
-static void note_returned(struct lane *lane, struct returned_run *run, uint64_t position,
-                          uint32_t returns)
-{
-    if (run->count > 0 && run->count < RECORD_RETURN_MAX && run->first + run->count == position &&
-        run->returns == returns) {
-        run->count++;
-        return;
-    }
-    flush_returned(lane, run);
-    *run = (struct returned_run){position, 1, returns};
-}
-
 /* ---- counting ---- */
-
-static bool counts_releases(const struct lane *lane)
-{
-    return queue_quorum_rules(&lane->queue->settings)->counts_releases;
-}
-
-static struct returns read_returns(const struct lane *lane, uint64_t position)
-{
-    uint32_t stored = return_counts_get(lane->entries.returns, position);
-
-    if (stored > RETURNS_MAX || !counts_releases(lane))
-        return (struct returns){.all = stored};
-    return (struct returns){stored & PACKED_RETURNS_MAX, stored >> RELEASES_SHIFT};
-}
-
-uint32_t lane_returns(const struct lane *lane, uint64_t position)
-{
-    return read_returns(lane, position).all;
-}
 
 /* False: the message came back more often than it may. */
 static bool count_return(struct lane *lane, struct returned_run *run, uint64_t position,
                          bool is_kept, enum queue_settle_how how)
 {
-    struct returns count = read_returns(lane, position);
-    uint32_t returns;
+    uint32_t returns = lane_returns_after(lane, position, how);
 
-    if (count.all < (counts_releases(lane) ? PACKED_RETURNS_MAX : RETURNS_MAX)) {
-        count.all++;
-        count.releases += how == QUEUE_SETTLE_RELEASE && counts_releases(lane) &&
-                          count.releases < PACKED_RELEASES_MAX;
-    }
-    returns = count.all | count.releases << RELEASES_SHIFT;
-    if (count.all > lane->queue->settings.effective.delivery_limit) {
+    if (returns == RETURNS_TOO_MANY &&
+        lane->queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT) {
         if (!has_dead_letters(lane) && lane->host->events->poisoned)
             lane->host->events->poisoned(lane->queue);
         return false;
@@ -126,7 +76,7 @@ static struct str with_count(struct str headers, struct returns returns, struct 
 
 COLD void tell_returns(struct lane *lane, uint64_t position, struct message *message)
 {
-    struct returns returns = read_returns(lane, position);
+    struct returns returns = lane_read_returns(lane, position);
     struct queue_host *host = lane->host;
     struct content_props props;
     struct writer w;

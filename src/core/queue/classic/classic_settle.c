@@ -181,6 +181,8 @@ static lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
 
     if (how != QUEUE_SETTLE_ACK)
         lane_write_deferred(lane, end);
+    if (UNLIKELY(is_requeue(how)) && !counts_returns(lane, &settling))
+        lane_uncount_deliveries(lane, first, end);
     for (uint64_t position = first; position < end;) {
         struct entry_page *page = entries_page(&lane->entries, position);
         if (UNLIKELY(page))

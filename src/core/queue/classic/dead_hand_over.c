@@ -16,7 +16,11 @@
 /* It may still look as if it waited for a retry. */
 static void restore_one(struct lane *lane, uint64_t position, uint32_t mark)
 {
-    if (entries_next_live(&lane->entries, position) != position)
+    bool is_over_limit = mark == RETURNS_TOO_MANY &&
+                         lane->queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT;
+
+    if (entries_next_live(&lane->entries, position) != position ||
+        !(is_over_limit || has_dead_letters(lane)))
         return;
     lane_release_range(lane, position, position + 1);
     if (lane_take_ready(lane, position))
@@ -39,8 +43,7 @@ void dead_restore(struct queue *queue)
     struct lane *lane;
 
     for (uint32_t i = 0; queue->state == QUEUE_LIVE && (lane = queue_lane(queue, i)); i++)
-        if (has_dead_letters(lane))
-            restore_lane(lane);
+        restore_lane(lane);
 }
 
 /* ---- reading back ---- */

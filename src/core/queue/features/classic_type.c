@@ -7,6 +7,7 @@
 #include "core/queue/features/past.h"
 #include "core/queue/features/steering.h"
 #include "core/queue/features/stories.h"
+#include "core/queue/lane/delivery_count.h"
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/paging/load.h"
@@ -20,6 +21,8 @@ static void configure(struct queue *queue, const struct queue_effective *old)
                       now->is_traced ? &stories_observer : NULL);
     if (old)
         steering_follow(queue, old);
+    if (old && old->delivery_limit != now->delivery_limit)
+        queue_recount_deliveries(queue);
 }
 
 static uint64_t purge(struct queue *queue, lsn_t *lsn)

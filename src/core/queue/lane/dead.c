@@ -91,13 +91,22 @@ static COLD void mark_dead(struct lane *lane, uint64_t first, uint64_t count,
             lane_set_returns(lane, position, mark);
 }
 
+/* A node that stops publishes no more dead letters. Without the mark, a message that is unacknowledged at each stop would
+ * be delivered again at each start. */
+static bool must_stay_dead(const struct lane *lane, enum queue_death reason)
+{
+    return lane->queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE ||
+           (reason == DEATH_DELIVERY_LIMIT &&
+            atomic_load_explicit(&lane->host->shard->stop_requested, memory_order_relaxed));
+}
+
 void lane_note_dead(struct lane *lane, uint64_t first, uint64_t count, enum queue_death reason)
 {
     struct dead_queue *dead = dead_of(lane->queue);
 
     lane->unacked += count;
     lane->dead += count;
-    if (lane->queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE)
+    if (must_stay_dead(lane, reason))
         mark_dead(lane, first, count, reason);
     for (uint64_t done = 0; done < count;) {
         uint32_t part = (uint32_t)MIN(count - done, (uint64_t)UINT32_MAX);

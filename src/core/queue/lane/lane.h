@@ -9,6 +9,13 @@
 #include "core/queue/lane/hooks.h"
 #include "core/queue/model/queue.h"
 
+/* Neighbouring messages that came back, each for the `returns`th time. A run becomes one record. */
+struct returned_run {
+    uint64_t first;
+    uint32_t count;
+    uint32_t returns;
+};
+
 /* A classic queue has one lane, or one for each priority. A lane knows nothing of consumers. It can
  * be written to the log, leave memory and come back by itself: records name it by an incarnation of
  * its own.
@@ -29,17 +36,16 @@ struct lane {
     uint64_t dead;    /* of the unacknowledged ones: given up, and the dead letter is on its way */
     uint64_t held;    /* of the unacknowledged ones: they wait for their time (classic_hold.c) */
     uint64_t retired; /* of the unacknowledged ones: gone for clients, but kept (retired.h) */
-    struct lane_past *past;    /* NULL: none is retired */
-    uint64_t ready_bytes;      /* body bytes of ready messages */
-    uint64_t unmoved_from;     /* no entry before it is in a receive block (relocate.h) */
-    uint64_t ahead_from;       /* chunks [ahead_from, ahead_to) were requested (load.h) ... */
-    uint64_t ahead_to;         /* ... 0: none */
-    uint64_t epoch;            /* of a replicated queue: the term of its last span; else 0 */
-    uint64_t sequence;         /* number of its last command in the log */
-    uint64_t marked;           /* the log says: positions below may have been delivered */
-    uint64_t to_mark;          /* persistent messages below this position were delivered */
-    uint64_t delivered_before; /* queue->stats.delivered_ack when `marked` was last written */
-    uint64_t deferred_from;    /* persistent messages from here on have no record (unconfirmed.h) */
+    struct lane_past *past; /* NULL: none is retired */
+    uint64_t ready_bytes;   /* body bytes of ready messages */
+    uint64_t unmoved_from;  /* no entry before it is in a receive block (relocate.h) */
+    uint64_t ahead_from;    /* chunks [ahead_from, ahead_to) were requested (load.h) ... */
+    uint64_t ahead_to;      /* ... 0: none */
+    uint64_t epoch;         /* of a replicated queue: the term of its last span; else 0 */
+    uint64_t sequence;      /* number of its last command in the log */
+    uint64_t marked; /* positions below may have been delivered; replicas keep it up to date */
+    struct returned_run deliveries; /* counted in advance, and not staged yet (delivery_count.h) */
+    uint64_t deferred_from; /* persistent messages from here on have no record (unconfirmed.h) */
     struct unconfirmed *unconfirmed; /* NULL: it keeps no tickets */
     struct list unmoved;             /* on host->unmoved */
     uint64_t restored;         /* messages below this position were there at the node's start */

@@ -2,20 +2,6 @@
 /* Neighbouring messages with the same change share one record. */
 #include "core/queue/lane/records.h"
 
-/* With so many deliveries since the last mark the next one runs ahead, at most so far. */
-#define MARK_BURST 64U
-#define MARK_AHEAD_MAX 65536U
-
-COLD void mark_delivered(struct lane *lane)
-{
-    uint64_t burst = lane->queue->stats.delivered_ack - lane->delivered_before;
-    uint64_t ahead = burst < MARK_BURST ? 0 : MIN(4 * burst, (uint64_t)MARK_AHEAD_MAX);
-
-    lane->delivered_before = lane->queue->stats.delivered_ack;
-    lane->marked = lane->to_mark + ahead;
-    stage_delivered(lane->host->stage, lane->incarnation, lane->marked);
-}
-
 /* The messages [first, end) are gone. The lane has a table of returns. */
 static void lane_forget_annotations(struct lane *lane, uint64_t first, uint64_t end)
 {

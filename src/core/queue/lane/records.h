@@ -54,11 +54,6 @@ static inline lsn_t log_message(struct lane *lane, uint64_t position, const stru
     return lsn;
 }
 
-/* Tell the log how far deliveries went, so that messages which come back after a crash are marked
- * as redelivered. Under load the mark runs ahead of the deliveries: then it is seldom written and
- * seldom late. It may mark too many messages. No reply waits for it. */
-void mark_delivered(struct lane *lane);
-
 /* Positions of persistent messages that are gone; in a replicated queue of all messages. A run of them becomes one record. */
 struct gone_run {
     enum record_kind kind;
@@ -99,15 +94,21 @@ void remove_from_page(struct lane *lane, struct entry_page *page, uint64_t numbe
 
 /* ---- messages that came back ---- */
 
-/* Neighbouring messages that came back, each for the `returns`th time. A run becomes one record. */
-struct returned_run {
-    uint64_t first;
-    uint32_t count;
-    uint32_t returns;
-};
-
 /* Write the record of the run. */
 void flush_returned(struct lane *lane, struct returned_run *run);
+
+static inline void note_returned(struct lane *lane, struct returned_run *run, uint64_t position,
+                                 uint32_t returns)
+{
+    if (run->count > 0 && run->count < RECORD_RETURN_MAX && run->first + run->count == position &&
+        run->returns == returns) {
+        run->count++;
+        return;
+    }
+    flush_returned(lane, run);
+    *run = (struct returned_run){position, 1, returns};
+}
+
 /* Set how often the live message at `position` came back, and write the record. */
 void lane_set_returns(struct lane *lane, uint64_t position, uint32_t returns);
 

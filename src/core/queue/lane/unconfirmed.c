@@ -5,7 +5,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "core/queue/lane/deferral.h"
-#include "core/queue/lane/records.h"
+#include "core/queue/lane/delivery_count.h"
 
 /* A message behind so many ready ones will not be acknowledged before it is durable. */
 #define BACKLOG_MAX 4096U
@@ -108,9 +108,9 @@ static lsn_t write_item(struct lane *lane, struct awaited *item)
 
     BUG_ON(!message, "deferred message %llu of queue %.*s is gone",
            (unsigned long long)item->position, STR_ARG(lane->queue->name));
-    if (message->state == MESSAGE_UNACKED)
-        lane->to_mark = MAX(lane->to_mark, item->position + 1);
     item->lsn = log_message(lane, item->position, message);
+    if (message->state == MESSAGE_UNACKED)
+        lane_count_delivery(lane, item->position, message);
     return item->lsn;
 }
 
@@ -129,9 +129,8 @@ COLD void lane_write_all_deferred(struct lane *lane)
     for (uint32_t i = first; i < all->items.count; i++)
         if (is_open(item_at(all, i)))
             lsn = write_item(lane, item_at(all, i));
+    lane_flush_deliveries(lane);
     stage->transaction = transaction;
-    if (lane->to_mark > lane->marked)
-        mark_delivered(lane);
     wait_for_log(all, lsn);
 }
 
@@ -234,13 +233,11 @@ static uint32_t find(const struct unconfirmed *all, uint64_t position)
     return low;
 }
 
-/* A deferred message becomes a transient one, so that the settle writes nothing about it. Its delivery does not count for
- * the next delivered mark, which would otherwise run far ahead. */
+/* A deferred message becomes a transient one, so that the settle writes nothing about it. */
 static void forget_deferred(struct unconfirmed *all, struct message *message)
 {
     message->flags &= (uint8_t)~MESSAGE_PERSISTENT;
     all->deferred_bytes -= message->body_bytes;
-    all->lane->delivered_before = all->lane->queue->stats.delivered_ack;
 }
 
 HOT void queue_acknowledge(struct queue *queue, uint64_t first, uint64_t count)

@@ -17,12 +17,21 @@ void queue_copy_attach(struct queue *queue, struct queue_copy *copy)
     steering_reset(queue);
 }
 
-/* A queue that lived alone so far names its messages by their positions. */
+/* Returns a position behind all deliveries. Steering delivers out of order, and leaves gaps behind `next`. */
+static uint64_t end_of_deliveries(const struct lane *lane)
+{
+    bool is_in_order = !classic_of(lane->queue)->policy && !(lane->has_gaps && lane->unacked > 0);
+
+    return is_in_order ? lane->next : lane->entries.tail;
+}
+
+/* A queue that lived alone so far names its messages by their positions. Its mark is staged first, because a start trusts
+ * the mark of a lane that has a span. */
 static void lead_lane(struct lane *lane, uint64_t term, bool was_alone)
 {
     if (was_alone) {
+        lane_copy_mark(lane, end_of_deliveries(lane));
         lane_copy_begin_span(lane, term, 0, 0);
-        lane_copy_mark(lane, lane->next);
     } else {
         lane_copy_begin_span(lane, term, lane_copy_end(lane), lane->entries.tail);
     }

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deliveries are counted in advance, so that a crash counts for the delivery limit. */
+#include "core/queue/lane/delivery_count.h"
+
+#include "core/queue/lane/retired.h"
+
+/* The delivery-count of AMQP 1.0 leaves releases out, also where they count for the limit. So the stored number of
+ * such a queue has two parts: all returns in the low bits, and the releases among them above. Neither overflows. */
+#define RELEASES_SHIFT 21U
+#define PACKED_RETURNS_MAX ((1U << RELEASES_SHIFT) - 1)
+#define PACKED_RELEASES_MAX (INT32_MAX >> RELEASES_SHIFT)
+
+/* The record of fewer deliveries is written at once: a message that crashes its node must not outrun its count. Larger
+ * runs come from a steady load, where a write for each would cost throughput. */
+#define URGENT_DELIVERIES_MAX 64U
+
+/* ---- the number ---- */
+
+static bool counts_releases(const struct lane *lane)
+{
+    return queue_quorum_rules(&lane->queue->settings)->counts_releases;
+}
+
+struct returns lane_read_returns(const struct lane *lane, uint64_t position)
+{
+    uint32_t stored = return_counts_get(lane->entries.returns, position);
+
+    if (stored > RETURNS_MAX || !counts_releases(lane))
+        return (struct returns){.all = stored};
+    return (struct returns){stored & PACKED_RETURNS_MAX, stored >> RELEASES_SHIFT};
+}
+
+uint32_t lane_returns_after(const struct lane *lane, uint64_t position, enum queue_settle_how how)
+{
+    struct returns count = lane_read_returns(lane, position);
+
+    if (count.all < (counts_releases(lane) ? PACKED_RETURNS_MAX : RETURNS_MAX)) {
+        count.all++;
+        count.releases += how == QUEUE_SETTLE_RELEASE && counts_releases(lane) &&
+                          count.releases < PACKED_RELEASES_MAX;
+    }
+    if (count.all > lane->queue->settings.effective.delivery_limit)
+        return RETURNS_TOO_MANY;
+    return count.all | count.releases << RELEASES_SHIFT;
+}
+
+/* ---- which deliveries are counted in advance ---- */
+
+/* The records of a replicated queue also go to its replicas, which take the number for their own. That would slow every
+ * delivery down, so such a queue counts in advance only for a limit, and only from a message's second delivery on. A poison
+ * message still reaches its limit, one delivery later. */
+static bool counts_in_advance(const struct queue *queue)
+{
+    uint64_t limit = queue->settings.effective.delivery_limit;
+
+    return queue->copy ? limit != QUEUE_NO_LIMIT && limit > 0 : tells_returns(queue);
+}
+
+static bool is_counted(const struct lane *lane, bool is_stored, bool is_redelivered)
+{
+    return lane->queue->copy ? is_redelivered && lane->queue->state == QUEUE_LIVE : is_stored;
+}
+
+static bool is_entry_counted(const struct lane *lane, const struct message *message)
+{
+    return is_counted(lane, is_kept(lane, message), (message->flags & MESSAGE_REDELIVERED) != 0);
+}
+
+/* The unacknowledged entries of a chunk that are not delayed or retired, and whose deliveries are counted in advance. */
+static struct entry_bits counted_in_chunk(const struct lane *lane, uint64_t first)
+{
+    const struct entry_page *page = entries_page(&lane->entries, first);
+    const struct entry_chunk *chunk = page ? NULL : entries_chunk(&lane->entries, first);
+    struct entry_bits held = lane_held_in(lane, first / ENTRIES_PER_CHUNK);
+    struct entry_bits retired = lane_retired_in(lane, first / ENTRIES_PER_CHUNK);
+    struct entry_bits counted = {{0, 0}};
+
+    for (uint32_t i = page ? bits_next(&page->unacked, 0) : ENTRIES_PER_CHUNK;
+         i < ENTRIES_PER_CHUNK; i = bits_next(&page->unacked, i + 1))
+        if (is_counted(lane, lane_has_log(lane) && bits_has(&page->kept, i),
+                       bits_has(&page->redelivered, i)))
+            bits_set(&counted, i);
+    for (uint32_t i = chunk ? chunk->first : ENTRIES_PER_CHUNK;
+         i < ENTRIES_PER_CHUNK && first + i < MIN(lane->entries.tail, lane->deferred_from); i++)
+        if (chunk->messages[i].state == MESSAGE_UNACKED &&
+            is_entry_counted(lane, &chunk->messages[i]))
+            bits_set(&counted, i);
+    counted = bits_without(&counted, &held);
+    return bits_without(&counted, &retired);
+}
+
+/* Dead messages, those that a job moves and those that are set aside are unacknowledged entries, too, and nothing in the
+ * entry tells them from deliveries. While the lane has any, no entry is known to be delivered. */
+bool lane_has_counted_deliveries(const struct lane *lane)
+{
+    return counts_in_advance(lane->queue) && lane->unacked > lane->held + lane->retired &&
+           lane->dead == 0 && lane->set_aside.count == 0;
+}
+
+/* ---- records ---- */
+
+void lane_stage_deliveries(struct lane *lane)
+{
+    if (lane->deliveries.count < URGENT_DELIVERIES_MAX && lane_has_log(lane) &&
+        lane->queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT)
+        lane->host->stage->is_urgent = true;
+    flush_returned(lane, &lane->deliveries);
+}
+
+void lane_count_in_advance(struct lane *lane, uint64_t position, const struct message *message)
+{
+    struct returned_run *run = &lane->deliveries;
+
+    if (!is_entry_counted(lane, message) || !counts_in_advance(lane->queue))
+        return;
+    /* Without a table no message has ever come back, so all have the number of the run. */
+    note_returned(lane, run, position,
+                  LIKELY(!lane->entries.returns && run->count > 0)
+                      ? run->returns
+                      : lane_returns_after(lane, position, QUEUE_SETTLE_FAILED));
+}
+
+/* Stores the counts of [first, end) again: in advance if `is_ahead`, else as they are in memory. */
+static void store_again(struct lane *lane, uint64_t first, uint64_t end, bool is_ahead)
+{
+    const struct entries *entries = &lane->entries;
+
+    for (uint64_t p = entries_next_live(entries, first); p < MIN(end, entries->tail);
+         p = entries_next_live(entries, chunk_end(p))) {
+        uint64_t base = p - p % ENTRIES_PER_CHUNK;
+        struct entry_bits counted = counted_in_chunk(lane, base);
+
+        for (uint32_t i = bits_next(&counted, (uint32_t)(p - base));
+             i < ENTRIES_PER_CHUNK && base + i < end; i = bits_next(&counted, i + 1))
+            note_returned(lane, &lane->deliveries, base + i,
+                          is_ahead ? lane_returns_after(lane, base + i, QUEUE_SETTLE_FAILED)
+                                   : return_counts_get(entries->returns, base + i));
+    }
+    lane_flush_deliveries(lane);
+}
+
+void lane_uncount_deliveries(struct lane *lane, uint64_t first, uint64_t end)
+{
+    if (counts_in_advance(lane->queue))
+        store_again(lane, first, end, false);
+}
+
+void queue_recount_deliveries(struct queue *queue)
+{
+    struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        if (lane->unacked > lane->held + lane->retired)
+            store_again(lane, 0, UINT64_MAX, lane_has_counted_deliveries(lane));
+}
+
+bool lane_counts_to_store(const struct lane *lane, uint64_t first,
+                          uint32_t counts[ENTRIES_PER_CHUNK])
+{
+    struct entry_bits counted = counted_in_chunk(lane, first);
+
+    if (bits_count(&counted) == 0)
+        return false;
+    for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
+        counts[i] = bits_has(&counted, i) ? lane_returns_after(lane, first + i, QUEUE_SETTLE_FAILED)
+                                          : return_counts_get(lane->entries.returns, first + i);
+    return true;
+}
