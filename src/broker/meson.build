@@ -47,6 +47,7 @@ sources += files(
   'exchange/letter_form.c',
   'limits/ack_timeout.c',
   'limits/alarm.c',
+  'limits/departed.c',
   'limits/entry.c',
   'limits/lease.c',
   'limits/rights_watch.c',

@@ -99,14 +99,30 @@ void stream_pause(struct stream *stream)
 
 void stream_watch_end(struct stream *stream)
 {
-    update_watch(stream, stream->watched | EPOLLRDHUP);
+    if (!stream->peer_has_left)
+        update_watch(stream, stream->watched | EPOLLRDHUP);
 }
 
 void stream_resume(struct stream *stream)
 {
     stream->is_paused = false;
-    update_watch(stream, (stream->watched | EPOLLIN) & ~(uint32_t)EPOLLRDHUP);
+    update_watch(stream, (stream->watched | EPOLLIN) & ~(uint32_t)(EPOLLRDHUP | EPOLLONESHOT));
     stream_read_later(stream);
+}
+
+void stream_outlive_peer(struct stream *stream)
+{
+    stream->peer_has_left = true;
+    update_watch(stream, stream->watched & ~(uint32_t)EPOLLRDHUP);
+}
+
+/* Epoll reports a reset whatever it is asked for. With EPOLLONESHOT it does so only once more, until stream_resume. */
+static void ignore_reset(struct stream *stream)
+{
+    stream->has_failed = true;
+    update_watch(stream, EPOLLONESHOT);
+    if (!list_is_linked(&stream->dirty))
+        list_push_back(&stream->shard->dirty_streams, &stream->dirty);
 }
 
 static void on_ready(struct io_handler *handler, struct shard *shard, uint32_t events)
@@ -125,6 +141,8 @@ static void on_ready(struct io_handler *handler, struct shard *shard, uint32_t e
         return;
     if (!stream->is_paused || (events & EPOLLRDHUP))
         stream->events->readable(stream);
+    else if (stream->peer_has_left && (events & (EPOLLHUP | EPOLLERR)))
+        ignore_reset(stream);
     else if (events & (EPOLLHUP | EPOLLERR))
         stream->events->failed(stream, -ECONNRESET); /* epoll would tell it again and again */
 }
@@ -362,8 +380,16 @@ static void drop_output(struct stream *stream)
 bool stream_holds_output(const struct stream *stream)
 {
     const struct transport *transport = stream->transport;
-    return stream->count > 0 ||
-           (UNLIKELY(transport != NULL) && transport->ops->holds_output(transport));
+    return stream->count > 0 || (UNLIKELY(transport != NULL) && !stream->has_failed &&
+                                 transport->ops->holds_output(transport));
+}
+
+/* The protocol learns that its output is gone, so that it does not wait for room. */
+static COLD void discard_output(struct stream *stream)
+{
+    drop_output(stream);
+    update_watch(stream, stream->watched & ~(uint32_t)EPOLLOUT);
+    stream->events->sent(stream);
 }
 
 void stream_send(struct stream *stream)
@@ -371,8 +397,13 @@ void stream_send(struct stream *stream)
     ssize_t n = 1;
     uint64_t before = stream->out_bytes;
 
-    if (stream->fd == -1 || stream->has_failed)
+    if (stream->fd == -1)
         return;
+    if (UNLIKELY(stream->has_failed)) {
+        if (stream->peer_has_left)
+            discard_output(stream);
+        return;
+    }
     while (stream_holds_output(stream) && n > 0) {
         size_t asked;
         n = send_once(stream, &asked);
@@ -384,7 +415,10 @@ void stream_send(struct stream *stream)
     if (n < 0) {
         stream->has_failed = true;
         drop_output(stream);
-        stream->events->failed(stream, (int)n);
+        if (!stream->peer_has_left)
+            stream->events->failed(stream, (int)n);
+        if (stream->peer_has_left && stream->fd != -1)
+            discard_output(stream);
         return;
     }
     if (stream->count == 0)

@@ -76,7 +76,8 @@ struct stream {
     uint64_t sends;          /* calls that moved them */
     uint64_t receives;
     bool has_failed;
-    bool is_paused; /* not read: flow control */
+    bool is_paused;     /* not read: flow control */
+    bool peer_has_left; /* stream_outlive_peer */
 };
 
 /* Take the connected non-blocking socket `fd` and watch it. Errors: -errno (fd is closed). */
@@ -102,10 +103,13 @@ MUST_CHECK long stream_receive(struct stream *stream, void *buffer, size_t capac
 
 /* Stop or go on reading: flow control by the TCP window. */
 void stream_pause(struct stream *stream);
-/* While paused: be told when the peer has ended its side, and then read what it sent before (no more
- * than the socket holds). Else a peer that left would be noticed only after the pause. */
+/* While paused: `readable` is called when the peer has ended its side. Else a peer that left would be noticed only after the
+ * pause. */
 void stream_watch_end(struct stream *stream);
 void stream_resume(struct stream *stream);
+/* The peer has closed or reset its socket, and what it sent before is still to be read. From now on the stream does not
+ * fail: output that cannot be sent is dropped, and the end shows only as the end of the input. */
+void stream_outlive_peer(struct stream *stream);
 
 /* The rare parts of the two below. */
 void stream_new_chunk(struct stream *stream);

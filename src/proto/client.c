@@ -58,6 +58,23 @@ static void delete_exclusive_queues(struct client *client)
     exclusive_queues_delete_start(client->broker, &request);
 }
 
+void client_depart(struct client *client)
+{
+    if (!client->base.has_departed &&
+        (client->state != CLIENT_OPEN || !flow_depart(&client->flow))) {
+        client_close_for(client, LOG_WARN, FLOW_INPUT_GIVEN_UP);
+        return;
+    }
+    if (client->holdings == HOLDS_CONSUMERS && !client_is_waiting(client)) {
+        client->holdings = HOLDS_QUEUES;
+        client->ops->stop_consuming(client);
+        client_schedule(client);
+    } else if (client->holdings == HOLDS_QUEUES && !client_is_waiting(client)) {
+        client->holdings = HOLDS_NOTHING;
+        delete_exclusive_queues(client);
+    }
+}
+
 /* False: output is left. */
 static bool end_output(struct client *client)
 {

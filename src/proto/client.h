@@ -23,6 +23,9 @@
 enum client_state { CLIENT_STARTING, CLIENT_OPEN, CLIENT_CLOSING, CLIENT_CLOSED };
 enum client_end_step { END_SESSIONS, END_QUEUES, END_GOODBYE, END_OUTPUT, END_SOCKET, END_FREE };
 
+/* What a client that has departed (flow_depart) has still to give up. */
+enum client_holdings { HOLDS_CONSUMERS, HOLDS_QUEUES, HOLDS_NOTHING };
+
 enum client_admission {
     CLIENT_ADMITTED,
     CLIENT_BAD_LOGIN, /* the client must not learn more */
@@ -68,6 +71,9 @@ struct client_ops {
     bool (*is_congested)(const struct client *client);
     /* Add the protocol's version, client properties, limits and memory to `out`. */
     void (*describe)(const struct client *client, struct connection_description *out);
+    /* The client has departed (flow_depart) and waits for nothing. End its consumers and return its deliveries; this may
+     * wait. Its publishes are parsed later, and its acknowledgements must then be ignored. */
+    void (*stop_consuming)(struct client *client);
     void (*end)(struct client *client);
     void (*ended)(struct client *client); /* may be NULL */
     void (*free)(struct client *client);
@@ -109,6 +115,7 @@ struct client {
     struct str wanted_vhost; /* heap, during the login */
     const char *mechanism;
     enum client_end_step end_step;
+    enum client_holdings holdings;
     uint16_t move_to;
     bool awaits_resume; /* its next frame publishes to a paused queue (broker/limits/throttle.h) */
     bool is_moving;
@@ -164,6 +171,12 @@ static inline bool client_is_waiting(const struct client *client)
     return client->waits > 0 || client->login || client->inquiry;
 }
 
+/* Has the client departed, and given up its consumers and exclusive queues? */
+static inline bool client_only_publishes(const struct client *client)
+{
+    return client->holdings == HOLDS_NOTHING && !client_is_waiting(client);
+}
+
 /* Must the frame at hand stay in the input until flow control resumes the connection? */
 static inline bool client_awaits_flow(const struct client *client)
 {
@@ -176,6 +189,8 @@ void client_open_session(struct client *client, struct session *session,
                          const struct session_events *events);
 /* For ops->end: session_close, and wait for it. */
 void client_close_session(struct client *client, struct session *session);
+/* For ops->stop_consuming: session_stop_consuming, and wait for it. */
+void client_stop_session(struct client *client, struct session *session);
 
 /* Check and route `message` (borrowed; image_new makes one). ERR_REFUSED: see `refusal`. ERR_AGAIN: try again when the
  * client no longer waits, which may be at once. */

@@ -143,12 +143,11 @@ static void parse(struct client *client)
     flow_check(&client->flow);
     if (client_is_waiting(client))
         flow_stop(&client->flow, STOP_WAIT);
-    if (!client->has_input_end || client->is_step_due)
-        return;
-    if (client->flow.stops == 0)
+    if ((client->flow.stops & STOP_ALARM) &&
+        (client->has_input_end || client->stream.peer_has_left))
+        client_depart(client);
+    else if (client->has_input_end && !client->is_step_due && client->flow.stops == 0)
         close_at_input_end(client);
-    else if (client->flow.stops == STOP_ALARM && flow_gives_up_input(&client->flow))
-        client_close_for(client, LOG_WARN, FLOW_INPUT_GIVEN_UP);
 }
 
 void client_parse_leftover(struct client *client)
@@ -179,6 +178,12 @@ static void on_readable(struct stream *stream)
 
     if (client->state > CLIENT_OPEN) {
         discard_input(client);
+        return;
+    }
+    /* A blocked connection is only readable when its peer has closed it. */
+    if (UNLIKELY(client->flow.stops & STOP_ALARM)) {
+        stream_outlive_peer(stream);
+        client_schedule(client);
         return;
     }
     /* Old input comes first: else a client that is faster than its frames are handled could fill the backlog. */
@@ -228,6 +233,13 @@ static void on_failed(struct stream *stream, int error)
 {
     struct client *client = CONTAINER_OF(stream, struct client, stream);
 
+    /* During an alarm they stay in the socket, where they take none of the node's memory. */
+    if (client->state <= CLIENT_OPEN && flow_may_hold(&client->flow)) {
+        flow_set_output_full(&client->flow, true);
+        stream_outlive_peer(stream);
+        client_schedule(client);
+        return;
+    }
     if (client->state > CLIENT_OPEN || !receive_rest(client)) {
         /* Some load balancers end their checks with a reset. */
         client_close_for(client, stream->received_total > 0 ? LOG_WARN : LOG_DEBUG,

@@ -12,6 +12,10 @@ void client_drop(struct client *client);
 void client_schedule(struct client *client);
 void client_dismiss(struct client *client, enum client_dismissal why, const char *reason);
 
+/* The client has closed its socket, and an alarm holds its next frame: give up the next thing that it holds. Each wait
+ * ends with a parse, which calls this again. */
+void client_depart(struct client *client);
+
 /* client_move.c: at the end of the turn. The caller must not touch the client afterwards. */
 void client_move_now(struct client *client);
 

@@ -30,6 +30,12 @@ void client_close_session(struct client *client, struct session *session)
     session_close(session, on_session_closed, client);
 }
 
+void client_stop_session(struct client *client, struct session *session)
+{
+    client_wait(client);
+    session_stop_consuming(session, on_session_closed, client);
+}
+
 /* ---- publishing ---- */
 
 static void on_delay_queue_declared(struct operation *operation, struct broker_shard *here)

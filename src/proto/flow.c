@@ -2,9 +2,11 @@
 /* The reasons not to read a connection, and the gate of its consumers. */
 #include "proto/flow.h"
 
+#include "base/log.h"
 #include "broker/state/memory_use.h"
 #include "io/input.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/departed.h"
 #include "broker/ops/congestion.h"
 
 /* While consumers are behind, a read takes about this many messages, and at least READ_MIN bytes.
@@ -21,15 +23,15 @@ static struct broker_shard *flow_broker(const struct flow *flow)
 
 void flow_set_output_full(struct flow *flow, bool is_full)
 {
-    if (flow->is_output_full == is_full)
+    if (flow->is_output_full == is_full || (!is_full && flow->stream->peer_has_left))
         return;
     flow->is_output_full = is_full;
     LIST_FOR_EACH (link, &flow->connection->sessions)
         session_set_gate(CONTAINER_OF(link, struct session, link), GATE_OUTPUT_FULL, is_full);
 }
 
-/* An alarm can last for hours. A publisher that leaves meanwhile must be noticed: its unfinished
- * contents take memory. */
+/* An alarm can last for hours. A publisher that leaves meanwhile must be noticed, because it may also hold
+ * deliveries and exclusive queues. */
 static void watch_end(struct flow *flow)
 {
     if (flow->stops == STOP_ALARM)
@@ -59,6 +61,13 @@ void flow_go_on(struct flow *flow, enum flow_stop reason)
 
 void flow_forget(struct flow *flow)
 {
+    const struct connection *connection = flow->connection;
+
+    if (connection->has_departed && (flow->stops & STOP_ALARM))
+        log_warn("the connection of a publisher that left while it was blocked is closed; the "
+                 "messages that it sent during the alarm were not accepted",
+                 "user='%s' vhost='%.*s'", identity_text(&connection->identity),
+                 STR_ARG(connection->vhost->name));
     if (flow->stops != 0 && flow->stream->fd != -1)
         stream_resume(flow->stream);
     flow->stops = 0;
@@ -142,9 +151,17 @@ bool flow_block_for_alarm(struct flow *flow)
     return true;
 }
 
-bool flow_gives_up_input(const struct flow *flow)
+bool flow_depart(struct flow *flow)
 {
-    return (flow->stops & STOP_ALARM) && node_alarms(flow_broker(flow)->node) != 0;
+    if (!departed_add(flow_broker(flow), flow->connection))
+        return false;
+    log_info("a blocked publisher has closed its connection; its messages are accepted when "
+             "the alarm ends",
+             "user='%s' vhost='%.*s'", identity_text(&flow->connection->identity),
+             STR_ARG(flow->connection->vhost->name));
+    flow_set_output_full(flow, true);
+    stream_outlive_peer(flow->stream);
+    return true;
 }
 
 void flow_check(struct flow *flow)

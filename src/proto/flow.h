@@ -73,13 +73,14 @@ static inline bool flow_holds_publish(struct flow *flow)
     return UNLIKELY(flow_may_hold(flow)) && flow_block_for_alarm(flow);
 }
 
-/* The peer has closed its socket. True: an alarm still holds its next frame, so the rest of its input must be dropped.
- * To keep it would keep the connection, its deliveries and its memory for as long as the alarm lasts. */
-bool flow_gives_up_input(const struct flow *flow);
-/* For the log line of such a connection. */
+/* The client of an open connection has closed its socket while an alarm holds its next frame. True: the connection stays
+ * until its input can be read (broker/limits/departed.h). It gets no more deliveries, and the protocol must release its
+ * consumers and exclusive queues. False: the node keeps too many such connections, and the protocol must close this one. */
+MUST_CHECK bool flow_depart(struct flow *flow);
+/* For the log line of a connection that cannot stay. */
 #define FLOW_INPUT_GIVEN_UP                                                                        \
-    "client closed its TCP connection while a resource alarm blocked it; the messages that it "    \
-    "sent during the alarm were not accepted"
+    "client closed its TCP connection while a resource alarm blocked it, and too many such "       \
+    "connections wait already; the messages that it sent during the alarm were not accepted"
 
 /* After a parse: find out what must stop. */
 void flow_check(struct flow *flow);

@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # During an alarm no protocol takes a message: not the first of a connection, nor one from a socket that closes.
+# All of them are taken when the alarm ends.
 # timeout: 120
+import os
+import resource
 import socket
+import struct
 
 import amqp10_client
 import codec
@@ -18,6 +22,7 @@ if not TOKKI:
 MQTT_PORT, STREAM_PORT = free_port(), free_port()
 LARGE = 300_000  # more than one frame, and more than a publish that is taken in place
 GIVEN_UP = b"the messages that it sent during the alarm were not accepted"
+DEPARTED = b"a blocked publisher has closed its connection"
 ALARMS = {
     "disk": ("set_disk_free_limit", "1000000GB", "1MB"),
     "memory": ("set_vm_memory_high_watermark", "0", "0.4"),
@@ -27,13 +32,13 @@ ALARMS = {
 class Site(stomp_client.Server):
     """A broker on which the messages of all protocols reach the queue "q", but for those of the stream "s"."""
 
-    def __init__(self, resource="disk"):
+    def __init__(self, alarm="disk"):
         super().__init__(
             f"mqtt.listeners.tcp.1 = {MQTT_PORT}",
             f"stream.listeners.tcp.1 = {STREAM_PORT}",
             plugins="rabbitmq_management,rabbitmq_stomp,rabbitmq_mqtt,rabbitmq_stream,rabbitmq_shovel_management",
         )
-        self.command, self.on, self.off = ALARMS[resource]
+        self.command, self.on, self.off = ALARMS[alarm]
         self.api, self.watcher = Api(self.broker.http_port()), self.amqp()
         self.watcher.bind(self.watcher.queue("q", exclusive=False, durable=True), "amq.topic", "#")
         self.watcher.queue("s", exclusive=False, durable=True, arguments={"x-queue-type": "stream"})
@@ -92,8 +97,8 @@ def publishers(site, body):
 
 @check
 def messages_wait_for_the_end_of_the_alarm():
-    for resource in ALARMS:
-        with Site(resource) as site:
+    for alarm in ALARMS:
+        with Site(alarm) as site:
             made = publishers(site, b"from before") + publishers(site, bytes(LARGE))
             site.set_alarm()
             made += publishers(site, b"of a new connection")
@@ -102,7 +107,7 @@ def messages_wait_for_the_end_of_the_alarm():
             site.await_blocked(len(made))
             message = {"routing_key": "t", "properties": {}, "payload": "", "payload_encoding": "string"}
             site.api.post("/exchanges/%2F/amq.topic/publish", message, 503)
-            eq(site.taken(), 0, resource)
+            eq(site.taken(), 0, alarm)
             site.clear_alarm()
             until(lambda: site.taken() == len(made), "all messages")
 
@@ -121,17 +126,161 @@ def a_blocked_connection_keeps_little_input():
         assert len(read) == 4 and max(read) < 16_000, read
 
 
+def close(sock):
+    """Some clients have a file on their socket, which would keep it open."""
+    os.close(sock.detach())
+
+
+def reset(sock):
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    close(sock)
+
+
+def await_departed(site, count):
+    until(lambda: site.broker.log().count(DEPARTED) == count, f"{count} publishers that have left")
+
+
 @check
-def a_socket_that_closes_brings_nothing_in():
+def what_a_client_wrote_before_it_left_is_taken_when_the_alarm_ends():
+    """Each socket holds more than the broker reads at once."""
     with Site() as site:
         site.set_alarm()
-        made = publishers(site, b"and gone")
-        for sock, publish in made:
+        ways = lambda sock: sock.shutdown(socket.SHUT_WR), close, reset
+        made = [(way, *each) for way in ways for each in publishers(site, bytes(3000))]
+        for _, _, publish in made:
+            for _ in range(5):
+                publish()
+        site.await_blocked(len(made))
+        for way, sock, _ in made:
+            way(sock)
+        await_departed(site, len(made))
+        eq(site.taken(), 0)
+        site.clear_alarm()
+        until(lambda: site.taken() == 5 * len(made), "all messages")
+        until(lambda: len(site.api.get("/connections")) == 1, "the end of their connections")
+        assert GIVEN_UP not in site.broker.log()
+
+
+@check
+def a_script_that_never_reads_loses_nothing():
+    with Site() as site:
+        site.set_alarm()
+        frames = b"CONNECT\nlogin:guest\npasscode:guest\n\n\0" + b"SEND\ndestination:/amq/queue/q\n\nx\0" * 500
+        with socket.create_connection(("127.0.0.1", site.port)) as sock:
+            sock.sendall(frames + b"DISCONNECT\n\n\0")
+        await_departed(site, 1)
+        site.clear_alarm()
+        until(lambda: site.taken() == 500, "all messages")
+
+
+def queue_rows(site):
+    rows = site.api.get("/queues")
+    return {row["name"]: (row["messages_ready"], row["messages_unacknowledged"], row["consumers"]) for row in rows}
+
+
+@check
+def only_the_publishes_of_a_client_that_left_wait():
+    """Its acknowledgement comes behind a publish, so it is too late. It must not cost the publish after it."""
+    with Site() as site:
+        for name in "amqp", "stomp", "amqp10":
+            site.watcher.publish("", site.watcher.queue(name, exclusive=False), b"job")
+        ch, stomp, session = site.amqp(), site.client(), amqp10_client.session_at(site.broker)
+        ch.queue("own", exclusive=True)
+        ch.consume("amqp")
+        job = ch.delivery()
+        stomp.call("SUBSCRIBE", destination="/amq/queue/amqp", id="second", ack="client")
+        stomp.call("SUBSCRIBE", destination="/amq/queue/stomp", id="1", ack="client")
+        stomp_job = stomp.message()
+        session.receiver("/queues/amqp10").get()
+        link = amqp10_client.Sender(session, "/queues/q")
+        mqtt = mqtt_wire.Client(MQTT_PORT).connect("device")
+        mqtt.subscribe("commands", 1)
+        reader = stream_client.Client(stomp_client.dial(STREAM_PORT)).greet().authenticate().open()
+        reader.declare("s")
+        reader.subscribe("s")
+        site.set_alarm()
+        ch.publish("", "q")
+        ch.ack(job.delivery_tag)
+        ch.publish("", "q")
+        stomp.send("SEND", destination="/amq/queue/q")
+        stomp.send("ACK", id=stomp_job["ack"])
+        stomp.send("SEND", destination="/amq/queue/q")
+        link.transfer(b"", settled=True)
+        mqtt.write(mqtt.publish_packet("t", b""))
+        reader.send_entries([stream_client.entry(b"x")])
+        site.await_blocked(5)
+        for sock in stomp.sock, ch.c.sock, session.peer.sock, mqtt.socket, reader.sock:
+            close(sock)
+        released = {"amqp": (1, 0, 0), "stomp": (1, 0, 0), "amqp10": (1, 0, 0), "q": (0, 0, 0), "s": (0, 0, 0)}
+        until(lambda: queue_rows(site) == released, "deliveries that are back, no consumer and no exclusive queue")
+        mqtt_wire.Client(MQTT_PORT).connect("device").disconnect()
+        site.clear_alarm()
+        until(lambda: queue_rows(site) == {**released, "q": (6, 0, 0), "s": (1, 0, 0)}, "all messages")
+
+
+@check
+def the_transaction_of_a_client_that_left_counts_whole_or_not_at_all():
+    with Site() as site:
+        site.watcher.publish("", site.watcher.queue("jobs", exclusive=False), b"job")
+        worker, sender = site.amqp(), site.amqp()
+        for ch, body in (worker, b"result"), (sender, b"alone"):
+            ch.rpc("tx.select")
+            ch.publish("", "q", body)
+            ch.count("q")
+        worker.ack(worker.get("jobs", no_ack=False).delivery_tag)
+        site.set_alarm()
+        for ch in worker, sender:
+            ch.send("tx.commit")
+        site.await_blocked(2)
+        for ch in worker, sender:
+            ch.c.sock.close()
+        until(lambda: site.watcher.count("jobs") == 1, "the job")
+        site.clear_alarm()
+        until(lambda: len(site.api.get("/connections")) == 1, "the end of their connections")
+        eq((site.taken(), site.watcher.get("q").body), (1, b"alone"))
+
+
+@check
+def a_disconnect_behind_a_blocked_publish_drops_the_will():
+    with Site() as site:
+        client = mqtt_wire.Client(MQTT_PORT).connect("polite", will=("t", "will", 1, False, {}))
+        site.set_alarm()
+        client.write(client.publish_packet("t", b"reading") + b"\xe0\0")
+        site.await_blocked(1)
+        client.drop()
+        await_departed(site, 1)
+        site.clear_alarm()
+        until(lambda: len(site.api.get("/connections")) == 1, "the end of its connection")
+        mqtt_wire.Client(MQTT_PORT).connect("polite").disconnect()  # a will would be published before this
+        eq((site.taken(), site.watcher.get("q").body), (1, b"reading"))
+
+
+@check
+def clients_that_left_are_limited_and_keep_nobody_out():
+    with Site() as site:
+        resource.prlimit(site.broker.pid, resource.RLIMIT_NOFILE, (400, 400))
+        site.ctl("set_vhost_limits", '{"max-connections": 3}')
+        site.set_alarm()
+        for count in range(1, 103):
+            sock, publish = by_amqp(site, b"cron")
+            publish()
+            sock.close()
+            until(lambda count=count: site.broker.log().count(DEPARTED) + site.broker.log().count(GIVEN_UP) == count)
+        eq(site.broker.log().count(GIVEN_UP), 2)
+        site.clear_alarm()
+        until(lambda: site.taken() == 100, "the messages of as many clients as a quarter of the open files")
+
+
+@check
+def a_stop_says_that_it_drops_the_messages_of_a_client_that_left():
+    with Site() as site:
+        site.set_alarm()
+        for sock, publish in publishers(site, b"and gone"):
             publish()
             sock.shutdown(socket.SHUT_WR)
-        until(lambda: site.broker.log().count(GIVEN_UP) == len(made), "a line in the log for each")
-        until(lambda: len(site.api.get("/connections")) == 1, "the end of their connections")
-        eq(site.taken(), 0)
+        await_departed(site, len(PROTOCOLS))
+        eq(site.broker.halt(), [])
+        eq(site.broker.log().count(GIVEN_UP), len(PROTOCOLS))
 
 
 @check

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "broker/state/broker_shard.h"
+#include "broker/limits/departed.h"
 #include "broker/limits/rights_watch.h"
 #include "broker/state/port.h"
 #include "broker/state/usage.h"
@@ -66,8 +67,10 @@ int connection_admit(struct broker_shard *broker, struct connection *connection,
 {
     struct vhost *vhost = catalog_find_vhost(broker->node->catalog, name);
     uint64_t limit = node_limits(broker->node)->connections_max;
+    uint64_t open = atomic_load(&broker->node->open_connections);
+    uint64_t departed = atomic_load(&broker->node->departed_connections);
 
-    if (atomic_load(&broker->node->open_connections) > limit) /* this one is counted */
+    if (open - MIN(open, departed) > limit) /* this one is counted */
         return refuse(refusal, REFUSAL_NOT_ALLOWED,
                       "connection refused: node connection limit (%llu) is reached",
                       (unsigned long long)limit);
@@ -88,6 +91,7 @@ void connection_leave(struct broker_shard *broker, struct connection *connection
 {
     identity_leave(&connection->identity, &broker->grants);
     rights_watch_stop(broker, connection);
+    departed_remove(broker, connection);
     if (connection->vhost_usage)
         usage_give(broker->node->usage, connection->vhost_usage);
     if (connection->user_usage)

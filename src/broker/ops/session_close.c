@@ -15,6 +15,7 @@
 struct closing {
     struct session *session;
     uint32_t waiting; /* operations under way */
+    bool stays_open;  /* session_stop_consuming */
     void (*done)(struct broker_shard *, void *context);
     void *context;
 };
@@ -23,7 +24,8 @@ static void on_barrier(struct operation *operation, struct broker_shard *here)
 {
     struct closing *closing = operation->context;
 
-    session_end(closing->session);
+    if (!closing->stays_open)
+        session_end(closing->session);
     closing->done(here, closing->context);
     mem_free(closing);
 }
@@ -57,17 +59,31 @@ static void cancel_one(struct closing *closing, struct subscription *subscriptio
     cancel_start(closing->session->broker, &cancel);
 }
 
-void session_close(struct session *session, void (*done)(struct broker_shard *, void *context),
-                   void *context)
+static void begin(const struct closing *how)
 {
-    struct closing *closing = mem_alloc_zero(sizeof *closing);
+    struct closing *closing = mem_alloc(sizeof *closing);
+    struct session *session = how->session;
 
-    BUG_ON(session->is_closing, "session closed twice");
-    session->is_closing = true;
+    *closing = *how;
+    closing->waiting = 1;
     session->gate |= GATE_CLOSING;
-    *closing = (struct closing){.session = session, .waiting = 1, .done = done, .context = context};
     LIST_FOR_EACH_SAFE (link, &session->subscriptions)
         cancel_one(closing, CONTAINER_OF(link, struct subscription, link));
     if (--closing->waiting == 0)
         requeue_and_wait(closing);
+}
+
+void session_close(struct session *session, void (*done)(struct broker_shard *, void *context),
+                   void *context)
+{
+    BUG_ON(session->is_closing, "session closed twice");
+    session->is_closing = true;
+    begin(&(struct closing){.session = session, .done = done, .context = context});
+}
+
+void session_stop_consuming(struct session *session,
+                            void (*done)(struct broker_shard *, void *context), void *context)
+{
+    begin(&(struct closing){
+        .session = session, .stays_open = true, .done = done, .context = context});
 }

@@ -10,4 +10,9 @@
 void session_close(struct session *session, void (*done)(struct broker_shard *, void *context),
                    void *context);
 
+/* The same, except that the session stays open for publishing. It gets no delivery any more, and it must not be closed
+ * before `done`. */
+void session_stop_consuming(struct session *session,
+                            void (*done)(struct broker_shard *, void *context), void *context);
+
 #endif

@@ -55,6 +55,7 @@ struct connection {
     struct list sessions;
     struct list active_sessions; /* session_note_activity */
     struct connection_safety safety;
+    bool has_departed; /* its client has left, and its publishes wait (limits/departed.h) */
     uint32_t session_count;
     uint32_t
         label; /* in node_settings.protocol_labels; the first until its protocol says otherwise */

@@ -116,6 +116,7 @@ struct node {
     _Atomic uint32_t port_count; /* only rises, when the new port is complete */
     _Atomic uint32_t open_channels;
     _Atomic uint64_t open_connections;
+    _Atomic uint64_t departed_connections; /* of these (limits/departed.h) */
     _Atomic uint64_t next_connection;
 
     /* The node's health. */

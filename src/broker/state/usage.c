@@ -78,7 +78,7 @@ struct usage *usage_take(struct usage_table *table, enum usage_kind kind, struct
 
     pthread_mutex_lock(&table->mutex);
     usage = find(table, kind, name);
-    if (usage->all_connections < limit) {
+    if (usage->all_connections - usage->departed < limit) {
         usage->own.connections++;
         usage->all_connections++;
         note_change(table, usage);
@@ -97,6 +97,14 @@ void usage_give(struct usage_table *table, struct usage *usage)
     usage->all_connections--;
     note_change(table, usage);
     drop_unused(table, usage);
+    pthread_mutex_unlock(&table->mutex);
+}
+
+void usage_count_departed(struct usage_table *table, struct usage *usage, bool is_added)
+{
+    pthread_mutex_lock(&table->mutex);
+    usage->departed = is_added ? usage->departed + 1 : usage->departed - 1;
+    note_change(table, usage);
     pthread_mutex_unlock(&table->mutex);
 }
 
@@ -134,7 +142,10 @@ void usage_report_changes(struct usage_table *table, bool takes_postponed,
         list_push_back(&table->changed, link);
     while ((link = list_pop_front(&table->changed))) {
         struct usage *usage = CONTAINER_OF(link, struct usage, changed);
-        if (send(context, &usage->own))
+        struct usage_report report = usage->own;
+
+        report.connections -= usage->departed;
+        if (send(context, &report))
             drop_unused(table, usage);
         else
             list_push_back(&table->postponed, link);

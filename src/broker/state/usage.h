@@ -31,6 +31,7 @@ struct usage {
     struct usage_report own;    /* its name: heap */
     struct usage_share *shares; /* of other nodes */
     uint32_t all_connections;
+    uint32_t departed; /* so many of this node's connections do not count (limits/departed.h) */
     _Atomic uint32_t all_channels;
 };
 
@@ -51,6 +52,7 @@ void usage_table_fini(struct usage_table *table);
 MUST_CHECK struct usage *usage_take(struct usage_table *table, enum usage_kind kind,
                                     struct str name, uint64_t limit);
 void usage_give(struct usage_table *table, struct usage *usage);
+void usage_count_departed(struct usage_table *table, struct usage *usage, bool is_added);
 /* `more` UINT32_MAX: one less. */
 void usage_count_channel(struct usage_table *table, struct usage *usage, uint32_t more);
 

@@ -134,6 +134,7 @@ static void on_session_closed(struct broker_shard *broker, void *context)
     struct amqp_channel *channel = context;
     (void)broker;
     channel->has_session = false;
+    channel_note_stopped(channel);
     channel_maybe_free(channel);
 }
 
@@ -420,6 +421,8 @@ static void method_frame(struct amqp_channel *channel, const struct amqp_frame *
         conn_fail(conn, REFUSAL_COMMAND_INVALID, id, "unimplemented method");
         return;
     }
+    if (UNLIKELY(conn->base.has_departed) && method_consumes(id))
+        return;
     if (UNLIKELY(channel_may_look_up(channel)) && channel_lacks_name(channel, &args, id)) {
         channel_repeat(channel, frame);
         channel_look_up(channel);

@@ -54,6 +54,7 @@ struct amqp_channel {
     uint8_t *parked;          /* whole frames, in order */
     bool has_looked_up;       /* for the next frame: its 404 is final */
     bool is_unparking;
+    bool must_stop_consuming; /* its client has departed */
     size_t parked_start;
     size_t parked_len; /* from the buffer's beginning */
     size_t parked_capacity;
@@ -188,5 +189,14 @@ bool channel_lacks_name(const struct amqp_channel *channel, const union amqp_arg
                         uint32_t id);
 /* The repeated frame, or the postponed publish, goes on when the catalog is up to date. */
 void channel_look_up(struct amqp_channel *channel);
+
+/* ---- conn_departed.c ---- */
+
+/* The channel is open and idle, and has `must_stop_consuming`. */
+void channel_stop_consuming(struct amqp_channel *channel);
+/* The channel has no consumers and no deliveries any more. */
+void channel_note_stopped(struct amqp_channel *channel);
+/* Does this method take or settle deliveries? Those of a departed client are ignored. */
+bool method_consumes(uint32_t id);
 
 #endif

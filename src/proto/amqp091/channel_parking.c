@@ -236,6 +236,8 @@ void channel_operation_done(struct amqp_channel *channel)
     BUG_ON(channel->busy == 0, "operation ended that never began");
     if (--channel->busy == 0 && channel->state != CHANNEL_OPEN)
         channel_end_session(channel);
+    else if (channel->busy == 0 && UNLIKELY(channel->must_stop_consuming))
+        channel_stop_consuming(channel);
     else if (channel->busy == 0)
         go_on(channel);
 }

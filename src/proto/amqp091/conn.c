@@ -27,6 +27,8 @@
 #define BROKEN_LINGER_MS 3000U
 /* How long clients may take to answer while the node stops. */
 #define STOP_MS 2000U
+/* How often the connection of a departed client looks whether its channels have handled all frames. */
+#define FINISH_POLL_MS 50U
 
 static void conn_maybe_free(struct amqp_conn *conn);
 
@@ -154,6 +156,8 @@ void conn_drop(struct amqp_conn *conn)
         conn_log_end(conn);
         event_connection_closed(conn->broker, &conn->base);
         stream_close(&conn->stream);
+        if (conn->base.has_departed)
+            flow_forget(&conn->flow);
         /* The parser still reads the input; it frees it when it returns. */
         if (!conn->is_parsing)
             input_fini(&conn->input, conn->stream.shard);
@@ -161,6 +165,17 @@ void conn_drop(struct amqp_conn *conn)
     conn_set_state(conn, CONN_DONE);
     conn_end_channels(conn);
     conn_maybe_free(conn);
+}
+
+void conn_end_input(struct amqp_conn *conn)
+{
+    if (!conn_must_finish_frames(conn)) {
+        conn_drop(conn);
+        return;
+    }
+    conn->has_input_end = true;
+    stream_pause(&conn->stream);
+    start_close_timer(conn, FINISH_POLL_MS);
 }
 
 /* Channels and exclusive queues are gone: now a client that asked for the close gets its answer. */
@@ -295,6 +310,10 @@ static void on_timer(struct timer *timer)
 {
     struct amqp_conn *conn = CONTAINER_OF(timer, struct amqp_conn, timer);
 
+    if (conn->has_input_end) {
+        conn_end_input(conn);
+        return;
+    }
     if (conn->state == CONN_OPEN) {
         check_heartbeat(conn);
         return;

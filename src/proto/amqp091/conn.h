@@ -77,10 +77,11 @@ struct amqp_conn {
     struct channel_page **pages; /* channels by number */
     uint32_t page_count;
     uint32_t channel_count;
-    uint64_t closed_ms;         /* when its last channel ended */
-    uint64_t close_ok_received; /* stream.received_total at the last channel.close-ok */
-    struct login *login;        /* under way, or NULL */
-    struct str next_secret;     /* heap: to be tried when that has ended; data NULL: none */
+    uint32_t consuming_channels; /* conn_departed.c */
+    uint64_t closed_ms;          /* when its last channel ended */
+    uint64_t close_ok_received;  /* stream.received_total at the last channel.close-ok */
+    struct login *login;         /* under way, or NULL */
+    struct str next_secret;      /* heap: to be tried when that has ended; data NULL: none */
     struct inquiry *inquiry; /* may the user enter the vhost? While it is open, its frame stays */
     struct amqp_channel *asking; /* what the user may do there is to be found out (channel_ask) */
     enum sasl_mechanism mechanism;
@@ -99,7 +100,9 @@ struct amqp_conn {
     bool is_freeing;
     bool discards_input; /* frames are broken: nothing that follows can be read */
     bool is_parsing;
-    bool has_log_end; /* the log needs no (other) line about its end */
+    bool
+        has_input_end; /* a departed client's input is read, and channels are still at work on it */
+    bool has_log_end;  /* the log needs no (other) line about its end */
     uint16_t move_to;
     struct refusal refusal; /* of the method in work */
 };

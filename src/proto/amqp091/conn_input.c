@@ -100,7 +100,8 @@ static void channel_0_frame(struct amqp_conn *conn, const struct amqp_frame *fra
     struct cursor in = cursor_of_str(frame->payload);
     uint32_t id;
 
-    if (frame->type == AMQP_FRAME_HEARTBEAT)
+    /* A connection.close must not overtake the parked frames of a client that has left. The end of the input follows. */
+    if (frame->type == AMQP_FRAME_HEARTBEAT || conn_must_finish_frames(conn))
         return;
     if (frame->type != AMQP_FRAME_METHOD) {
         conn_fail_frame(conn, REFUSAL_UNEXPECTED_FRAME, frame, "");
@@ -263,6 +264,13 @@ static HOT void parse(struct amqp_conn *conn)
     conn->flow.is_overworked = conn->broker->work >= work_limit;
 }
 
+/* The client has left, and these reasons can keep the end of its input away for long. */
+static void depart_if_stopped(struct amqp_conn *conn)
+{
+    if (conn->state == CONN_OPEN && (conn->flow.stops & (STOP_ALARM | STOP_CONGESTION)))
+        conn_depart(conn);
+}
+
 void conn_take_input(struct amqp_conn *conn)
 {
     struct shard *shard = conn->stream.shard;
@@ -283,6 +291,8 @@ void conn_take_input(struct amqp_conn *conn)
     conn->flow.may_be_congested |= conn->gets >= CONN_GETS_MAX;
     if (conn->state == CONN_OPEN)
         flow_check(&conn->flow);
+    if (UNLIKELY(conn->stream.peer_has_left))
+        depart_if_stopped(conn);
 }
 
 void conn_take_leftover(struct amqp_conn *conn)
@@ -312,10 +322,7 @@ static void on_readable(struct stream *stream)
 
     /* A blocked connection is only readable when its peer has closed it. */
     if (UNLIKELY(conn->flow.stops & STOP_ALARM)) {
-        if (flow_gives_up_input(&conn->flow)) {
-            conn_log_closing(conn, LOG_WARN, FLOW_INPUT_GIVEN_UP);
-            conn_drop(conn);
-        }
+        conn_depart(conn);
         return;
     }
     n = input_fill(&conn->input, stream, flow_read_limit(&conn->flow));
@@ -326,7 +333,7 @@ static void on_readable(struct stream *stream)
     if (n < 0) {
         if (conn->state <= CONN_OPEN)
             log_lost(conn);
-        conn_drop(conn);
+        conn_end_input(conn);
         return;
     }
     connection_note_traffic(conn->broker, &conn->base);
@@ -339,6 +346,14 @@ static void on_failed(struct stream *stream, int error)
 {
     struct amqp_conn *conn = CONTAINER_OF(stream, struct amqp_conn, stream);
 
+    /* During an alarm the socket may hold publishes that were not read yet. */
+    if (conn->state == CONN_OPEN && flow_may_hold(&conn->flow)) {
+        conn->is_settled = true;
+        flow_set_output_full(&conn->flow, true);
+        stream_outlive_peer(stream);
+        depart_if_stopped(conn);
+        return;
+    }
     if (!conn->has_log_end && conn->state <= CONN_OPEN)
         conn_log_closing(conn, LOG_WARN, "client unexpectedly closed TCP connection (%s)",
                          err_text(error));

@@ -30,6 +30,14 @@ void conn_flow_unblock(struct connection *base);
 /* stream_events.sent */
 void conn_flow_sent(struct stream *stream);
 
+/* conn_departed.c: the client has closed its socket, and an alarm holds its next frame. The connection may be dropped. */
+void conn_depart(struct amqp_conn *conn);
+/* Has the client departed, and is a channel still at work on its frames? To end the connection would drop them. */
+bool conn_must_finish_frames(const struct amqp_conn *conn);
+
+/* conn.c: all input is read. Close the socket, but not before conn_must_finish_frames is false. */
+void conn_end_input(struct amqp_conn *conn);
+
 /* describe.c: connection_events.describe */
 void conn_describe(const struct connection *base, struct connection_description *out);
 

@@ -188,6 +188,16 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
     amqp10_fail(conn, "amqp:connection:forced", text);
 }
 
+/* The chores of the detached links cancel their consumers, and return what is unsettled. */
+static void stop_consuming(struct client *client)
+{
+    LIST_FOR_EACH (at, &CONN_OF(client, client)->sessions)
+        LIST_FOR_EACH (each, &SESSION_OF(at, in_conn)->links)
+            if (LINK_OF(each, in_session)->is_outgoing)
+                amqp10_link_fail(LINK_OF(each, in_session), "amqp:link:detach-forced",
+                                 "the client has closed its connection");
+}
+
 static void on_end(struct client *client)
 {
     LIST_FOR_EACH (at, &CONN_OF(client, client)->sessions)
@@ -228,6 +238,7 @@ static const struct client_ops ops = {
     .heartbeat = send_heartbeat,
     .is_congested = incoming_is_congested,
     .describe = amqp10_describe,
+    .stop_consuming = stop_consuming,
     .end = on_end,
     .ended = on_ended,
     .free = on_free,

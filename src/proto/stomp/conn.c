@@ -79,6 +79,12 @@ static stomp_handler *find_handler(struct str command)
     return NULL;
 }
 
+static bool consumes(stomp_handler *handle)
+{
+    return handle == stomp_on_ack || handle == stomp_on_nack || handle == stomp_on_subscribe ||
+           handle == stomp_on_unsubscribe;
+}
+
 static enum stomp_result dispatch(struct stomp_conn *conn, const struct stomp_frame *frame)
 {
     stomp_handler *handle = find_handler(frame->command);
@@ -92,6 +98,10 @@ static enum stomp_result dispatch(struct stomp_conn *conn, const struct stomp_fr
     if (!handle)
         return stomp_reject(conn, "Bad command", "Could not interpret command \"%.*s\"\n",
                             STR_ARG(frame->command));
+    if (UNLIKELY(conn->client.holdings != HOLDS_CONSUMERS) && consumes(handle)) {
+        stomp_abort_named(conn, frame);
+        return FRAME_ANSWERED;
+    }
     return handle(conn, frame);
 }
 
@@ -183,6 +193,14 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
     stomp_refuse(STOMP_OF(client, client), &refusal);
 }
 
+static void stop_consuming(struct client *client)
+{
+    struct stomp_conn *conn = STOMP_OF(client, client);
+
+    stomp_abort_settling(conn);
+    client_stop_session(client, &conn->session);
+}
+
 static void on_end(struct client *client)
 {
     struct stomp_conn *conn = STOMP_OF(client, client);
@@ -213,6 +231,7 @@ void stomp_accept(struct shard *shard, int fd, const struct sockaddr_storage *pe
         .dismissed = on_dismissed,
         .heartbeat = stomp_send_heartbeat,
         .describe = stomp_describe,
+        .stop_consuming = stop_consuming,
         .end = on_end,
         .ended = stomp_end_receipts,
         .free = on_free,

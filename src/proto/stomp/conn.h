@@ -204,6 +204,10 @@ enum stomp_result stomp_defer_settlement(struct stomp_conn *conn,
                                          struct stomp_transaction *transaction,
                                          const struct stomp_settlement *settlement);
 void stomp_abort_all(struct stomp_conn *conn);
+/* The client has departed, and its deliveries go back to their queues. A transaction must not commit its messages without
+ * its acknowledgements, so these two abort all that have one / the one that this ACK or NACK names. */
+void stomp_abort_settling(struct stomp_conn *conn);
+void stomp_abort_named(struct stomp_conn *conn, const struct stomp_frame *frame);
 
 /* This is the accept_fn of the protocol's ports. */
 void stomp_accept(struct shard *shard, int fd, const struct sockaddr_storage *peer, void *context);

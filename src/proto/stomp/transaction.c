@@ -13,7 +13,7 @@
 
 /* A SEND, ACK or NACK. */
 struct action {
-    enum { ACTION_SEND, ACTION_SETTLE, ACTION_APPLIED } kind;
+    enum action_kind { ACTION_SEND, ACTION_SETTLE, ACTION_APPLIED } kind;
     union {
         struct message message; /* holds a reference */
         struct stomp_settlement settlement;
@@ -181,12 +181,35 @@ static void apply(struct stomp_conn *conn, struct action *action)
     action->kind = ACTION_APPLIED;
 }
 
-static bool has_messages(struct stomp_transaction *transaction)
+static bool has_action(const struct stomp_transaction *transaction, enum action_kind kind)
 {
     for (uint32_t i = 0; i < transaction->actions.count; i++)
-        if (action_at(transaction, i)->kind == ACTION_SEND)
+        if (action_at(transaction, i)->kind == kind)
             return true;
     return false;
+}
+
+static bool has_messages(const struct stomp_transaction *transaction)
+{
+    return has_action(transaction, ACTION_SEND);
+}
+
+void stomp_abort_settling(struct stomp_conn *conn)
+{
+    LIST_FOR_EACH_SAFE (link, &conn->transactions) {
+        struct stomp_transaction *transaction = CONTAINER_OF(link, struct stomp_transaction, link);
+        if (has_action(transaction, ACTION_SETTLE))
+            free_transaction(conn, transaction);
+    }
+}
+
+void stomp_abort_named(struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    struct str id = stomp_header(frame, STR("transaction"));
+    struct stomp_transaction *transaction = id.data ? find(conn, id) : NULL;
+
+    if (transaction)
+        free_transaction(conn, transaction);
 }
 
 static enum stomp_result commit(struct stomp_conn *conn, struct stomp_transaction *transaction)

@@ -212,6 +212,16 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
     (void)reason;
 }
 
+static void stop_consuming(struct client *client)
+{
+    struct rsp_conn *conn = RSP_OF(client, client);
+
+    for (uint32_t id = 0; id < RSP_IDS; id++)
+        if (conn->consuming.consumers[id])
+            rsp_consumer_end(conn->consuming.consumers[id]);
+    rsp_cancel_unused(conn);
+}
+
 static void on_end(struct client *client)
 {
     struct rsp_conn *conn = RSP_OF(client, client);
@@ -249,6 +259,7 @@ void rsp_accept(struct shard *shard, int fd, const struct sockaddr_storage *peer
         .drained = rsp_send_chunks,
         .is_congested = is_out_of_credit,
         .describe = describe,
+        .stop_consuming = stop_consuming,
         .end = on_end,
         .free = on_free,
     };

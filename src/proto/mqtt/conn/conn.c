@@ -61,6 +61,17 @@ static int on_ping(struct mqtt_conn *conn, const struct mqtt_packet *packet)
     return 0;
 }
 
+/* Which packets of a departed client still count? A client with a persistent session sends an unacknowledged message of
+ * QoS 2 again when it comes back. Once another connection has that session, the copy here would be a duplicate. */
+static bool counts_after_departure(const struct mqtt_conn *conn, const struct mqtt_packet *packet)
+{
+    bool is_qos2 = (packet->flags >> 1 & 3) == 2;
+
+    if (packet->type == MQTT_PUBLISH)
+        return conn->session || !conn->had_lasting_session || !is_qos2;
+    return conn->session && (packet->type == MQTT_DISCONNECT || packet->type == MQTT_PUBREL);
+}
+
 static int handle(struct mqtt_conn *conn, const struct mqtt_packet *packet)
 {
     static int (*const handlers[MQTT_AUTH + 1])(struct mqtt_conn *, const struct mqtt_packet *) = {
@@ -79,6 +90,8 @@ static int handle(struct mqtt_conn *conn, const struct mqtt_packet *packet)
         return mqtt_on_connect(conn, packet);
     if (!handlers[packet->type])
         return mqtt_fail(conn, MQTT_PROTOCOL_ERROR, "unexpected packet of type %u", packet->type);
+    if (UNLIKELY(conn->client.holdings != HOLDS_CONSUMERS) && !counts_after_departure(conn, packet))
+        return 0;
     return handlers[packet->type](conn, packet);
 }
 
@@ -210,6 +223,17 @@ static void on_dismissed(struct client *client, enum client_dismissal why, const
 
 /* ---- begin and end ---- */
 
+/* The connection keeps its session, and so its will, until another one asks for the client id (session_steps.c): a
+ * DISCONNECT may follow the publishes that wait. */
+static void stop_consuming(struct client *client)
+{
+    struct mqtt_conn *conn = mqtt_conn_of(client);
+
+    mqtt_sys_end(conn);
+    mqtt_request_end(conn);
+    client_stop_session(client, &conn->channel);
+}
+
 static void on_end(struct client *client)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
@@ -253,6 +277,7 @@ static const struct client_ops client_ops = {
     .logged_in = on_logged_in,
     .dismissed = on_dismissed,
     .describe = mqtt_describe,
+    .stop_consuming = stop_consuming,
     .end = on_end,
     .ended = on_ended,
     .free = on_free,

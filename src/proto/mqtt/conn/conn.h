@@ -62,8 +62,10 @@ struct mqtt_conn {
 
     bool is_connected; /* CONNACK was sent */
     bool is_work_due;
-    bool has_retained;   /* the PUBLISH in work is stored, and not routed yet */
-    bool met_full_queue; /* with the publish whose acknowledgement is added next */
+    bool
+        had_lasting_session; /* its client has departed, and another connection has taken the session */
+    bool has_retained;       /* the PUBLISH in work is stored, and not routed yet */
+    bool met_full_queue;     /* with the publish whose acknowledgement is added next */
 
     size_t copied_in_alarm; /* bytes of retained messages */
     struct mqtt_filters filters;

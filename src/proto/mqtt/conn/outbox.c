@@ -165,7 +165,7 @@ void mqtt_outbox_flush(struct mqtt_conn *conn)
 {
     struct mqtt_outbox *outbox = conn->outbox;
 
-    if (!outbox)
+    if (!outbox || conn->client.holdings != HOLDS_CONSUMERS)
         return;
     settle_received(conn);
     for (;;) {

@@ -38,7 +38,7 @@ void mqtt_qos2_free(struct mqtt_qos2 *qos2)
 
 static bool is_lasting(const struct mqtt_conn *conn)
 {
-    return conn->session->record.expiry_s > 0;
+    return conn->session && conn->session->record.expiry_s > 0;
 }
 
 static struct str queue_name(const struct mqtt_conn *conn, struct mqtt_name *out)

@@ -130,6 +130,22 @@ static bool acquire(struct mqtt_session *session, const struct session_record *s
     return true;
 }
 
+/* The connection of a departed client stays for the publishes in its socket, which need no session. */
+static void take_from_connection(struct mqtt_session *session)
+{
+    struct mqtt_conn *conn = session->conn;
+    bool is_storing = conn->qos2 && conn->qos2->is_changed;
+
+    if (!conn->client.base.has_departed) {
+        mqtt_fail(conn, MQTT_TAKEN_OVER, "another connection has the same client id");
+    } else if (client_only_publishes(&conn->client) && !is_storing) {
+        conn->had_lasting_session = session->record.expiry_s > 0;
+        mqtt_session_release(session);
+    } else {
+        mqtt_session_wake_in(session, CLAIM_POLL_MS);
+    }
+}
+
 static bool follow_catalog(struct mqtt_session *session)
 {
     struct broker_shard *here = session->shard->broker;
@@ -139,11 +155,10 @@ static bool follow_catalog(struct mqtt_session *session)
 
     if (has_record ? stored.home != here->node->home : session->is_stored)
         session->is_ours = session->is_stored = session->exists = false;
-    if (session->conn) {
-        if (session->next || !session->is_ours || session->is_wanted)
-            mqtt_fail(session->conn, MQTT_TAKEN_OVER, "another connection has the same client id");
+    if (session->conn && (session->next || !session->is_ours || session->is_wanted))
+        take_from_connection(session);
+    if (session->conn)
         return false;
-    }
     if (!session->is_ours)
         return acquire(session, has_record ? &stored : NULL);
     session->is_stored = has_record;
