@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/ring.h"
+#include "base/shortage.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -217,7 +218,8 @@ static void insert(struct backup_directory *directory, const struct manifest *ma
     directory->last_generation = MAX(directory->last_generation, manifest->generation);
 }
 
-static void take_manifest(struct backup_directory *directory, const struct own_file *file)
+/* Returns an error only for a shortage, which says nothing about the manifest. */
+static int take_manifest(struct backup_directory *directory, const struct own_file *file)
 {
     struct backup_failure failure;
     struct manifest manifest;
@@ -230,6 +232,7 @@ static void take_manifest(struct backup_directory *directory, const struct own_f
     else if (directory->damage_rc != ERR_REFUSED)
         directory->damage_rc = backup_fail(&directory->damage, rc, "backup '%s', file %s: %s",
                                            directory->path, file->name, failure.text);
+    return err_is_shortage(rc) ? rc : 0;
 }
 
 static int read_manifests(struct backup_directory *directory)
@@ -239,7 +242,7 @@ static int read_manifests(struct backup_directory *directory)
 
     for (uint32_t i = 0; i < files.count && rc == 0; i++)
         if (is_manifest(RING_AT(&files, struct own_file, i)))
-            take_manifest(directory, RING_AT(&files, struct own_file, i));
+            rc = take_manifest(directory, RING_AT(&files, struct own_file, i));
     mem_free(files.items);
     return rc;
 }

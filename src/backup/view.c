@@ -190,6 +190,6 @@ struct disk *view_new(struct disk *below, unsigned flags, const struct manifest 
 {
     struct view *view = mem_alloc(sizeof *view);
 
-    *view = (struct view){{&view_ops}, below, flags, manifest};
+    *view = (struct view){{.ops = &view_ops}, below, flags, manifest};
     return &view->disk;
 }

@@ -27,6 +27,7 @@ struct dial {
     void *context;
     int fd;
     uint32_t timeout_ms;
+    enum descriptor_user user;
     char host[HOST_MAX];
     char port[8];
 };
@@ -43,22 +44,24 @@ static void let_go(struct dial *dial)
 
 /* ---- the thread ---- */
 
-static int connect_to(const struct addrinfo *address, uint32_t timeout_ms)
+static int connect_to(const struct addrinfo *address, uint32_t timeout_ms,
+                      enum descriptor_user user)
 {
     const struct timeval limit = {.tv_sec = timeout_ms / 1000,
                                   .tv_usec = timeout_ms % 1000 * 1000L};
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int rc = fd == -1 ? -errno : 0;
+    int rc;
 
-    /* It limits connect, too. */
-    if (rc == 0 && (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == -1 ||
-                    connect(fd, address->ai_addr, address->ai_addrlen) == -1 ||
-                    fcntl(fd, F_SETFL, O_NONBLOCK) == -1))
-        rc = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
-    if (rc == 0)
+    fd = fd == -1 ? -errno : descriptor_assign(fd, user);
+    if (fd < 0)
         return fd;
-    if (fd != -1)
-        close(fd);
+    /* It limits connect, too. */
+    if (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == 0 &&
+        connect(fd, address->ai_addr, address->ai_addrlen) == 0 &&
+        fcntl(fd, F_SETFL, O_NONBLOCK) == 0)
+        return fd;
+    rc = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
+    close(fd);
     return rc;
 }
 
@@ -68,10 +71,12 @@ static int find_and_connect(const struct dial *dial)
     struct addrinfo *all;
     int fd = -EHOSTUNREACH;
 
+    if (!descriptor_is_available(dial->user)) /* The lookup opens files and sockets, too. */
+        return -EMFILE;
     if (getaddrinfo(dial->host, dial->port, &wanted, &all) != 0)
         return fd;
     for (const struct addrinfo *one = all; one && fd < 0; one = one->ai_next)
-        fd = connect_to(one, dial->timeout_ms);
+        fd = connect_to(one, dial->timeout_ms, dial->user);
     freeaddrinfo(all);
     return fd;
 }
@@ -121,13 +126,14 @@ static void *run(void *context)
 /* ---- who dials ---- */
 
 struct dial *dial_start(struct shard *here, struct str host, uint16_t port, uint32_t timeout_ms,
-                        dial_done *done, void *context)
+                        enum descriptor_user user, dial_done *done, void *context)
 {
     struct dial *dial = mem_alloc_zero(sizeof *dial);
     int rc;
 
     *dial = (struct dial){.shard = here, .holders = 2, .done = done, .context = context, .fd = -1};
     dial->timeout_ms = timeout_ms;
+    dial->user = user;
     dial->call.ended = on_ended;
     pthread_mutex_init(&dial->mutex, NULL);
     (void)snprintf(dial->host, sizeof dial->host, "%.*s", STR_ARG(host));

@@ -2,6 +2,7 @@
 /* libcurl, loaded by the first client: it brings thirty libraries, and a broker that asks nobody starts without them. */
 #include "io/http_client.h"
 
+#include "base/descriptors.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -171,6 +172,18 @@ static void set_tls(const struct http_client *client, CURL *handle)
         curl->set(handle, CURLOPT_SSL_ENABLE_ALPN, 0L);
 }
 
+static curl_socket_t open_client_socket(void *context, curlsocktype purpose,
+                                        struct curl_sockaddr *address)
+{
+    int fd = socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+
+    (void)context;
+    (void)purpose;
+    if (fd >= 0)
+        fd = descriptor_assign(fd, DESCRIPTOR_CLIENT);
+    return fd >= 0 ? fd : CURL_SOCKET_BAD;
+}
+
 static CURL *new_handle(struct http_client *client)
 {
     const struct curl_functions *curl = &client->curl;
@@ -193,6 +206,8 @@ static CURL *new_handle(struct http_client *client)
     curl->set(handle, CURLOPT_WRITEFUNCTION, on_body);
     curl->set(handle, CURLOPT_NOPROGRESS, 0L);
     curl->set(handle, CURLOPT_XFERINFOFUNCTION, on_progress);
+    if (settings->is_client)
+        curl->set(handle, CURLOPT_OPENSOCKETFUNCTION, open_client_socket);
     set_tls(client, handle);
     return handle;
 }

@@ -19,7 +19,8 @@ struct http_client_settings {
     struct tls_client_options tls;
     const char *proxy;            /* HOST:PORT or a URL; NULL: requests go straight to the server */
     const char *proxy_exclusions; /* hosts and domains that need no proxy, with commas between */
-    bool follows_redirects;       /* but only to https:// */
+    bool is_client; /* Its sockets count as those of clients, which leave the node its reserve. */
+    bool follows_redirects; /* but only to https:// */
     /* Adds to the TLS of each connection. Without tls.ca_file only authorities that it adds count, and the name in the server's
      * certificate does not. NULL: nothing is added. */
     tls_equip *equip;

@@ -3,8 +3,10 @@
 #include "io/listener.h"
 
 #include "base/bug.h"
+#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -15,8 +17,8 @@
 
 /* Connections accepted per turn and shard: others on the shard get their turn too. */
 #define ACCEPTS_PER_TURN 64
-/* How long accepting rests when the process has no descriptor left. */
-#define STARVED_PAUSE_MS 500
+/* How long accepting rests when clients may have no more descriptors. */
+#define STARVED_PAUSE_MS 100
 #define BACKLOG 4096
 
 /* One shard's view of a listener. */
@@ -81,20 +83,35 @@ bool address_is_loopback(const struct sockaddr_storage *address)
     return false;
 }
 
-static void set_watched(struct acceptor *acceptor, bool watched)
+static void unwatch(struct acceptor *acceptor)
+{
+    if (acceptor->is_watched)
+        shard_unwatch(acceptor->shard, acceptor->listener->fd);
+    acceptor->is_watched = false;
+}
+
+static void rest(struct acceptor *acceptor)
+{
+    atomic_fetch_add(&acceptor->listener->starved, 1);
+    unwatch(acceptor);
+    timer_start(&acceptor->shard->timers, &acceptor->resume,
+                acceptor->shard->now_ms + STARVED_PAUSE_MS);
+}
+
+static void watch(struct acceptor *acceptor)
 {
     int rc;
-    if (acceptor->is_watched == watched)
+
+    if (acceptor->is_watched || timer_is_running(&acceptor->resume))
         return;
-    acceptor->is_watched = watched;
-    if (!watched) {
-        shard_unwatch(acceptor->shard, acceptor->listener->fd);
-        return;
-    }
     /* EPOLLEXCLUSIVE: one new connection wakes one shard, not all. */
     rc = shard_watch(acceptor->shard, acceptor->listener->fd, &acceptor->handler,
                      EPOLLIN | EPOLLEXCLUSIVE);
-    BUG_ON(rc != 0, "watching the listener: %d", rc);
+    /* ENOSPC is the kernel's limit of watches for one user. */
+    BUG_ON(rc != 0 && rc != -ENOSPC && !err_is_shortage(rc), "watching the listener: %d", rc);
+    acceptor->is_watched = rc == 0;
+    if (rc != 0)
+        rest(acceptor);
 }
 
 static void on_resume(struct timer *timer)
@@ -103,23 +120,7 @@ static void on_resume(struct timer *timer)
     if (acceptor->shard->stopping)
         return;
     atomic_fetch_sub(&acceptor->listener->starved, 1);
-    set_watched(acceptor, true);
-}
-
-static void rest(struct acceptor *acceptor, int error)
-{
-    if (atomic_fetch_add(&acceptor->listener->starved, 1) == 0)
-        log_warn("file descriptor limit alarm set. *** New connections will not be accepted until "
-                 "this alarm clears ***",
-                 "reason='%s' retry_ms=%d", strerror(error), STARVED_PAUSE_MS);
-    set_watched(acceptor, false);
-    timer_start(&acceptor->shard->timers, &acceptor->resume,
-                acceptor->shard->now_ms + STARVED_PAUSE_MS);
-}
-
-static bool is_shortage(int error)
-{
-    return error == EMFILE || error == ENFILE || error == ENOMEM || error == ENOBUFS;
+    watch(acceptor);
 }
 
 static void on_acceptable(struct io_handler *handler, struct shard *shard, uint32_t events)
@@ -129,14 +130,12 @@ static void on_acceptable(struct io_handler *handler, struct shard *shard, uint3
 
     (void)events;
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
-        struct sockaddr_storage peer = {0};
-        socklen_t len = sizeof peer;
-        int fd =
-            accept4(listener->fd, (struct sockaddr *)&peer, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd == -1) {
-            if (is_shortage(errno))
-                rest(acceptor, errno);
-            return; /* EAGAIN: another shard was faster; ECONNABORTED and the like: peer left */
+        struct sockaddr_storage peer;
+        int fd = descriptor_accept(listener->fd, DESCRIPTOR_CLIENT, SOCK_NONBLOCK, &peer);
+        if (fd < 0) {
+            if (err_is_shortage(fd))
+                rest(acceptor);
+            return; /* Otherwise another shard was faster, or the peer has left. */
         }
         (void)socket_options_apply(fd,
                                    &listener->options); /* start_listening has told of refusals. */
@@ -304,7 +303,7 @@ void listener_stop(struct listener *listener, struct shard *shard)
     if (timer_is_running(&acceptor->resume))
         atomic_fetch_sub(&listener->starved, 1);
     timer_stop(&shard->timers, &acceptor->resume);
-    set_watched(acceptor, false);
+    unwatch(acceptor);
 }
 
 bool listener_is_starved(const struct listener *listener)
@@ -343,7 +342,7 @@ int listener_resume(struct listener *listener)
 
 void listener_watch(struct listener *listener, struct shard *shard)
 {
-    set_watched(&listener->acceptors[shard->id], true);
+    watch(&listener->acceptors[shard->id]);
 }
 
 void listener_close(struct listener *listener)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files and names of the configuration become OpenSSL's context, which can be replaced while clients come. */
 #include "base/bug.h"
+#include "base/descriptors.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -355,6 +356,8 @@ void tls_context_refresh(struct tls_context *self)
     int64_t now[FILES];
     bool is_outdated;
 
+    if (!descriptor_is_available(DESCRIPTOR_OWN))
+        return; /* A change is tried only once, so it waits for a moment when files can be read. */
     read_times(self, now);
     pthread_mutex_lock(&self->mutex);
     is_outdated = memcmp(now, self->changed, sizeof now) != 0;

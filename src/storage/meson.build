@@ -6,6 +6,7 @@ sources += files(
   'clean/clean_mark.c',
   'clean/clean_move.c',
   'disk/disk_posix.c',
+  'disk/disk_shortage.c',
   'disk/disk_unsynced.c',
   'fetch/fetch.c',
   'fetch/fetch_buffer.c',

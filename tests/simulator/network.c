@@ -85,12 +85,14 @@ void network_reset(struct machine *machine)
 /* ---- dials ---- */
 
 struct dial *__wrap_dial_start(struct shard *here, struct str host, uint16_t port,
-                               uint32_t timeout_ms, dial_done *done, void *context)
+                               uint32_t timeout_ms, enum descriptor_user user, dial_done *done,
+                               void *context)
 {
     struct machine *machines = current_world->machines;
     struct dial *dial = mem_alloc(sizeof *dial);
 
     (void)timeout_ms;
+    (void)user;
     (void)host;
     *dial = (struct dial){.from = &machines[broker_of(here)->node->home],
                           .to = &machines[port],

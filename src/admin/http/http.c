@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "io/accept_thread.h"
 #include "io/listener.h"
 #include "io/tls.h"
 
@@ -48,8 +49,9 @@ struct http_port {
     const struct http_policy *policy; /* NULL: for the tools */
     uint16_t number;
     struct MHD_Daemon *daemon;
-    struct local_socket *socket; /* the tools' */
-    struct tls_door *door;       /* to the same server over TLS; NULL: there is none */
+    struct accept_thread *acceptor; /* NULL: there is no plain port */
+    struct local_socket *socket;    /* the tools' */
+    struct tls_door *door;          /* to the same server over TLS; NULL: there is none */
     struct client_slots connections;
     struct client_slots scrapes;
     struct body_budget bodies;
@@ -804,19 +806,13 @@ int http_port_open_tools(const struct http_events *events, const char *data_dir,
     return 0;
 }
 
-/* -1: there is no plain port. */
-static int start_daemon(struct http_port *self, int fd, uint64_t clients_max)
+/* The library does not accept by itself, because it would use up the node's reserve of descriptors. */
+static int start_daemon(struct http_port *self, uint64_t clients_max)
 {
-    unsigned flags = DAEMON_FLAGS | (fd < 0 ? MHD_USE_NO_LISTEN_SOCKET : MHD_USE_ITC);
-    struct MHD_OptionItem socket[] = {
-        {fd < 0 ? MHD_OPTION_END : MHD_OPTION_LISTEN_SOCKET, fd, NULL}, {MHD_OPTION_END, 0, NULL}};
-
-    if (fd >= 0 && listen(fd, SOMAXCONN) != 0)
-        return -errno;
     self->connections.max = (unsigned)MIN(self->connections.max, clients_max);
     errno = 0;
-    self->daemon = MHD_start_daemon(flags, self->number, NULL, NULL, on_request, self,
-                                    MHD_OPTION_ARRAY, socket, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+    self->daemon = MHD_start_daemon(DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
+                                    on_request, self, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
                                     self->connections.max_per_address + REFUSED_CLIENTS_MAX,
                                     DAEMON_OPTIONS(self), MHD_OPTION_END);
     if (self->daemon)
@@ -824,7 +820,7 @@ static int start_daemon(struct http_port *self, int fd, uint64_t clients_max)
     return errno ? -errno : -EIO;
 }
 
-static void take_decoded(void *context, int fd, const struct sockaddr_storage *peer)
+static void take_plain(void *context, int fd, const struct sockaddr_storage *peer)
 {
     const struct http_port *self = context;
     socklen_t len =
@@ -835,7 +831,7 @@ static void take_decoded(void *context, int fd, const struct sockaddr_storage *p
 
 void http_port_open_far_tools(struct http_port *self, uint16_t port, struct tls_context *tls)
 {
-    self->door = tls_door_new(port, tls, take_decoded, self);
+    self->door = tls_door_new(port, tls, take_plain, self);
 }
 
 void http_port_admit(struct http_port *self, int fd, const struct sockaddr_storage *peer)
@@ -858,12 +854,14 @@ int http_port_open(const struct http_events *events, enum http_role role,
     if (!place->is_only_tls)
         rc = listener_open_socket(place->address, place->port, &fd, &self->number);
     if (rc == 0)
-        rc = start_daemon(self, fd, place->clients_max);
+        rc = start_daemon(self, place->clients_max);
     if (rc != 0 && fd >= 0)
         close(fd);
+    else if (fd >= 0)
+        rc = accept_thread_start(fd, "http-accept", take_plain, self, &self->acceptor);
     if (rc == 0 && place->tls)
         rc = tls_door_open(place->tls_address, place->tls_port, place->tls,
-                           keep_alive_longest_ms(&place->tls_keep_alive), take_decoded, self,
+                           keep_alive_longest_ms(&place->tls_keep_alive), take_plain, self,
                            &self->door);
     else if (rc != 0)
         tls_context_free(place->tls);
@@ -898,6 +896,7 @@ void http_port_close(struct http_port *self)
 {
     if (!self)
         return;
+    accept_thread_stop(self->acceptor);
     local_socket_close(self->socket);
     tls_door_close(self->door);
     if (self->daemon)

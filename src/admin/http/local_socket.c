@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When clients have used up all descriptors an administrator must get in, so one is kept for that moment. */
+/* An administrator must get in even when the node's reserve of descriptors is used up, so one is kept for that moment. */
 #include "admin/http/local_socket.h"
 
 #include "base/config/node_place.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "base/thread.h"
 
 #include <errno.h>
@@ -46,7 +47,7 @@ static bool go_on_after(struct local_socket *self, int error)
 
     if (error == EINTR || error == ECONNABORTED)
         return true;
-    if (error != EMFILE && error != ENFILE && error != ENOMEM && error != ENOBUFS)
+    if (!err_is_shortage(-error))
         return false;
     if (self->spare >= 0) {
         close(self->spare);

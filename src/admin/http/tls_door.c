@@ -4,9 +4,11 @@
 #include "admin/http/tls_door.h"
 
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "io/accept_thread.h"
 #include "io/listener.h"
 #include "io/tls.h"
 
@@ -36,11 +38,11 @@ struct tls_door {
     struct tls_context *tls;
     tls_door_take *take;
     void *context;
-    int listener; /* -1: it has none */
+    struct accept_thread *acceptor; /* NULL: somebody else accepts */
+    enum descriptor_user user;      /* of those who have passed the handshake */
     uint16_t port;
     int idle_ms;      /* as poll takes it */
     char refusal[50]; /* for the log, which counts equal lines: those of each port for themselves */
-    pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t ended;
     struct visitor *visitors; /* under the mutex; the newest first */
@@ -213,18 +215,26 @@ static void carry(struct visitor *self)
     }
 }
 
-static void set_waiting(int fd, bool waits)
+static bool open_pair(const struct tls_door *door, int ends[2])
 {
-    int flags = fcntl(fd, F_GETFL);
-
-    (void)fcntl(fd, F_SETFL, waits ? flags & ~O_NONBLOCK : flags | O_NONBLOCK);
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return false;
+    for (int i = 0; i < 2; i++)
+        ends[i] = descriptor_assign(ends[i], door->user);
+    if (ends[0] >= 0 && ends[1] >= 0)
+        return true;
+    for (int i = 0; i < 2; i++)
+        if (ends[i] >= 0)
+            close(ends[i]);
+    log_warn_rarely(door->refusal, "reason='%s'", "too many open files");
+    return false;
 }
 
 static void serve(struct visitor *self)
 {
     int ends[2];
 
-    if (!settle(self) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+    if (!settle(self) || !open_pair(self->door, ends))
         return;
     pthread_mutex_lock(&self->door->mutex);
     self->server = ends[0];
@@ -275,7 +285,7 @@ static void let_in(struct tls_door *self, int fd, const struct sockaddr_storage 
     *visitor =
         (struct visitor){.door = self, .client = fd, .server = -1, .peer = *peer, .ssl = ssl};
     (void)address_host(peer, visitor->host);
-    set_waiting(fd, false);
+    (void)fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK);
     SSL_set_fd(visitor->ssl, fd);
     SSL_set_read_ahead(visitor->ssl, 0); /* then SSL_pending tells of all that was read */
     SSL_set_mode(visitor->ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
@@ -338,22 +348,9 @@ void tls_door_admit(struct tls_door *self, int fd, const struct sockaddr_storage
         close(fd);
 }
 
-static void *accept_all(void *arg)
+static void on_accepted(void *door, int fd, const struct sockaddr_storage *peer)
 {
-    const struct timespec rest = {.tv_nsec = 100 * 1000 * 1000};
-    struct tls_door *self = arg;
-
-    for (;;) {
-        struct sockaddr_storage peer = {0};
-        socklen_t len = sizeof peer;
-        int fd = accept4(self->listener, (struct sockaddr *)&peer, &len, SOCK_CLOEXEC);
-        if (fd >= 0)
-            tls_door_admit(self, fd, &peer);
-        else if (errno == EINVAL || errno == EBADF)
-            return NULL; /* it was shut down */
-        else if (errno != EINTR && errno != ECONNABORTED)
-            nanosleep(&rest, NULL); /* nobody tells when a descriptor is free */
-    }
+    tls_door_admit(door, fd, peer);
 }
 
 struct tls_door *tls_door_new(uint16_t port, struct tls_context *tls, tls_door_take *take,
@@ -364,7 +361,7 @@ struct tls_door *tls_door_new(uint16_t port, struct tls_context *tls, tls_door_t
     *self = (struct tls_door){.tls = tls,
                               .take = take,
                               .context = context,
-                              .listener = -1,
+                              .user = DESCRIPTOR_OWN,
                               .port = port,
                               .idle_ms = IDLE_MS};
     pthread_mutex_init(&self->mutex, NULL);
@@ -386,18 +383,13 @@ int tls_door_open(const char *address, uint16_t port, struct tls_context *tls, u
         return rc;
     }
     self = tls_door_new(port, tls, take, context);
-    self->listener = listener;
+    self->user = DESCRIPTOR_CLIENT;
     self->idle_ms = idle_ms > INT_MAX / 2 ? -1 : MAX(IDLE_MS, 2 * (int)idle_ms);
-    set_waiting(listener, true);
-    rc = listen(listener, SOMAXCONN) == 0
-             ? thread_start(&self->thread, "https-accept", accept_all, self)
-             : -errno;
+    rc = accept_thread_start(listener, "https-accept", on_accepted, self, &self->acceptor);
     if (rc == 0) {
         *out = self;
         return 0;
     }
-    close(listener);
-    self->listener = -1;
     tls_door_close(self);
     return rc;
 }
@@ -434,11 +426,7 @@ void tls_door_close(struct tls_door *self)
 {
     if (!self)
         return;
-    if (self->listener >= 0) {
-        shutdown(self->listener, SHUT_RDWR); /* wakes accept */
-        pthread_join(self->thread, NULL);
-        close(self->listener);
-    }
+    accept_thread_stop(self->acceptor);
     pthread_mutex_lock(&self->mutex);
     flush_answers(self);
     for (const struct visitor *visitor = self->visitors; visitor; visitor = visitor->next)

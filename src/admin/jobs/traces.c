@@ -4,6 +4,7 @@
 
 #include "admin/json/json.h"
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -161,8 +162,11 @@ static int write_batch(struct trace *trace)
                                         most ? (uint64_t)json_integer_value(most) : UINT64_MAX};
     struct taken_messages taken;
     struct refusal refusal;
-    int rc = messages_take(trace->node, NULL, text_of(trace, "vhost"), &taking, &taken, &refusal);
+    int rc;
 
+    if (!descriptor_is_available(DESCRIPTOR_OWN))
+        return 0; /* The messages wait in the queue until the file can be opened. */
+    rc = messages_take(trace->node, NULL, text_of(trace, "vhost"), &taking, &taken, &refusal);
     if (rc == ERR_REFUSED) /* somebody has deleted the queue */
         return open_queue(trace, &refusal);
     if (rc == 0 && taken.count > 0) {

@@ -2,7 +2,9 @@
 /* One descriptor, and what its name points to. */
 #include "base/logger/file.h"
 
+#include "base/descriptors.h"
 #include "base/logger/date.h"
+#include "base/shortage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -83,6 +85,8 @@ void log_file_close(struct log_file *file)
 static int follow_path(struct log_file *file)
 {
     struct stat now;
+    int old;
+    int rc;
 
     if (!file->path)
         return 0;
@@ -92,8 +96,15 @@ static int follow_path(struct log_file *file)
             file->size = (uint64_t)now.st_size; /* truncated, perhaps */
         return 0;
     }
-    log_file_close(file);
-    return open_path(file);
+    old = file->fd;
+    rc = open_path(file);
+    if (old != -1 && err_is_shortage(rc))
+        return 0; /* Lines go to the old file until a descriptor is free. */
+    if (old != -1)
+        close(old);
+    if (rc != 0)
+        file->fd = -1;
+    return rc;
 }
 
 /* ---- rotation ---- */
@@ -205,6 +216,8 @@ int log_file_rotate(struct log_file *file, uint32_t count)
     file->due = log_date_next(file->rotation.date, time(NULL));
     if (!file->is_regular || file->size == 0)
         return 0;
+    if (!descriptor_is_available(DESCRIPTOR_OWN))
+        return -EMFILE; /* The file would be renamed, and no new one opened. */
     rc = set_aside(file, count);
     if (rc == 0)
         rc = follow_path(file);

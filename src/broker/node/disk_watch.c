@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/chore.h"
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -16,6 +17,7 @@
 #include <sys/statvfs.h>
 #include "broker/ops/undo.h"
 #include "broker/state/memory_use.h"
+#include "storage/stream/archive.h"
 
 /* RabbitMQ looks every 10 s, oftener when little is left. A disk takes gigabytes in that time. */
 #define LOOK_MS 500
@@ -79,7 +81,8 @@ bool disk_watch_is_hung(const struct node *node)
 
 static void report_hang(struct disk_watch *watch)
 {
-    bool is_hung = disk_watch_is_hung(watch->node);
+    /* A store that waits for a descriptor says so itself, and its disk is not to blame. */
+    bool is_hung = disk_watch_is_hung(watch->node) && descriptor_is_available(DESCRIPTOR_OWN);
 
     if (is_hung && !watch->was_hung)
         log_warn("the disk of the data directory has not finished a write for 3 s; confirms wait "
@@ -109,6 +112,8 @@ static uint32_t look_at_all(void *arg)
     look(watch);
     look_at_memory(watch);
     count_files(watch);
+    if (watch->node->archive)
+        archive_retry_threads(watch->node->archive);
     undo_adapt_window(watch->node);
     forecast_sample(&watch->forecast, watch->node);
     return LOOK_MS - (uint32_t)MIN(clock_mono_ms() - began_ms, (uint64_t)LOOK_MS);

@@ -63,6 +63,7 @@ void streams_start(struct node *node)
     archive_sweep(node->archive, kept.items, kept.count,
                   log_recovers(node->log) || log_is_new(node->log));
     mem_free(kept.items);
+    disk_wait_out_shortages(archive_disk(node->archive));
 }
 
 void streams_turn(struct broker_shard *here)
@@ -82,7 +83,10 @@ bool streams_have_work(const struct broker_shard *here)
 
 int streams_stop(struct node *node)
 {
-    return node->archive ? archive_stop(node->archive) : 0;
+    if (!node->archive)
+        return 0;
+    disk_limit_waiting(archive_disk(node->archive));
+    return archive_stop(node->archive);
 }
 
 void streams_free(struct node *node)

@@ -161,6 +161,8 @@ static uint64_t measure_overhead(const struct node *node)
     uint64_t resident = resident_bytes();
     uint64_t known = node_bytes_in_use(node);
 
+    if (resident == 0) /* Without a descriptor nothing can be measured. */
+        return overhead_of(node);
     for (uint16_t i = 0; i < node->shards->count; i++)
         known +=
             atomic_load_explicit(&of_shard(node->brokers[i])->spare_bytes, memory_order_relaxed);

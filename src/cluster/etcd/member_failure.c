@@ -58,6 +58,7 @@ bool member_blames_files(int status, const char *cause)
         "out of memory",
         "cannot allocate memory",
         "resource temporarily unavailable",
+        "newosproc", /* Go cannot make a thread. */
         "downgrade",
         UNKNOWN_FLAG,
     };

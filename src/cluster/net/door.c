@@ -10,6 +10,7 @@
 #include "cluster/net/door.h"
 
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/err.h"
 #include "base/list.h"
 #include "base/log.h"
@@ -110,6 +111,21 @@ static void forget_gone(struct door *door)
         mem_free(CONTAINER_OF(link, struct visitor, link));
 }
 
+/* Frees a descriptor at the cost of the oldest unsettled visitor but `spared`, which may be NULL. Else silent strangers
+ * would keep nodes and tools out while clients have all other descriptors. Returns false if there is no such visitor. */
+static bool free_descriptor(struct door *door, const struct visitor *spared)
+{
+    struct list *link = door->unsettled.next;
+
+    if (spared && link == &spared->link)
+        link = link->next;
+    if (link == &door->unsettled)
+        return false;
+    refuse(door, CONTAINER_OF(link, struct visitor, link),
+           "too many open files; this pending TLS handshake was dropped");
+    return true;
+}
+
 static void dismiss_all(struct door *door, const struct list *visitors)
 {
     while (!list_is_empty(visitors))
@@ -156,8 +172,9 @@ static int call_member(uint16_t port)
     int on = 1;
     int rc;
 
+    fd = fd < 0 ? -errno : descriptor_assign(fd, DESCRIPTOR_PEER);
     if (fd < 0)
-        return -errno;
+        return fd;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     if (connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 || errno == EINPROGRESS)
         return fd;
@@ -181,6 +198,8 @@ static void lead_to_member(struct door *door, struct visitor *visitor, uint16_t 
 {
     int server = port != 0 ? call_member(port) : -ECONNREFUSED;
 
+    if (server == -EMFILE && free_descriptor(door, visitor))
+        server = call_member(port);
     if (server < 0) { /* ours starts or has left, and the others still call */
         dismiss(door, visitor);
         return;
@@ -302,13 +321,14 @@ static void watch_listener(struct door *door, bool accepts)
 
 static void accept_one(struct door *door)
 {
-    struct sockaddr_storage peer = {0};
-    socklen_t len = sizeof peer;
-    int fd = accept4(door->listener, (struct sockaddr *)&peer, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    struct sockaddr_storage peer;
+    int fd = descriptor_accept(door->listener, DESCRIPTOR_PEER, SOCK_NONBLOCK, &peer);
 
     if (fd >= 0)
         let_in(door, fd, &peer);
-    else if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+    else if (fd == -EMFILE && free_descriptor(door, NULL))
+        return; /* The listener is still ready, so the caller is accepted in the next round. */
+    else if (fd != ERR_AGAIN && fd != -EINTR && fd != -ECONNABORTED)
         watch_listener(door, false);
 }
 

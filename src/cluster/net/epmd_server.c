@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/cursor.h"
+#include "base/descriptors.h"
 #include "base/mem.h"
 #include "io/listener.h"
 
@@ -174,9 +175,8 @@ static struct epmd_caller *find_place(struct epmd_server *server)
 static void accept_caller(struct epmd_server *server, int listener)
 {
     struct epmd_caller *place = find_place(server);
-    struct sockaddr_storage peer = {0};
-    socklen_t len = sizeof peer;
-    int fd = accept4(listener, (struct sockaddr *)&peer, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    struct sockaddr_storage peer;
+    int fd = descriptor_accept(listener, DESCRIPTOR_PEER, SOCK_NONBLOCK, &peer);
 
     if (fd < 0) {
         usleep(NO_DESCRIPTOR_US);
@@ -196,7 +196,9 @@ static bool turn(struct epmd_server *server, int listener, int stopping)
 
     for (size_t i = 0; i < CALLERS_MAX; i++)
         fds[2 + i] = (struct pollfd){server->callers[i].fd, POLLIN, 0};
-    (void)poll(fds, ARRAY_LEN(fds), REQUEST_MS);
+    /* poll refuses more entries than the limit of open files allows. */
+    if (poll(fds, ARRAY_LEN(fds), REQUEST_MS) == -1)
+        (void)poll(fds, 1, NO_DESCRIPTOR_US / 1000);
     for (size_t i = 0; i < CALLERS_MAX; i++) {
         struct epmd_caller *caller = &server->callers[i];
         if (fds[2 + i].revents)

@@ -2,6 +2,7 @@
 /* At a start each stream gets its records again: those of the checkpoint, then those of the log. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "core/stream/state.h"
 
 #include <stdio.h>
@@ -130,28 +131,38 @@ static int by_stream(const void *left, const void *right)
     return (a->order > b->order) - (a->order < b->order);
 }
 
-/* Replace a reference by the record that it names. If that cannot be read, apply reports the damage. */
-static void resolve(struct kept_record *record, struct log *log)
+/* Replace a reference by the record that it names. If that cannot be read, apply reports the damage. Returns an error
+ * only for a shortage, which is no damage. */
+static int resolve(struct kept_record *record, struct log *log, struct log_error *error)
 {
     struct record_header header;
-    struct log_error error;
+    struct log_error why;
     const uint8_t *payload;
+    int rc = log_read(log, record->id, &header, &payload, &why);
 
-    if (log_read(log, record->id, &header, &payload, &error) != 0 || header.kind != RECORD_STREAM)
-        return;
-    str_free(record->payload);
-    record->payload = str_dup(str_of(payload, header.bytes));
+    if (err_is_shortage(rc)) {
+        *error = why;
+        return rc;
+    }
+    if (rc == 0 && header.kind == RECORD_STREAM) {
+        str_free(record->payload);
+        record->payload = str_dup(str_of(payload, header.bytes));
+    }
+    return 0;
 }
 
 /* References are read in the order of the log, for all streams at once: else each would read most of it. */
-static void sort(struct stream_replay *replay, struct log *log)
+static int sort(struct stream_replay *replay, struct log *log, struct log_error *error)
 {
+    int rc = 0;
+
     qsort(record_at(replay, 0), replay->records.count, sizeof(struct kept_record), by_id);
-    for (uint32_t i = 0; i < replay->records.count; i++)
+    for (uint32_t i = 0; i < replay->records.count && rc == 0; i++)
         if (record_at(replay, i)->is_state && record_at(replay, i)->id != 0)
-            resolve(record_at(replay, i), log);
+            rc = resolve(record_at(replay, i), log, error);
     qsort(record_at(replay, 0), replay->records.count, sizeof(struct kept_record), by_stream);
     replay->is_sorted = true;
+    return rc;
 }
 
 static uint32_t find_first(const struct stream_replay *replay, uint64_t incarnation)
@@ -372,7 +383,7 @@ int stream_replay_tape(struct stream_replay *replay, struct replayed_tape *strea
     if (!replay)
         return 0;
     if (!replay->is_sorted)
-        sort(replay, log);
+        rc = sort(replay, log, error);
     for (uint32_t i = find_first(replay, r.tape->incarnation); rc == 0 && i < replay->records.count;
          i++) {
         struct kept_record *record = record_at(replay, i);

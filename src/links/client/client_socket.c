@@ -63,7 +63,7 @@ int client_socket_open(struct client_socket *socket, struct shard *shard,
     if (address->uri.is_tls && load_tls(socket, why) != 0)
         return ERR_USAGE;
     socket->dial = dial_start(shard, str_from_c(address->uri.host), address->uri.port,
-                              address->timeout_ms, on_dialled, socket);
+                              address->timeout_ms, DESCRIPTOR_CLIENT, on_dialled, socket);
     if (socket->dial)
         return 0;
     tls_context_free(socket->tls);

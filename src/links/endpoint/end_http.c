@@ -2,6 +2,7 @@
 /* An end at an HTTP server: a worker thread posts one message after the other, and a 2xx is the confirm. */
 #include "auth/backend/workers.h"
 #include "base/arena.h"
+#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/control/draft.h"
@@ -18,6 +19,7 @@
 #define TIMEOUT_S 30
 #define RETRY_FIRST_MS 100U
 #define RETRY_MAX_MS 30000U
+#define NO_DESCRIPTOR_MS 1000U
 
 struct post {
     struct list link;
@@ -48,6 +50,7 @@ struct http_end {
     struct http_client *client;
     struct webhook webhook;
     bool has_worked;
+    bool lacks_descriptor; /* The failure is not the receiver's, so it costs no attempt. */
     char why[HTTP_ERROR_MAX];
 };
 
@@ -119,7 +122,9 @@ static void on_posted(struct call *call, struct shard *here)
         return;
     }
     note_result(self);
-    if (self->has_worked || ++self->attempts == self->max_attempts)
+    if (self->lacks_descriptor)
+        start_timer(self, NO_DESCRIPTOR_MS);
+    else if (self->has_worked || ++self->attempts == self->max_attempts)
         finish_post(self);
     else
         start_timer(self, MIN(RETRY_FIRST_MS << MIN(self->attempts - 1, 16U), RETRY_MAX_MS));
@@ -134,10 +139,17 @@ static void on_call_ended(struct call *call)
 static void post_first(struct work *work)
 {
     struct http_end *self = CONTAINER_OF(work, struct http_end, work);
+    /* The library opens descriptors of its own for a new client. */
+    bool may_post = self->client || descriptor_is_available(DESCRIPTOR_CLIENT);
 
     self->has_worked =
+        may_post &&
         (self->client || http_client_new(&self->settings, &self->client, self->why) == 0) &&
         webhook_post(self->client, &self->webhook, self->why);
+    self->lacks_descriptor =
+        !may_post || (!self->has_worked && !descriptor_is_available(DESCRIPTOR_CLIENT));
+    if (self->lacks_descriptor)
+        snprintf(self->why, sizeof self->why, "this node has too many open files");
     self->call.ended = on_call_ended;
     call_start(&self->call, end_shard(&self->end), on_posted);
 }
@@ -209,6 +221,7 @@ static void read_definition(struct http_end *self, struct str url, struct str de
     self->settings.total_ms =
         (uint32_t)definition_number(definition, "dest-timeout", TIMEOUT_S) * 1000;
     self->settings.tls.ca_file = ca_file.len > 0 ? arena_copy(&self->texts, ca_file).data : NULL;
+    self->settings.is_client = true;
     self->settings.stops = &self->stops;
 }
 

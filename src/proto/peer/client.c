@@ -294,7 +294,8 @@ static void dial(struct peer_client *client, const struct peer_facts *facts)
     if (link_is_open(&client->wire) || client->dial || client->links->is_stopping ||
         here->now_ms < client->dial_ms)
         return;
-    client->dial = dial_start(here, facts->host, facts->port, CONNECT_MS, on_dialled, client);
+    client->dial =
+        dial_start(here, facts->host, facts->port, CONNECT_MS, DESCRIPTOR_OWN, on_dialled, client);
     if (!client->dial)
         try_again(client);
 }

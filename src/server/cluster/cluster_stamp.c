@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "broker/control/administration.h"
 #include "cluster/metadata/agreement_keys.h"
 #include "cluster/util/json_file.h"
@@ -56,8 +57,8 @@ static uint64_t number_in(const json_t *json, const char *name)
     return (uint64_t)json_integer_value(json_object_get(json, name));
 }
 
-/* Returns zeros if there is none. */
-static struct stamp load_stamp(const char *directory)
+/* `*out` has zeros if there is no stamp. Returns an error only for a shortage, since then there may well be one. */
+static int load_stamp(const char *directory, struct stamp *out)
 {
     struct stamp stamp;
     const json_t *run;
@@ -65,6 +66,8 @@ static struct stamp load_stamp(const char *directory)
     size_t i;
     int rc = json_file_load(directory, CLUSTER_STAMP_FILE, &json);
 
+    if (err_is_shortage(rc))
+        return rc;
     if (rc != 0)
         log_warn("this start cannot check whether the cluster's metadata went back in time",
                  "file='%s/" CLUSTER_STAMP_FILE "' error='%s'", directory, err_text(rc));
@@ -79,7 +82,8 @@ static struct stamp load_stamp(const char *directory)
                 (struct stamped_run){number_in(run, "id"), number_in(run, "first")};
     }
     json_decref(json);
-    return stamp;
+    *out = stamp;
+    return 0;
 }
 
 static int save_stamp(const char *directory, const struct stamp *stamp)
@@ -103,16 +107,21 @@ static bool is_of(const struct stamp *stamp, uint64_t history, uint32_t home)
 }
 
 /* The oldest run that is kept also stands for those that are forgotten. */
-static struct stamp begin_run(const struct cluster_life *life, uint64_t history, uint32_t home)
+static int begin_run(const struct cluster_life *life, uint64_t history, uint32_t home,
+                     struct stamp *out)
 {
-    const struct stamp old = load_stamp(life_directory(life));
     struct stamp stamp = {.history = history, .home = home, .run_count = 1};
+    struct stamp old;
+    int rc = load_stamp(life_directory(life), &old);
 
+    if (rc != 0)
+        return rc;
     stamp.runs[0] = (struct stamped_run){cluster_new_number(), life->first_incarnation};
     for (uint32_t i = 0; is_of(&old, history, home) && i < MIN(old.run_count, RUNS_MAX - 1); i++)
         stamp.runs[stamp.run_count++] = old.runs[i];
     stamp.runs[RUNS_MAX - 1].first_incarnation = 0;
-    return stamp;
+    *out = stamp;
+    return 0;
 }
 
 int cluster_stamp_forget(const char *directory)
@@ -254,11 +263,16 @@ static int find_authors(const struct cluster_life *life, struct etcd *etcd,
 int cluster_stamp_check(const struct cluster_life *life, struct cluster_seat *seat,
                         char error[MEMBER_ERROR_MAX])
 {
-    const struct stamp stamp = load_stamp(life_directory(life));
     struct metadata_check *check = &seat->check;
+    struct stamp stamp;
     struct etcd *etcd;
-    int rc;
+    int rc = load_stamp(life_directory(life), &stamp);
 
+    if (rc != 0) {
+        (void)snprintf(error, MEMBER_ERROR_MAX, "cannot read " CLUSTER_STAMP_FILE ": %s",
+                       err_text(rc));
+        return ERR_REFUSED;
+    }
     mem_free(check->authors);
     *check = (struct metadata_check){0};
     if (!is_of(&stamp, seat->history, seat->home))
@@ -344,7 +358,8 @@ static uint32_t stamp_when_due(void *context)
     struct incarnation_call request = {0};
 
     if (history != self->stamp.history) { /* a running node can begin a new one */
-        self->stamp = begin_run(self->life, history, node->home);
+        if (begin_run(self->life, history, node->home, &self->stamp) != 0)
+            return LOOK_MS;
         self->place = self->saved_incarnation = UINT64_MAX;
     }
     if (place == self->place || agreed_lacks_majority(node) ||

@@ -309,6 +309,18 @@ int served_node_start(const struct settings *settings, struct str name,
     return rc;
 }
 
+void served_node_limit_waiting(const struct served_node *self)
+{
+    const struct node *node = self->node;
+
+    if (!node)
+        return;
+    disk_limit_waiting(log_disk(node->log));
+    disk_limit_waiting(log_disk(node->spill));
+    if (node->settings.stream_disk)
+        disk_limit_waiting(node->settings.stream_disk);
+}
+
 int served_node_stop(struct served_node *self, const char *directory)
 {
     struct disk *stream_disk = self->node->settings.stream_disk;

@@ -44,6 +44,9 @@ MUST_CHECK int served_node_start(const struct settings *settings, struct str nam
                                  const struct cluster_seat *seat, struct log *log,
                                  struct log *spill, const struct node_preparation *preparation,
                                  struct served_node *out, struct lines *errors);
+/* The node is about to stop, so its stores must not wait for descriptors without end: a request of an administrator that
+ * waits for them would hold up the stop. It does nothing while no node runs. */
+void served_node_limit_waiting(const struct served_node *self);
 /* `directory`: of its data. Returns the log's failure, or 0. */
 int served_node_stop(struct served_node *self, const char *directory);
 

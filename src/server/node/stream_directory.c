@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/file_replace.h"
+#include "base/shortage.h"
 #include "storage/log/erase.h"
 
 #include <errno.h>
@@ -24,16 +25,18 @@ static const char *pair_file(const char *directory, char path[PATH_MAX])
     return path;
 }
 
-/* The number is empty if the file cannot be read. */
-static void read_number(const char *directory, char number[NUMBER_MAX])
+/* The number is empty if the file cannot be read. Returns an error only for a shortage, since then it may well be there. */
+static int read_number(const char *directory, char number[NUMBER_MAX])
 {
     char path[PATH_MAX];
     FILE *file = fopen(pair_file(directory, path), "re");
+    int rc = file ? 0 : -errno;
 
     if (!file || !fgets(number, NUMBER_MAX, file))
         number[0] = '\0';
     if (file)
         (void)fclose(file);
+    return err_is_shortage(rc) ? rc : 0;
 }
 
 static bool has_files(const char *directory, const char *pattern)
@@ -99,9 +102,10 @@ static int pair(const struct settings *settings)
 static const char *find_mismatch(const struct settings *settings, const char *own_number)
 {
     char number[NUMBER_MAX] = "";
+    int rc = is_separate(settings) ? read_number(settings->stream_dir, number) : 0;
 
-    if (is_separate(settings))
-        read_number(settings->stream_dir, number);
+    if (rc != 0)
+        return err_text(rc);
     if (own_number[0] != '\0')
         return strcmp(number, own_number) == 0
                    ? NULL
@@ -124,10 +128,9 @@ static const char *find_mismatch(const struct settings *settings, const char *ow
 int stream_directory_check(const struct settings *settings, struct lines *errors)
 {
     char number[NUMBER_MAX];
-    const char *mismatch;
+    int rc = read_number(settings->data_dir, number);
+    const char *mismatch = rc == 0 ? find_mismatch(settings, number) : err_text(rc);
 
-    read_number(settings->data_dir, number);
-    mismatch = find_mismatch(settings, number);
     if (mismatch)
         lines_add(errors, "cannot keep streams in '%s': %s",
                   settings->stream_dir ? settings->stream_dir : settings->data_dir, mismatch);
@@ -143,10 +146,10 @@ int stream_directory_open(const struct settings *settings, struct disk **out, st
     *out = NULL;
     if (rc != 0 || !is_separate(settings))
         return rc;
-    read_number(settings->data_dir, number);
-    if (mkdir(directory, 0750) == 0)
+    rc = read_number(settings->data_dir, number);
+    if (rc == 0 && mkdir(directory, 0750) == 0)
         rc = file_sync_parent(directory);
-    else if (errno != EEXIST)
+    else if (rc == 0 && errno != EEXIST)
         rc = -errno;
     if (rc == 0)
         rc = lock_directory(directory, out);

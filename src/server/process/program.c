@@ -137,6 +137,7 @@ static int stop_node(struct program *program)
 {
     int rc;
 
+    served_node_limit_waiting(&program->served);
     door_set_peers(program->door, NULL, NULL);
     program->configuration->node = NULL;
     admin_server_set_node(program->admin, NULL, NODE_IS_STOPPED);
@@ -510,6 +511,7 @@ static int serve(struct program *program)
 
     log_info("node stopping", "reason=\"%s\"", answer_signals(program));
     supervisor_tell("STOPPING=1");
+    served_node_limit_waiting(&program->served);
     close_admin(program);
     if (program->served.node)
         rc = stop_node(program);

@@ -5,6 +5,7 @@
 
 #include "base/attr.h"
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -18,7 +19,10 @@
  *              durable after disk_sync_dir; before it each may have happened or not, in any order
  *
  * Reading sees what was written, durable or not. All calls block; errors are -errno. A file is used
- * by one thread at a time, a disk by any. */
+ * by one thread at a time, a disk by any.
+ *
+ * After disk_wait_out_shortages, a call that fails for want of a descriptor or of memory is repeated until it has another
+ * result. Writes and syncs are never repeated, and neither are the calls that only a start makes: list and lock. */
 struct disk;
 
 struct disk_file {
@@ -63,10 +67,32 @@ struct disk_ops {
     void (*free)(struct disk *disk);
 };
 
-/* Implementations embed it first. Owner: who opened it. Freed by: disk_free. */
+/* Implementations embed it first, and zero all but `ops`. Owner: who opened it. Freed by: disk_free. */
 struct disk {
     const struct disk_ops *ops;
+    _Atomic uint64_t waits_until_ms; /* Until then a shortage is waited out. */
+    _Atomic int shortage; /* This is the last error of err_is_shortage that a caller got, or 0. */
 };
+
+/* A node that stops waits so long for a shortage to pass. */
+#define DISK_LAST_WAIT_MS 5000U
+
+/* From now on calls wait while the system is short of descriptors or memory, so no shard may make them. */
+void disk_wait_out_shortages(struct disk *disk);
+/* The node stops: after DISK_LAST_WAIT_MS all calls return such errors again, also those that are waiting. */
+void disk_limit_waiting(struct disk *disk);
+/* A call has failed with `rc`. Returns true after a pause if it is to be repeated. `*tries` begins at 0. */
+COLD bool disk_shall_retry(struct disk *disk, int rc, uint32_t *tries);
+
+/* Evaluates `call` until its result is not a shortage that `disk` waits out. */
+#define DISK_RETRYING(disk, call)                                                                  \
+    __extension__({                                                                                \
+        uint32_t tries_ = 0;                                                                       \
+        int rc_;                                                                                   \
+        while (UNLIKELY((rc_ = (call)) != 0) && disk_shall_retry(disk, rc_, &tries_))              \
+            continue;                                                                              \
+        rc_;                                                                                       \
+    })
 
 /* May this extent be read or written on a DISK_DIRECT file? */
 static inline bool disk_is_aligned(const void *data, size_t n, uint64_t offset)
@@ -88,7 +114,7 @@ static inline void disk_free(struct disk *disk)
 MUST_CHECK static inline int disk_open(struct disk *disk, const char *name, unsigned flags,
                                        struct disk_file **out)
 {
-    return disk->ops->open(disk, name, flags, out);
+    return DISK_RETRYING(disk, disk->ops->open(disk, name, flags, out));
 }
 
 /* NULL is fine. */
@@ -102,7 +128,7 @@ static inline void disk_close(struct disk_file *file)
 MUST_CHECK static inline int disk_read(struct disk_file *file, void *data, size_t n,
                                        uint64_t offset, size_t *got)
 {
-    return file->disk->ops->read(file, data, n, offset, got);
+    return DISK_RETRYING(file->disk, file->disk->ops->read(file, data, n, offset, got));
 }
 
 /* All of it, or an error, after which nothing is known about that extent. */
@@ -128,7 +154,7 @@ static inline void disk_start_sync(struct disk_file *file, size_t n, uint64_t of
 
 MUST_CHECK static inline int disk_size(struct disk_file *file, uint64_t *bytes)
 {
-    return file->disk->ops->size(file, bytes);
+    return DISK_RETRYING(file->disk, file->disk->ops->size(file, bytes));
 }
 
 /* Make the file at least that long, with room on the disk behind it: a later write of this extent
@@ -136,23 +162,23 @@ MUST_CHECK static inline int disk_size(struct disk_file *file, uint64_t *bytes)
  * 0. */
 MUST_CHECK static inline int disk_reserve(struct disk_file *file, uint64_t bytes)
 {
-    return file->disk->ops->reserve(file, bytes);
+    return DISK_RETRYING(file->disk, file->disk->ops->reserve(file, bytes));
 }
 
 MUST_CHECK static inline int disk_truncate(struct disk_file *file, uint64_t bytes)
 {
-    return file->disk->ops->truncate(file, bytes);
+    return DISK_RETRYING(file->disk, file->disk->ops->truncate(file, bytes));
 }
 
 /* Replaces `to` when it is there. */
 MUST_CHECK static inline int disk_rename(struct disk *disk, const char *from, const char *to)
 {
-    return disk->ops->rename(disk, from, to);
+    return DISK_RETRYING(disk, disk->ops->rename(disk, from, to));
 }
 
 MUST_CHECK static inline int disk_unlink(struct disk *disk, const char *name)
 {
-    return disk->ops->unlink(disk, name);
+    return DISK_RETRYING(disk, disk->ops->unlink(disk, name));
 }
 
 MUST_CHECK static inline int disk_sync_dir(struct disk *disk)

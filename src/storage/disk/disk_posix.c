@@ -247,13 +247,16 @@ static int posix_sync_all(struct disk *disk)
     return syncfs(posix_disk(disk)->dir_fd) == -1 ? -errno : 0;
 }
 
-static bool is_regular_file(int dir_fd, const struct dirent *entry)
+/* Returns 1, 0 or -errno. A file that cannot be looked at must not pass for a missing one. */
+static int is_regular_file(int dir_fd, const struct dirent *entry)
 {
     struct stat info;
 
     if (entry->d_type != DT_UNKNOWN)
         return entry->d_type == DT_REG;
-    return fstatat(dir_fd, entry->d_name, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(info.st_mode);
+    if (fstatat(dir_fd, entry->d_name, &info, AT_SYMLINK_NOFOLLOW) == -1)
+        return errno == ENOENT ? 0 : -errno;
+    return S_ISREG(info.st_mode);
 }
 
 static int posix_list(struct disk *disk, void (*each)(void *context, const char *name),
@@ -277,7 +280,10 @@ static int posix_list(struct disk *disk, void (*each)(void *context, const char 
             rc = -errno;
             break;
         }
-        if (is_regular_file(fd, entry) && strlen(entry->d_name) < DISK_NAME_MAX)
+        rc = is_regular_file(fd, entry);
+        if (rc < 0)
+            break;
+        if (rc == 1 && strlen(entry->d_name) < DISK_NAME_MAX)
             each(context, entry->d_name);
     }
     closedir(dir);

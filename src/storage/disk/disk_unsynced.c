@@ -199,7 +199,7 @@ int disk_unsynced_new(struct disk *below, struct disk **out)
         return rc;
     }
     disk = mem_alloc(sizeof *disk);
-    *disk = (struct unsynced_disk){{&unsynced_ops}, below};
+    *disk = (struct unsynced_disk){{.ops = &unsynced_ops}, below};
     *out = &disk->disk;
     return 0;
 }

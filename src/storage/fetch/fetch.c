@@ -10,6 +10,7 @@
  * A segment is kept from being recycled by the number of the round that reads it: ending the round
  * lets go of all at once. */
 #include "base/bug.h"
+#include "base/descriptors.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -312,6 +313,7 @@ struct fetcher *fetcher_new(struct log *log)
     struct fetcher *fetcher = mem_alloc_aligned(_Alignof(struct fetcher), sizeof *fetcher);
 
     *fetcher = (struct fetcher){.round_number = 1, .round.guess = FETCH_GAP_BYTES};
+    fetcher->files_max = MIN(MAX(descriptor_share() / 4, 1U), FETCH_FILES);
     pthread_mutex_init(&fetcher->mutex, NULL);
     pthread_cond_init(&fetcher->wake, NULL);
     fetch_pool_init(&fetcher->pool);
@@ -349,19 +351,27 @@ void fetch_step(struct log *log)
         answer_ready(log, 0);
 }
 
+void fetch_end_thread(struct log *log)
+{
+    struct fetcher *fetcher = log->fetcher;
+
+    if (!fetcher->has_thread)
+        return;
+    pthread_mutex_lock(&fetcher->mutex);
+    fetcher->is_ending = true;
+    pthread_cond_signal(&fetcher->wake);
+    pthread_mutex_unlock(&fetcher->mutex);
+    pthread_join(fetcher->thread, NULL);
+    fetcher->has_thread = false;
+    fetcher->is_ending = false;
+}
+
 void fetch_stop(struct log *log)
 {
     struct fetcher *fetcher = log->fetcher;
     int failure = atomic_load(&log->failure);
 
-    if (fetcher->has_thread) {
-        pthread_mutex_lock(&fetcher->mutex);
-        fetcher->is_ending = true;
-        pthread_cond_signal(&fetcher->wake);
-        pthread_mutex_unlock(&fetcher->mutex);
-        pthread_join(fetcher->thread, NULL);
-        fetcher->has_thread = false;
-    }
+    fetch_end_thread(log);
     answer_ready(log, failure ? failure : ERR_NOT_FOUND);
     atomic_store_explicit(&fetcher->is_closed, true, memory_order_seq_cst);
     answer_all(log);

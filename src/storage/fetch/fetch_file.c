@@ -8,7 +8,7 @@
 static size_t index_of(const struct fetcher *fetcher, const struct segment *segment)
 {
     size_t i = 0;
-    while (i < FETCH_FILES - 1 && fetcher->files[i] && fetcher->files[i] != segment)
+    while (i + 1 < fetcher->files_max && fetcher->files[i] && fetcher->files[i] != segment)
         i++;
     return i;
 }

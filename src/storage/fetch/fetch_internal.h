@@ -21,7 +21,7 @@
 /* The most fetches in a round; fewer when they have many records. */
 #define FETCH_ROUND 64U
 #define FETCH_ROUND_RECORDS 16384U
-/* Files that stay open for reading. */
+/* Files that stay open for reading; fewer where the reserve of descriptors is small. */
 #define FETCH_FILES 16U
 
 /* ---- buffers ---- */
@@ -103,6 +103,7 @@ struct fetcher {
         helper_stream; /* marks the fetches of fetch_for_helper; it is none of the node's */
 
     /* Any thread. */
+    uint32_t files_max;                    /* never changes */
     _Atomic(struct log_fetch *) submitted; /* newest first */
     _Atomic bool is_sleeping;              /* the reader */
     _Atomic bool is_closed;                /* the log was stopped: who submits answers */
@@ -135,6 +136,8 @@ struct fetcher {
 struct fetcher *fetcher_new(struct log *log);
 void fetcher_free(struct fetcher *fetcher);
 MUST_CHECK int fetch_start(struct log *log);
+/* Undoes fetch_start, which may be called again. */
+void fetch_end_thread(struct log *log);
 /* Answer what is under way, with an error what cannot be read, and end. The writer has ended. */
 void fetch_stop(struct log *log);
 /* Not threaded: answer what can be answered. */

@@ -313,7 +313,11 @@ static int mend_format(struct log *log, const struct listing *listing, int rc, b
                        struct log_error *error)
 {
     struct vote vote = ask_segments(log, listing);
+    int shortage = atomic_load(&log->disk->shortage);
 
+    /* The segments that could not be asked might have outvoted the others. */
+    if (shortage != 0)
+        return log_error_set(error, shortage, "", 0, "cannot be read: %s", err_text(shortage));
     /* A newer format is no damage, unless the number itself is what is damaged. */
     if (rc == ERR_REFUSED && (is_whole || vote.whole == 0))
         return rc;

@@ -303,24 +303,33 @@ static int start_threads(struct log *log)
     }
     if (rc != 0) {
         log->has_threads = false;
-        fetch_stop(log);
+        fetch_end_thread(log);
+        /* The spill is started again later. */
+        atomic_store(&log->is_stopping, false);
+        log->has_writer_ended = false;
     }
     return rc;
 }
 
 int log_start(struct log *log, struct log_error *error)
 {
-    int rc = log->position.segment == 0 ? segment_open_first(log) : segment_open_last(log);
+    int rc = log->settings.recovers ? atomic_load(&log->disk->shortage) : 0;
 
+    /* What --recover could not read may be whole, and the next checkpoint would drop it for good. */
+    if (rc != 0)
+        return log_error_set(error, rc, "", 0, "cannot be read: %s", err_text(rc));
+    if (!log->file) /* else an earlier try has failed at the threads */
+        rc = log->position.segment == 0 ? segment_open_first(log) : segment_open_last(log);
     if (rc != 0)
         return log_error_set(error, rc, "", 0, "cannot open a segment to write to: %s",
                              err_text(rc));
     /* What the replay needed is as large as a segment. */
     segment_reader_close(&log->reader);
-    if (!log->settings.is_threaded)
-        return 0;
-    rc = start_threads(log);
-    return rc == 0 ? 0 : log_error_set(error, rc, "", 0, "cannot start threads: %s", err_text(rc));
+    rc = log->settings.is_threaded ? start_threads(log) : 0;
+    if (rc != 0)
+        return log_error_set(error, rc, "", 0, "cannot start threads: %s", err_text(rc));
+    disk_wait_out_shortages(log->disk);
+    return 0;
 }
 
 int log_start_reading(struct log *log)
@@ -387,6 +396,7 @@ int log_wait_idle(struct log *log)
 
 void log_stop(struct log *log)
 {
+    disk_limit_waiting(log->disk);
     if (log->has_threads) {
         stop_writer(log);
         stop_helper(log);

@@ -172,7 +172,8 @@ bool log_recovers(const struct log *log);
 /* Has no log ever been started in the data directory? */
 bool log_is_new(const struct log *log);
 
-/* Begin to write behind what was replayed. */
+/* Begin to write behind what was replayed. From then on the log waits out a shortage of descriptors or memory; until
+ * then a shortage is an error, after which this call may be repeated. */
 MUST_CHECK int log_start(struct log *log, struct log_error *error);
 
 /* In place of log_start: fetches are answered, and nothing is ever written. */

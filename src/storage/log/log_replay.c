@@ -311,6 +311,8 @@ void log_report(struct log *log, const struct log_error *error)
     char line[DISK_NAME_MAX + sizeof error->reason + 64];
     int n;
 
+    if (atomic_load(&log->disk->shortage) != 0)
+        return; /* It may be no damage, and log_start will refuse to go on. */
     log_warn("recovery dropped damaged data; see recover-report.txt in the data directory",
              "file=%s offset=%llu reason='%s'", error->file, (unsigned long long)error->offset,
              error->reason);

@@ -266,8 +266,8 @@ static const struct word call_words[] = {
 };
 
 static const struct word error_words[] = {
-    {"EIO", EIO},       {"ENOSPC", ENOSPC}, {"EROFS", EROFS},
-    {"EACCES", EACCES}, {"SLOW", SLOW},     {NULL, 0},
+    {"EIO", EIO},       {"ENOSPC", ENOSPC}, {"EROFS", EROFS}, {"EACCES", EACCES},
+    {"EMFILE", EMFILE}, {"ENOMEM", ENOMEM}, {"SLOW", SLOW},   {NULL, 0},
 };
 
 /* The word up to `*at`'s colon, which is passed; 0: unknown. */

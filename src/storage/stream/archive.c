@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The archive's threads take jobs, do them, and put them into inboxes. */
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "storage/stream/archive_internal.h"
@@ -63,29 +64,39 @@ static void *work(void *worker)
     return NULL;
 }
 
-static int start(struct archive_worker *worker, const char *name)
+/* Without a thread the jobs stay queued: a read that failed would end its consumer. Thread: under the mutex. */
+static void start_if_needed(struct archive *archive, enum archive_job_kind kind)
 {
-    int rc = thread_start(&worker->thread, name, work, worker);
+    struct archive_worker *worker = &archive->workers[kind];
+    int rc;
 
+    if (!archive->settings.is_threaded || worker->is_started || list_is_empty(&worker->jobs))
+        return;
+    rc = thread_start(&worker->thread, kinds[kind].thread_name, work, worker);
     worker->is_started = rc == 0;
-    return rc;
+    if (rc != 0)
+        log_warn_rarely("cannot start a thread for the files of streams; its work waits. Check the "
+                        "limit of processes",
+                        "thread=%s error='%s'", kinds[kind].thread_name, err_text(rc));
 }
 
 void archive_submit(struct archive *archive, struct archive_job *job)
 {
     struct archive_worker *worker = &archive->workers[job->kind];
-    int rc = 0;
 
     pthread_mutex_lock(&archive->mutex);
-    if (archive->settings.is_threaded && !worker->is_started)
-        rc = start(worker, kinds[job->kind].thread_name);
-    if (rc == 0)
-        list_push_back(&worker->jobs, &job->link);
+    list_push_back(&worker->jobs, &job->link);
+    start_if_needed(archive, job->kind);
     pthread_mutex_unlock(&archive->mutex);
-    if (rc == 0)
-        pthread_cond_signal(&worker->has_work);
-    else
-        finish(archive, job, rc);
+    pthread_cond_signal(&worker->has_work);
+}
+
+void archive_retry_threads(struct archive *archive)
+{
+    pthread_mutex_lock(&archive->mutex);
+    for (enum archive_job_kind kind = 0; kind < ARCHIVE_JOB_KINDS; kind++)
+        start_if_needed(archive, kind);
+    pthread_mutex_unlock(&archive->mutex);
 }
 
 struct archive_job *archive_take(struct archive *archive, struct archive_inbox *inbox)

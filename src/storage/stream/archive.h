@@ -117,6 +117,9 @@ struct archive_settings {
 MUST_CHECK struct archive *archive_new(const struct archive_settings *settings);
 /* Any thread. */
 void archive_submit(struct archive *archive, struct archive_job *job);
+/* Starts the threads that the system has refused so far. It must be called from time to time, but not during or after
+ * archive_stop. Any thread. */
+void archive_retry_threads(struct archive *archive);
 /* The oldest finished job; NULL: there is none. */
 struct archive_job *archive_take(struct archive *archive, struct archive_inbox *inbox);
 /* Do the oldest job of this kind. False: there is none. */

@@ -2,6 +2,7 @@
 /* The reader: whole, checked chunks from a stream's file. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "storage/stream/archive_internal.h"
 #include "storage/stream/chunk.h"
 
@@ -36,8 +37,11 @@ static int load(struct archive_read *read, struct disk_file *file, uint64_t offs
     if (rc != -EIO)
         return rc;
     /* A bad block of the disk costs only the chunks in it. */
-    for (size_t at = 0; at < whole; at += DISK_ALIGN)
-        (void)read_or_zero(file, read->buffer + at, DISK_ALIGN, from + at);
+    for (size_t at = 0; at < whole; at += DISK_ALIGN) {
+        rc = read_or_zero(file, read->buffer + at, DISK_ALIGN, from + at);
+        if (err_is_shortage(rc))
+            return rc;
+    }
     return 0;
 }
 

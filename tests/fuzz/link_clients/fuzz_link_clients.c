@@ -17,8 +17,9 @@ static void *dial_context;
 
 /* These two take the place of io/dial.c. */
 struct dial *dial_start(struct shard *here, struct str host, uint16_t port, uint32_t timeout_ms,
-                        dial_done *done, void *context)
+                        enum descriptor_user user, dial_done *done, void *context)
 {
+    (void)user;
     (void)here, (void)host, (void)port, (void)timeout_ms;
     dialled = done;
     return dial_context = context;

@@ -4,6 +4,7 @@
 #include "admin/totals/node_rows.h"
 #include "admin/views/advice.h"
 #include "admin/views/reasons.h"
+#include "base/descriptors.h"
 #include "base/mem.h"
 #include "base/open_files.h"
 #include "broker/limits/alarm.h"
@@ -67,7 +68,7 @@ static json_t *describe_descriptors(const struct node *node)
     return json_pack("{s:I, s:I, s:I, s:I}", "total_used", (json_int_t)open_files_count(),
                      "total_limit", (json_int_t)limit.rlim_cur, "sockets_used",
                      (json_int_t)atomic_load(&node->open_connections), "sockets_limit",
-                     (json_int_t)limit.rlim_cur);
+                     (json_int_t)limit.rlim_cur - descriptor_reserve(DESCRIPTOR_CLIENT));
 }
 
 static uint64_t free_bytes_of(const char *path)

@@ -7,6 +7,7 @@
 #include "admin/totals/node_facts.h"
 #include "admin/totals/node_rows.h"
 #include "admin/totals/sums.h"
+#include "base/descriptors.h"
 #include "base/machine.h"
 #include "broker/limits/alarm.h"
 #include "broker/state/drops.h"
@@ -171,7 +172,7 @@ static void add_resources(const struct request *request, json_t *row)
         {"fd_used", atomic_load(&node->open_files)},
         {"fd_total", descriptors},
         {"sockets_used", atomic_load(&node->open_connections)},
-        {"sockets_total", descriptors},
+        {"sockets_total", descriptors - descriptor_reserve(DESCRIPTOR_CLIENT)},
         {"mem_used", node_memory_used(node)},
         {"mem_limit", limits->memory_bytes},
         {"disk_free", atomic_load(&node->disk_free_bytes)},

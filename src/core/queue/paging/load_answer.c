@@ -6,6 +6,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "core/queue/lane/dead.h"
 #include "core/queue/paging/load_internal.h"
 #include "core/queue/paging/paging.h"
@@ -101,10 +102,10 @@ static void free_load(struct queue_host *host, struct load_request *load)
 }
 
 /* Then the node stops. Errors of reads say nothing about messages any more, and whatever was
- * requested stays so: nothing is requested again. */
-static bool has_log_failed(const struct load_request *load)
+ * requested stays so: nothing is requested again. The log answers with a shortage only when the node stops, too. */
+static bool has_log_ended(const struct load_request *load, int rc)
 {
-    return log_failure(load->fetch.stream->log) != 0;
+    return log_failure(load->fetch.stream->log) != 0 || err_is_shortage(rc);
 }
 
 /* Damage stays, but a disk that fails may work again later. */
@@ -157,7 +158,7 @@ static void install_page(struct lane *lane, const struct load_request *load)
 static void page_failed(struct lane *lane, const struct load_request *load, struct entry_page *page,
                         int rc)
 {
-    if (has_log_failed(load))
+    if (has_log_ended(load, rc))
         return;
     page->is_loading = false;
     if (is_worth_a_retry(lane, load, rc))
@@ -284,7 +285,7 @@ struct failed_bodies {
 static void note_failed(const struct lane *lane, const struct load_request *load, uint32_t index,
                         uint64_t id, int rc, struct failed_bodies *failed)
 {
-    if (has_log_failed(load))
+    if (has_log_ended(load, rc))
         return;
     if (is_worth_a_retry(lane, load, rc)) {
         bits_set(&failed->again, index);
