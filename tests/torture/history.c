@@ -145,6 +145,8 @@ static bool live_on(struct sim *sim, uint64_t writes_of_8)
         return false;
     if (hits(sim, 3, 4))
         fetched(sim);
+    if (hits(sim, 1, 100) && !sim->is_unreadable && !shortage_live_through(sim))
+        return false;
     if (hits(sim, 1, is_bulk ? 12 : 400) && !sim->remains && !bound_look(sim))
         return false;
     return !sim->is_unreadable && !sim->spill.has_failed;
@@ -174,6 +176,7 @@ static void choose_settings(struct sim *sim)
 static bool begin(struct sim *sim, bool is_quiet)
 {
     bool is_cut = !is_quiet && hits(sim, 1, 5);
+    bool has_begun;
 
     sim->has_failed_call = false;
     sim->is_unreadable = false;
@@ -181,7 +184,11 @@ static bool begin(struct sim *sim, bool is_quiet)
         plan_end(sim, 12);
     else if (!is_quiet && hits(sim, 1, 12))
         plan_fault(sim, random_calls(sim), 25);
-    if (!life_begin(sim)) {
+    else if (!is_quiet && hits(sim, 1, 12))
+        shortage_plan_at_start(sim);
+    has_begun = life_begin(sim);
+    shortage_end(sim);
+    if (!has_begun) {
         torture_counts.second_cuts += disk_memory_is_cut(sim->disk);
         return false;
     }

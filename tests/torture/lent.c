@@ -38,15 +38,40 @@ static bool is_alive(struct disk *disk)
     return !span->is_over;
 }
 
+/* Returns the error of a call that meets the shortage, or 0. */
+static int refusal(struct disk *disk, bool needs_descriptor)
+{
+    struct shortage *shortage = &lent(disk)->span->shortage;
+    bool is_of_descriptors = shortage->error == -EMFILE || shortage->error == -ENFILE;
+
+    if (shortage->refusals == 0 || (is_of_descriptors && !needs_descriptor))
+        return 0;
+    if (shortage->spared > 0) {
+        shortage->spared--;
+        return 0;
+    }
+    shortage->refusals--;
+    shortage->has_struck = true;
+    return shortage->error;
+}
+
+/* Returns the error of a call that changes the disk and is neither a write nor a sync, or 0. */
+static int refusal_of_change(struct disk *disk, bool needs_descriptor)
+{
+    return is_alive(disk) ? refusal(disk, needs_descriptor) : -EIO;
+}
+
 /* ---- files ---- */
 
 static int lent_open(struct disk *disk, const char *name, unsigned flags, struct disk_file **out)
 {
     struct lent_file *file;
     struct disk_file *opened;
-    int rc = is_alive(disk) ? disk_open(lent(disk)->inner, name, flags, &opened) : -EIO;
+    int rc = refusal_of_change(disk, true);
 
     *out = NULL;
+    if (rc == 0)
+        rc = disk_open(lent(disk)->inner, name, flags, &opened);
     if (rc != 0)
         return rc;
     file = mem_alloc(sizeof *file);
@@ -64,7 +89,10 @@ static void lent_close(struct disk_file *file)
 
 static int lent_read(struct disk_file *file, void *data, size_t n, uint64_t offset, size_t *got)
 {
-    return disk_read(inner(file), data, n, offset, got);
+    int rc = refusal(file->disk, false);
+
+    *got = 0;
+    return rc == 0 ? disk_read(inner(file), data, n, offset, got) : rc;
 }
 
 static int lent_write(struct disk_file *file, const void *data, size_t n, uint64_t offset)
@@ -79,29 +107,39 @@ static int lent_sync(struct disk_file *file)
 
 static int lent_size(struct disk_file *file, uint64_t *bytes)
 {
-    return disk_size(inner(file), bytes);
+    int rc = refusal(file->disk, false);
+
+    return rc == 0 ? disk_size(inner(file), bytes) : rc;
 }
 
 static int lent_reserve(struct disk_file *file, uint64_t bytes)
 {
-    return is_alive(file->disk) ? disk_reserve(inner(file), bytes) : -EIO;
+    int rc = refusal_of_change(file->disk, false);
+
+    return rc == 0 ? disk_reserve(inner(file), bytes) : rc;
 }
 
 static int lent_truncate(struct disk_file *file, uint64_t bytes)
 {
-    return is_alive(file->disk) ? disk_truncate(inner(file), bytes) : -EIO;
+    int rc = refusal_of_change(file->disk, false);
+
+    return rc == 0 ? disk_truncate(inner(file), bytes) : rc;
 }
 
 /* ---- the directory ---- */
 
 static int lent_rename(struct disk *disk, const char *from, const char *to)
 {
-    return is_alive(disk) ? disk_rename(lent(disk)->inner, from, to) : -EIO;
+    int rc = refusal_of_change(disk, false);
+
+    return rc == 0 ? disk_rename(lent(disk)->inner, from, to) : rc;
 }
 
 static int lent_unlink(struct disk *disk, const char *name)
 {
-    return is_alive(disk) ? disk_unlink(lent(disk)->inner, name) : -EIO;
+    int rc = refusal_of_change(disk, false);
+
+    return rc == 0 ? disk_unlink(lent(disk)->inner, name) : rc;
 }
 
 static int lent_sync_dir(struct disk *disk)
@@ -112,12 +150,16 @@ static int lent_sync_dir(struct disk *disk)
 static int lent_list(struct disk *disk, void (*each)(void *context, const char *name),
                      void *context)
 {
-    return disk_list(lent(disk)->inner, each, context);
+    int rc = refusal(disk, true);
+
+    return rc == 0 ? disk_list(lent(disk)->inner, each, context) : rc;
 }
 
 static int lent_lock(struct disk *disk, const char *name)
 {
-    return disk_lock(lent(disk)->inner, name);
+    int rc = refusal(disk, true);
+
+    return rc == 0 ? disk_lock(lent(disk)->inner, name) : rc;
 }
 
 static void lent_free(struct disk *disk)

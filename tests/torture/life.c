@@ -72,6 +72,7 @@ static void on_checkpoint_due(void *context)
 static bool check_refusal(struct sim *sim, int rc, const struct log_error *error)
 {
     bool is_excused = disk_memory_is_cut(sim->disk) || sim->span.is_over ||
+                      rc == sim->span.shortage.error ||
                       (sim->has_failed_call && rc != ERR_CORRUPT && rc != ERR_REFUSED);
 
     CHECK(sim, is_excused, "refused: file '%s' offset %llu: %s (%s)", error->file,

@@ -14,6 +14,7 @@ static void tell_of_lives(const struct torture_counts *counts)
            "checkpoints, %llu messages recovered\n",
            U(counts->events), U(counts->unsure), U(counts->transactions), U(counts->checkpoints),
            U(counts->messages));
+    printf("%llu shortages of descriptors or memory refused a call\n", U(counts->shortages));
 }
 
 static void tell_of_pages(const struct torture_counts *counts)

@@ -11,10 +11,19 @@
 
 #define U(number) ((unsigned long long)(number))
 
+/* Calls that the system refuses for want of descriptors or memory, and that succeed later. */
+struct shortage {
+    int error;
+    uint64_t spared;   /* So many calls succeed first. */
+    uint64_t refusals; /* So many fail then. */
+    bool has_struck;
+};
+
 /* When the process is killed. */
 struct life_span {
     uint64_t calls_left; /* that change the disk; 0: no end is planned */
     bool is_over;
+    struct shortage shortage;
 };
 
 /* ---- each program has its own ---- */

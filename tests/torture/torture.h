@@ -493,6 +493,12 @@ void spill_fini(struct sim *sim);
 /* Is there a copy in the spill of the message at `position`, whose chunk is in memory? */
 bool spill_has(const struct queue *queue, uint64_t position);
 
+/* shortage.c: the system has no descriptor or no memory for a while. */
+void shortage_plan_at_start(struct sim *sim);
+void shortage_end(struct sim *sim);
+/* Clients work through a shortage, and are served after it. Returns false when another fault ends the life. */
+bool shortage_live_through(struct sim *sim);
+
 /* bound.c */
 /* Clients pause, checkpoints are written and the cleaner ends; then the log takes no more of its disk than it may,
  * and so with the spill. False: the life ends. */
@@ -584,6 +590,7 @@ struct torture_counts {
     uint64_t swept;         /* octets of segments that went with them */
     uint64_t spill_cleaned; /* segments */
     uint64_t stalls;
+    uint64_t shortages; /* in which a call was refused */
     uint64_t spill_failures;
     uint64_t spill_refusals; /* it could not be begun */
     uint64_t bounds;         /* looks at the disk's use */
