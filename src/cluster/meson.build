@@ -20,6 +20,7 @@ sources += files(
   'etcd/membership_survey.c',
   'etcd/requests.c',
   'etcd/roll.c',
+  'etcd/space_alarm.c',
   'etcd/voters.c',
   'etcd/voters_plan.c',
   'metadata/agreement_etcd.c',

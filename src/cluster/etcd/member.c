@@ -42,6 +42,8 @@
 
 #define PAUSE_FIRST_MS 100U
 #define PAUSE_MAX_MS 10000U
+/* A full disk may have room at any moment, and the cluster waits for this member. */
+#define PAUSE_NO_ROOM_MS 2000U
 /* Who ran for so long may start again at once. */
 #define GOOD_RUN_MS 60000U
 /* etcd gives its leadership away first, which takes a second when others are slow. */
@@ -240,6 +242,8 @@ static void *member_main(void *arg)
             atomic_store(&member->state, MEMBER_REMOVED);
             break;
         }
+        if (member_lacked_room(member->cause))
+            pause_ms = MIN(pause_ms, (uint64_t)PAUSE_NO_ROOM_MS);
         note_exit(member, status, ++failures, pause_ms);
         if (is_stopping_within(member, pause_ms))
             break;

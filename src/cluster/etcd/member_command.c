@@ -33,10 +33,9 @@ static const char *const fixed[] = {
     "--client-cert-auth=true",
     "--peer-client-cert-auth=true",
     /* Old revisions go every five minutes; who misses one reads the keys anew. Pages of the file are then used again, so
-     * years do not fill it. The most that etcd's authors support is allowed, as a full one takes no change at all. */
+     * years do not fill it. */
     "--auto-compaction-mode=revision",
     "--auto-compaction-retention=10000",
-    "--quota-backend-bytes=8589934592",
     /* Entries since the last snapshot are in memory, too, and can have a megabyte each. */
     "--snapshot-count=10000",
 };
@@ -118,6 +117,7 @@ char **member_command(struct arena *arena, const char *program, const struct mem
     add_file(&words, "key-file", directory, AUTHORITY_KEY_FILE);
     add_file(&words, "trusted-ca-file", directory, AUTHORITY_FILE);
     member_url(setup->host, setup->port, url);
+    add(&words, arena_print(arena, "--quota-backend-bytes=%llu", MEMBER_QUOTA_BYTES));
     add_addresses(&words, setup, url);
     add_cluster(&words, setup, url);
     return words.all;

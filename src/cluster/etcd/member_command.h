@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* For member.c only: how etcd is called. */
+/* How etcd is called. */
 #ifndef TOKKI_CLUSTER_MEMBER_COMMAND_H
 #define TOKKI_CLUSTER_MEMBER_COMMAND_H
 
@@ -10,6 +10,8 @@
 
 /* Below the member's own directory. */
 #define MEMBER_DATA "data"
+/* Of etcd's database: the most that its authors support, as a full one takes no change at all. */
+#define MEMBER_QUOTA_BYTES (8ULL << 30)
 #define MEMBER_WORDS_MAX 48U
 
 /* Looks for etcd beside this program, on the PATH, and where Debian has it. */

@@ -44,12 +44,15 @@ void member_find_cause(struct str lines, char cause[MEMBER_CAUSE_MAX])
     }
 }
 
+bool member_lacked_room(const char *cause)
+{
+    return strstr(cause, "no space left on device") || strstr(cause, "disk quota exceeded");
+}
+
 /* Damage shows in too many ways to list, so the list has the causes that are not damage. */
 bool member_blames_files(int status, const char *cause)
 {
     static const char *const of_the_machine[] = {
-        "no space left on device",
-        "disk quota exceeded",
         "file too large",
         "read-only file system",
         "permission denied",
@@ -63,7 +66,8 @@ bool member_blames_files(int status, const char *cause)
         UNKNOWN_FLAG,
     };
 
-    if (status < 0 || cause[0] == '\0' || (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL))
+    if (status < 0 || cause[0] == '\0' || member_lacked_room(cause) ||
+        (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(of_the_machine); i++)
         if (strstr(cause, of_the_machine[i]))

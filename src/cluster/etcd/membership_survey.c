@@ -3,6 +3,8 @@
  * wait for a host that is down, such as metrics. */
 #include "cluster/etcd/membership_internal.h"
 
+#include "cluster/etcd/space_alarm.h"
+
 #include <string.h>
 
 #define MONITOR_MS 5000U
@@ -72,6 +74,18 @@ void membership_survey_own(struct membership *self, struct voters *out)
     }
 }
 
+static void tend_own_member(struct membership *self, const struct voters *voters)
+{
+    const struct voter *own = voters_find(voters, self->url);
+    struct caller caller;
+
+    if (!own || !own->status.answers)
+        return;
+    if (caller_open_one(self, self->access.endpoints[0], &self->stops, &caller))
+        space_alarm_tend(caller.etcd, voters);
+    etcd_free(caller.etcd);
+}
+
 uint32_t membership_monitor(void *membership)
 {
     struct membership *self = membership;
@@ -84,5 +98,6 @@ uint32_t membership_monitor(void *membership)
     if (!has_started)
         return RETRY_MS;
     membership_survey(self, &voters);
+    tend_own_member(self, &voters);
     return MONITOR_MS;
 }

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+# etcd comes back by itself after a full disk, and after its NOSPACE alarm. timeout: 180
+import json
+import os
+import re
+import signal
+import ssl
+import urllib.request
+from pathlib import Path
+
+from cluster import Node
+from harness import PATIENCE, TOKKI, check, eq, main, skip, unique, until
+from mount import Mount
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+
+def await_change(node):
+    until(lambda: node.tool("add_vhost", unique())[0] == 0, f"a change through {node.name}", 3 * PATIENCE)
+
+
+def ask_etcd(node, files, call, **request):
+    """Asks the node's own etcd, with the node's certificate."""
+    endpoint = re.findall(rb"etcd is ready.*(https://[\d.:]+)", node.log())[-1].decode()
+    context = ssl.create_default_context(cafile=f"{files}/authority.pem")
+    context.load_cert_chain(f"{files}/node.pem", f"{files}/node-key.pem")
+    with urllib.request.urlopen(f"{endpoint}/v3/{call}", json.dumps(request).encode(), PATIENCE, context=context) as answer:
+        return json.load(answer)
+
+
+def etcd_of(node):
+    children = [pid for task in Path(f"/proc/{node.pid}/task").iterdir() for pid in (task / "children").read_text().split()]
+    eq(len(children), 1)
+    return int(children[0])
+
+
+@check
+def a_full_disk_and_a_full_database():
+    with Mount("tmpfs", "size=256m") as mount:
+        a, b = Node("a", options=["--shards=1"]), Node("b", options=["--shards=1"], wrapper=mount.wrapper, starts=False)
+        b.data, b.on_host = f"{mount.path}/data", mount.wrapper
+        b.start()
+        b.join(a)
+        b.declare("kept")
+        b.publish("kept", b"one")
+
+        # etcd needs room to start, and one of two voters is no majority.
+        until(lambda: len(a.status()["online_etcd_voters"]) == 2, "two voters", 3 * PATIENCE)
+        os.kill(etcd_of(b), signal.SIGSTOP)
+        for spare in Path(mount.outside, "data/etcd/data/member/wal").glob("*.tmp"):
+            os.truncate(spare, 0)
+        mount.fill(0)
+        os.kill(etcd_of(b), signal.SIGKILL)
+        b.await_log("no space left on device")
+        eq(b.take("kept"), b"one")
+        mount.give_back()
+        await_change(b)
+        assert b"moved aside" not in b.log()
+
+        files = f"{mount.outside}/data/etcd"
+        member = ask_etcd(b, files, "maintenance/status")["header"]["member_id"]
+        ask_etcd(b, files, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=member)
+        b.await_log("NOSPACE alarm is disarmed")
+        await_change(a)
+        for node in b, a:
+            eq(node.halt(), [])
+
+
+main()
