@@ -31,6 +31,8 @@ sources += files(
   'log/log_write.c',
   'log/moved_part.c',
   'log/pin.c',
+  'log/reserve.c',
+  'log/room.c',
   'log/segment.c',
   'log/segment_reader.c',
 )
@@ -61,6 +63,7 @@ unit_tests += {
   'storage-disk-unsynced': files('disk/disk_unsynced_test.c'),
   'storage-fetch': files('fetch/fetch_test.c'),
   'storage-fetch-threads': files('fetch/fetch_threads_test.c'),
+  'storage-room': files('log/room_test.c'),
   'storage-live': files('log/live_parts_test.c'),
   'storage-places': files('format/part_places_test.c'),
   'storage-log': files('log/log_test.c'),

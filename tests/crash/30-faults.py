@@ -116,8 +116,20 @@ def a_failed_write():
 
 @check
 def no_room_in_a_reserved_file():
-    """That promise was the file system's."""
-    fails_under_load(f"write:ENOSPC:{dice.randrange(30, 150)}-:segment-", "error='No space left on device'")
+    """A file system that copies on write does not keep that promise. The node waits for room, with an alarm."""
+    with FaultyNode() as node:
+        node.up()
+        node.kill()
+        first = dice.randrange(30, 150)
+        node.start(f"write:ENOSPC:{first}-{first + 15}:segment-")
+        streams = streams_of(node, "load")
+        for words in "publishers are blocked", "preallocated again":
+            until(lambda words=words: words in node.said(), f"{words!r} in the log")
+        before = sum(len(s.confirmed) for s in streams)
+        until(lambda: sum(len(s.confirmed) for s in streams) > before, "confirms")
+        node.kill()
+        ended(streams)
+        account(node.up(), streams)
 
 
 @check
@@ -338,8 +350,8 @@ def taking_makes_room():
 @on_full_disk
 def killed_while_full(node, mount, full):
     node.kill()
-    if node.start():  # full it may start or not; nothing is lost by it
-        node.kill()
+    assert node.start(), node.said()
+    node.kill()
     mount.give_back()
     eq(full.end(), [*map(str, range(20))])
 

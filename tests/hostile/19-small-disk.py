@@ -14,11 +14,11 @@ if not TOKKI:
 @check
 def what_is_missing_and_what_helps():
     with Mount("tmpfs", "size=20m") as mount:
-        with TokkiMQ(wrapper=mount.wrapper, starts=False) as broker:
+        with TokkiMQ(options=["--log-segment-size", "64MiB"], wrapper=mount.wrapper, starts=False) as broker:
             broker.data = mount.path + "/data"
             text = broker.refused()
             assert "needs 256 MiB" in text and re.search(r"\b(19|20) MiB are free", text), text
-            broker.options += re.search(r"--log-segment-size \d+MiB", text).group().split()
+            broker.options = re.search(r"--log-segment-size \d+MiB", text).group().split()
             assert "--disk-free-limit" in text, text
             broker.options += ["--disk-free-limit", "1MB"]
             broker.start()

@@ -36,7 +36,8 @@ class Mount:
     def fill(self, leave):
         """Leaves so many bytes free."""
         with open(os.path.join(self.outside, "ballast"), "ab") as file:
-            os.posix_fallocate(file.fileno(), 0, file.tell() + self.free_bytes() - leave)
+            if (more := self.free_bytes() - leave) > 0:
+                os.posix_fallocate(file.fileno(), file.tell(), more)
 
     def give_back(self):
         os.unlink(os.path.join(self.outside, "ballast"))

@@ -195,13 +195,27 @@ static void keep_one(struct sim *sim, struct sim_queue *queue)
     (void)drain(sim, queue, true);
 }
 
+void bulk_fill_all(struct sim *sim)
+{
+    for (int i = 0; i < SIM_QUEUES; i++)
+        if (sim->queues[i].queue)
+            fill(sim, &sim->queues[i], 1 + roll(sim, 100));
+}
+
+bool bulk_consume(struct sim *sim, struct sim_queue *queue, uint64_t keep)
+{
+    if (!drain(sim, queue, false))
+        return false;
+    shard_current = shard_of(sim, queue)->shard;
+    acknowledge(sim, queue, keep);
+    return true;
+}
+
 static void scatter(struct sim *sim, struct sim_queue *queue, uint64_t keep)
 {
     fill(sim, queue, 40 + roll(sim, 160));
-    if (!drain(sim, queue, false))
+    if (!bulk_consume(sim, queue, keep))
         return;
-    shard_current = shard_of(sim, queue)->shard;
-    acknowledge(sim, queue, keep);
     if (hits(sim, 1, 3))
         page_out_random(sim);
 }

@@ -147,6 +147,8 @@ static bool live_on(struct sim *sim, uint64_t writes_of_8)
         fetched(sim);
     if (hits(sim, 1, 100) && !sim->is_unreadable && !shortage_live_through(sim))
         return false;
+    if (hits(sim, 1, 500) && !no_room_come(sim))
+        return false;
     if (hits(sim, 1, is_bulk ? 12 : 400) && !sim->remains && !bound_look(sim))
         return false;
     return !sim->is_unreadable && !sim->spill.has_failed;
@@ -192,6 +194,7 @@ static bool begin(struct sim *sim, bool is_quiet)
         torture_counts.second_cuts += disk_memory_is_cut(sim->disk);
         return false;
     }
+    no_room_end(sim);
     if (!is_quiet && !is_cut && hits(sim, 1, 3))
         plan_end(sim, 150);
     else if (!is_quiet && !is_cut && hits(sim, 1, 8))

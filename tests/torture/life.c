@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/recovery/marks.h"
 #include "core/recovery/state.h"
+#include "storage/log/room.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -147,6 +148,7 @@ bool life_begin(struct sim *sim)
 
     if (rc != 0)
         return check_refusal(sim, rc, &restoring.error);
+    log_keep_reserve(sim->log, 0, false);
     recovery_init(&restoring.recovery);
     rc = recover(sim, &restoring);
     recovery_free(&restoring.recovery);

@@ -56,6 +56,8 @@ static void tell_of_disk(const struct torture_counts *counts)
            U(counts->cleaned), U(counts->rounds), U(counts->moved >> 10), U(counts->bounds),
            U(counts->bound_most), U(counts->bounds_near), U(counts->bounds_held),
            U(counts->restless));
+    printf("the disk was full %llu times, and %llu times all queues were emptied meanwhile\n",
+           U(counts->full_disks), U(counts->full_disks_emptied));
 }
 
 void history_tell_totals(void)

@@ -402,7 +402,7 @@ void operation_get(struct sim *sim, struct sim_queue *queue)
     queue_observe(sim, queue);
 }
 
-static void purge(struct sim *sim, struct sim_queue *queue)
+void operation_purge(struct sim *sim, struct sim_queue *queue)
 {
     lsn_t lsn;
 
@@ -443,7 +443,7 @@ static void queue_random(struct sim *sim)
     switch (roll(sim, 16)) {
     case 0:
         if (hits(sim, 1, 3))
-            purge(sim, queue);
+            operation_purge(sim, queue);
         break;
     case 1:
     case 2:

@@ -5,6 +5,7 @@
 #include "core/queue/paging/spill.h"
 #include "core/recovery/marks.h"
 #include "storage/disk/disk_unsynced.h"
+#include "storage/log/room.h"
 
 #include <errno.h>
 
@@ -73,6 +74,7 @@ static void open_spill(struct sim *sim)
     if (rc == 0)
         rc = log_replay(spill->log, NULL, NULL, &error);
     CHECK(sim, rc == 0, "the spill cannot be opened: '%s': %s (%d)", error.file, error.reason, rc);
+    log_keep_reserve(spill->log, 0, true);
     for (uint16_t i = 0; i < sim->shard_count; i++) {
         spill->stages[i] = (struct stage){.wall_offset_ms = SIM_WALL_OFFSET};
         spill->stages[i].stream = log_stream(spill->log, i);

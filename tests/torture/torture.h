@@ -399,6 +399,7 @@ void operation_random(struct sim *sim);
 void operation_end_turns(struct sim *sim);
 /* A client asks for a message. */
 void operation_get(struct sim *sim, struct sim_queue *queue);
+void operation_purge(struct sim *sim, struct sim_queue *queue);
 /* The end of a turn, as far as this queue goes. */
 void operation_dispatch(struct sim *sim, struct sim_queue *queue);
 /* A consumer, or none any more. */
@@ -470,6 +471,10 @@ void burst_random(struct sim *sim);
 void drain_random(struct sim *sim);
 /* What the history's style wants. */
 void bulk_random(struct sim *sim);
+/* Each queue gets a backlog. */
+void bulk_fill_all(struct sim *sim);
+/* A consumer reads the queue to its end, and acknowledges all but `keep` in 100. False: the life ends. */
+bool bulk_consume(struct sim *sim, struct sim_queue *queue, uint64_t keep);
 /* Does nobody take anything from this queue? */
 bool is_left_alone(const struct sim *sim, uint8_t name);
 
@@ -503,6 +508,11 @@ bool shortage_live_through(struct sim *sim);
 /* Clients pause, checkpoints are written and the cleaner ends; then the log takes no more of its disk than it may,
  * and so with the spill. False: the life ends. */
 bool bound_look(struct sim *sim);
+
+/* no_room.c */
+/* The disk is full for a while. False: the life ends, and the disk may still be full. */
+bool no_room_come(struct sim *sim);
+void no_room_end(struct sim *sim);
 
 /* catalog.c: what clients declare and delete. */
 /* x-max-priority of all queues of this name. */
@@ -593,13 +603,15 @@ struct torture_counts {
     uint64_t shortages; /* in which a call was refused */
     uint64_t spill_failures;
     uint64_t spill_refusals; /* it could not be begun */
-    uint64_t bounds;         /* looks at the disk's use */
-    uint64_t bound_most;     /* of 100, how much of what it may the log has taken */
-    uint64_t restless;       /* pauses in which the cleaner found no end */
-    uint64_t cleaned;        /* segments */
-    uint64_t moved;          /* octets */
-    uint64_t rounds;         /* of cleaning */
-    uint64_t bounds_near;    /* looks that found more than half of what may be */
+    uint64_t full_disks;
+    uint64_t full_disks_emptied; /* all queues were emptied meanwhile */
+    uint64_t bounds;             /* looks at the disk's use */
+    uint64_t bound_most;         /* of 100, how much of what it may the log has taken */
+    uint64_t restless;           /* pauses in which the cleaner found no end */
+    uint64_t cleaned;            /* segments */
+    uint64_t moved;              /* octets */
+    uint64_t rounds;             /* of cleaning */
+    uint64_t bounds_near;        /* looks that found more than half of what may be */
     uint64_t
         bounds_held; /* looks that would have failed with what the cleaner has emptied in this life */
 };

@@ -54,19 +54,27 @@ static int open_path(struct log_file *file)
     return 0;
 }
 
+static int open_with_parents(struct log_file *file)
+{
+    int rc = open_path(file);
+
+    if (rc == -ENOENT) {
+        rc = make_parents(file->path);
+        if (rc == 0)
+            rc = open_path(file);
+    }
+    return rc;
+}
+
 int log_file_open(struct log_file *file, const char *path, const struct log_rotation *rotation)
 {
     int rc;
 
     *file = (struct log_file){.path = path, .rotation = *rotation, .fd = -1};
     file->due = log_date_next(rotation->date, time(NULL));
-    rc = open_path(file);
-    if (rc == -ENOENT) {
-        rc = make_parents(path);
-        if (rc == 0)
-            rc = open_path(file);
-    }
-    return rc;
+    rc = open_with_parents(file);
+    /* On a full disk the first write that finds room creates the file. */
+    return rc == -ENOSPC || rc == -EDQUOT ? 0 : rc;
 }
 
 void log_file_attach(struct log_file *file, int fd)
@@ -102,8 +110,10 @@ static int follow_path(struct log_file *file)
         return 0; /* Lines go to the old file until a descriptor is free. */
     if (old != -1)
         close(old);
-    if (rc != 0)
+    if (rc != 0) {
         file->fd = -1;
+        file->size = 0; /* without a new file there is nothing to rotate, and the archives must stay */
+    }
     return rc;
 }
 

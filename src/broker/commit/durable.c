@@ -10,10 +10,14 @@
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/state/service.h"
+#include "storage/log/room.h"
 
 /* Bytes of one shard on their way to the disk; beyond it publishers are not read. At 1 GB/s this is 16 ms
  * of work; a disk that stalls longer shows in the clients and not in our memory. */
 #define BEHIND_BYTES (16U * 1024U * 1024U)
+/* On a small volume the limit is this part of it: when the disk fills, what is under way must fit the store's reserve. */
+#define BEHIND_VOLUME_PART 128U
+#define BEHIND_MIN_BYTES (1024U * 1024U)
 /* Settles alone are handed over within this. */
 #define SETTLE_WAIT_MS 5
 
@@ -162,10 +166,17 @@ static void on_timer(struct timer *timer)
     CONTAINER_OF(timer, struct settles, timer)->are_due = true;
 }
 
+static bool is_stream_behind(const struct log_stream *stream)
+{
+    uint64_t bytes = stream ? log_under_way(stream) : 0;
+
+    return bytes > BEHIND_MIN_BYTES &&
+           (bytes > BEHIND_BYTES || bytes > log_volume_bytes(stream->log) / BEHIND_VOLUME_PART);
+}
+
 bool durable_is_behind(const struct broker_shard *broker)
 {
-    return (broker->stage.stream && log_under_way(broker->stage.stream) > BEHIND_BYTES) ||
-           (broker->spill.stream && log_under_way(broker->spill.stream) > BEHIND_BYTES);
+    return is_stream_behind(broker->stage.stream) || is_stream_behind(broker->spill.stream);
 }
 
 void durable_init(struct broker_shard *here)

@@ -12,6 +12,7 @@
 #include "base/open_files.h"
 #include "broker/limits/alarm.h"
 #include "broker/stats/forecast.h"
+#include "storage/log/room.h"
 
 #include <errno.h>
 #include <sys/statvfs.h>
@@ -25,6 +26,8 @@
 #define COUNT_MS 5000U
 /* After this time the leaders of replicated queues give up on the disk, too. */
 #define HUNG_MS 3000U
+/* With fewer free inodes the disk counts as full. The rest is for the messages that are under way. */
+#define INODES_MIN 16U
 
 struct disk_watch {
     struct node *node;
@@ -37,13 +40,24 @@ struct disk_watch {
     struct memory_meter memory;
 };
 
-static void set_alarm(struct disk_watch *watch, bool on, uint64_t free_bytes)
+static void set_alarm(struct disk_watch *watch, const struct statvfs *fs, uint64_t free_bytes)
 {
+    uint64_t limit_bytes = node_limits(watch->node)->disk_free_bytes;
+    /* A file system that makes inodes as it needs them, such as btrfs, counts none. */
+    bool lacks_inodes = fs->f_files > 0 && fs->f_favail < INODES_MIN;
+    bool on = free_bytes < limit_bytes || lacks_inodes;
+
     if (!alarm_change(watch->node, ALARM_DISK_FREE, on))
         return;
-    log_text(LOG_DEFAULT, LOG_INFO, "Free disk space is %s. Free bytes: %llu. Limit: %llu",
-             on ? "insufficient" : "sufficient", (unsigned long long)free_bytes,
-             (unsigned long long)node_limits(watch->node)->disk_free_bytes);
+    if (lacks_inodes)
+        log_warn("the disk of the data directory is out of inodes: publishers are blocked until "
+                 "files are deleted there",
+                 "path=%s free_inodes=%llu limit=%u", watch->path, (unsigned long long)fs->f_favail,
+                 INODES_MIN);
+    if (!lacks_inodes || free_bytes < limit_bytes)
+        log_text(LOG_DEFAULT, LOG_INFO, "Free disk space is %s. Free bytes: %llu. Limit: %llu",
+                 on ? "insufficient" : "sufficient", (unsigned long long)free_bytes,
+                 (unsigned long long)limit_bytes);
 }
 
 static void look(struct disk_watch *watch)
@@ -64,7 +78,18 @@ static void look(struct disk_watch *watch)
     free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
     atomic_store_explicit(&watch->node->disk_free_bytes, free_bytes, memory_order_relaxed);
     if (!atomic_load(&watch->node->ignores_disk))
-        set_alarm(watch, free_bytes < node_limits(watch->node)->disk_free_bytes, free_bytes);
+        set_alarm(watch, &fs, free_bytes);
+}
+
+/* The two stores share a disk, so each gives back what it can when either lacks room. */
+static void tell_stores(const struct node *node)
+{
+    bool is_short = (node_alarms(node) & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
+
+    if (node->log)
+        log_set_short_of_room(node->log, is_short);
+    if (node->spill)
+        log_set_short_of_room(node->spill, is_short);
 }
 
 static void look_at_memory(struct disk_watch *watch)
@@ -110,6 +135,7 @@ static uint32_t look_at_all(void *arg)
 
     report_hang(watch);
     look(watch);
+    tell_stores(watch->node);
     look_at_memory(watch);
     count_files(watch);
     if (watch->node->archive)

@@ -9,11 +9,14 @@
 #include "core/catalog/replicated.h"
 #include "core/stream/reader.h"
 #include "core/stream/stream.h"
+#include "storage/log/room.h"
 
 /* Of one pass of the copier, over all shards. Passes of 16 MiB reach a third of the rate with 10,000 streams. */
 #define PASS_BYTES (64U * 1024U * 1024U)
 /* With little memory a pass takes this part of it at most, so that streams alone raise no alarm. */
 #define PASS_MEMORY_PART 16U
+/* Likewise of a small volume, which holds a pass twice: in the message store and in the files of streams. */
+#define PASS_VOLUME_PART 64U
 #define PASS_BYTES_MIN (1024U * 1024U)
 /* The first version of the protocol between nodes that has streams. */
 #define STREAMS_PEER_VERSION 4U
@@ -37,6 +40,7 @@ void streams_init(struct node *node)
 
     if (!node->log)
         return;
+    bytes = MIN(bytes, log_volume_bytes(node->log) / PASS_VOLUME_PART);
     node->archive =
         archive_new(&(struct archive_settings){.disk = disk ? disk : log_disk(node->log),
                                                .is_threaded = true,

@@ -5,9 +5,12 @@
 #include "broker/ops/undo.h"
 #include "broker/ops/undo_internal.h"
 #include "broker/state/memory_use.h"
+#include "storage/log/room.h"
 
 /* The window shrinks when the disk is this close to its alarm: the log needs a checkpoint before it gives files back. */
 #define DISK_MARGIN_BYTES (768ULL << 20)
+/* On a small volume the margin is this part of it, since the log's files are smaller there. */
+#define DISK_MARGIN_PART 5U
 #define HALVINGS_MAX 63U
 #define SHRINKS                                                                                    \
     "the undo window shrinks to free memory or disk: older purges and deletions can no longer be " \
@@ -47,8 +50,11 @@ static bool do_queues_fill_memory(const struct node *node)
 static bool is_disk_tight(const struct node *node)
 {
     uint64_t free_bytes = atomic_load(&node->disk_free_bytes);
+    uint64_t volume_bytes = node->log ? log_volume_bytes(node->log) : UINT64_MAX;
+    uint64_t margin_bytes = MIN(DISK_MARGIN_BYTES, volume_bytes / DISK_MARGIN_PART);
+
     return free_bytes > 0 && !atomic_load(&node->ignores_disk) &&
-           free_bytes < node_limits(node)->disk_free_bytes + DISK_MARGIN_BYTES;
+           free_bytes < node_limits(node)->disk_free_bytes + margin_bytes;
 }
 
 void undo_adapt_window(struct node *node)

@@ -10,6 +10,7 @@
 #include "core/recovery/marks.h"
 #include "storage/disk/disk_unsynced.h"
 #include "storage/log/erase.h"
+#include "storage/log/room.h"
 #include "storage/sim/disk_faulty.h"
 #include "storage/sim/disk_lossy.h"
 
@@ -40,10 +41,24 @@
  * one that is written to, and the next. */
 #define FILES_AT_FIRST 4U
 
+/* The size of the data directory's file system; 0 if that does not tell. */
+static uint64_t volume_bytes(const struct settings *settings)
+{
+    struct statvfs fs;
+
+    return statvfs(settings->data_dir, &fs) == 0 ? (uint64_t)fs.f_blocks * fs.f_frsize : 0;
+}
+
+static uint64_t segment_bytes(const struct settings *settings)
+{
+    return settings->segment_bytes != 0 ? settings->segment_bytes
+                                        : log_segment_bytes_for(volume_bytes(settings));
+}
+
 /* How much is missing, and the option that makes do with less. */
 static void complain_of_room(const struct settings *settings, struct lines *errors)
 {
-    uint64_t needed = FILES_AT_FIRST * settings->segment_bytes;
+    uint64_t needed = FILES_AT_FIRST * segment_bytes(settings);
     uint64_t fitting = 1U << 20; /* the smallest that the option takes */
     struct statvfs fs;
     uint64_t free_bytes;
@@ -55,12 +70,12 @@ static void complain_of_room(const struct settings *settings, struct lines *erro
         return;
     lines_add(errors, "the message store needs %llu MiB (%u files of %llu MiB), %llu MiB are free",
               (unsigned long long)(needed >> 20), FILES_AT_FIRST,
-              (unsigned long long)(settings->segment_bytes >> 20),
+              (unsigned long long)(segment_bytes(settings) >> 20),
               (unsigned long long)(free_bytes >> 20));
     /* Half of the room is left for messages. */
     while (4 * FILES_AT_FIRST * fitting <= free_bytes)
         fitting *= 2;
-    if (fitting < settings->segment_bytes && FILES_AT_FIRST * fitting < free_bytes)
+    if (fitting < segment_bytes(settings) && FILES_AT_FIRST * fitting < free_bytes)
         lines_add(errors,
                   "free some disk space, or choose smaller files: --log-segment-size %lluMiB",
                   (unsigned long long)(fitting >> 20));
@@ -160,13 +175,14 @@ static int open_disk(const struct settings *settings, struct disk **disk, struct
 
 static struct log_settings log_settings_of(const struct settings *settings, uint16_t streams)
 {
+    uint64_t each = segment_bytes(settings);
     struct log_settings out = {
-        .segment_bytes = settings->segment_bytes,
-        .checkpoint_bytes = MIN(CHECKPOINT_BYTES, 4 * settings->segment_bytes),
+        .segment_bytes = each,
+        .checkpoint_bytes = MIN(CHECKPOINT_BYTES, 4 * each),
         .streams = streams,
         .is_threaded = true,
         .recovers = settings->recovers,
-        .slack_bytes = SLACK_SEGMENTS * settings->segment_bytes,
+        .slack_bytes = SLACK_SEGMENTS * each,
         .cached_bytes = settings->limits.memory_total_bytes / CACHED_PART,
     };
 
@@ -203,7 +219,9 @@ static int open_spill(const struct settings *settings, uint16_t streams, struct 
         rc = log_open(disk, &log_settings, out, &error);
     if (rc == 0)
         rc = log_replay(*out, NULL, NULL, &error);
-    if (rc != 0)
+    if (rc == 0)
+        log_keep_reserve(*out, volume_bytes(settings), true);
+    else
         lines_add(errors, "cannot set up '%s/%s': %s", settings->data_dir, SPILL_DIRECTORY,
                   error.reason[0] ? error.reason : err_text(rc));
     return rc;
@@ -212,19 +230,21 @@ static int open_spill(const struct settings *settings, uint16_t streams, struct 
 int store_open(const struct settings *settings, uint16_t streams, struct log **out,
                struct log **spill, struct lines *errors)
 {
-    struct log_settings log_settings = log_settings_of(settings, streams);
+    struct log_settings log_settings;
     struct log_error error = {0};
     struct disk *disk = NULL;
     int rc = open_disk(settings, &disk, errors);
 
     if (rc != 0)
         return rc;
+    log_settings = log_settings_of(settings, streams); /* the directory exists now */
     log_settings.mark = marks_of_record;
     rc = log_open(disk, &log_settings, out, &error);
     if (rc != 0) {
         store_complain(settings, &error, rc, errors);
         return rc;
     }
+    log_keep_reserve(*out, volume_bytes(settings), false);
     rc = open_spill(settings, streams, spill, errors);
     if (rc != 0)
         log_free(*out);

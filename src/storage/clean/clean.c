@@ -24,6 +24,11 @@
 #define LOOK_NS 5000000000ULL
 #define LOOK_PART 8U
 #define LOOK_MIN 64U
+/* A few messages can be most of the bytes, and only a checkpoint weighs them. So any settled message makes one due, but such
+ * checkpoints take at most a hundredth of the time; on a disk that is short of room, a quarter. */
+#define WEIGH_PAUSE_FACTOR 100U
+#define TIGHT_PAUSE_FACTOR 3U
+#define TIGHT_PAUSE_MIN_NS 250000000ULL
 
 /* ---- life ---- */
 
@@ -90,6 +95,14 @@ void clean_note_begin(struct log *log)
 {
     log->cleaner->written += log->since_checkpoint;
     log->cleaner->settled = all_settled(log);
+    log->cleaner->checkpoint_began_ns = clock_mono_ns();
+    log->cleaner->was_checkpoint_tight = room_is_short(log);
+}
+
+void clean_note_end(struct log *log, int rc)
+{
+    log->cleaner->checkpoint_ended_ns = clock_mono_ns();
+    log->cleaner->has_checkpoint_failed = rc != 0;
 }
 
 /* Bytes of the segments that may be cleaned. Thread: under log->mutex. */
@@ -112,10 +125,25 @@ static bool was_in_vain(const struct log *log, uint64_t written, uint64_t settle
            written <= cleaner->moved + 2 * log->settings.segment_bytes;
 }
 
+static uint64_t used_bytes(const struct log *log)
+{
+    return log->cleaner->old + (log->cold.segment ? log->cold.offset : 0);
+}
+
+/* On a disk that is short of room, rounds go on while they gain something, or messages go. */
+static bool wants_tight_round(const struct log *log, uint64_t weight, uint64_t settled)
+{
+    const struct cleaner *cleaner = log->cleaner;
+
+    return cleaner->old > 0 &&
+           (!cleaner->is_tight || cleaner->has_given_up || settled > 0 ||
+            weight != cleaner->begun_weight || used_bytes(log) < cleaner->begun_used);
+}
+
 /* Is it worth looking for segments to empty? The states count a message once for each queue that
  * has it. The last exact count says by how much that is too much. It is out of date when much was
  * written or many messages have gone since, and unknown after a start. */
-static bool wants_round(struct log *log, const struct log_checkpoint *checkpoint)
+static bool wants_round(struct log *log, const struct log_checkpoint *checkpoint, bool is_tight)
 {
     struct cleaner *cleaner = log->cleaner;
     uint64_t live = (uint64_t)((double)checkpoint->all.live_bytes * cleaner->share);
@@ -127,9 +155,11 @@ static bool wants_round(struct log *log, const struct log_checkpoint *checkpoint
     written = cleaner->written;
     settled = cleaner->settled - cleaner->counted_settled;
     pthread_mutex_unlock(&log->mutex);
+    if (is_tight)
+        return wants_tight_round(log, checkpoint->all.live_bytes, settled);
     if (cleaner->old <= log->settings.slack_bytes)
         return false;
-    if (!cleaner->has_counted)
+    if (!cleaner->has_counted || cleaner->has_given_up)
         return true;
     if (was_in_vain(log, written, settled))
         return false;
@@ -142,13 +172,17 @@ static bool wants_round(struct log *log, const struct log_checkpoint *checkpoint
 }
 
 /* True: it was taken. */
-static bool begin_round(struct log *log, struct log_checkpoint *checkpoint)
+static bool begin_round(struct log *log, struct log_checkpoint *checkpoint, bool is_tight)
 {
     struct cleaner *cleaner = log->cleaner;
 
     if (!log->settings.mark || checkpoint->is_clean || cleaner->phase != CLEAN_IDLE ||
-        !wants_round(log, checkpoint))
+        !wants_round(log, checkpoint, is_tight))
         return false;
+    cleaner->is_tight = is_tight;
+    cleaner->has_given_up = false;
+    cleaner->begun_used = used_bytes(log);
+    cleaner->begun_weight = checkpoint->all.live_bytes;
     pthread_mutex_lock(&log->mutex);
     cleaner->begun_old = cleaner->old;
     cleaner->begun_written = cleaner->written;
@@ -168,28 +202,80 @@ static bool begin_round(struct log *log, struct log_checkpoint *checkpoint)
     return true;
 }
 
+/* The open cold segment is never freed or cleaned. So it is closed when most of what was moved there must have gone. */
+static void close_dead_cold_segment(struct log *log, uint64_t weight)
+{
+    if (log->cold.segment && log->cleaner->phase == CLEAN_IDLE &&
+        (weight == 0 || 2 * weight + log->settings.segment_bytes / 4 < log->cold.offset))
+        cold_segment_close(log);
+}
+
 void clean_take(struct log *log, struct log_checkpoint *checkpoint)
 {
     struct cleaner *cleaner = log->cleaner;
+    bool is_tight;
 
     cleaner->messages = checkpoint->all.messages;
     pthread_mutex_lock(&log->mutex);
     log->weight = checkpoint->all.live_bytes;
     log->weighed_in = checkpoint->replay.segment;
+    is_tight = room_is_short(log);
     pthread_mutex_unlock(&log->mutex);
+    if (is_tight)
+        close_dead_cold_segment(log, checkpoint->all.live_bytes);
     cleaner->was_passed |= cleaner->phase != CLEAN_IDLE;
     checkpoint_recycle(checkpoint, cleaner->checkpoint);
-    if (!begin_round(log, checkpoint))
+    if (!begin_round(log, checkpoint, is_tight))
         checkpoint_free(checkpoint);
+}
+
+/* Has this time passed since the last checkpoint? Lowers `*until` if not. */
+static bool has_paused(const struct log *log, uint64_t pause_ns, uint64_t *until)
+{
+    uint64_t due_ns = log->cleaner->checkpoint_ended_ns + pause_ns;
+
+    if (clock_mono_ns() >= due_ns)
+        return true;
+    *until = MIN(*until, due_ns);
+    return false;
+}
+
+static uint64_t last_checkpoint_ns(const struct cleaner *cleaner)
+{
+    return cleaner->checkpoint_ended_ns -
+           MIN(cleaner->checkpoint_began_ns, cleaner->checkpoint_ended_ns);
+}
+
+/* Not all that frees a segment writes to the log: a backup ends, a read ends, the time for an undo runs out. So checkpoints
+ * go on, slowly, also while nothing seems to change. */
+static bool wants_tight_checkpoint(const struct log *log, uint64_t *until)
+{
+    const struct cleaner *cleaner = log->cleaner;
+    bool has_changed = log->since_checkpoint > 0 || all_settled(log) != cleaner->settled;
+    uint64_t pause_ns = MAX(TIGHT_PAUSE_FACTOR * last_checkpoint_ns(cleaner), TIGHT_PAUSE_MIN_NS);
+
+    if (!cleaner->was_checkpoint_tight)
+        return true;
+    /* Nobody wakes the helper for a settled message. */
+    *until = MIN(*until, clock_mono_ns() + TIGHT_PAUSE_MIN_NS);
+    if (bytes_before(log, log->position.segment) == 0 && !log->cold.segment)
+        return false;
+    if (!log->has_threads)
+        return has_changed;
+    return has_paused(log, has_changed ? MIN(pause_ns, LOOK_NS) : MAX(pause_ns, LOOK_NS), until);
 }
 
 bool clean_wants_checkpoint(struct log *log, uint64_t *until)
 {
     struct cleaner *cleaner = log->cleaner;
     uint64_t now = clock_mono_ns();
+    uint64_t settled;
 
-    if (!log->settings.mark || log->is_checkpointing || log->is_checkpoint_due ||
-        bytes_before(log, log->position.segment) <= log->settings.slack_bytes)
+    if (!log->settings.mark || log->is_checkpointing || log->is_checkpoint_due)
+        return false;
+    if (room_is_short(log))
+        return wants_tight_checkpoint(log, until);
+    if (bytes_before(log, log->position.segment) <= log->settings.slack_bytes)
         return false;
     if (log->has_threads && now < cleaner->look_ns) {
         *until = MIN(*until, cleaner->look_ns);
@@ -197,7 +283,14 @@ bool clean_wants_checkpoint(struct log *log, uint64_t *until)
     }
     cleaner->look_ns = now + LOOK_NS;
     *until = MIN(*until, cleaner->look_ns);
-    return all_settled(log) - cleaner->settled > cleaner->messages / LOOK_PART + LOOK_MIN;
+    settled = all_settled(log) - cleaner->settled;
+    if (settled > cleaner->messages / LOOK_PART + LOOK_MIN)
+        return true;
+    if (!log->has_threads)
+        return false;
+    return cleaner->has_checkpoint_failed || cleaner->has_given_up ||
+           (settled > 0 &&
+            has_paused(log, WEIGH_PAUSE_FACTOR * last_checkpoint_ns(cleaner), until));
 }
 
 /* ---- choosing ---- */
@@ -206,7 +299,10 @@ static int compare_segments(const void *left, const void *right)
 {
     const struct marked_segment *a = *(struct marked_segment *const *)left;
     const struct marked_segment *b = *(struct marked_segment *const *)right;
-    return (a->live > b->live) - (a->live < b->live);
+    uint64_t a_share = a->live * b->bytes; /* segments differ in size */
+    uint64_t b_share = b->live * a->bytes;
+
+    return (a_share > b_share) - (a_share < b_share);
 }
 
 /* Those that are still there, emptiest first. `*bytes`: of them, and of those that are stuck. */
@@ -231,12 +327,31 @@ static struct marked_segment **sorted_segments(struct log *log, uint32_t *count,
     return sorted;
 }
 
-/* Choose segments until the rest holds at most 1.25 times what is live, and some slack. Segments
- * without anything live are chosen, too. Returns whether something must be moved. */
+struct round_limits {
+    uint64_t goal_bytes; /* that the segments may take afterwards */
+    uint64_t move_bytes; /* that the round may move */
+    uint64_t live_of_24; /* a segment that is fuller stays */
+};
+
+/* Usually the rest may hold 1.25 times what is live, and some slack. On a disk that is short of room nearly every gain is
+ * worth its work, and a round moves no more than one file of the reserve takes. */
+static struct round_limits limits_of_round(const struct log *log)
+{
+    uint64_t live = log->cleaner->live;
+    uint64_t each = log->settings.segment_bytes;
+
+    if (log->cleaner->is_tight)
+        return (struct round_limits){live + live / 32, each / 8 * 7, 22};
+    return (struct round_limits){live + live / 4 + log->settings.slack_bytes / 2,
+                                 ROUND_SEGMENTS * each, 16};
+}
+
+/* Choose segments within these limits, and all without anything live. The first one to move may exceed the bytes of a
+ * round, since it may be larger than segments are now. Returns whether something must be moved. */
 static bool choose_segments(struct log *log)
 {
     struct cleaner *cleaner = log->cleaner;
-    uint64_t goal = cleaner->live + cleaner->live / 4 + log->settings.slack_bytes / 2;
+    struct round_limits limits = limits_of_round(log);
     uint64_t left;
     uint64_t records = 0;
     uint64_t moves = 0;
@@ -249,8 +364,8 @@ static bool choose_segments(struct log *log)
         moves += live;
         records += segment->records;
         if (live > 0 &&
-            (left <= goal || live > segment->bytes / 3 * 2 ||
-             moves > ROUND_SEGMENTS * log->settings.segment_bytes || records > ROUND_RECORDS))
+            (left <= limits.goal_bytes || live > segment->bytes * limits.live_of_24 / 24 ||
+             (moves > limits.move_bytes && moves > live) || records > ROUND_RECORDS))
             break;
         segment->is_chosen = true;
         left -= segment->bytes - live;
@@ -277,7 +392,8 @@ static void end_count(struct log *log)
     pthread_mutex_unlock(&log->mutex);
     if (weight > 0)
         cleaner->share = MIN((double)cleaner->live / (double)weight, 1.0);
-    cleaner->is_urgent = cleaner->old > 2 * cleaner->live + 2 * log->settings.slack_bytes;
+    cleaner->is_urgent =
+        cleaner->is_tight || cleaner->old > 2 * cleaner->live + 2 * log->settings.slack_bytes;
     if (choose_segments(log)) {
         marker->collects = true;
         cleaner->part = cleaner->checkpoint->all.first;
@@ -372,7 +488,12 @@ void clean_step(struct log *log)
 
 void clean_give_up(struct log *log)
 {
-    end_round(log->cleaner);
+    struct cleaner *cleaner = log->cleaner;
+
+    cleaner->has_given_up = true;
+    end_round(cleaner);
+    if (cleaner->moved > 0)
+        log_ask_for_room(log);
 }
 
 void clean_over(struct log *log)

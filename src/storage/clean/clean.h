@@ -97,9 +97,19 @@ struct cleaner {
     uint64_t counted_messages; /* in that of the last count */
     uint64_t counted_settled;  /* by all streams, before it */
 
+    bool is_tight;     /* the round began while the disk was short of room */
+    bool has_given_up; /* the last round could not write */
+    uint64_t
+        begun_used; /* `old` and the filled part of the open cold segment, when the round began */
+    uint64_t begun_weight;
+
     /* Under log->mutex. */
-    uint64_t written; /* bytes since the last count */
-    uint64_t settled; /* by all streams, when the newest checkpoint was begun */
+    uint64_t checkpoint_began_ns; /* of the newest checkpoint, also of one that failed */
+    uint64_t checkpoint_ended_ns;
+    bool has_checkpoint_failed;
+    bool was_checkpoint_tight; /* it began while the disk was short of room */
+    uint64_t written;          /* bytes since the last count */
+    uint64_t settled;          /* by all streams, when the newest checkpoint was begun */
 
     _Atomic uint64_t segments_cleaned;
     _Atomic uint64_t bytes_moved;
@@ -109,6 +119,8 @@ struct cleaner *cleaner_new(void);
 void cleaner_free(struct cleaner *cleaner);
 /* A checkpoint is about to be begun. Thread: under log->mutex. */
 void clean_note_begin(struct log *log);
+/* A checkpoint was written, or has failed with `rc`. Thread: under log->mutex. */
+void clean_note_end(struct log *log, int rc);
 /* The checkpoint is on the disk: let go of segments, and perhaps begin
  * a round with it. Takes it. */
 void clean_take(struct log *log, struct log_checkpoint *checkpoint);
@@ -117,7 +129,7 @@ void clean_take(struct log *log, struct log_checkpoint *checkpoint);
 bool clean_is_ready(struct log *log, uint64_t *until);
 /* Some milliseconds of work. */
 void clean_step(struct log *log);
-/* Were so many messages settled that a checkpoint would free segments? Lowers `*until` as above.
+/* Might a checkpoint free segments, or has the last one failed? Lowers `*until` as above.
  * Thread: under log->mutex. */
 bool clean_wants_checkpoint(struct log *log, uint64_t *until);
 #endif

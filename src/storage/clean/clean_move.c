@@ -16,6 +16,8 @@
 /* A pause behind each step, so that no more than this is moved per second. */
 #define MOVE_RATE (32U * 1024U * 1024U)
 
+static bool keep_live(void *context, const struct part_place *place);
+
 /* ---- a step ---- */
 
 /* Bytes that a live record of this segment takes, by the average. */
@@ -137,9 +139,10 @@ void clean_move(struct log *log)
     rc = move_all(log, &cleaner->marker.fetch, &bytes);
     log_fetch_release(&cleaner->marker.fetch);
     if (rc != 0) {
-        log_warn(
+        log_warn_rarely(
             "compaction: cannot write; the remaining segments are kept. Check the free disk space",
             "error='%s'", err_text(rc));
+        log_forget_parts(log, keep_live, log); /* so that the emptied segments can go */
         clean_give_up(log);
         return;
     }

@@ -290,14 +290,15 @@ static int posix_list(struct disk *disk, void (*each)(void *context, const char 
     return rc;
 }
 
-/* The pid is for people who wonder; the lock itself is the kernel's and ends with the process. */
+/* The pid is for people who wonder, so a full disk may leave it out. The lock itself is the kernel's and ends with the
+ * process. */
 static int write_pid(int fd)
 {
     char text[24];
     const int n = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
 
     if (ftruncate(fd, 0) == -1 || pwrite(fd, text, (size_t)n, 0) == -1)
-        return -errno;
+        return errno == ENOSPC || errno == EDQUOT ? 0 : -errno;
     return 0;
 }
 

@@ -134,9 +134,12 @@ static int unsynced_list(struct disk *disk, void (*each)(void *context, const ch
     return disk_list(below_of(disk), each, context);
 }
 
+/* Whoever may empty the directory has it alone. A lock file would need an inode, which a full disk may not have. */
 static int unsynced_lock(struct disk *disk, const char *name)
 {
-    return disk_lock(below_of(disk), name);
+    (void)disk;
+    (void)name;
+    return 0;
 }
 
 static void unsynced_free(struct disk *disk)

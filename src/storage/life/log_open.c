@@ -334,6 +334,15 @@ static int mend_format(struct log *log, const struct listing *listing, int rc, b
                            error);
 }
 
+/* Without room for the format file, log_start writes it. So a node starts without its transient store. */
+static int begin_format(struct log *log, struct log_error *error)
+{
+    int rc = write_format_of(log, log->settings.seed | 1, FORMAT_FIRST, error);
+
+    log_need_format(log, FORMAT_FIRST);
+    return is_out_of_room(rc) ? 0 : rc;
+}
+
 /* Read the format file. A new directory gets one; where it is missing or damaged only
  * --recover writes another. */
 static int identify_directory(struct log *log, const struct listing *listing,
@@ -347,7 +356,7 @@ static int identify_directory(struct log *log, const struct listing *listing,
                            "is missing, but there are segments or checkpoints");
     log->is_new = listing->segment_count + listing->checkpoint_count == 0;
     if (rc == ERR_NOT_FOUND)
-        return write_format_of(log, log->settings.seed | 1, FORMAT_FIRST, error);
+        return begin_format(log, error);
     return log->settings.recovers ? mend_format(log, listing, rc, is_whole, error) : rc;
 }
 
@@ -413,6 +422,7 @@ static struct log *log_new(struct disk *disk, const struct log_settings *setting
     pthread_mutex_init(&log->wake_mutex, NULL);
     pthread_cond_init(&log->changed, NULL);
     pthread_cond_init(&log->wake, NULL);
+    reserve_init(&log->reserve, disk, settings->segment_bytes);
     log->hooks = &hooks;
     log->fetcher = fetcher_new(log);
     log->cleaner = cleaner_new();
@@ -460,6 +470,7 @@ void log_free(struct log *log)
     part_places_fini(&log->places);
     cleaner_free(log->cleaner);
     cold_segment_fini(log);
+    reserve_fini(&log->reserve);
     fetcher_free(log->fetcher);
     mem_free(log->streams);
     disk_buffer_fini(&log->buffer);

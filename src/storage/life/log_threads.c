@@ -19,8 +19,6 @@
  * valid batch is known to have been whole, so later damage to it is not taken for a batch
  * that a power cut interrupted. */
 #define SEAL_AFTER_MS 500
-/* How often a full disk is tried again. */
-#define SPACE_RETRY_MS 500
 /* A checkpoint that could not be written is tried again after this part of the log between two. */
 #define RETRY_PART 16U
 /* The shortest that Linux gives; 1.4 to 2.8 ms are usual. */
@@ -109,64 +107,16 @@ static void *writer_main(void *arg)
 
 /* ---- the helper ---- */
 
-static void set_space(struct log *log, bool is_low, int error)
-{
-    const struct log_events *events = &log->settings.events;
-    bool changed;
-
-    pthread_mutex_lock(&log->mutex);
-    changed = log->has_told_low != is_low;
-    log->is_space_low = is_low;
-    log->has_told_low = is_low;
-    pthread_cond_broadcast(&log->changed);
-    pthread_mutex_unlock(&log->mutex);
-    if (!changed)
-        return;
-    if (is_low)
-        log_warn("cannot preallocate the next segment of the message store: publishers are blocked "
-                 "until this succeeds. Check the free disk space",
-                 "error='%s'", err_text(error));
-    else
-        log_warn("the next segment of the message store is preallocated again", "%s", "");
-    if (events->space)
-        events->space(events->context, is_low);
-}
-
-/* While the log ends, or its disk is full, nothing is cleaned. Thread: under the mutex. */
+/* While the log ends, nothing is cleaned. Thread: under the mutex. */
 static bool may_clean(const struct log *log)
 {
-    return !log->is_ending && !log->is_space_low && !atomic_load(&log->is_stopping) &&
-           atomic_load(&log->failure) == 0;
-}
-
-static void prepare_one(struct log *log)
-{
-    int rc = segment_prepare(log);
-    uint64_t until = in_ms(SPACE_RETRY_MS);
-    uint64_t now = clock_mono_ms();
-    bool asks;
-
-    set_space(log, rc != 0, rc);
-    if (rc == 0)
-        return;
-    pthread_mutex_lock(&log->mutex);
-    /* Not again and again: the last checkpoint may have failed for the same reason. */
-    asks = log->since_checkpoint > 0 && now >= log->next_ask_ms;
-    if (asks)
-        log->next_ask_ms = now + SPACE_RETRY_MS;
-    pthread_mutex_unlock(&log->mutex);
-    if (asks)
-        log_ask_for_room(log);
-    pthread_mutex_lock(&log->mutex);
-    if (!atomic_load(&log->is_stopping))
-        thread_wait_until(&log->changed, &log->mutex, until);
-    pthread_mutex_unlock(&log->mutex);
+    return !log->is_ending && !atomic_load(&log->is_stopping) && atomic_load(&log->failure) == 0;
 }
 
 static void write_checkpoint(struct log *log, struct log_checkpoint *checkpoint)
 {
     bool does_next_wait;
-    bool has_room;
+    bool is_short;
     int rc;
 
     rc = checkpoint_write(checkpoint);
@@ -176,19 +126,21 @@ static void write_checkpoint(struct log *log, struct log_checkpoint *checkpoint)
         log_warn("cannot write a checkpoint; the previous one is kept. Check the disk",
                  "error='%s'", err_text(rc));
         checkpoint_free(checkpoint);
+        room_note_change(log, false);
     }
     pthread_mutex_lock(&log->mutex);
+    clean_note_end(log, rc);
     log->is_checkpointing = false;
     does_next_wait = log->does_checkpoint_wait;
     log->does_checkpoint_wait = false;
     if (rc != 0) /* the next is due after a small part of what else lies between two */
         log->since_checkpoint = MAX(log->since_checkpoint,
                                     log->settings.checkpoint_bytes / RETRY_PART * (RETRY_PART - 1));
-    has_room = log->spare_count > 0 || (log->has_told_low && !log->is_space_low);
+    is_short = room_is_short(log);
     pthread_cond_broadcast(&log->changed);
     pthread_mutex_unlock(&log->mutex);
-    if (has_room)
-        set_space(log, false, 0); /* a recycled segment is as good as a prepared one */
+    if (is_short)
+        segments_drop_spares(log);
     if (does_next_wait)
         log_ask_for_room(log);
 }
@@ -219,8 +171,7 @@ static enum helper_job next_job(struct log *log, struct log_checkpoint **checkpo
         *checkpoint = log->pending;
         is_ready = *checkpoint && (has_failed || checkpoint_is_durable(*checkpoint));
         /* On a full disk the checkpoint comes first: it may let go of what fills it. */
-        if (log->wants_spare && log->spare_count == 0 && !has_failed &&
-            !(log->is_space_low && (is_ready || atomic_load(&log->is_stopping)))) {
+        if (!(log->is_space_low && is_ready) && room_is_due(log, &until)) {
             job = HELPER_PREPARE;
         } else if (is_ready) {
             log->pending = NULL;
@@ -246,7 +197,7 @@ static void *helper_main(void *arg)
     for (;;) {
         switch (next_job(log, &checkpoint)) {
         case HELPER_PREPARE:
-            prepare_one(log);
+            room_prepare(log);
             break;
         case HELPER_CHECKPOINT:
             write_checkpoint(log, checkpoint);
@@ -374,6 +325,8 @@ int log_step(struct log *log)
         log->pending = NULL;
         write_checkpoint(log, checkpoint);
     }
+    if (log->room.keeps_reserve && room_is_due(log, &(uint64_t){UINT64_MAX}))
+        room_prepare(log);
     clean_unthreaded(log);
     return atomic_load(&log->failure);
 }

@@ -275,7 +275,8 @@ static int put_all(struct frame_writer *to, const struct log_checkpoint *checkpo
     return rc;
 }
 
-static int write_file(const struct log_checkpoint *checkpoint, uint64_t number)
+/* A file of the reserve keeps its length, and so its blocks: nobody reads behind the END frame. */
+static int write_file(const struct log_checkpoint *checkpoint, uint64_t number, bool is_of_reserve)
 {
     struct log *log = checkpoint->log;
     struct frame_writer to = {.checkpoint = number};
@@ -284,17 +285,33 @@ static int write_file(const struct log_checkpoint *checkpoint, uint64_t number)
     if (rc != 0)
         return rc;
     to.buffer = mem_alloc_aligned(DISK_ALIGN, FRAME_BYTES + FORMAT_BLOCK);
-    rc = disk_truncate(to.file, 0);
+    rc = is_of_reserve ? 0 : disk_truncate(to.file, 0);
     if (rc == 0)
         rc = put_all(&to, checkpoint);
     if (rc == 0)
         rc = disk_sync(to.file);
+    if (rc == 0)
+        reserve_note_checkpoint(&log->reserve, to.at);
     mem_free(to.buffer);
     disk_close(to.file);
+    return rc;
+}
+
+/* A checkpoint that has outgrown its reserve file gets the blocks of reserved segments, but the writer keeps one. */
+static int write_somewhere(const struct log_checkpoint *checkpoint, uint64_t number)
+{
+    struct log *log = checkpoint->log;
+    int rc = write_file(checkpoint, number, false);
+    bool is_of_reserve =
+        is_out_of_room(rc) && reserve_take(&log->reserve, RESERVE_CHECKPOINT, CHECKPOINT_NEW) != 0;
+
+    if (is_of_reserve)
+        rc = write_file(checkpoint, number, true);
+    while (is_out_of_room(rc) && reserve_release(&log->reserve, 1))
+        rc = write_file(checkpoint, number, is_of_reserve);
     /* The file may be what fills the disk. */
-    if (rc != 0 && disk_unlink(log->disk, CHECKPOINT_NEW) != 0)
-        log_warn("cannot remove an incomplete checkpoint. Check the disk", "file=%s",
-                 CHECKPOINT_NEW);
+    if (rc != 0 && !(is_of_reserve && reserve_offer_checkpoint(&log->reserve, CHECKPOINT_NEW)))
+        segment_drop_file(log, CHECKPOINT_NEW);
     return rc;
 }
 
@@ -303,7 +320,7 @@ void checkpoint_remove(struct log *log, uint64_t number)
     char name[DISK_NAME_MAX];
 
     checkpoint_name(number, name);
-    if (disk_unlink(log->disk, name) != 0)
+    if (!reserve_offer_checkpoint(&log->reserve, name) && disk_unlink(log->disk, name) != 0)
         log_warn("cannot remove the previous checkpoint; the next start tries again", "file=%s",
                  name);
 }
@@ -340,9 +357,11 @@ int checkpoint_write(struct log_checkpoint *checkpoint)
     if (rc != 0)
         return rc;
     live_parts_sort(&checkpoint->all);
+    if (log->room.is_transient)
+        return 0;
     rc = format_raise(log);
     if (rc == 0)
-        rc = write_file(checkpoint, number);
+        rc = write_somewhere(checkpoint, number);
     if (rc == 0)
         rc = name_file(log, number);
     if (rc != 0)

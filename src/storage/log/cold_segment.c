@@ -36,7 +36,7 @@ void cold_segment_fini(struct log *log)
 
 /* ---- beginning one ---- */
 
-/* Take a spare file, or make one. A new one gets no zeros: nobody waits for
+/* Take a spare file, make one, or use the reserve. A new one gets no zeros: nobody waits for
  * the syncs of the cleaner. */
 static int take_file(struct log *log, char name[DISK_NAME_MAX])
 {
@@ -54,13 +54,16 @@ static int take_file(struct log *log, char name[DISK_NAME_MAX])
     }
     snprintf(name, DISK_NAME_MAX, "%s", COLD_NEW);
     rc = disk_open(log->disk, name, DISK_CREATE | DISK_DIRECT, &file);
-    if (rc != 0)
+    if (rc == 0) {
+        rc = disk_reserve(file, log->settings.segment_bytes);
+        disk_close(file);
+        if (rc != 0)
+            segment_drop_file(log, name);
+    }
+    if (!is_out_of_room(rc) || reserve_take(&log->reserve, RESERVE_COLD, name) == 0)
         return rc;
-    rc = disk_reserve(file, log->settings.segment_bytes);
-    disk_close(file);
-    if (rc != 0)
-        segment_drop_file(log, name);
-    return rc;
+    room_note_change(log, false);
+    return 0;
 }
 
 static int write_header(struct disk_file *file, const struct segment_header *header)
@@ -163,9 +166,7 @@ static int write_batch(struct log *log, const struct batch *batch)
     return 0;
 }
 
-/* After an error nobody knows what is in the file. The next write begins another one, and this one
- * is removed when nothing in it is needed. */
-static void give_up(struct log *log)
+void cold_segment_close(struct log *log)
 {
     struct cold_segment *cold = &log->cold;
 
@@ -185,7 +186,7 @@ int cold_segment_write(struct log *log, struct log_part *parts)
         rc = write_batch(log, &batch);
         parts = batch.end;
     }
-    if (rc != 0)
-        give_up(log);
+    if (rc != 0) /* nobody knows what is in the file now */
+        cold_segment_close(log);
     return rc;
 }

@@ -14,6 +14,8 @@
 /* After the open: numbers go on behind those that are there. */
 void cold_segment_init(struct log *log);
 void cold_segment_fini(struct log *log);
+/* The next write begins another segment, and this one is removed when nothing in it is needed. Thread: the helper's. */
+void cold_segment_close(struct log *log);
 /* Write and sync these moved parts, which stay the caller's, and turn the table of places to them.
  * -errno: those that do not fit a place stay where they were; a failed sync too, since nobody was
  * told anything. Thread: the helper's. */

@@ -17,8 +17,8 @@ struct names {
 
 static void note_name(void *context, const char *name)
 {
-    static const char *const ours[] = {"segment-", "cold-",          "spare-", "checkpoint-",
-                                       "damaged-", "recover-report", "stream-"};
+    static const char *const ours[] = {"segment-", "cold-",          "spare-",  "checkpoint-",
+                                       "damaged-", "recover-report", "stream-", "reserve-"};
     struct names *names = context;
 
     for (size_t i = 0; i < ARRAY_LEN(ours); i++) {

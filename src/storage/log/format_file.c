@@ -14,9 +14,9 @@
 
 /* The first program that knows each format: what people are told who have an older one. */
 static const char *const first_programs[] = {
-    [1] = "TokkiMQ 0.1.0", [2] = "TokkiMQ 0.2.0", [3] = "TokkiMQ 0.3.0", [4] = "TokkiMQ 0.4.0",
-    [5] = "TokkiMQ 0.5.0", [6] = "TokkiMQ 0.6.0", [7] = "TokkiMQ 0.7.0", [8] = "TokkiMQ 0.8.0",
-    [9] = "TokkiMQ 0.12.0",
+    [1] = "TokkiMQ 0.1.0", [2] = "TokkiMQ 0.2.0", [3] = "TokkiMQ 0.3.0",
+    [4] = "TokkiMQ 0.4.0", [5] = "TokkiMQ 0.5.0", [6] = "TokkiMQ 0.6.0",
+    [7] = "TokkiMQ 0.7.0", [8] = "TokkiMQ 0.8.0", [9] = "TokkiMQ 0.12.0",
 };
 static_assert(ARRAY_LEN(first_programs) == FORMAT_NEWEST + 1, "each format has its first program");
 
@@ -38,7 +38,8 @@ static size_t put_text(const struct log *log, uint32_t format, char *text)
     return n + (size_t)snprintf(text + n, TEXT_MAX - n, "crc %08x\n", text_crc(text, n));
 }
 
-int format_file_write(struct log *log, uint32_t format)
+/* The file may be one of the reserve, so it keeps its block until the text is in it. */
+static int write_text(struct log *log, uint32_t format)
 {
     uint8_t *block = mem_alloc_aligned(DISK_ALIGN, DISK_ALIGN);
     size_t n = put_text(log, format, (char *)block);
@@ -46,14 +47,25 @@ int format_file_write(struct log *log, uint32_t format)
     int rc = disk_open(log->disk, FORMAT_NEW, DISK_CREATE, &file);
 
     if (rc == 0) {
-        rc = disk_truncate(file, 0);
+        rc = disk_write(file, block, n, 0);
         if (rc == 0)
-            rc = disk_write(file, block, n, 0);
+            rc = disk_truncate(file, n);
         if (rc == 0)
             rc = disk_sync(file);
         disk_close(file);
     }
     mem_free(block);
+    return rc;
+}
+
+int format_file_write(struct log *log, uint32_t format)
+{
+    int rc = write_text(log, format);
+
+    if (is_out_of_room(rc) && reserve_take(&log->reserve, RESERVE_FORMAT, FORMAT_NEW) != 0) {
+        rc = write_text(log, format);
+        room_note_change(log, false);
+    }
     if (rc == 0)
         rc = disk_rename(log->disk, FORMAT_NEW, FORMAT_FILE);
     if (rc == 0)

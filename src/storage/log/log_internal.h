@@ -6,7 +6,9 @@
 #include "base/disk_buffer.h"
 #include "storage/format/part_places.h"
 #include "storage/log/log.h"
+#include "storage/log/reserve.h"
 
+#include <errno.h>
 #include <pthread.h>
 
 /* A batch is cut at this, so that the confirms of a burst do not wait for all of it. */
@@ -98,6 +100,17 @@ struct cold_segment {
     uint64_t salt_state;
 };
 
+/* What room.c knows. Thread: under log->mutex, but the first three never change after log_start. */
+struct log_room {
+    uint64_t volume_bytes; /* 0: unknown */
+    bool keeps_reserve;
+    bool is_transient;
+    bool has_alarm;    /* log_set_short_of_room */
+    bool wants_fill;   /* the reserve may lack something */
+    int write_error;   /* the writer waits for room, after this error; or 0 */
+    uint64_t retry_ns; /* no file is prepared before this time */
+};
+
 /* How the writing side reaches the reader and the cleaner, which are built on top of it. */
 struct log_hooks {
     /* A batch was written. Thread: the writer's. */
@@ -163,9 +176,9 @@ struct log {
     uint64_t since_checkpoint;    /* bytes */
     bool is_checkpoint_due;       /* told, and not begun yet */
     bool wants_spare;
-    bool is_space_low;    /* the next segment could not be prepared ... */
-    bool has_told_low;    /* ... and events.space knows */
-    uint64_t next_ask_ms; /* for a checkpoint that may make room; the helper's */
+    bool is_space_low; /* the next segment could not be prepared ... */
+    bool has_told_low; /* ... and events.space knows */
+    struct log_room room;
     bool has_writer_ended;
     /* Somebody waits for what was submitted: a full disk is not waited for any more. */
     bool is_ending;
@@ -194,6 +207,7 @@ struct log {
     uint64_t report_end;
 
     struct cold_segment cold; /* the helper's */
+    struct reserve reserve;
 
     const struct log_hooks *hooks;
     struct fetcher *fetcher;
@@ -229,6 +243,31 @@ int format_is_newer(struct log_error *error, const char *file, uint64_t format,
  * format. ERR_CORRUPT: damaged; else -errno. `*is_whole`: its sum is right. */
 MUST_CHECK int format_file_read(struct log *log, bool *is_whole, struct log_error *error);
 
+/* room.c */
+/* How long the writer waits before it looks for room again. */
+#define ROOM_RETRY_NS 100000000U
+
+static inline bool is_out_of_room(int rc)
+{
+    return rc == -ENOSPC || rc == -EDQUOT;
+}
+
+/* Thread: under log->mutex. */
+static inline bool room_is_short(const struct log *log)
+{
+    return log->room.has_alarm || log->has_told_low;
+}
+
+/* Has room_prepare work now? Else `*until` is lowered to when it has. Thread: under log->mutex. */
+bool room_is_due(const struct log *log, uint64_t *until);
+/* Fills the reserve, makes a spare segment if one is wanted, and tells events.space. Thread: the helper's. */
+void room_prepare(struct log *log);
+/* The reserve may lack something now, or the log has freed room. */
+void room_note_change(struct log *log, bool has_freed);
+/* Takes the result of a call that may be repeated, so never that of a sync. True: the call lacked room, and is to be
+ * repeated now. Thread: the writer's. */
+bool room_await(struct log *log, int rc);
+
 /* log_stream.c */
 struct log_part *part_new(uint32_t capacity);
 /* Free `part` and all that follow it. NULL is fine. */
@@ -255,6 +294,11 @@ void segment_drop_file(struct log *log, const char *name);
 /* Of a generator's own state. */
 uint64_t log_next_salt(uint64_t *state);
 void segment_free(struct segment *segment);
+/* Behind this offset of the current segment the next one is prepared. Thread: the writer's, or under log->mutex. */
+static inline uint64_t segment_spare_offset(const struct log *log)
+{
+    return MIN(log->current->header.bytes, log->settings.segment_bytes) / 4;
+}
 /* Begin the segment behind the current one. Thread: the writer's. */
 MUST_CHECK int segment_roll(struct log *log);
 /* Make a file ready to become a segment: the helper's job. */
@@ -263,6 +307,8 @@ MUST_CHECK int segment_prepare(struct log *log);
  * `live` and `read` (or NULL). */
 void segments_recycle(struct log *log, uint64_t keep_from, const struct log_ranges *live,
                       const struct log_ranges *read);
+/* Removes the spare files that the writer does not need soon. Thread: the helper's. */
+void segments_drop_spares(struct log *log);
 MUST_CHECK int segment_open_first(struct log *log);
 MUST_CHECK int segment_open_last(struct log *log);
 

@@ -8,13 +8,10 @@
 #include "base/thread.h"
 #include "storage/log/batch.h"
 
-#include <errno.h>
 #include <string.h>
-#include <time.h>
 
 #define ZERO_AHEAD_BYTES (128U * 1024U)
 #define CACHED_PIECE_BYTES (512U * 1024U)
-#define ROOM_RETRY_NS 100000000
 
 void log_fail(struct log *log, int error, const char *what)
 {
@@ -67,7 +64,7 @@ bool log_take_submitted(struct log *log)
 static int zero_ahead(struct log *log, uint64_t end)
 {
     static const uint8_t zeros[ZERO_AHEAD_BYTES] __attribute__((aligned(DISK_ALIGN)));
-    uint64_t bytes = MIN((uint64_t)ZERO_AHEAD_BYTES, log->settings.segment_bytes - end);
+    uint64_t bytes = MIN((uint64_t)ZERO_AHEAD_BYTES, log->current->header.bytes - end);
     int rc;
 
     if (LIKELY(end <= log->zeroed_to) || bytes == 0 || log->usual_batch >= LARGE_BATCH_BYTES)
@@ -99,7 +96,7 @@ static void note_places(struct log *log, const struct batch *batch)
     log->since_checkpoint += batch->whole;
     log->usual_batch = log->usual_batch - log->usual_batch / 32 + batch->whole / 32;
     wants_spare = !log->wants_spare && log->spare_count == 0 &&
-                  log->position.offset > log->settings.segment_bytes / 4;
+                  log->position.offset > segment_spare_offset(log);
     log->wants_spare |= wants_spare;
     /* Wake the helper only when there is something for it: two switches of threads
      * cost as much as the write. */
@@ -159,19 +156,33 @@ static int write_bytes(struct log *log, uint32_t bytes)
     return rc;
 }
 
-/* For room on a full disk. False: the node stops, or nobody else could make some. */
-static bool wait_for_room(struct log *log)
+/* A file system that copies on write can run out of room within a preallocated file. Nothing was synced yet, so the
+ * whole batch may be written again. */
+static int write_at_position(struct log *log, uint32_t bytes)
 {
-    struct timespec pause = {.tv_nsec = ROOM_RETRY_NS};
-    bool is_ending;
+    int rc;
 
-    pthread_mutex_lock(&log->mutex);
-    is_ending = log->is_ending;
-    pthread_mutex_unlock(&log->mutex);
-    if (!log->has_threads || is_ending || atomic_load(&log->is_stopping))
+    do {
+        rc = zero_ahead(log, log->position.offset + bytes);
+        if (rc == 0)
+            rc = write_bytes(log, bytes);
+    } while (room_await(log, rc));
+    return rc;
+}
+
+/* A segment that is larger than the setting is left early, but only for a file that is ready. */
+static bool must_roll(struct log *log, uint64_t end)
+{
+    bool has_spare;
+
+    if (end > log->current->header.bytes)
+        return true;
+    if (LIKELY(end <= log->settings.segment_bytes))
         return false;
-    (void)nanosleep(&pause, NULL);
-    return true;
+    pthread_mutex_lock(&log->mutex);
+    has_spare = log->spare_count > 0;
+    pthread_mutex_unlock(&log->mutex);
+    return has_spare;
 }
 
 static int raise_format(struct log *log)
@@ -180,7 +191,7 @@ static int raise_format(struct log *log)
 
     do
         rc = format_raise(log);
-    while (UNLIKELY(rc == -ENOSPC) && wait_for_room(log));
+    while (room_await(log, rc));
     return rc;
 }
 
@@ -240,17 +251,15 @@ int log_write_batch(struct log *log, bool seals)
         return rc;
     atomic_store_explicit(&log->writing_since_ms, clock_mono_ms(), memory_order_relaxed);
     rc = raise_format(log);
-    if (rc == 0 && log->position.offset + batch.whole > log->settings.segment_bytes) {
+    if (rc == 0 && must_roll(log, log->position.offset + batch.whole)) {
         what = "begin a segment";
         rc = segment_roll(log);
     }
     if (rc == 0) {
         batch_fill(&batch, log->current, log->position.sequence, log->buffer.data);
         what = "write";
-        rc = zero_ahead(log, log->position.offset + batch.whole);
+        rc = write_at_position(log, batch.whole);
     }
-    if (rc == 0)
-        rc = write_bytes(log, batch.whole);
     if (rc == 0) {
         what = "sync";
         rc = sync_file(log);

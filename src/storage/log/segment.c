@@ -185,7 +185,6 @@ static void add_spare(struct log *log, uint64_t number)
     BUG_ON(log->spare_count == ARRAY_LEN(log->spares), "%u spare segments", log->spare_count);
     log->spares[log->spare_count++] = number;
     log->is_space_low = false; /* a stop that needs the next one at once is not to give up */
-    log->wants_spare = false;
     pthread_cond_broadcast(&log->changed);
     pthread_mutex_unlock(&log->mutex);
 }
@@ -229,12 +228,28 @@ uint64_t log_next_salt(uint64_t *state)
 static int write_header(struct log *log, struct disk_file *file,
                         const struct segment_header *header)
 {
+    int rc;
+
     /* The buffer is free between batches. */
     segment_header_write(header, log->buffer.data);
-    return disk_write(file, log->buffer.data, SEGMENT_HEADER_BYTES, 0);
+    do
+        rc = disk_write(file, log->buffer.data, SEGMENT_HEADER_BYTES, 0);
+    while (room_await(log, rc));
+    return rc;
 }
 
-static struct segment_header next_header(struct log *log)
+/* The new name may need another block of the directory. */
+static int rename_segment(struct log *log, const char *from, const char *to)
+{
+    int rc;
+
+    do
+        rc = disk_rename(log->disk, from, to);
+    while (room_await(log, rc));
+    return rc;
+}
+
+static struct segment_header next_header(struct log *log, uint64_t bytes)
 {
     const struct log_position *position = &log->position;
     return (struct segment_header){
@@ -243,7 +258,7 @@ static struct segment_header next_header(struct log *log)
         .salt = log_next_salt(&log->salt_state),
         .first_sequence = position->sequence,
         .previous_end = position->offset,
-        .bytes = log->settings.segment_bytes,
+        .bytes = bytes,
     };
 }
 
@@ -283,9 +298,9 @@ static bool shall_be_cached(struct log *log)
 }
 
 /* The header is on the disk before the file gets its name, so a segment has one always. */
-static int begin_segment(struct log *log, const char *from)
+static int begin_segment(struct log *log, const char *from, uint64_t bytes)
 {
-    struct segment_header header = next_header(log);
+    struct segment_header header = next_header(log, bytes);
     char name[DISK_NAME_MAX];
     bool is_cached = shall_be_cached(log);
     struct disk_file *file;
@@ -298,7 +313,7 @@ static int begin_segment(struct log *log, const char *from)
     if (rc == 0)
         rc = disk_sync(file);
     if (rc == 0)
-        rc = disk_rename(log->disk, from, name);
+        rc = rename_segment(log, from, name);
     if (rc == 0)
         rc = disk_sync_dir(log->disk);
     if (rc != 0) {
@@ -306,7 +321,7 @@ static int begin_segment(struct log *log, const char *from)
         return rc;
     }
     become_current(log, file, &header, is_cached);
-    log->zeroed_to = log->settings.segment_bytes;
+    log->zeroed_to = bytes;
     return 0;
 }
 
@@ -315,14 +330,16 @@ static int begin_segment(struct log *log, const char *from)
 int segment_open_first(struct log *log)
 {
     struct disk_file *file;
-    int rc = disk_open(log->disk, SPARE_NEW, DISK_CREATE | DISK_DIRECT, &file);
+    int rc = format_raise(log); /* there may have been no room for it when the log was opened */
 
+    if (rc == 0)
+        rc = disk_open(log->disk, SPARE_NEW, DISK_CREATE | DISK_DIRECT, &file);
     if (rc != 0)
         return rc;
     rc = disk_reserve(file, log->settings.segment_bytes);
     disk_close(file);
     if (rc == 0)
-        rc = begin_segment(log, SPARE_NEW);
+        rc = begin_segment(log, SPARE_NEW, log->settings.segment_bytes);
     else
         segment_drop_file(log, SPARE_NEW); /* some file systems keep what they found room for */
     log->zeroed_to = 0;
@@ -360,34 +377,68 @@ int segment_open_last(struct log *log)
     return rc == 0 ? rewrite_last_batch(log) : rc;
 }
 
-/* Wait for a spare file. Without one nothing can be written, and nothing is confirmed meanwhile. */
-static int take_spare(struct log *log, uint64_t *number, bool *is_unwritten)
+/* The file that becomes the next segment. */
+struct next_file {
+    char name[DISK_NAME_MAX];
+    uint64_t bytes; /* 0: none was found */
+    bool is_unwritten;
+    bool is_of_reserve;
+};
+
+/* Thread: under log->mutex. */
+static void pop_spare(struct log *log, struct next_file *out)
 {
-    int rc = 0;
+    spare_name(log->spares[0], out->name);
+    out->bytes = log->settings.segment_bytes;
+    out->is_unwritten = log->spares[0] == log->unwritten_spare;
+    log->spares[0] = log->spares[1];
+    log->spare_count--;
+    log->wants_spare = false;
+}
+
+/* The file for compaction goes last, but it goes: nothing is freed while the writer waits. */
+static void take_reserve(struct log *log, struct next_file *out)
+{
+    *out = (struct next_file){.name = SEGMENT_NEW, .is_unwritten = true};
+    out->bytes = reserve_take(&log->reserve, RESERVE_WRITER, out->name);
+    if (out->bytes == 0)
+        out->bytes = reserve_take(&log->reserve, RESERVE_COLD, out->name);
+    out->is_of_reserve = out->bytes != 0;
+}
+
+static int take_file_unthreaded(struct log *log, struct next_file *out)
+{
+    int rc = log->spare_count == 0 ? segment_prepare(log) : 0;
+
+    if (rc == 0)
+        pop_spare(log, out);
+    else
+        take_reserve(log, out);
+    return out->bytes != 0 ? 0 : rc;
+}
+
+/* Wait for a spare file, or on a full disk for one of the reserve. Nothing is confirmed meanwhile. */
+static int take_file(struct log *log, struct next_file *out)
+{
+    bool gives_up = false;
 
     pthread_mutex_lock(&log->mutex);
     log->wants_spare = true;
-    while (log->spare_count == 0 && rc == 0) {
-        if (!log->has_threads) {
+    pthread_cond_broadcast(&log->changed);
+    while (log->spare_count == 0 && out->bytes == 0 && !gives_up) {
+        if (log->is_space_low) {
+            gives_up = log->is_ending || atomic_load(&log->is_stopping);
             pthread_mutex_unlock(&log->mutex);
-            rc = segment_prepare(log);
+            take_reserve(log, out);
             pthread_mutex_lock(&log->mutex);
-        } else if ((log->is_ending || atomic_load(&log->is_stopping)) && log->is_space_low) {
-            rc = -ENOSPC;
-        } else {
-            pthread_cond_broadcast(&log->changed);
-            pthread_cond_wait(&log->changed, &log->mutex);
         }
+        if (log->spare_count == 0 && out->bytes == 0 && !gives_up)
+            thread_wait_until(&log->changed, &log->mutex, clock_mono_ns() + ROOM_RETRY_NS);
     }
-    if (rc == 0) {
-        *number = log->spares[0];
-        *is_unwritten = *number == log->unwritten_spare;
-        log->spares[0] = log->spares[1];
-        log->spare_count--;
-        log->wants_spare = false;
-    }
+    if (out->bytes == 0 && log->spare_count > 0)
+        pop_spare(log, out);
     pthread_mutex_unlock(&log->mutex);
-    return rc;
+    return out->bytes != 0 ? 0 : -ENOSPC;
 }
 
 /* Is the use of the disk near the bound of FORMAT.md, section 7? All that was written since the
@@ -421,22 +472,27 @@ static void wait_for_cleaner(struct log *log)
     pthread_mutex_unlock(&log->mutex);
 }
 
+/* The next checkpoint can free the segment that was just left, and must do so before the reserve is used up. */
+static void note_use_of_reserve(struct log *log)
+{
+    room_note_change(log, false);
+    if (!log_checkpoint_must_wait(log))
+        log_ask_for_room(log);
+}
+
 int segment_roll(struct log *log)
 {
-    char name[DISK_NAME_MAX];
-    uint64_t number = 0;
-    bool is_unwritten = false;
+    struct next_file next = {0};
     int rc;
 
     wait_for_cleaner(log);
-    rc = take_spare(log, &number, &is_unwritten);
-
-    if (rc != 0)
-        return rc;
-    spare_name(number, name);
-    rc = begin_segment(log, name);
-    if (is_unwritten)
+    rc = log->has_threads ? take_file(log, &next) : take_file_unthreaded(log, &next);
+    if (rc == 0)
+        rc = begin_segment(log, next.name, next.bytes);
+    if (next.is_unwritten)
         log->zeroed_to = 0;
+    if (rc == 0 && next.is_of_reserve)
+        note_use_of_reserve(log);
     return rc;
 }
 
@@ -486,6 +542,8 @@ static void recycle_file(struct log *log, const struct segment_header *header)
     bool is_wanted;
 
     segment_name(header->number, from);
+    if (reserve_offer_segment(&log->reserve, from))
+        return;
     pthread_mutex_lock(&log->mutex);
     /* The setting may have changed since. */
     is_wanted =
@@ -500,6 +558,26 @@ static void recycle_file(struct log *log, const struct segment_header *header)
         add_spare(log, log->last_spare);
     else
         segment_drop_file(log, from);
+}
+
+void segments_drop_spares(struct log *log)
+{
+    char name[DISK_NAME_MAX];
+
+    for (;;) {
+        uint32_t kept;
+        uint64_t number = 0;
+
+        pthread_mutex_lock(&log->mutex);
+        kept = log->wants_spare || log->position.offset > segment_spare_offset(log) ? 1 : 0;
+        if (log->spare_count > kept)
+            number = log->spares[--log->spare_count];
+        pthread_mutex_unlock(&log->mutex);
+        if (number == 0)
+            return;
+        spare_name(number, name);
+        segment_drop_file(log, name);
+    }
 }
 
 /* Does the newest checkpoint name this segment? Its parts may have moved since; then the
@@ -542,6 +620,7 @@ void segments_recycle(struct log *log, uint64_t keep_from, const struct log_rang
 
     log_forget_parts(log, keep_part, &sweep);
     gone = take_empty(log, keep_from);
+    room_note_change(log, gone != NULL);
     while (gone) {
         struct segment *segment = gone;
         gone = segment->next;

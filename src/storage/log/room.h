@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How the message store lives with the size of its volume. FORMAT.md, section 10, has the design. */
+#ifndef TOKKI_STORAGE_ROOM_H
+#define TOKKI_STORAGE_ROOM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct log;
+
+/* The segment size that suits a volume of this size. 0 stands for a volume of unknown size. */
+uint64_t log_segment_bytes_for(uint64_t volume_bytes);
+
+/* Makes the log keep a reserve of files, with which it can free room on a full disk. A transient log is never replayed,
+ * so it writes no checkpoint files. Call it between log_open and log_start. */
+void log_keep_reserve(struct log *log, uint64_t volume_bytes, bool is_transient);
+
+/* The size of the volume as log_keep_reserve got it; UINT64_MAX if it is unknown. Any thread. */
+uint64_t log_volume_bytes(const struct log *log);
+
+/* While the disk is short of room, the log gives back all that it can, as soon as it can. Any thread. */
+void log_set_short_of_room(struct log *log, bool is_short);
+
+#endif

@@ -1,0 +1,263 @@
+# SPDX-License-Identifier: Apache-2.0
+# A lack of room on a volume of 256 MiB refuses new work and nothing else, and ends with its cause. timeout: 240
+import contextlib
+import os
+import tempfile
+import threading
+from pathlib import Path
+
+import amqp10_client
+import backups
+import mqtt_wire
+import stomp_client
+import stream_client
+import streams
+from amqp10_codec import message
+from broker import TokkiMQ, free_port
+from durable import FILLER, PERSISTENT, take
+from harness import PATIENCE, TOKKI, Closed, check, eq, main, skip, until
+from management import Api
+from mount import Mount
+
+if not TOKKI:
+    skip("starts TokkiMQ on a small disk")
+
+MQTT_PORT, STREAM_PORT = free_port(), free_port()
+SIZE = 200_000
+
+
+def body(number):
+    return (b"%d/" % number + FILLER)[:SIZE]
+
+
+class Site(stomp_client.Server):
+    """A node with all protocols and the default sizes. The queue "kept" has small messages that must outlive it all."""
+
+    def __init__(self, mount, *settings):
+        broker = TokkiMQ(wrapper=mount.wrapper, starts=False)
+        broker.data, self.mount = f"{mount.path}/data", mount
+        ports = f"mqtt.listeners.tcp.1 = {MQTT_PORT}", f"stream.listeners.tcp.1 = {STREAM_PORT}"
+        plugins = "rabbitmq_management,rabbitmq_stomp,rabbitmq_mqtt,rabbitmq_stream"
+        super().__init__(*ports, *settings, plugins=plugins, broker=broker)
+        self.open()
+        for name in "kept", "work", "probe":
+            self.ch.queue(name, exclusive=False, durable=True)
+        self.kept = [b"%d" % number for number in range(3000)]
+        self.put("kept", self.kept)
+
+    def open(self):
+        self.ch, self.api = self.amqp(), Api(self.broker.http_port())
+
+    def put(self, queue, bodies, props=PERSISTENT):
+        streams.append(self.ch, queue, bodies, props)
+
+    def has_alarm(self):
+        return self.api.send("GET", "/health/checks/alarms")[0] == 503
+
+    def fill(self):
+        """The node may take or free some room meanwhile."""
+        until(lambda: self.take_all_room() and self.has_alarm(), "the alarm on a full disk")
+
+    def take_all_room(self):
+        with contextlib.suppress(OSError):
+            self.mount.fill(0)
+        return self.mount.free_bytes() == 0
+
+    def flood(self, *queues, props=PERSISTENT):
+        """Publishes to the queues in turn, as fast as the node takes it, until the alarm."""
+        ch = self.amqp()
+
+        def publish():
+            with contextlib.suppress(OSError, Closed):
+                for number in range(10**6):
+                    ch.publish("", queues[number % len(queues)], body(number), props)
+
+        thread = threading.Thread(target=publish)
+        thread.start()
+        until(self.has_alarm, "the alarm", 4 * PATIENCE)
+        ch.c.sock.shutdown(2)
+        thread.join()
+
+    def is_served_again(self):
+        until(lambda: not self.has_alarm(), "the end of the alarm")
+        self.put("probe", [b"again"])
+        eq(self.ch.get("probe").body, b"again")
+
+    def restart(self):
+        self.broker.kill()
+        self.start()
+        self.open()
+
+
+@contextlib.contextmanager
+def small_volume(*settings, options="size=256m"):
+    with Mount("tmpfs", options) as mount, Site(mount, *settings) as site:
+        yield site
+        site.restart()
+        assert [one.body for one in take(site.ch, "kept")] == site.kept
+        site.ch.c.end()
+
+
+def consume(ch, queue, count):
+    """Returns the numbers of so many messages, which are whole and acknowledged one by one."""
+    numbers = []
+    ch.rpc("basic.qos", prefetch_count=20)
+    tag = ch.consume(queue)
+    for _ in range(count):
+        one = ch.delivery()
+        numbers.append(int(one.body.split(b"/", 1)[0]))
+        assert one.body == body(numbers[-1])
+        ch.ack(one.delivery_tag)
+    ch.rpc("basic.cancel", consumer_tag=tag)
+    return numbers
+
+
+@check
+def a_backlog_is_consumed():
+    for props in PERSISTENT, {}:
+        with small_volume("tokkimq.queue_memory = 4MiB") as site:
+            site.flood("work", props=props)
+            count = site.ch.count("work")
+            assert count * SIZE > 120e6, f"the volume took only {count} messages"
+            eq(consume(site.ch, "work", count), list(range(count)))
+            site.is_served_again()
+
+
+@check
+def a_purge_frees_a_part_of_each_segment_on_a_full_disk():
+    with small_volume("disk_free_limit.absolute = 20MB") as site:
+        site.ch.queue("other", exclusive=False, durable=True)
+        for first in range(0, 600, 4):
+            site.put("work", [body(number) for number in range(first, first + 3)])
+            site.put("other", [body(0)])
+        site.fill()
+        eq(site.ch.rpc("queue.purge", queue="other").message_count, 150)
+        site.is_served_again()
+        site.restart()
+        eq(consume(site.ch, "work", 450), [number for number in range(600) if number % 4 != 3])
+
+
+@check
+def a_node_starts_on_a_full_disk_and_is_drained():
+    with small_volume() as site:
+        site.put("work", [body(number) for number in range(400)])
+        site.broker.kill()
+        site.mount.fill(0)
+        site.start()
+        site.open()
+        assert site.has_alarm()
+        eq(consume(site.ch, "work", 400), list(range(400)))
+        site.is_served_again()
+
+
+@check
+def acknowledgements_go_on_while_another_program_takes_all_that_is_freed():
+    """Each declaration is a write of its own, and together they fill several segments."""
+    with small_volume("tokkimq.log_segment_size = 1MiB") as site:
+        site.fill()
+        for _ in range(800):
+            site.ch.ack(site.ch.get("kept", no_ack=False).delivery_tag)
+            site.ch.queue("brief", exclusive=False, durable=True)
+            site.ch.rpc("queue.delete", queue="brief")
+            site.take_all_room()
+        del site.kept[:800]
+        site.mount.give_back()
+        site.is_served_again()
+
+
+@check
+def a_backlog_expires():
+    with small_volume() as site:
+        site.put("work", [body(0)] * 400, {**PERSISTENT, "expiration": "3600000"})
+        site.fill()
+        policy = {"pattern": "^work$", "definition": {"expires": 1}}
+        eq(site.api.send("PUT", "/policies/%2F/brief", policy)[0], 201)
+        site.is_served_again()
+
+
+@check
+def streams_are_read_trimmed_and_deleted():
+    with small_volume() as site:
+        streams.declare(site.ch, "s", segment=4_000_000)
+        site.flood("s")
+        eq([entry for _, entry in streams.read(site.ch, "s", "first", 500)] == list(map(body, range(500))), True)
+        policy = {"pattern": "^s$", "definition": {"max-length-bytes": 20_000_000}}
+        eq(site.api.send("PUT", "/policies/%2F/short", policy)[0], 201)
+        site.is_served_again()
+        streams.declare(site.ch, "t")
+        site.put("t", [body(0)] * 400)
+        site.fill()
+        site.ch.rpc("queue.delete", queue="t")
+        site.is_served_again()
+
+
+@check
+def each_protocol_and_a_backup_while_the_disk_is_full():
+    with small_volume() as site, tempfile.TemporaryDirectory() as backup:
+        streams.declare(site.ch, "s")
+        site.put("s", [b"old"])
+        site.put("work", [b"for STOMP", b"for AMQP 1.0"])
+        subscriber = mqtt_wire.Client(MQTT_PORT).connect("sub", clean=False)
+        subscriber.subscribe("t")
+        site.fill()
+
+        stomp = site.client()
+        stomp.subscribe("/amq/queue/work", ack="client-individual", **{"prefetch-count": 1})
+        eq(stomp.message().body, b"for STOMP")
+        session = amqp10_client.session_at(site.broker)
+        eq(amqp10_client.bodies([session.receiver("/queues/work", credit=1).get()]), [b"for AMQP 1.0"])
+        eq(streams.read(site.ch, "s", "first", 1), [(0, b"old")])
+        site.ctl("backup", backup)
+        eq(backups.counts(backup)["kept"], len(site.kept))
+
+        stomp.send("SEND", b"STOMP", destination="/amq/queue/probe", persistent="true")
+        mqtt = mqtt_wire.Client(MQTT_PORT).connect()
+        mqtt.write(mqtt.publish_packet("t", b"MQTT", qos=1))
+        stream = stream_client.Client(stomp_client.dial(STREAM_PORT)).greet().authenticate().open()
+        stream.declare("s")
+        stream.send_entries([stream_client.entry(b"new")])
+        until(lambda: site.ctl("list_connections", "state").count("blocked") >= 3, "blocked publishers")
+
+        site.mount.give_back()
+        eq(until(lambda: site.ch.get("probe")).body, b"STOMP")
+        subscriber.gets(b"MQTT")
+        stream.confirms(1)
+        site.is_served_again()
+        sender = amqp10_client.session_at(site.broker).sender("/queues/probe")
+        eq(sender.outcome(message(b"AMQP 1.0", header={"durable": True})).kind, "accepted")
+
+
+@check
+def no_inodes():
+    with small_volume(options="size=256m,nr_inodes=200") as site:
+        site.put("work", [body(0)] * 500)
+        with contextlib.suppress(OSError):
+            for number in range(200):
+                Path(site.mount.outside, f"other-{number}").touch()
+        until(lambda: b"out of inodes" in site.broker.log(), "the cause in the log")
+        assert site.has_alarm()
+        site.restart()
+        site.ch.rpc("queue.purge", queue="work")
+        site.is_served_again()
+
+
+@check
+def logging_resumes():
+    """The log has a volume of its own, which has neither blocks nor inodes when the node starts."""
+    with Mount("tmpfs", "size=1m,nr_inodes=2") as mount:
+        mount.fill(0)
+        with TokkiMQ(wrapper=mount.wrapper, starts=False) as broker:
+            broker.options += ["--config", f"{broker.directory}/log.conf"]
+            Path(broker.options[-1]).write_text(f"log.file = {mount.path}/node.log\nlog.console = true\n")
+            broker.start()
+            mount.give_back()
+            log = Path(mount.outside, "node.log")
+
+            def has_new_line():
+                amqp10_client.session_at(broker).peer.close()
+                return os.path.exists(log) and "connection" in log.read_text()
+
+            until(has_new_line, "a line in the log file")
+
+
+main()
