@@ -31,7 +31,7 @@ static inline uint64_t clock_wall_ms(void)
 }
 
 /* The wall clock minus the monotonic one. It is the same at each call until somebody sets the clock: between two ticks
- * the coarse clocks stand still, so their difference is exact. */
+ * the coarse clocks stand still, so their difference is exact. Where they have no ticks, it is within 0.1 ms. */
 static inline int64_t clock_wall_offset_ms(void)
 {
     uint64_t mono_ns;
@@ -40,7 +40,7 @@ static inline int64_t clock_wall_offset_ms(void)
     do {
         mono_ns = clock_read_ns(CLOCK_MONOTONIC_COARSE);
         wall_ns = clock_read_ns(CLOCK_REALTIME_COARSE);
-    } while (clock_read_ns(CLOCK_MONOTONIC_COARSE) != mono_ns);
+    } while (clock_read_ns(CLOCK_MONOTONIC_COARSE) - mono_ns > 100000U);
     return (int64_t)(wall_ns - mono_ns) / 1000000;
 }
 

@@ -65,6 +65,7 @@ sources += files(
   'metadata/slots.c',
   'node/catalog_turn.c',
   'node/checkpoint.c',
+  'node/clock_watch.c',
   'node/connections.c',
   'node/disk_watch.c',
   'node/life.c',

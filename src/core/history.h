@@ -6,7 +6,7 @@
 #include "base/list.h"
 #include "core/counters.h"
 
-/* Time is counted in ticks of 5 s since 1970, so samples of all shards have the same times. A tick without a sample is
+/* Time is counted in ticks of 5 s of a clock that never steps, so samples of all shards have the same times. A tick without a sample is
  * one in which nothing changed: an idle object costs nothing.
  *
  * Old samples are thinned out as RabbitMQ's are: one in 5 s for 10 minutes, one a minute for an hour, one in 10 minutes

@@ -22,7 +22,7 @@ struct stage {
     struct log_stream *stream; /* NULL: there is no log, and all numbers are 0 */
     uint64_t transaction;      /* to which new commands belong; 0: none */
     bool in_transaction;       /* a command of it was staged */
-    uint64_t wall_offset_ms;   /* wall clock minus the shards' monotonic clock */
+    uint64_t wall_offset_ms;   /* wall clock minus the shard's clock (broker/node/clock_watch.h) */
     /* Somebody waits for what is staged. Settles alone may wait some milliseconds until there is
      * more to write: a lost one only means a redelivery. */
     bool is_urgent;
@@ -117,7 +117,7 @@ static inline uint64_t stage_mono_ms(const struct stage *stage, uint64_t wall_ms
 {
     if (wall_ms == 0)
         return 0;
-    return wall_ms > stage->wall_offset_ms ? wall_ms - stage->wall_offset_ms : 1;
+    return (int64_t)(wall_ms - stage->wall_offset_ms) > 0 ? wall_ms - stage->wall_offset_ms : 1;
 }
 
 #endif

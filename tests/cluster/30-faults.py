@@ -48,7 +48,7 @@ def cut(traffic, victim, others):
 def step_clock(traffic, victim, others):
     """The clock stays wrong, so later faults make new links with it."""
     for seconds in dice.sample([-3 * 86400, -3600, 3600, 3 * 86400], 4):
-        victim.step_clock(seconds)
+        victim.clock.set(seconds)
         traffic.flows()
 
 

@@ -9,10 +9,7 @@
 The test is the router between the hosts, so its own clients reach every host at all times. Its firewall lets only the
 ports 4369 and 25672 pass from host to host. The kernel removes all processes and devices when the test ends."""
 import atexit
-import glob
 import os
-import re
-import shutil
 import signal
 import string
 import subprocess
@@ -21,6 +18,7 @@ import tempfile
 
 from broker import TokkiMQ, answers
 from cluster import Node
+from fake_clock import FakeClock
 from harness import TOKKI, lacks, skip
 from management import Api
 from wire import connect
@@ -101,7 +99,7 @@ class Network:
 
 class Host(Node):
     """A host called `letter` that runs the node rabbit@letter. `settings`: lines for rabbitmq.conf. With `has_clock`
-    step_clock works. The tools (`ctl`, `status`) run on the host."""
+    its `clock` can be set. The tools (`ctl`, `status`) run on the host."""
 
     def __init__(self, letter, settings="", has_clock=False, starts=True, wait=True, **options):
         TokkiMQ.__init__(self, port=5672, starts=False, **options)
@@ -112,7 +110,9 @@ class Host(Node):
         self.configure(settings)
         self.wrapper = [*self.on_host, "env"]
         self.wrapper += ["TOKKI_MANAGEMENT_PORT=15672", "TOKKI_METRICS_PORT=15692"]
-        self.wrapper += self.clock_variables() if has_clock else []
+        if has_clock:
+            self.clock = FakeClock(self)
+            self.wrapper += self.clock.variables
         if starts:
             self.start(wait)
 
@@ -152,25 +152,3 @@ class Host(Node):
     def thaw(self):
         self.signal_etcd(signal.SIGCONT)
         self.process.send_signal(signal.SIGCONT)
-
-    def clock_variables(self):
-        libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1") or lacks("needs libfaketime")
-        # TSan must come first. Else libfaketime takes the waits on condition variables from it, and it reports races.
-        linked = subprocess.run(["ldd", os.environ["TOKKI_BIN"]], capture_output=True, text=True).stdout
-        preloaded = [*re.findall(r"/\S+/libtsan\S+", linked), libraries[0]]
-        self.step_clock(0)
-        return [
-            f"LD_PRELOAD={':'.join(preloaded)}",
-            f"FAKETIME_TIMESTAMP_FILE={self.directory}/clock",
-            "FAKETIME_NO_CACHE=1",
-            "FAKETIME_DONT_FAKE_MONOTONIC=1",
-            "FAKETIME_FORCE_MONOTONIC_FIX=0",
-            # Else ASan's allocator reads the clock while libfaketime allocates, and the start hangs.
-            f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:allocator_release_to_os_interval_ms=-1",
-        ]
-
-    def step_clock(self, seconds):
-        """Sets the node's wall clock so far from the true time. Its etcd, a Go program, keeps the true time."""
-        with open(f"{self.directory}/clock.new", "w") as file:
-            file.write(f"{seconds:+d}\n")
-        shutil.move(file.name, f"{self.directory}/clock")

@@ -10,6 +10,7 @@ void checkpoint_begin(struct sim *sim)
 
     say(sim, "checkpoint begins");
     sim->wants_checkpoint = false;
+    sim->model.clock.gathered = sim->model.clock.refreshed;
     run->checkpoint = log_checkpoint_begin(sim->log);
     run->last_mail = sim->last_mail;
     run->shard = 0;
@@ -100,6 +101,7 @@ void checkpoint_written(struct sim *sim)
     if (sim->checkpoint.step != CHECKPOINT_WRITE)
         return;
     sim->checkpoint.step = CHECKPOINT_NONE;
+    sim->model.clock.stored = sim->model.clock.gathered;
     torture_counts.checkpoints++;
 }
 

@@ -139,6 +139,7 @@ static bool live_on(struct sim *sim, uint64_t writes_of_8)
         bulk_random(sim);
     else
         operation_random(sim);
+    clock_go_on(sim);
     checkpoint_go_on(sim);
     spill_go_on(sim);
     if (hits(sim, writes_of_8, 8) && !write_some(sim))
@@ -204,9 +205,11 @@ static bool begin(struct sim *sim, bool is_quiet)
 
 void history_run(uint64_t seed, bool is_verbose)
 {
-    struct sim sim = {.seed = seed, .is_verbose = is_verbose, .chance = {seed}, .now_ms = 1000};
+    struct sim sim = {
+        .seed = seed, .is_verbose = is_verbose, .chance = {seed}, .now_ms = SIM_BEGIN_MS};
     uint64_t lives = 2 + roll(&sim, 5);
 
+    sim.model.clock.offsets[0] = SIM_WALL_OFFSET;
     sim.messages_max = hits(&sim, 1, 3) ? 640 : 200;
     sim.counts_returns = hits(&sim, 2, 3);
     if (hits(&sim, 1, 10))

@@ -157,6 +157,7 @@ bool life_begin(struct sim *sim)
               log_report_name(sim->log));
         compare(sim, &restoring.found);
         model_settle(&sim->model, &restoring.found);
+        clock_settle(sim, &restoring.found);
         for (int i = 0; i < SIM_QUEUES; i++)
             torture_counts.messages += restoring.found.queues[i].count;
         sim->lives++;
@@ -276,5 +277,7 @@ bool life_stop(struct sim *sim)
     log_checkpoint_finish(checkpoint, true);
     rc = log_wait_idle(sim->log);
     log_stop(sim->log);
+    if (rc == 0)
+        sim->model.clock.stored = sim->model.clock.refreshed;
     return rc == 0;
 }

@@ -27,6 +27,8 @@ static void tell_of_pages(const struct torture_counts *counts)
            "start had times\n",
            U(counts->expired), U(counts->expired_paged), U(counts->expired_returned),
            U(counts->unread_times));
+    printf("%llu steps of the clock met %llu messages with times in pages\n",
+           U(counts->clock_steps), U(counts->stepped_paged));
     printf("spill: %llu pages, %llu of them with messages of the log; %llu messages were delivered "
            "from it, %llu ended with it; %llu sweeps, which let go of %llu KiB, %llu segments "
            "cleaned, %llu stalls, not begun %llu times\n",

@@ -76,6 +76,7 @@ static void add_message(struct model_queue *queue, const struct event *event)
     queue->messages[at] = (struct model_message){
         .position = event->position,
         .expires_ms = event->expires_ms,
+        .steps_before = event->steps_before,
         .number = event->number,
         .added_by = event->transaction,
     };
@@ -220,7 +221,7 @@ static const char *message_differs(const struct model *model, const struct model
                  there->is_retired ? "" : "not ");
     else if (there->is_retired)
         return NULL;
-    else if (there->expires_ms != message->expires_ms)
+    else if (!clock_allows(&model->clock, message, there->expires_ms))
         snprintf(text, 256, "queue q%u: message %u expires at %llu instead of %llu", queue->name,
                  message->number, (unsigned long long)there->expires_ms,
                  (unsigned long long)message->expires_ms);

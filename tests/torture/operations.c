@@ -23,7 +23,8 @@ void enqueue_here(struct sim *sim, struct sim_queue *queue, struct message *mess
         .transaction = at->stage.transaction,
         .incarnation = queue->queue->ref.incarnation,
         .position = live.position,
-        .expires_ms = stage_wall_ms(&at->stage, live.expires_ms),
+        .expires_ms = live.expires_ms ? live.expires_ms + clock_offset_ms(sim) : 0,
+        .steps_before = sim->model.clock.steps,
         .number = number,
         .name = queue->name,
     };

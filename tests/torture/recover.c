@@ -227,7 +227,8 @@ static int restore_messages(struct found_state *restoring, struct queue *queue, 
             .is_kept = true,
             .is_redelivered = message->is_redelivered,
             .returns = message->returns,
-            .expires_ms = message->expires_ms ? message->expires_ms - SIM_WALL_OFFSET : 0,
+            .expires_ms = message->expires_ms ? message->expires_ms - clock_offset_ms(sim) : 0,
+            .is_restored = true,
         };
         live.is_retired = message->is_retired = lane_is_retired(
             queue_lane(queue, lane_number(live.position)), live.position & LANE_REST);

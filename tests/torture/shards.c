@@ -101,7 +101,7 @@ void open_shards(struct sim *sim)
         struct sim_shard *at = &sim->shards[i];
         at->sim = sim;
         at->shard = sim->set->shards[i];
-        at->stage = (struct stage){.wall_offset_ms = SIM_WALL_OFFSET};
+        at->stage = (struct stage){.wall_offset_ms = clock_offset_ms(sim)};
         at->stage.stream = log_stream(sim->log, i);
         at->slots = 0;
         queue_host_init(&at->host, at->shard, &at->stage, &events);

@@ -76,7 +76,7 @@ static void open_spill(struct sim *sim)
     CHECK(sim, rc == 0, "the spill cannot be opened: '%s': %s (%d)", error.file, error.reason, rc);
     log_keep_reserve(spill->log, 0, true);
     for (uint16_t i = 0; i < sim->shard_count; i++) {
-        spill->stages[i] = (struct stage){.wall_offset_ms = SIM_WALL_OFFSET};
+        spill->stages[i] = (struct stage){0};
         spill->stages[i].stream = log_stream(spill->log, i);
     }
     spill->is_sweep_written = true;

@@ -3,6 +3,7 @@
 #ifndef TOKKI_TORTURE_H
 #define TOKKI_TORTURE_H
 
+#include "core/queue/features/clock_step.h"
 #include "shared.h"
 
 #include "core/catalog/catalog.h"
@@ -21,8 +22,11 @@
 #define SIM_TRANSACTIONS 4
 /* Dead letters under way. */
 #define SIM_LETTERS 40
-/* Wall clock of the simulation minus its shards' clock. */
+/* Wall clock of the simulation minus its shards' clock, before the first step. */
 #define SIM_WALL_OFFSET 5000000000U
+/* The shards' clock begins so late that no step takes a time below 0. */
+#define SIM_BEGIN_MS 1000000000U
+#define SIM_CLOCK_STEPS 6 /* in one life */
 
 /* --- The model: what is in the log, in the log's order. ---------------------------------------------- */
 
@@ -47,12 +51,13 @@ struct event {
     uint16_t stream;
     lsn_t part;
     uint64_t transaction;
-    uint64_t incarnation; /* of the queue */
-    uint64_t position;    /* of the message, with its lane */
-    uint64_t expires_ms;  /* wall clock */
-    uint32_t number;      /* of the message: its bytes follow from it */
-    uint32_t returns;     /* how often it came back */
-    uint8_t name;         /* of the queue */
+    uint64_t incarnation;  /* of the queue */
+    uint64_t position;     /* of the message, with its lane */
+    uint64_t expires_ms;   /* wall clock */
+    uint32_t steps_before; /* of the clock, in this life */
+    uint32_t number;       /* of the message: its bytes follow from it */
+    uint32_t returns;      /* how often it came back */
+    uint8_t name;          /* of the queue */
     uint8_t exchange;
     uint8_t key;
 };
@@ -68,7 +73,9 @@ struct model_message {
     uint64_t expires_ms;
     uint32_t number;
     uint32_t returns;
-    uint64_t added_by; /* transaction */
+    uint32_t steps_before; /* as in its event */
+    bool is_restored;      /* a start has found it, so its date stays */
+    uint64_t added_by;     /* transaction */
     uint64_t gone_by;
     uint64_t retired_by;
     bool is_retired;
@@ -90,6 +97,17 @@ struct model_queue {
     size_t capacity;
 };
 
+/* The steps of the wall clock since the last recovery. */
+struct model_clock {
+    bool may_step;
+    uint32_t steps;
+    uint32_t refreshed; /* no page is older than so many steps */
+    uint32_t gathered;  /* `refreshed` when the last checkpoint began */
+    uint32_t stored;    /* no stored date is older than so many steps */
+    uint64_t offsets[SIM_CLOCK_STEPS +
+                     1]; /* wall clock minus the shards' clock, after each number of steps */
+};
+
 /* What is durable. Owner: the history. */
 struct model {
     bool is_clean; /* the node stopped in good order, and nothing followed */
@@ -100,6 +118,7 @@ struct model {
     struct events
         dead; /* messages that a queue gave up: when they come back, they may be flagged */
     uint64_t last_incarnation;
+    struct model_clock clock;
     uint64_t *committed;
     size_t committed_count;
     size_t committed_capacity;
@@ -175,6 +194,7 @@ struct live_message {
     enum past_reason reason;      /* ... or will be, for this reason */
     bool must_retire;             /* with must_go */
     bool owns_group;              /* it was last delivered while the queue had groups */
+    bool is_restored;             /* it is from an earlier life */
     uint64_t retired_ms;          /* 0: in an earlier life */
     uint32_t deaths;              /* the reasons that there are, a bit for each */
     uint64_t expires_ms;          /* shard clock */
@@ -246,6 +266,8 @@ struct sim_shard {
     struct events staged; /* not handed over yet */
     lsn_t began_in;       /* the part that has the first records of the last operation */
     uint32_t slots;
+    struct page_refresh refresh; /* after a step of the clock */
+    bool is_refreshing;
 };
 
 /*        begin                 mail of before has come       every shard         open transactions ended
@@ -371,6 +393,17 @@ struct live_message *queue_message(struct sim_queue *queue, uint64_t position);
 /* `message`, at `position`, is given to a client: it must be the right one. */
 struct live_message *queue_gives(struct sim_queue *queue, const struct message *message,
                                  uint64_t position);
+
+/* clock.c */
+/* The true wall clock minus the shards' clock. */
+uint64_t clock_offset_ms(const struct sim *sim);
+/* The clock may step, or the node goes on with its work after a step. */
+void clock_go_on(struct sim *sim);
+/* May a start find that `message` expires at this date? */
+bool clock_allows(const struct model_clock *clock, const struct model_message *message,
+                  uint64_t found_ms);
+/* After model_settle: the dates that were found stay. */
+void clock_settle(struct sim *sim, const struct found *found);
 
 /* recover.c */
 struct found_state {
@@ -592,6 +625,8 @@ struct torture_counts {
     uint64_t remains;                           /* deleted queues that a start found */
     uint64_t letters[DEATH_DELIVERY_LIMIT + 1]; /* by reason */
     uint64_t unread_times;                      /* pages of a start whose times were not known */
+    uint64_t clock_steps;
+    uint64_t stepped_paged;  /* messages with a time to live that were in pages at a step */
     uint64_t spilled_pages;  /* pages with transient messages that left memory, ... */
     uint64_t mixed_pages;    /* ... of them, with others */
     uint64_t spilled_given;  /* transient messages that were delivered from the spill */

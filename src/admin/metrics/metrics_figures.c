@@ -60,8 +60,8 @@ static void read_node(const struct node *node, struct node_figures *out)
     out->memory_max_bytes = limits->memory_bytes;
     out->disk_free_bytes = atomic_load(&node->disk_free_bytes);
     out->disk_free_min_bytes = limits->disk_free_bytes;
-    out->started_s = node->started_s;
-    out->uptime_s = clock_wall_s() - node->started_s;
+    out->started_s = node_date_s(node, node->started_s);
+    out->uptime_s = node_uptime_s(node);
     out->memory_alarm = (alarms & ALARM_MEMORY) != 0;
     out->disk_alarm = (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
     for (uint32_t i = 0; i < node->port_count; i++)

@@ -91,7 +91,7 @@ static uint64_t read_seconds(const char *text)
 
 bool stats_read_ranges(struct request *request, struct sample_ranges *out)
 {
-    uint64_t now_s = node_wall_ms(request->node) / 1000U;
+    uint64_t now_s = clock_wall_s();
 
     *out = (struct sample_ranges){0};
     for (size_t i = 0; i < SAMPLE_GROUPS; i++) {
@@ -248,8 +248,7 @@ static void row_add_message_stats(json_t *row, json_t *stats)
 static void row_add_idle_since(const struct request *request, json_t *row,
                                const struct statistics *statistics)
 {
-    if (statistics->changed_s != 0 &&
-        node_wall_ms(request->node) / 1000U - statistics->changed_s > IDLE_S)
+    if (statistics->changed_s != 0 && clock_wall_s() > statistics->changed_s + IDLE_S)
         row_add_time(request, row, "idle_since", statistics->changed_s);
 }
 

@@ -46,9 +46,9 @@ static void a_clock_that_was_set_does_not_matter(void **state)
     json_t *row = json_object();
 
     (void)state;
-    node->wall_offset_ms = clock_wall_ms() - clock_mono_ms() - 3600000U;
+    node->steady_offset_ms = clock_wall_ms() - clock_mono_ms() - 3600000U;
     statistics_init(&statistics, NULL);
-    statistics.changed_s = node_wall_ms(node) / 1000U;
+    statistics.changed_s = node_date_s(node, node_steady_ms(node, clock_mono_ms()) / 1000U);
     row_add_channel_stats(&request, row, &statistics);
     assert_json(row, "{}");
     statistics_fini(&statistics);

@@ -11,6 +11,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* A request of another node may have been under way for so long. */
+#define REQUEST_DELAY_S INT64_C(10)
+
 #define ANSWER_MS 60000U
 
 struct part {
@@ -83,24 +86,47 @@ struct sums *sums_collect_own(struct request *request, enum tally_kind kind)
     sums = mem_alloc_zero(sizeof *sums);
     sums->listing = listing;
     statistics_init(&sums->total, &ranges);
-    sums->total.complete_s = request->node->started_s;
+    sums->total.complete_s = node_date_s(request->node, request->node->started_s);
     return sums;
+}
+
+/* The ranges of another node end just before the present of its clock. If that is not the present here, they are moved to
+ * it. Returns by how many seconds. */
+static int64_t move_to_own_clock(struct sample_ranges *ranges)
+{
+    int64_t now_s = (int64_t)clock_wall_s();
+    int64_t moved_s = 0;
+
+    for (size_t i = 0; i < SAMPLE_GROUPS; i++) {
+        struct sample_range *range = &ranges->of[i];
+        int64_t age_s = now_s - (int64_t)range->last_s;
+        if (range->count == 0 || (age_s >= 0 && age_s <= range->step_s + REQUEST_DELAY_S))
+            continue;
+        moved_s = age_s - (now_s - 1) % MAX(range->step_s, 1U) - 1;
+        range->last_s += (uint64_t)moved_s;
+    }
+    return moved_s;
 }
 
 json_t *sums_own_rows(struct request *request, enum tally_kind kind,
                       const struct sample_ranges *ranges)
 {
-    struct listing *listing = list_parts(request, kind, ranges);
+    struct sample_ranges own = *ranges;
+    int64_t moved_s = move_to_own_clock(&own);
+    struct listing *listing = list_parts(request, kind, &own);
     json_t *rows = listing ? json_array() : NULL;
 
     for (size_t i = 0; listing && i < listing->count; i++) {
         const struct part *part = (const struct part *)listing->rows + i;
         if (part->reading)
             json_array_append_new(
-                rows, json_pack("{s:o, s:I, s:o, s:I}", "name", json_of_text(part->name),
-                                "incarnation", (json_int_t)part->incarnation, "reading",
-                                reading_to_json(part->reading, ranges), "complete_s",
-                                (json_int_t)part->reading->complete_s));
+                rows,
+                json_pack("{s:o, s:I, s:o, s:I}", "name", json_of_text(part->name), "incarnation",
+                          (json_int_t)part->incarnation, "reading",
+                          reading_to_json(part->reading, ranges), "complete_s",
+                          (json_int_t)(part->reading->complete_s
+                                           ? MAX((int64_t)part->reading->complete_s - moved_s, 0)
+                                           : 0)));
     }
     listing_free(listing);
     return rows;
@@ -136,7 +162,8 @@ struct sums *sums_collect(struct request *request, enum tally_kind kind)
     add_parts_of_others(request, kind, sums->listing);
     /* A node that stops takes its part of the past with it, and does not bring it back. */
     sums->total.complete_s =
-        MAX(sums->total.complete_s, atomic_load(&request->node->peers.changed_s));
+        MAX(sums->total.complete_s,
+            node_date_s(request->node, atomic_load(&request->node->peers.changed_s)));
     if (sums->listing->sample_count <= LISTED_SAMPLES_MAX)
         return sums;
     sums_free(sums);

@@ -66,12 +66,26 @@ static int open_with_parents(struct log_file *file)
     return rc;
 }
 
+static void choose_due(struct log_file *file)
+{
+    file->begun = time(NULL);
+    file->due = log_date_next(file->rotation.date, file->begun);
+}
+
+/* After the clock was set back by more than an hour, the date that was chosen is too far away. */
+static bool is_due(const struct log_file *file)
+{
+    time_t now = time(NULL);
+
+    return now >= file->due || now < file->begun - 3600;
+}
+
 int log_file_open(struct log_file *file, const char *path, const struct log_rotation *rotation)
 {
     int rc;
 
     *file = (struct log_file){.path = path, .rotation = *rotation, .fd = -1};
-    file->due = log_date_next(rotation->date, time(NULL));
+    choose_due(file);
     rc = open_with_parents(file);
     /* On a full disk the first write that finds room creates the file. */
     return rc == -ENOSPC || rc == -EDQUOT ? 0 : rc;
@@ -105,7 +119,7 @@ static int follow_path(struct log_file *file)
         return 0;
     }
     old = file->fd;
-    rc = open_path(file);
+    rc = open_with_parents(file);
     if (old != -1 && err_is_shortage(rc))
         return 0; /* Lines go to the old file until a descriptor is free. */
     if (old != -1)
@@ -200,7 +214,7 @@ bool log_file_is_full(const struct log_file *file, size_t waiting, size_t more)
     uint64_t size = file->size + waiting;
     bool is_long = limit > 0 && size > 0 && size + more > limit;
 
-    return file->is_regular && (is_long || (file->due != 0 && time(NULL) >= file->due));
+    return file->is_regular && (is_long || (file->due != 0 && is_due(file)));
 }
 
 uint32_t log_file_archives(const struct log_file *file)
@@ -223,7 +237,7 @@ int log_file_rotate(struct log_file *file, uint32_t count)
 {
     int rc;
 
-    file->due = log_date_next(file->rotation.date, time(NULL));
+    choose_due(file);
     if (!file->is_regular || file->size == 0)
         return 0;
     if (!descriptor_is_available(DESCRIPTOR_OWN))

@@ -30,7 +30,8 @@ struct log_file {
     dev_t device;
     ino_t inode;
     uint64_t size;
-    time_t due; /* when the date says so next; 0: never */
+    time_t due;   /* when the date says so next; 0: never */
+    time_t begun; /* when `due` was chosen */
 };
 
 /* Missing directories are made. Errors: -errno. */

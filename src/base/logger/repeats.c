@@ -9,6 +9,12 @@ static uint64_t second_of(uint64_t us)
     return us / 1000000;
 }
 
+/* A period that ends further ahead than the longest one lasts has begun before the clock was set back. */
+static bool is_over(const struct log_repeat *repeat, uint64_t second)
+{
+    return second > repeat->second || repeat->second - second > LOG_RARE_SECONDS + 1;
+}
+
 static struct log_repeat *find_site(struct log_repeats *repeats, const char *site)
 {
     struct log_repeat *oldest = NULL;
@@ -34,7 +40,7 @@ bool log_repeats_pass(struct log_repeats *repeats, const struct log_entry *entry
 
     if (!at)
         return true;
-    if (second > at->second && at->left_out == 0) {
+    if (is_over(at, second) && at->left_out == 0) {
         at->second = second + (entry->is_rare ? LOG_RARE_SECONDS - 1 : 0);
         at->count = 0;
     }
@@ -51,7 +57,7 @@ bool log_repeats_next(struct log_repeats *repeats, uint64_t now_us, struct log_e
 {
     for (size_t i = 0; i < LOG_REPEAT_SITES; i++) {
         struct log_repeat *at = &repeats->sites[i];
-        if (at->left_out == 0 || second_of(now_us) <= at->second)
+        if (at->left_out == 0 || !is_over(at, second_of(now_us)))
             continue;
         memcpy(out, &at->last, LOG_ENTRY_HEAD);
         out->len = (uint32_t)snprintf(out->text, sizeof out->text,

@@ -91,6 +91,24 @@ bool memory_has_key(struct broker_shard *here, struct exchange_memory *memory,
     return false;
 }
 
+static void step_keys(const struct exchange_memory *memory, int64_t step_ms)
+{
+    for (const struct keyed_chunk *chunk =
+             message_keys_next(memory->keys, memory->restored / ENTRIES_PER_CHUNK);
+         chunk; chunk = message_keys_next(memory->keys, chunk->number + 1))
+        for (uint32_t i = 0; i < ENTRIES_PER_CHUNK; i++)
+            if (chunk->keys[i].expires_ms != 0)
+                chunk->keys[i].expires_ms += (uint64_t)step_ms;
+}
+
+void memories_step_clock(struct broker_shard *here, int64_t step_ms)
+{
+    if (!memories_here(here))
+        return;
+    LIST_FOR_EACH (link, &memories_here(here)->all)
+        step_keys(CONTAINER_OF(link, struct exchange_memory, link), step_ms);
+}
+
 /* ---- publishes under way ---- */
 
 static uint64_t *publish_at(const struct unanswered *unanswered, uint64_t position)
@@ -213,6 +231,7 @@ static void restore(struct broker_shard *here, struct vhost *vhost, const struct
                                                 &chunk->keys[i]);
         memory->next = (chunk->number + 1) * ENTRIES_PER_CHUNK;
     }
+    memory->restored = memory->next;
     make_room(memory, read_number(exchange->arguments, STR("x-cache-size")) + ENTRIES_PER_CHUNK);
     memory_count_keys(here, memory);
 }

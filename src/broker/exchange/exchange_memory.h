@@ -68,6 +68,8 @@ bool memories_write(struct log_gather *gather, struct broker_shard *here, struct
                     uint64_t max_items);
 /* After a start, before the shards run: the keys that durable exchanges had. */
 void memories_restore(struct node *node, const struct recovery *recovery);
+/* The wall clock has stepped (node/clock_watch.h). */
+void memories_step_clock(struct broker_shard *here, int64_t step_ms);
 
 void memories_node_init(struct node *node);
 /* No thread runs any more. */

@@ -43,6 +43,7 @@ struct exchange_memory {
     struct message_keys *keys;
     uint64_t oldest;
     uint64_t next;
+    uint64_t restored;      /* the keys below this number were read at the start */
     uint64_t counted_bytes; /* of `keys`, in what queues take */
     struct unanswered unanswered;
     struct recent recent; /* x-recent-history */

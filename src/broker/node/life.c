@@ -23,6 +23,7 @@
 #include "broker/session/ticket.h"
 #include "broker/state/drops.h"
 #include "broker/state/names.h"
+#include "broker/state/peers.h"
 #include "broker/state/port.h"
 #include "broker/state/usage.h"
 #include "core/catalog/stage_catalog.h"
@@ -108,6 +109,12 @@ static void on_poisoned(const struct queue *queue)
     drops_note(broker_of(queue->host->shard)->node, DROP_DELIVERY_LIMIT, queue->vhost, queue->name);
 }
 
+/* On a node before 0.12.0, a consumer that began at a time would skip every later chunk with an earlier timestamp. */
+static bool needs_rising_times(const struct queue_host *host)
+{
+    return peers_have_older(broker_of(host->shard)->node, PEER_VERSION_0_12);
+}
+
 static const struct queue_host_events host_events = {
     .idle = queue_delete_idle,
     .loaded = queue_get_again,
@@ -116,6 +123,7 @@ static const struct queue_host_events host_events = {
     .poisoned = on_poisoned,
     .committed = durable_committed,
     .confirmed = ticket_confirmed,
+    .needs_rising_times = needs_rising_times,
     .undo_window_ms = undo_window_ms,
     .traced = biography_in_queue,
 };
@@ -136,16 +144,14 @@ static struct broker_shard *broker_shard_new(struct node *node, struct shard *sh
     list_init(&broker->connections);
     list_init(&broker->confirming);
     list_init(&broker->sharing);
-    broker->stage.wall_offset_ms = node->wall_offset_ms;
+    broker->stage.wall_offset_ms = node->steady_offset_ms;
     if (node->log)
         broker->stage.stream = log_stream(node->log, shard->id);
     queue_host_init(&broker->queues, shard, &broker->stage, &host_events);
     classic_type_add(&broker->queues);
     broker->queues.commits = &broker->commits;
-    if (node->spill) {
-        broker->spill.wall_offset_ms = broker->stage.wall_offset_ms;
+    if (node->spill)
         broker->spill.stream = log_stream(node->spill, shard->id);
-    }
     route_result_init(&broker->route);
     broker->route.find_alternate = find_alternate;
     broker->route.chance = token_generate();
@@ -164,8 +170,8 @@ int node_new(const struct node_settings *settings, struct node **out)
     *out = NULL;
     BUG_ON(getrandom(random, sizeof random, 0) != sizeof random, "getrandom");
     node->settings = *settings;
-    node->started_s = clock_wall_s();
-    node->wall_offset_ms = clock_wall_ms() - clock_mono_ms();
+    node->steady_offset_ms = (uint64_t)clock_wall_offset_ms();
+    node->started_s = node_steady_ms(node, clock_mono_ms()) / 1000U;
     if (!settings->defaults.user.data)
         node->settings.defaults = NODE_DEFAULTS;
     node->token_secret = random[0];

@@ -20,6 +20,7 @@
 #include "broker/metadata/ephemeral.h"
 #include "broker/node/catalog_turn.h"
 #include "broker/node/checkpoint.h"
+#include "broker/node/clock_watch.h"
 #include "broker/node/connections.h"
 #include "broker/node/spill.h"
 #include "broker/ops/internal_queues.h"
@@ -184,6 +185,7 @@ static const struct service services[] = {
     {.node_init = undo_init},
     {.init = agreed_shard_init},
     {.init = catalog_watches_init},
+    {.init = clock_watch_init, .free = clock_watch_free},
     {.init = message_sizes_init},
     {.init = setting_changes_init},
     {.init = transactions_init, .free = transactions_free},

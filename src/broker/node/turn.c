@@ -6,6 +6,7 @@
 #include "broker/limits/alarm.h"
 #include "broker/metadata/agreed.h"
 #include "broker/node/catalog_turn.h"
+#include "broker/node/clock_watch.h"
 #include "broker/node/services.h"
 #include "broker/node/spill.h"
 #include "broker/session/deliver.h"
@@ -22,6 +23,7 @@ static void on_awake(struct shard *shard)
     else
         reclaim_reader_online(broker->node->reclaim, shard->id);
     broker->is_reading = true;
+    clock_watch_look(broker);
     if (broker->node->agreed)
         agreed_catch_up(broker, catalog_turn);
 }

@@ -44,8 +44,10 @@ struct peers {
     uint32_t homes[PEERS_MAX];
     _Atomic bool has_old_node; /* one of them knows no replicated queues: the link shard says so */
     _Atomic bool is_up[PEERS_MAX]; /* this node can use its queues: the link shard says so */
-    _Atomic uint64_t changed_s;    /* since 1970: when one of these changed last */
+    _Atomic uint64_t changed_s;    /* by the steady clock: when one of these changed last */
     _Atomic bool has_disk_alarm[PEERS_MAX]; /* the link shard says so */
+    _Atomic uint64_t
+        wall_offset_ms[PEERS_MAX]; /* its wall clock minus our monotonic one; 0: unknown */
     _Atomic uint64_t seen
         [PEERS_MAX]; /* the newest place of the agreement that its clients see; UINT64_MAX: it is away */
 };
@@ -72,10 +74,10 @@ struct node_watcher {
 struct node {
     struct node_settings settings;
     _Atomic(const struct limits *) limits;
-    uint64_t started_s;      /* since 1970 */
-    uint64_t wall_offset_ms; /* wall clock minus monotonic clock, at the start */
-    uint64_t run;            /* random: tells this start from all others */
-    uint64_t token_secret;   /* makes direct reply-to addresses hard to guess */
+    uint64_t started_s;        /* since 1970 */
+    uint64_t steady_offset_ms; /* wall clock minus monotonic clock, at the start */
+    uint64_t run;              /* random: tells this start from all others */
+    uint64_t token_secret;     /* makes direct reply-to addresses hard to guess */
     struct shard_set *shards;
     struct broker_shard *brokers[SHARDS_MAX];
     void *services[SERVICE_SLOTS];
@@ -159,11 +161,30 @@ void node_set_level(struct node *node, enum compatibility_level level);
 void node_init_limits(struct node *node);
 void node_free_limits(struct node *node);
 
-/* Since 1970, by the clock as it was at the start, even if that was set since or the machine slept: so samples are taken,
- * and so they are to be looked for. Any thread. */
-static inline uint64_t node_wall_ms(const struct node *node)
+/* Samples must stay in order and evenly spaced, so statistics have a steady clock: the wall clock as it was at the start,
+ * without the steps since. This converts from the monotonic clock. Any thread. */
+static inline uint64_t node_steady_ms(const struct node *node, uint64_t mono_ms)
 {
-    return clock_mono_ms() + node->wall_offset_ms;
+    return mono_ms + node->steady_offset_ms;
+}
+
+/* How far the wall clock has stepped since the start, to the nearest second. Any thread. */
+static inline int64_t node_stepped_s(const struct node *node)
+{
+    int64_t ms = clock_wall_offset_ms() - (int64_t)node->steady_offset_ms;
+
+    return (ms + (ms < 0 ? -500 : 500)) / 1000;
+}
+
+/* What the wall clock of today calls a second of the steady clock, such as started_s. 0 stays 0. Any thread. */
+static inline uint64_t node_date_s(const struct node *node, uint64_t steady_s)
+{
+    return steady_s ? (uint64_t)MAX((int64_t)steady_s + node_stepped_s(node), 1) : 0;
+}
+
+static inline uint64_t node_uptime_s(const struct node *node)
+{
+    return node_steady_ms(node, clock_mono_ms()) / 1000U - node->started_s;
 }
 
 /* As set_cluster_name or the configuration says. Valid within a shard's turn, or under a reclaim_pin. */

@@ -6,6 +6,9 @@
 #include "base/mem.h"
 #include "core/table.h"
 
+/* A smaller difference between two clocks may be the delay of the link. */
+#define CLOCKS_EQUAL_MS 500
+
 uint32_t peer_of(struct node *node, uint32_t home)
 {
     struct peers *peers = &node->peers;
@@ -76,7 +79,7 @@ void peer_set_up(struct node *node, uint32_t home, bool is_up)
 
     if (find_number(node, home, &number) &&
         atomic_exchange(&node->peers.is_up[number], is_up) != is_up) {
-        atomic_store(&node->peers.changed_s, node_wall_ms(node) / 1000U);
+        atomic_store(&node->peers.changed_s, node_steady_ms(node, clock_mono_ms()) / 1000U);
         node_tell_watcher(node);
     }
 }
@@ -96,6 +99,26 @@ bool peer_has_disk_alarm(const struct node *node, uint32_t home)
     if (home == node->home)
         return (node_alarms(node) & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
     return find_number(node, home, &number) && atomic_load(&node->peers.has_disk_alarm[number]);
+}
+
+void peer_set_clock(struct node *node, uint32_t home, uint64_t wall_ms)
+{
+    uint32_t number;
+
+    if (find_number(node, home, &number))
+        atomic_store(&node->peers.wall_offset_ms[number], wall_ms - clock_mono_ms());
+}
+
+uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms)
+{
+    uint32_t number;
+    uint64_t offset_ms =
+        find_number(node, home, &number) ? atomic_load(&node->peers.wall_offset_ms[number]) : 0;
+    int64_t ahead_ms = offset_ms ? (int64_t)offset_ms - clock_wall_offset_ms() : 0;
+
+    if (ahead_ms > -CLOCKS_EQUAL_MS && ahead_ms < CLOCKS_EQUAL_MS)
+        return its_ms;
+    return (uint64_t)MAX((int64_t)its_ms - ahead_ms, 1);
 }
 
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place)

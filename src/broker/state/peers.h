@@ -49,6 +49,10 @@ uint32_t peer_of(struct node *node, uint32_t home);
 void peer_set_up(struct node *node, uint32_t home, bool is_up);
 void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on);
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place);
+void peer_set_clock(struct node *node, uint32_t home, uint64_t wall_ms);
+/* What this node's wall clock calls a date of that node's. It is unchanged while that node has not told its time, which
+ * releases before 0.12.0 never do. Thread: any. */
+uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms);
 /* Do the readers of all nodes that are not away see the agreement up to `place`? Thread: any. */
 bool peers_have_seen(const struct node *node, uint64_t place);
 /* Give a number to each node that the settings name. Thread: the catalog's writer. */

@@ -26,7 +26,7 @@
 
 static uint64_t tick_now(const struct broker_shard *here)
 {
-    return (here->shard->now_ms + here->stage.wall_offset_ms) / TICK_MS;
+    return node_steady_ms(here->node, here->shard->now_ms) / TICK_MS;
 }
 
 /* ---- sums ---- */
@@ -363,7 +363,7 @@ static bool has_changes(const struct broker_shard *here)
 static void wait_for_next(struct broker_shard *here)
 {
     timer_start(&here->shard->timers, &sampler_of(here)->timer,
-                (tick_now(here) + 1) * TICK_MS - here->stage.wall_offset_ms);
+                (tick_now(here) + 1) * TICK_MS - here->node->steady_offset_ms);
 }
 
 void sampler_turn(struct broker_shard *here)

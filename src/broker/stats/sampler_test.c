@@ -26,8 +26,8 @@ static int set_up(void **state)
     f->here = f->node->brokers[0];
     shard_current = f->here->shard;
     /* A tick has just begun. */
-    f->here->stage.wall_offset_ms +=
-        TICK_MS - (f->here->shard->now_ms + f->here->stage.wall_offset_ms) % TICK_MS;
+    f->node->steady_offset_ms +=
+        TICK_MS - (f->here->shard->now_ms + f->node->steady_offset_ms) % TICK_MS;
     f->queue = queue_new(&f->here->queues, (struct queue_ref){.incarnation = 7}, STR("/"), STR("q"),
                          &(struct queue_settings){.effective = QUEUE_EFFECTIVE_DEFAULTS});
     *state = f;
@@ -135,7 +135,7 @@ static struct listing *read_samples(const struct fixture *f, uint64_t age_s, uin
                                     const struct reading **out)
 {
     struct listing *listing = mem_alloc_zero(sizeof *listing);
-    uint64_t now_s = (f->here->shard->now_ms + f->here->stage.wall_offset_ms) / 1000;
+    uint64_t now_s = node_date_s(f->node, node_steady_ms(f->node, f->here->shard->now_ms) / 1000);
 
     assert_true(
         sample_range_set(&listing->ranges.of[SAMPLES_OF_MESSAGES], age_s, incr_s, now_s + 1));
@@ -150,7 +150,7 @@ static void samples_may_be_further_apart(void **state)
     const struct reading *reading;
     const struct sample_range *range;
     struct listing *listing;
-    uint64_t begin = f->here->shard->now_ms + f->here->stage.wall_offset_ms;
+    uint64_t begin = f->here->shard->now_ms + f->node->steady_offset_ms;
 
     for (uint32_t i = 0; i < 100; i++) {
         publish(f, 1);
@@ -177,7 +177,7 @@ static void a_level_is_0_before_its_first_sample(void **state)
     queue_lane(f->queue, 0)->ready = 6;
     publish(f, 0);
     pass(f, TICK_MS);
-    now_s = (f->here->shard->now_ms + f->here->stage.wall_offset_ms) / 1000;
+    now_s = (f->here->shard->now_ms + f->node->steady_offset_ms) / 1000;
     assert_true(sample_range_set(&listing->ranges.of[SAMPLES_OF_LENGTHS], 10, 5, now_s + 1));
     list_init(&listing->bookmark.link);
     reading = queue_reading(listing, f->queue);

@@ -73,7 +73,7 @@ struct reading *reading_new(struct listing *listing, counter_set columns)
 }
 
 static void read_samples(struct reading *reading, const struct history *history,
-                         const struct sample_ranges *ranges)
+                         const struct sample_ranges *ranges, int64_t stepped_s)
 {
     uint64_t *out = reading->samples;
 
@@ -85,7 +85,8 @@ static void read_samples(struct reading *reading, const struct history *history,
         uint64_t first =
             is_known && (COUNTER_LEVELS & COUNTER_BIT(counter)) ? history_first_tick(history) : 0;
         for (uint32_t i = 0; i < range->count; i++) {
-            uint64_t tick = (range->last_s - (uint64_t)i * range->step_s) / TICK_S;
+            int64_t date_s = (int64_t)(range->last_s - (uint64_t)i * range->step_s);
+            uint64_t tick = (uint64_t)MAX(date_s - stepped_s, 0) / TICK_S;
             *out++ = is_known && tick >= first ? history_at(history, tick)[place] : 0;
         }
     }
@@ -105,18 +106,18 @@ static struct reading *read_object(struct listing *listing, const struct broker_
         reading->values[i] = now->values[counter];
         reading->rates[i++] = sampler_rate(sampler_of(here), history, counter);
     }
-    reading->changed_s = history ? history_last_tick(history) * TICK_S : 0;
+    reading->changed_s = history ? node_date_s(here->node, history_last_tick(history) * TICK_S) : 0;
     if (history && history_lacks_beginning(history))
-        reading->complete_s = history_first_tick(history) * TICK_S;
+        reading->complete_s = node_date_s(here->node, history_first_tick(history) * TICK_S);
     if (listing->sample_count <= LISTED_SAMPLES_MAX) /* else nobody gets to see them */
-        read_samples(reading, history, &listing->ranges);
+        read_samples(reading, history, &listing->ranges, node_stepped_s(here->node));
     return reading;
 }
 
 /* Queues and channels do not know their age, so their past begins with their first sample. */
 static uint64_t first_sample_s(const struct broker_shard *here, const struct history *history)
 {
-    return history ? history_first_tick(history) * TICK_S : node_wall_ms(here->node) / 1000U;
+    return history ? node_date_s(here->node, history_first_tick(history) * TICK_S) : clock_wall_s();
 }
 
 const struct reading *queue_reading(struct listing *listing, const struct queue *queue)
@@ -153,7 +154,8 @@ const struct reading *connection_reading(struct listing *listing,
     connection_read_counters(connection, &now);
     reading = read_object(listing, broker_of(shard_current), connection->history, &now);
     if (reading)
-        reading->complete_s = MAX(reading->complete_s, connection->connected_ms / 1000U);
+        reading->complete_s =
+            MAX(reading->complete_s, MIN(connection->connected_ms / 1000U, clock_wall_s()));
     return reading;
 }
 

@@ -16,14 +16,14 @@
 
 const uint32_t pace_seconds[PACE_SPANS] = {5, 60, 600};
 
-static uint64_t wall_ms(const struct broker_shard *here, uint64_t shard_ms)
+static uint64_t date_s(const struct broker_shard *here, uint64_t shard_ms)
 {
-    return shard_ms + here->stage.wall_offset_ms;
+    return node_date_s(here->node, node_steady_ms(here->node, shard_ms) / 1000);
 }
 
 static uint64_t tick_of(const struct broker_shard *here)
 {
-    return (wall_ms(here, here->shard->now_ms) - SETTLED_MS) / TICK_MS;
+    return (node_steady_ms(here->node, here->shard->now_ms) - SETTLED_MS) / TICK_MS;
 }
 
 /* How some counters change, per second, in the last `ticks` up to `now`, or as long as they are known. */
@@ -81,11 +81,11 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
     out->is_paused = queue->settings.effective.is_paused;
     out->has_rate_limit = queue->settings.effective.rate_limit != 0;
     if (queue->abandoned_ms != 0)
-        out->abandoned_s = wall_ms(here, queue->abandoned_ms) / 1000;
+        out->abandoned_s = date_s(here, queue->abandoned_ms);
     if (!history && queue_count(queue).ready == 0)
         return;
-    out->waits_since = arrivals_wait_since(queue, now + 1) * TICK_S;
-    out->oldest_s = arrivals_oldest(queue, now + 1) * TICK_S;
+    out->waits_since = node_date_s(here->node, arrivals_wait_since(queue, now + 1) * TICK_S);
+    out->oldest_s = node_date_s(here->node, arrivals_oldest(queue, now + 1) * TICK_S);
     if (!history)
         return;
     out->arriving = slope(history, COUNTER_BIT(COUNTER_PUBLISH), now, QUEUE_TICKS);
@@ -108,7 +108,7 @@ void consumer_trend_read(const struct consumer *consumer, struct consumer_trend 
 {
     const struct queue *queue = consumer->queue;
     const struct broker_shard *here = CONTAINER_OF(queue->host, struct broker_shard, queues);
-    uint64_t since_s = wall_ms(here, consumer->since_ms) / 1000;
+    uint64_t since_s = date_s(here, consumer->since_ms);
 
     *out = (struct consumer_trend){.obstacle = obstacle_of_consumer(consumer),
                                    .unacked = consumer->unacked,
@@ -118,7 +118,9 @@ void consumer_trend_read(const struct consumer *consumer, struct consumer_trend 
     if (queue_count(queue).ready == 0) /* it has all that there is */
         *out = (struct consumer_trend){.unacked = consumer->unacked};
     else
-        out->held_since = MAX(since_s, arrivals_wait_since(queue, tick_of(here) + 1) * TICK_S);
+        out->held_since =
+            MAX(since_s,
+                node_date_s(here->node, arrivals_wait_since(queue, tick_of(here) + 1) * TICK_S));
 }
 
 void session_trend_read(const struct session *session, struct session_trend *out)

@@ -16,6 +16,7 @@ sources += files(
   'classic/dead_hand_over.c',
   'features/browse.c',
   'features/classic_type.c',
+  'features/clock_step.c',
   'features/fork.c',
   'features/past.c',
   'features/past_forget.c',

@@ -51,8 +51,11 @@ bool past_read_remains(struct recovered_queue *queue, struct cursor *in)
 void past_restore(struct lane *lane, const struct recovered_queue *model)
 {
     for (enum past_reason reason = 0; reason < PAST_REASONS; reason++)
-        for (uint32_t i = 0; i < model->stamps[reason].count; i++)
-            lane_restore_stamp(lane, reason, stamp_at(&model->stamps[reason], i));
+        for (uint32_t i = 0; i < model->stamps[reason].count; i++) {
+            struct stamp stamp = *stamp_at(&model->stamps[reason], i);
+            stamp.is_restored = true;
+            lane_restore_stamp(lane, reason, &stamp);
+        }
 }
 
 /* ---- checkpoints ---- */

@@ -182,9 +182,14 @@ static void restore_holds(struct lane *lane, const struct recovered_queue *model
         const struct recovered_hold *hold = &model->holds[i];
         uint64_t until_ms = stage_mono_ms(lane->host->stage, hold->until_ms) + CUT_MS;
         bool is_marked = model->spans.count > 0 && hold->position < model->delivered;
-        if (until_ms > now_ms)
-            lane_restore_hold(lane, hold->position, MIN(until_ms, now_ms + HOLD_MAX_MS),
-                              hold->was_delivered || is_marked);
+        struct holds *holds;
+        if (until_ms <= now_ms)
+            continue;
+        lane_restore_hold(lane, hold->position, MIN(until_ms, now_ms + HOLD_MAX_MS),
+                          hold->was_delivered || is_marked);
+        holds = entries_holds(&lane->entries, hold->position);
+        if (holds)
+            holds->restored = holds->held;
     }
 }
 

@@ -33,13 +33,11 @@ struct state_part {
 };
 
 /* A chunk in memory is written entry by entry, so its page, if it ever was one, is not needed any more and may
- * be gone when it leaves memory the next time. The cleaner, which counts messages, takes it for as many. */
+ * be gone when it leaves memory the next time. */
 static void forget_page(const struct lane *lane, struct entry_chunk *chunk)
 {
-    if (chunk->page == 0 || (chunk->page & SPILLED))
-        return; /* that is the spill's sweep's */
-    log_settled(lane->host->stage->stream, ENTRIES_PER_CHUNK);
-    chunk->page = 0;
+    if (!(chunk->page & SPILLED)) /* the spill's sweep sees to the others */
+        lane_disown_page(lane, chunk);
 }
 
 static bool is_in_log(uint64_t body)

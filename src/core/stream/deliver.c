@@ -63,6 +63,8 @@ static enum tape_answer find_chunk(struct stream_reader *reader, uint64_t limit,
 
     while ((answer = tape_cursor_peek(&reader->cursor, limit, &out->data)) == TAPE_CHUNK) {
         out->header = chunk_header_read(out->data);
+        if (out->header.time_ms >= reader->from_ms)
+            reader->from_ms = 0; /* it has begun, and a clock that is set back hides nothing */
         if (wants(reader, out))
             break;
         reader->cursor.position += chunk_bytes(&out->header);

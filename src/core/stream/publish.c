@@ -8,6 +8,8 @@
 #include "core/stream/senders.h"
 #include "core/table.h"
 
+#define CLOCK_SLACK_MS 1000U
+
 /* A chunk takes no further entry beyond this size. Two such chunks fit a delivery. */
 #define CHUNK_BYTES (STREAM_DELIVERY_BYTES / 2 - 2048U)
 /* A chunk with filter values takes no further batch beyond so many entries: readers get all of a chunk or nothing. */
@@ -43,6 +45,22 @@ static void resize(struct open_chunk *open, size_t bytes)
     open->chunk->bytes = (uint32_t)bytes;
 }
 
+/* Timestamps stay in order over the small differences between the clocks of successive leaders. After a clock that was far
+ * ahead they fall, since otherwise no message would have its true time until the clock has caught up. */
+static uint64_t next_time_ms(const struct stream_queue *stream)
+{
+    const struct queue_host *host = stream->queue.host;
+    uint64_t last_ms = stream->tape.end.time_ms;
+    uint64_t now_ms = clock_wall_ms();
+
+    if (LIKELY(now_ms >= last_ms))
+        return now_ms;
+    if (last_ms - now_ms <= CLOCK_SLACK_MS ||
+        (host->events->needs_rising_times && host->events->needs_rising_times(host)))
+        return last_ms;
+    return now_ms;
+}
+
 static void finish_header(const struct stream_queue *stream, struct chunk_header *header)
 {
     const struct tape_point *end = &stream->tape.end;
@@ -50,7 +68,7 @@ static void finish_header(const struct stream_queue *stream, struct chunk_header
     header->type = header->entries > 0 ? CHUNK_ENTRIES : CHUNK_TRACKING;
     header->term = stream->term;
     /* Only entries move the time, so the tape's time is that of its newest entry. */
-    header->time_ms = header->entries > 0 ? MAX(clock_wall_ms(), end->time_ms) : end->time_ms;
+    header->time_ms = header->entries > 0 ? next_time_ms(stream) : end->time_ms;
     header->offset = MAX(end->offset, stream->queue.settings.effective.stream.initial_offset);
 }
 

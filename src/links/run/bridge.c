@@ -52,6 +52,7 @@ static void set_state(struct bridge *bridge, enum bridge_state state)
     BUG_ON(bridge->state == BRIDGE_GONE, "a bridge that is gone gets state %d", state);
     timer_stop(&bridge_broker(bridge)->shard->timers, &bridge->timer);
     bridge->state = state;
+    bridge->since_ms = bridge_broker(bridge)->shard->now_ms;
     bridge->since_s = clock_wall_s();
 }
 
@@ -177,7 +178,8 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
         finish_stop(bridge);
         return;
     }
-    if (bridge->state == BRIDGE_RUNNING && clock_wall_s() >= bridge->since_s + STEADY_S)
+    if (bridge->state == BRIDGE_RUNNING &&
+        bridge_broker(bridge)->shard->now_ms >= bridge->since_ms + STEADY_S * 1000ULL)
         bridge->failures = 0;
     pause_ms = retry_pause_ms(bridge);
     set_error(bridge, at_source, reason, pause_ms > 0);

@@ -104,6 +104,7 @@ struct bridge {
     uint64_t answers;       /* ... and its count at the last look */
     bool owns_source_queue; /* its messages go when the source is closed */
     uint64_t since_s;       /* in this state; since 1970 */
+    uint64_t since_ms;      /* the same by the shard's clock */
     char error[ADDRESS_SHOWN_MAX + END_ERROR_MAX +
                20]; /* why it does not run; "": it does, or never has */
     char source_uri[ADDRESS_SHOWN_MAX];

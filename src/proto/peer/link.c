@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/state/peers.h"
 #include "io/shard.h"
 #include "io/tls.h"
 #include "io/transport.h"
@@ -85,7 +86,17 @@ static enum link_progress greet(struct peer_link *link, enum peer_frame type, st
     link->is_greeted = true;
     link->version = (uint16_t)MIN((unsigned)hello.highest, PEER_VERSION_HIGHEST);
     link->start = hello.start;
+    link->home = hello.home;
     return link->end->greeted(link, &hello);
+}
+
+static enum link_progress take_beat(const struct peer_link *link, struct cursor *in)
+{
+    struct peer_note note;
+
+    if (peer_note_read(in, &note) == 0 && note.number != 0)
+        peer_set_clock(link->links->node, link->home, note.number);
+    return LINK_TAKEN;
 }
 
 static enum link_progress take_frame(struct peer_link *link, enum peer_frame type,
@@ -94,7 +105,7 @@ static enum link_progress take_frame(struct peer_link *link, enum peer_frame typ
     if (UNLIKELY(!link->is_greeted))
         return greet(link, type, in);
     if (type == PEER_BEAT)
-        return LINK_TAKEN;
+        return take_beat(link, in);
     if (type == PEER_PIECE)
         return link_add_piece(link, in);
     return link->end->frame(link, type, in);
@@ -262,9 +273,8 @@ void link_look(struct peer_link *link)
     now_ms = link->stream.shard->now_ms;
     if (now_ms - link->stream.last_received_ms > SILENCE_MS && !link->stream.is_paused)
         link_close(link, "the remote node does not answer");
-    else if (link->is_greeted && now_ms - link->stream.last_sent_ms >= BEAT_MS &&
-             link->stream.out_bytes == 0)
-        link_send_note(link, PEER_BEAT, &(struct peer_note){0});
+    else if (link->is_greeted && link->stream.out_bytes == 0)
+        link_send_note(link, PEER_BEAT, &(struct peer_note){.number = clock_wall_ms()});
 }
 
 void link_send_note(struct peer_link *link, enum peer_frame type, const struct peer_note *note)

@@ -48,7 +48,8 @@ struct peer_link {
     bool is_parsing;
     bool is_broken;
     uint16_t version; /* the highest that both nodes speak */
-    uint64_t start;   /* of the other node (peer_hello) */
+    uint32_t home;    /* of the other node (peer_hello) ... */
+    uint64_t start;   /* ... and its start */
 };
 
 /* Take the connected socket and greet. Errors: -errno; the socket is closed, and `lost` is not called. */

@@ -3,6 +3,7 @@
 #include "server/process/program.h"
 
 #include "admin/server/server.h"
+#include "base/clock.h"
 #include "base/config/node_place.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -49,7 +50,7 @@ struct program {
     struct door *door;          /* for other machines; NULL: closed */
     struct port_mapper *mapper; /* NULL: none */
     const char *name;           /* of the node */
-    time_t started_s;
+    uint64_t started_ms;        /* monotonic */
     struct str plugins_file;
     struct arena arena; /* holds it */
     struct cookie cookie;
@@ -417,7 +418,7 @@ static const char *answer_signals(struct program *program)
 static json_t *describe_program(void *context)
 {
     const struct program *program = context;
-    return program_describe(program->configuration, program->started_s);
+    return program_describe(program->configuration, program->started_ms);
 }
 
 static json_t *list_settings(void *context, const struct limits *limits)
@@ -522,8 +523,9 @@ static int serve(struct program *program)
 int program_run(struct configuration *configuration, int detached, struct lines *complaints)
 {
     const struct settings *settings = &configuration->settings;
-    struct program program = {
-        .configuration = configuration, .name = configuration->node_name, .started_s = time(NULL)};
+    struct program program = {.configuration = configuration,
+                              .name = configuration->node_name,
+                              .started_ms = clock_mono_ms()};
     struct log *log;
     struct log *spill;
     int rc;

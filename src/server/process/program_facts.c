@@ -2,6 +2,7 @@
 /* Names of members are those of "rabbitmqctl status --formatter json". */
 #include "server/process/program_facts.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "server/settings/log_settings.h"
 
@@ -74,7 +75,7 @@ static json_t *log_files(const struct configuration *configuration)
     return files;
 }
 
-json_t *program_describe(struct configuration *configuration, time_t started_s)
+json_t *program_describe(struct configuration *configuration, uint64_t started_ms)
 {
     const struct settings *settings = &configuration->settings;
     json_t *facts;
@@ -83,9 +84,9 @@ json_t *program_describe(struct configuration *configuration, time_t started_s)
     facts = json_pack("{s:s, s:s, s:s, s:s, s:i, s:I, s:o, s:o, s:o}", "product_name", "TokkiMQ",
                       "product_version", TOKKIMQ_VERSION, "crypto_lib_version",
                       OpenSSL_version(OPENSSL_VERSION), "os", "Linux", "pid", (int)getpid(),
-                      "uptime", (json_int_t)(time(NULL) - started_s), "data_directory",
-                      path_of(settings->data_dir), "config_files", config_files(settings),
-                      "log_files", log_files(configuration));
+                      "uptime", (json_int_t)((clock_mono_ms() - started_ms) / 1000U),
+                      "data_directory", path_of(settings->data_dir), "config_files",
+                      config_files(settings), "log_files", log_files(configuration));
     pthread_mutex_unlock(&configuration->mutex);
     return facts;
 }

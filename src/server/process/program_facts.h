@@ -9,7 +9,7 @@
 #include <time.h>
 
 /* Both as struct program_access says (admin/request/program.h). */
-json_t *program_describe(struct configuration *configuration, time_t started_s);
+json_t *program_describe(struct configuration *configuration, uint64_t started_ms);
 json_t *program_settings(struct configuration *configuration, const struct limits *limits);
 
 #endif

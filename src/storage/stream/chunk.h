@@ -35,7 +35,7 @@ struct chunk_header {
     uint8_t filter_bytes;
     uint16_t entries;
     uint32_t records;
-    uint64_t time_ms; /* since 1970; never before that of the chunk before */
+    uint64_t time_ms; /* since 1970; it falls only if the clock was set back */
     uint64_t term;    /* of the leader that made it (core/queue/index/spans.h) */
     uint64_t offset;
     uint32_t entry_bytes;

@@ -233,8 +233,7 @@ static void rewind_queue(struct request *request)
         !(order = job_request_read_past(request)))
         return;
     if (!json_object_get(order, "to"))
-        json_object_set_new(order, "to",
-                            json_integer((json_int_t)(node_wall_ms(request->node) / 1000)));
+        json_object_set_new(order, "to", json_integer((json_int_t)clock_wall_s()));
     if (!has_history(request))
         request_refuse(request, REQUEST_BAD,
                        "The queue keeps no history: give it the argument x-history, or a policy "

@@ -313,7 +313,7 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     statistics_clear(&all->statistics);
     /* A queue that was never used has no samples, and may have been declared just now. */
     all->statistics.complete_s =
-        row->counted ? request->node->started_s : node_wall_ms(request->node) / 1000U;
+        row->counted ? node_date_s(request->node, request->node->started_s) : clock_wall_s();
     statistics_add(&all->statistics, row->counted);
     row_add_queue_stats(request, json, &all->statistics);
     row_add_queue_reasons(request, json, &row->trend, &row->counts, row->consumers);

@@ -80,8 +80,10 @@ static struct entry_bits retire_chunk(struct lane *lane, uint64_t number, struct
     struct entry_page *page = entries_page(&lane->entries, number * ENTRIES_PER_CHUNK);
     struct entry_bits retired = lane_retired_in(lane, number);
     struct entry_bits held = lane_held_in(lane, number);
-    struct stamp stamp = {
-        .number = number, .bits = bits_without(&bits, &retired), .second = how->second};
+    struct stamp stamp = {.number = number,
+                          .bits = bits_without(&bits, &retired),
+                          .second = how->second,
+                          .is_restored = how->is_restored};
     uint32_t ready;
 
     held = bits_and(&held, &bits);
@@ -101,7 +103,9 @@ static struct entry_bits retire_chunk(struct lane *lane, uint64_t number, struct
 void lane_restore_stamp(struct lane *lane, enum past_reason reason, const struct stamp *stamp)
 {
     (void)retire_chunk(lane, stamp->number, stamp->bits,
-                       &(struct retirement){.reason = reason, .second = stamp->second});
+                       &(struct retirement){.reason = reason,
+                                            .second = stamp->second,
+                                            .is_restored = stamp->is_restored});
 }
 
 /* ---- a range ---- */
@@ -149,12 +153,11 @@ lsn_t lane_retire_purged(struct lane *lane, uint64_t position)
     return how.lsn;
 }
 
-/* A leader whose clock is ahead must not make this copy keep them longer. */
+/* The leader's clock may differ from this node's, so its second is ignored. Only releases before 0.12.0 use it. */
 void lane_retire_copied(struct lane *lane, uint64_t first, uint64_t end, uint64_t value)
 {
     struct retirement how = {.reason = (uint8_t)value == PAST_ACKED ? PAST_ACKED : PAST_PURGED,
-                             .second =
-                                 MIN((uint32_t)(value >> REASON_BITS), past_now_s(lane->host))};
+                             .second = past_now_s(lane->host)};
 
     (void)lane_retire(lane, first, end, &how);
 }

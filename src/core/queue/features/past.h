@@ -16,7 +16,8 @@ struct retirement {
     enum { RETIRE_ANY, RETIRE_READY, RETIRE_DELIVERED } which;
     enum past_reason reason;
     uint32_t second;
-    lsn_t lsn; /* result: of the last record */
+    bool is_restored; /* as in struct stamp */
+    lsn_t lsn;        /* result: of the last record */
 };
 
 /* The wall clock, as stamps have it. */

@@ -23,7 +23,7 @@ struct remains *remains_of(const struct queue *queue)
     return extension ? CONTAINER_OF(extension, struct remains, extension) : NULL;
 }
 
-void remains_restore(struct queue *queue, struct str description, uint32_t deleted_s)
+static struct remains *remains_new(struct queue *queue, struct str description, uint32_t deleted_s)
 {
     struct remains *remains = mem_alloc(sizeof *remains);
 
@@ -32,19 +32,27 @@ void remains_restore(struct queue *queue, struct str description, uint32_t delet
     timer_init(&remains->timer, NULL);
     queue_add_extension(queue, &remains->extension, remains_free);
     queue->is_retained = true;
+    return remains;
+}
+
+void remains_restore(struct queue *queue, struct str description, uint32_t deleted_s)
+{
+    remains_new(queue, description, deleted_s)->is_restored = true;
 }
 
 void remains_begin(struct queue *queue, struct str description)
 {
-    remains_restore(queue, description, past_now_s(queue->host));
-    stage_remains(queue->host->stage, queue->ref.incarnation, remains_of(queue)->deleted_s,
-                  description);
+    const struct remains *remains = remains_new(queue, description, past_now_s(queue->host));
+
+    stage_remains(queue->host->stage, queue->ref.incarnation, remains->deleted_s, description);
 }
 
 /* This needs no records: a start does it again. */
-static void retire_all(struct lane *lane, uint32_t second)
+static void retire_all(struct lane *lane, const struct remains *remains)
 {
-    struct stamp stamp = {.bits = bits_range(0, ENTRIES_PER_CHUNK), .second = second};
+    struct stamp stamp = {.bits = bits_range(0, ENTRIES_PER_CHUNK),
+                          .second = remains->deleted_s,
+                          .is_restored = remains->is_restored};
 
     for (uint64_t p = lane_next_current(lane, 0); p < lane->entries.tail;
          p = lane_next_current(lane, chunk_end(p))) {
@@ -64,7 +72,7 @@ void remains_keep(struct queue *queue)
     dead_queue_free(queue);
     steering_reset(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
-        retire_all(lane, remains_of(queue)->deleted_s);
+        retire_all(lane, remains_of(queue));
     list_remove(&queue->dirty);
     list_remove(&queue->changed);
 }

@@ -20,6 +20,7 @@ struct remains {
     struct queue *queue;
     struct str description; /* heap: a table (broker/ops/undo.h) */
     uint32_t deleted_s;     /* wall clock; 0: it has ended */
+    bool is_restored;       /* that time was read at the start */
     struct timer timer;     /* the broker's */
 };
 

@@ -25,6 +25,8 @@ static struct page_expiry *new_expiry(struct entry_store *store, enum page_expir
     expiry->number = number;
     expiry->from_ms = from_ms;
     expiry->kind = kind;
+    expiry->lag_ms = 0;
+    expiry->wants_refresh = false;
     expiry->shift = 0;
     store->expiry_bytes += size_of(kind);
     return expiry;

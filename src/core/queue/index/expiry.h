@@ -24,7 +24,9 @@ struct page_expiry {
     struct entries *owner; /* of a struct queue */
     uint64_t number;       /* of the chunk */
     uint64_t from_ms;      /* shard clock */
+    int64_t lag_ms; /* the wall clock has stepped by so much since the page's record was written */
     enum page_expiry_kind kind;
+    bool wants_refresh; /* that record must be read back (features/clock_step.h) */
     uint8_t shift;
     uint32_t after[]; /* ENTRIES_PER_CHUNK of them; only PAGE_EXPIRES_EACH */
 };

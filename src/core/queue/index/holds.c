@@ -57,6 +57,11 @@ static void wake(struct holds *holds, const struct entry_store *store, uint64_t 
         timer_start(store->timers, &holds->timer, at);
 }
 
+static struct held_time held_time_of(uint64_t ms)
+{
+    return (struct held_time){(uint32_t)ms, (uint16_t)(ms >> 32)};
+}
+
 static void grow(struct holds *holds, struct entry_store *store)
 {
     uint32_t capacity = MAX(2 * holds->capacity, CAPACITY_MIN);
@@ -75,7 +80,7 @@ void holds_add(struct holds *holds, struct entry_store *store, uint32_t i, uint6
     if (count == holds->capacity)
         grow(holds, store);
     memmove(&holds->until[rank + 1], &holds->until[rank], (count - rank) * sizeof *holds->until);
-    holds->until[rank] = (struct held_time){(uint32_t)until_ms, (uint16_t)(until_ms >> 32)};
+    holds->until[rank] = held_time_of(until_ms);
     bits_set(&holds->held, i);
     wake(holds, store, until_ms);
 }
@@ -107,6 +112,23 @@ void holds_remove(struct holds *holds, const struct entry_store *store,
         holds->until[kept++] = holds->until[rank];
     }
     holds->held = bits_without(&holds->held, entries);
+    holds->restored = bits_without(&holds->restored, entries);
     if (next != UINT64_MAX)
         wake(holds, store, next);
+}
+
+void holds_move_restored(struct holds *holds, const struct entry_store *store, int64_t by_ms)
+{
+    int64_t latest_ms = (int64_t)(store->timers->now_ms + HOLD_MAX_MS);
+    uint32_t rank = 0;
+
+    timer_stop(store->timers, &holds->timer);
+    for (uint32_t i = bits_next(&holds->held, 0); i < ENTRIES_PER_CHUNK;
+         i = bits_next(&holds->held, i + 1), rank++) {
+        int64_t until_ms = (int64_t)held_time_ms(holds->until[rank]);
+        if (bits_has(&holds->restored, i))
+            until_ms = MAX(MIN(until_ms + by_ms, latest_ms), 1);
+        holds->until[rank] = held_time_of((uint64_t)until_ms);
+        wake(holds, store, (uint64_t)until_ms);
+    }
 }

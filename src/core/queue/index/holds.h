@@ -27,7 +27,8 @@ struct holds {
     struct entries *owner;
     uint64_t number; /* of the chunk */
     struct entry_bits held;
-    struct held_time *until; /* heap: one for each bit of `held`, in their order */
+    struct entry_bits restored; /* of those, the ones whose times were read at the start */
+    struct held_time *until;    /* heap: one for each bit of `held`, in their order */
     uint32_t capacity;
 };
 
@@ -42,6 +43,8 @@ struct entry_bits holds_due(const struct holds *holds, uint64_t now_ms);
 /* These are not held any more. Starts the timer for the others. */
 void holds_remove(struct holds *holds, const struct entry_store *store,
                   const struct entry_bits *entries);
+/* The restored ones are due `by_ms` later, or earlier. */
+void holds_move_restored(struct holds *holds, const struct entry_store *store, int64_t by_ms);
 /* Until when the held entry `i` is held. */
 uint64_t holds_until(const struct holds *holds, uint32_t i);
 

@@ -62,7 +62,8 @@ void stamps_add(struct ring *stamps, const struct stamp *stamp)
     uint32_t at = stamps_find(stamps, stamp->number + 1);
     struct stamp *before = at > 0 ? stamp_at(stamps, at - 1) : NULL;
 
-    if (before && before->number == stamp->number && before->second == stamp->second) {
+    if (before && before->number == stamp->number && before->second == stamp->second &&
+        before->is_restored == stamp->is_restored) {
         before->bits = bits_or(&before->bits, &stamp->bits);
         before->bytes += stamp->bytes;
         before->is_of_transaction |= stamp->is_of_transaction;

@@ -16,6 +16,7 @@ struct stamp {
     uint64_t bytes;         /* of these messages, about */
     uint32_t second;        /* wall clock */
     bool is_of_transaction;
+    bool is_restored; /* `second` was read at the start */
 };
 
 static inline struct stamp *stamp_at(const struct ring *stamps, uint32_t i)

@@ -17,6 +17,16 @@ void lane_init(struct lane *lane, struct queue *queue, struct queue_host *host,
     list_init(&lane->unmoved);
 }
 
+/* The cleaner counts messages, and takes a page for as many. */
+void lane_disown_page(const struct lane *lane, struct entry_chunk *chunk)
+{
+    const struct stage *stage = chunk->page & SPILLED ? lane->host->spill : lane->host->stage;
+
+    if (chunk->page != 0)
+        log_settled(stage->stream, ENTRIES_PER_CHUNK);
+    chunk->page = 0;
+}
+
 struct entry_bits lane_held_in(const struct lane *lane, uint64_t number)
 {
     const struct holds *holds = entries_holds(&lane->entries, number * ENTRIES_PER_CHUNK);
@@ -73,4 +83,5 @@ void lane_restore_end(struct lane *lane, uint64_t tail, uint64_t sequence)
     lane->next = entries_next_live(entries, 0);
     lane->has_gaps = lane->next < entries->tail;
     lane->restored = entries->tail;
+    lane->dated_below = entries->tail;
 }

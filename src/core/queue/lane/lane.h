@@ -48,7 +48,8 @@ struct lane {
     uint64_t deferred_from; /* persistent messages from here on have no record (unconfirmed.h) */
     struct unconfirmed *unconfirmed; /* NULL: it keeps no tickets */
     struct list unmoved;             /* on host->unmoved */
-    uint64_t restored;         /* messages below this position were there at the node's start */
+    uint64_t restored;    /* messages below this position were there at the node's start */
+    uint64_t dated_below; /* these keep their date of expiry at a step (features/clock_step.c) */
     struct arrivals *arrivals; /* when its messages came (arrivals.h); NULL: not sampled */
     /* Of a replicated queue (copy.h): */
     struct spans spans;
@@ -121,6 +122,8 @@ void lane_init(struct lane *lane, struct queue *queue, struct queue_host *host,
                uint64_t incarnation, uint32_t number);
 /* Which entries of chunk `number` wait for their time? */
 struct entry_bits lane_held_in(const struct lane *lane, uint64_t number);
+/* The record of the page that `chunk` once was is of no more use. The chunk gets a new one when it leaves memory again. */
+void lane_disown_page(const struct lane *lane, struct entry_chunk *chunk);
 
 /* ---- after a start, before the shards run ---- */
 

@@ -76,6 +76,8 @@ struct queue_host_events {
     void (*committed)(struct queue *queue, uint64_t number, bool has_failed);
     /* The message of this ticket is safe, or with an `lsn` it will be when the log has that. */
     void (*confirmed)(struct queue_host *host, const struct confirm_ticket *ticket, lsn_t lsn);
+    /* Does a node of the cluster need the timestamps of a stream never to fall? NULL: none does. */
+    bool (*needs_rising_times)(const struct queue_host *host);
     /* How long purged messages and deleted queues are kept now. NULL: not at all. */
     uint64_t (*undo_window_ms)(const struct queue_host *host);
     /* Something has happened to a marked message (stories.h). */

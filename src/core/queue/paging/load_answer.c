@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/shortage.h"
+#include "core/queue/index/expiry.h"
 #include "core/queue/lane/dead.h"
 #include "core/queue/paging/load_internal.h"
 #include "core/queue/paging/paging.h"
@@ -115,12 +116,22 @@ static bool is_worth_a_retry(const struct lane *lane, const struct load_request 
            !lane->host->shard->stopping;
 }
 
+/* A message of this run keeps the time that it had left when the wall clock stepped. */
+static uint64_t expiry_of(const struct lane *lane, uint64_t position, uint64_t wall_ms,
+                          int64_t lag_ms)
+{
+    if (wall_ms != 0 && position >= lane->dated_below)
+        wall_ms += (uint64_t)lag_ms;
+    return stage_mono_ms(lane->host->stage, wall_ms);
+}
+
 /* Make entries without bytes from the record of a page and from what the queue knows of it. */
 static void install_page(struct lane *lane, const struct load_request *load)
 {
     const struct record_page_entry *entries = load->entries;
     uint64_t base = load->number * ENTRIES_PER_CHUNK;
     struct entry_page page = *entries_page(&lane->entries, base);
+    int64_t lag_ms = page.expiry ? page.expiry->lag_ms : 0;
     struct entry_chunk *chunk =
         entries_unset_page(&lane->entries, &lane->host->store, load->number);
 
@@ -135,7 +146,7 @@ static void install_page(struct lane *lane, const struct load_request *load)
             .offset = entries[i].span,
             .body_bytes = entries[i].body_bytes,
             .state = bits_has(&page.unacked, i) ? MESSAGE_UNACKED : MESSAGE_READY,
-            .expires_ms = stage_mono_ms(lane->host->stage, entries[i].expires_ms),
+            .expires_ms = expiry_of(lane, base + i, entries[i].expires_ms, lag_ms),
         };
         if (bits_has(&page.kept, i))
             message->flags |= MESSAGE_PERSISTENT;
@@ -153,6 +164,8 @@ static void install_page(struct lane *lane, const struct load_request *load)
     chunk->out = chunk->live;
     chunk->page = page.id;
     chunk->spilled_page = page.spilled_id;
+    if (lag_ms != 0)
+        lane_disown_page(lane, chunk);
 }
 
 static void page_failed(struct lane *lane, const struct load_request *load, struct entry_page *page,

@@ -120,7 +120,9 @@ void mqtt_service_init(struct node *node, const struct mqtt_settings *settings)
             .exchange = str_from_c(settings->exchange),
             .edit = {reclaim_new(1), 1},
             .last_token = token_generate() >> 1,
+            .clock.stepped = mqtt_sessions_step_clock,
         };
+        clock_watch_follow(node->brokers[i], &service->shards[i]->clock);
     }
     service->watcher.changed = on_changed;
     node->settings_watcher = &service->watcher;

@@ -139,6 +139,39 @@ bool mqtt_session_go_on(const struct operation *operation)
     return false;
 }
 
+/* ---- the clock ---- */
+
+uint64_t mqtt_session_now_ms(const struct mqtt_session *session)
+{
+    return stage_wall_ms(&session->shard->broker->stage, clock_mono_ms());
+}
+
+/* RabbitMQ measures a session's expiry with a timer, so no step shortens it, not even if the start has read its date. */
+static void step_session(struct mqtt_session *session, int64_t step_ms)
+{
+    struct session_record *record = &session->record;
+    int64_t ended_ms = (int64_t)record->ended_ms;
+
+    if (!session->is_ours || !session->exists || record->ended_ms == 0 ||
+        (record->expiry_s == MQTT_NEVER && record->will.len == 0))
+        return;
+    if (step_ms > 0 || !session->is_end_restored)
+        ended_ms = MAX(ended_ms + step_ms, 1);
+    record->ended_ms = MIN((uint64_t)ended_ms, mqtt_session_now_ms(session));
+    session->is_dirty = true;
+    wake(session);
+}
+
+void mqtt_sessions_step_clock(struct clock_follower *follower, int64_t step_ms)
+{
+    struct hamt_item *item;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, &CONTAINER_OF(follower, struct mqtt_shard, clock)->sessions);
+    while ((item = hamt_iter_next(&iter)))
+        step_session(CONTAINER_OF(item, struct mqtt_session, item), step_ms);
+}
+
 /* ---- the table ---- */
 
 /* Equal client ids of different vhosts never have equal hashes. */
@@ -228,7 +261,8 @@ void mqtt_session_release(struct mqtt_session *session)
     wake(session);
     session->conn->session = NULL;
     session->conn = NULL;
-    session->record.ended_ms = clock_wall_ms();
+    session->record.ended_ms = mqtt_session_now_ms(session);
+    session->is_end_restored = false;
     session->is_dirty = true;
 }
 

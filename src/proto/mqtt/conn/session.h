@@ -32,6 +32,7 @@ struct mqtt_session {
     bool is_stored;          /* the catalog has a record with this node as home */
     bool is_dirty;           /* `record` has changed since then */
     bool is_working;         /* a step is due or under way */
+    bool is_end_restored;    /* record.ended_ms was read from the catalog */
     bool is_awaited;         /* `conn` waits until the record is stored */
     char client_id[];
 };
@@ -58,6 +59,10 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
                         bool is_wanted);
 /* No thread runs any more. */
 void mqtt_sessions_free(struct mqtt_shard *shard);
+/* The `stepped` of mqtt_shard.clock. */
+void mqtt_sessions_step_clock(struct clock_follower *follower, int64_t step_ms);
+/* The wall clock, with the steps that the sessions of this shard have followed. */
+uint64_t mqtt_session_now_ms(const struct mqtt_session *session);
 
 /* ---- between session.c and session_steps.c ---- */
 

@@ -73,6 +73,27 @@ static bool store(struct mqtt_session *session)
 
 /* ---- which node has it ---- */
 
+static bool is_up(const struct node *node, uint32_t home)
+{
+    for (uint32_t peer = 0; peer < atomic_load(&node->peers.count); peer++)
+        if (peer_home(node, peer) == home)
+            return peer_is_up(node, peer);
+    return false;
+}
+
+/* A record without an end is from a node that crashed. A home that is up would have ended an expired session itself, so its
+ * date, which may be of a different clock, is not needed. */
+static uint64_t end_by_own_clock(const struct mqtt_session *session,
+                                 const struct session_record *record)
+{
+    const struct node *node = session->shard->broker->node;
+    uint64_t now_ms = mqtt_session_now_ms(session);
+
+    if (record->ended_ms == 0 || is_up(node, record->home))
+        return now_ms;
+    return MIN(peer_date_ms(node, record->home, record->ended_ms), now_ms);
+}
+
 /* `stored` NULL: it has no record. Its queues may exist all the same, imported from RabbitMQ. */
 static void adopt(struct mqtt_session *session, const struct session_record *stored)
 {
@@ -93,9 +114,9 @@ static void adopt(struct mqtt_session *session, const struct session_record *sto
     session->exists = stored || mqtt_any_durable_queue(session);
     session->is_stored = stored && stored->home == home;
     session->is_dirty = !session->is_stored || record->ended_ms == 0;
+    session->is_end_restored = record->ended_ms != 0;
+    record->ended_ms = end_by_own_clock(session, record);
     record->home = home;
-    if (record->ended_ms == 0) /* its node crashed */
-        record->ended_ms = clock_wall_ms();
 }
 
 static bool must_wait_for_home(const struct mqtt_session *session,
@@ -103,12 +124,8 @@ static bool must_wait_for_home(const struct mqtt_session *session,
 {
     const struct broker_shard *here = session->shard->broker;
 
-    if (stored->ended_ms != 0 || here->shard->now_ms >= session->claim_until_ms)
-        return false;
-    for (uint32_t peer = 0; peer < atomic_load(&here->node->peers.count); peer++)
-        if (peer_home(here->node, peer) == stored->home)
-            return peer_is_up(here->node, peer);
-    return false;
+    return stored->ended_ms == 0 && here->shard->now_ms < session->claim_until_ms &&
+           is_up(here->node, stored->home);
 }
 
 static bool acquire(struct mqtt_session *session, const struct session_record *stored)
@@ -175,7 +192,7 @@ static bool follow_catalog(struct mqtt_session *session)
 static uint64_t time_left_ms(const struct mqtt_session *session, uint32_t seconds)
 {
     uint64_t due_ms = session->record.ended_ms + seconds * 1000ULL;
-    uint64_t now_ms = clock_wall_ms();
+    uint64_t now_ms = mqtt_session_now_ms(session);
 
     return seconds > 0 && due_ms > now_ms ? due_ms - now_ms : 0;
 }

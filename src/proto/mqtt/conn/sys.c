@@ -73,7 +73,7 @@ static void send_figures(struct mqtt_conn *conn)
     const struct mqtt_service *service = conn->shard->service;
 
     send_text(conn, "$SYS/broker/version", "TokkiMQ " TOKKIMQ_VERSION);
-    send_number(conn, "$SYS/broker/uptime", clock_wall_s() - service->node->started_s, " seconds");
+    send_number(conn, "$SYS/broker/uptime", node_uptime_s(service->node), " seconds");
     send_count(conn, "$SYS/broker/clients/connected", MQTT_CONNECTED);
     send_count(conn, "$SYS/broker/clients/total", MQTT_SESSIONS);
     send_count(conn, "$SYS/broker/publish/messages/received", MQTT_RECEIVED);

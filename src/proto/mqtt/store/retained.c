@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "broker/state/names.h"
+#include "broker/state/peers.h"
 #include "core/table.h"
 #include "io/call.h"
 #include "proto/mqtt/store/message.h"
@@ -16,7 +17,7 @@
  * The first piece, the head, has no second name; the others have "VERSION-NUMBER". The head is written last and the
  * old pieces are deleted after it, so a crash leaves the old message or the new one. */
 #define PIECE_BYTES (120U * 1024U)
-#define FIELDS_BYTES 128U
+#define FIELDS_BYTES 192U
 #define PIECE_NAME_MAX 48U
 #define SWEEP_INTERVAL_MS 10000U
 /* Levels of the index that a search visits in one turn. */
@@ -25,7 +26,9 @@
 
 struct piece {
     struct retained_facts facts;
-    uint32_t home; /* of the node that wrote it */
+    uint32_t home;   /* of the node that wrote it */
+    uint64_t run;    /* that node's run then ... */
+    uint64_t due_ms; /* ... and when the message expires by its monotonic clock */
     struct str data;
 };
 
@@ -57,6 +60,10 @@ static struct piece read_piece(const struct vhost_view *view, struct str key, st
     piece.facts.version = table_number(setting->value, STR("version"));
     piece.facts.expires_ms = table_number(setting->value, STR("expires"));
     piece.home = (uint32_t)table_number(setting->value, STR("home"));
+    if (piece.facts.expires_ms != 0) {
+        piece.run = table_number(setting->value, STR("run"));
+        piece.due_ms = table_number(setting->value, STR("due"));
+    }
     table_find_longstr(setting->value, STR("data"), &piece.data);
     return piece;
 }
@@ -77,18 +84,27 @@ static void delete_piece(struct broker_shard *here, const struct vhost *vhost, s
     setting_change_start(here, &change);
 }
 
+/* It is never 0, and fits a signed field. */
+static uint64_t run_of(const struct node *node)
+{
+    return node->run >> 1 | 1;
+}
+
 static void put_piece(struct broker_shard *here, struct setting_change *change,
                       const struct retained_facts *facts, struct str data)
 {
     struct writer w = writer_of(mem_alloc(data.len + FIELDS_BYTES), data.len + FIELDS_BYTES);
 
     table_put_i64(&w, STR("size"), (int64_t)facts->size_bytes);
-    if (facts->expires_ms != 0)
+    if (facts->expires_ms != 0) {
         table_put_i64(&w, STR("expires"), (int64_t)facts->expires_ms);
-    if (piece_count(facts) > 1) {
-        table_put_i64(&w, STR("version"), (int64_t)facts->version);
-        table_put_i64(&w, STR("home"), here->node->home);
+        table_put_i64(&w, STR("run"), (int64_t)run_of(here->node));
+        table_put_i64(&w, STR("due"), (int64_t)stage_mono_ms(&here->stage, facts->expires_ms));
     }
+    if (piece_count(facts) > 1)
+        table_put_i64(&w, STR("version"), (int64_t)facts->version);
+    if (piece_count(facts) > 1 || facts->expires_ms != 0)
+        table_put_i64(&w, STR("home"), here->node->home);
     table_put_longstr(&w, STR("data"), data);
     change->is_deletion = false;
     change->setting.value = str_of(w.start, writer_len(&w));
@@ -131,26 +147,35 @@ void retained_put(struct broker_shard *here, const struct vhost *vhost, struct s
         return;
     }
     packed = mqtt_message_pack(message);
-    put_pieces(here, &head, packed, expires ? clock_wall_ms() + expiry.number * 1000ULL : 0);
+    put_pieces(here, &head, packed,
+               expires ? stage_wall_ms(&here->stage, clock_mono_ms()) + expiry.number * 1000ULL
+                       : 0);
     str_free(packed);
 }
 
-static bool has_expired(const struct retained_facts *facts, uint64_t now_ms)
+/* For a message that has an expiry. Its date is by the clock of the node that wrote it, as that clock was then. While that
+ * node runs, it needs no date, so that no step of its clock shortens the time. */
+static uint64_t time_left_ms(const struct node *node, const struct piece *head)
 {
-    return facts->expires_ms != 0 && facts->expires_ms <= now_ms;
+    bool is_own = head->run == run_of(node);
+    uint64_t now_ms = is_own ? clock_mono_ms() : clock_wall_ms();
+    uint64_t end_ms =
+        is_own ? head->due_ms : peer_date_ms(node, head->home, head->facts.expires_ms);
+
+    return end_ms - MIN(end_ms, now_ms);
 }
 
 struct str retained_get(struct broker_shard *here, const struct vhost *vhost, struct str key,
                         uint64_t *ttl_ms)
 {
     const struct vhost_view *view = broker_view(here, vhost);
-    const struct retained_facts facts = read_piece(view, key, STR("")).facts;
-    uint64_t now_ms = clock_wall_ms();
+    const struct piece head = read_piece(view, key, STR(""));
+    const struct retained_facts facts = head.facts;
     char text[PIECE_NAME_MAX];
     struct writer w;
 
-    *ttl_ms = facts.expires_ms > now_ms ? facts.expires_ms - now_ms : 0;
-    if (facts.size_bytes == 0 || has_expired(&facts, now_ms))
+    *ttl_ms = facts.expires_ms != 0 ? time_left_ms(here->node, &head) : 0;
+    if (facts.size_bytes == 0 || (facts.expires_ms != 0 && *ttl_ms == 0))
         return str_of(NULL, 0);
     w = writer_of(mem_alloc(facts.size_bytes), facts.size_bytes);
     for (uint64_t i = 0; i < piece_count(&facts); i++)
@@ -262,10 +287,18 @@ void retained_search_start(struct broker_shard *here, const struct retained_sear
 
 /* ---- the limit ---- */
 
-static void add_expired(void *context, struct str key, const struct retained_facts *facts)
+static void add_expiring(void *context, struct str key, const struct retained_facts *facts)
 {
-    if (has_expired(facts, clock_wall_ms()))
+    if (facts->expires_ms != 0)
         add_key(context, key);
+}
+
+static void delete_if_expired(struct broker_shard *here, const struct vhost *vhost, struct str key)
+{
+    const struct piece head = read_piece(broker_view(here, vhost), key, STR(""));
+
+    if (head.facts.expires_ms != 0 && time_left_ms(here->node, &head) == 0)
+        delete_piece(here, vhost, key, STR(""));
 }
 
 /* Removes expired messages, and those of deleted vhosts, a slice in each turn. */
@@ -287,14 +320,14 @@ static bool sweep_some(struct sweep *sweep, struct broker_shard *here, const str
 
     sweep->cursor.vhost = vhost;
     has_more = retained_index_continue(sweep->index, &sweep->cursor, SWEEP_STEPS,
-                                       is_deleted ? add_any : add_expired, &keys);
+                                       is_deleted ? add_any : add_expiring, &keys);
     count_change(sweep->index, vhost, bytes_before);
     for (struct cursor in = cursor_of(keys.data, keys.len); cursor_left(&in) > 0;)
         if (is_deleted)
             retained_index_set(sweep->index, vhost, cursor_shortstr(&in),
                                &(struct retained_facts){0});
         else
-            delete_piece(here, vhost, cursor_shortstr(&in), STR(""));
+            delete_if_expired(here, vhost, cursor_shortstr(&in));
     mem_free(keys.data);
     return has_more;
 }

@@ -3,6 +3,7 @@
 #ifndef TOKKI_MQTT_SERVICE_H
 #define TOKKI_MQTT_SERVICE_H
 
+#include "broker/node/clock_watch.h"
 #include "broker/ops/operation_setting.h"
 #include "proto/mqtt/store/retained_index.h"
 #include "proto/mqtt/store/settings.h"
@@ -21,6 +22,7 @@ struct mqtt_shard {
     struct hamt sessions; /* struct mqtt_session by client id and vhost */
     struct edit edit;     /* of that map, which has no other reader */
     uint64_t last_token;  /* mqtt_marks.qos2_token */
+    struct clock_follower clock;
     _Atomic uint64_t counts[MQTT_COUNTS];
     uint8_t details[1024]; /* of the connection that was described last */
 };

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+# Clocks differ by hours, and step: a time means the same on the next leader and after a restart. timeout: 180
+import os
+
+import codec
+from fake_clock import HOUR, start_with_clock
+from harness import check, eq, until
+from mqtt_brokers import MqttNode, run
+from replicated import QUORUM, fill, numbers
+
+OLD = os.environ.get("TOKKI_OLD_BIN")  # with it, c is a node of the last release
+
+
+def node_at(name, seconds, **more):
+    return start_with_clock(MqttNode(name=name, options=["--shards=2"], starts=False, **more), seconds)
+
+
+a, b, c = node_at("a", -2 * HOUR), node_at("b", 0), node_at("c", 2 * HOUR, binary=OLD)
+b.join(a)
+c.join(a)
+
+
+def count(node, queue):
+    with node.visit() as channel:
+        return channel.count(queue)
+
+
+def use_times(name):
+    """The queues are a's, and the publisher is on c."""
+    a.declare(name, {**QUORUM, "x-message-ttl": HOUR * 1000, "x-history": "1h"})
+    a.declare(f"{name}.later", QUORUM)
+    until(lambda: all(len(q.get("online", ())) == 3 for q in a.queues_with(name).values()), "three replicas")
+    fill(c, name, numbers(0, 10))
+    a.take(name)
+    fill(c, name, [b"own"], {"delivery_mode": 2, "expiration": str(HOUR * 500)})
+    due = codec.Tagged("l", int((c.clock.now() + HOUR) * 1000))
+    fill(c, f"{name}.later", [b"due"], {"delivery_mode": 2, "headers": {"x-opt-delivery-time": due}})
+
+
+def times_run(node):
+    for name in "before", "after":
+        eq((count(node, name), count(node, f"{name}.later")), (10, 0))
+
+
+def retained(node):
+    client = node.client().subscribe("state")
+    client.publish("state", "none")
+    return client.receive().payload
+
+
+@check
+def mqtt_times_are_the_same_on_a_node_that_is_ahead():
+    a.client().publish("state", "kept", retain=True, expiry=HOUR)
+    until(lambda: retained(b) == b"kept", "the retained message")
+    for name in "roamer", "orphan":
+        a.lasting(name, session_expiry=HOUR).disconnect()
+    assert b.lasting("roamer", session_expiry=HOUR).connack.present
+
+
+@check
+def the_next_leader_has_the_times_that_were_left():
+    use_times("before")
+    b.clock.step(3 * HOUR)
+    use_times("after")
+    a.power_off()
+    for name in "before", "after":
+        for queue in name, f"{name}.later":
+            until(lambda: b.api.get(f"/queues/%2F/{queue}").get("leader") in (b.name, c.name), "a new leader", 60)
+    times_run(b)
+    for name in "before", "after":
+        queue = b.api.get(f"/queues/%2F/{name}")
+        if not OLD or queue["leader"] == b.name:
+            eq(queue["messages_history"], 1, "in the history:")
+    assert b.lasting("orphan", session_expiry=HOUR).connack.present
+
+
+@check
+def each_node_has_stored_them_by_its_own_clock():
+    a.start()
+    a.clock.step(0)
+    for queue, holder in ("before", b), ("before.later", b), ("after", a), ("after.later", b):
+        until(lambda: len(b.api.get(f"/queues/%2F/{queue}").get("online", ())) == 3, "three replicas", 60)
+        for other in {a, b, c} - {holder}:
+            remove = ("delete_member", queue, other.name)
+            until(lambda: b.tool(*remove, tool="rabbitmq-queues")[0] == 0, "the removal of a replica", 60)
+    for node in a, b:
+        eq(node.halt(), [])
+    for node in a, b:
+        node.start(wait=False)
+    for node in a, b:
+        node.wait_ready()
+    for queue in "before", "after", "before.later", "after.later":
+        until(lambda: a.api.get(f"/queues/%2F/{queue}").get("state") == "running", "a leader", 60)
+    times_run(a)
+
+
+run(a, b, c)
