@@ -7,6 +7,9 @@
 #include "backup/view.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "storage/log/pin.h"
+
+#include <stdlib.h>
 
 /* ---- directories ---- */
 
@@ -97,7 +100,8 @@ static int take_set(struct backup *backup, const struct manifest *one,
             return backup_fail(
                 failure, ERR_CORRUPT,
                 "the part of node %s is missing, or is of another time. Each node "
-                "writes its part on its own machine: copy them all into this directory",
+                "writes its part on its own machine: copy them all into this directory, or "
+                "restore the others with --recover",
                 node ? node : "?");
     }
     if (backup->count == 0)
@@ -154,6 +158,50 @@ static int choose(struct backup *backup, const char *path, struct backup_failure
     return 0;
 }
 
+/* No set is complete: takes what there is of the last one. False: there is nothing. */
+static bool choose_rest(struct backup *backup)
+{
+    const struct manifest *last = NULL;
+    const json_t *nodes;
+
+    for (size_t i = 0; i < backup->directory_count; i++) {
+        const struct backup_directory *directory = &backup->directories[i];
+
+        if (directory->count > 0 && is_newer(&directory->manifests[0], last))
+            last = &directory->manifests[0];
+    }
+    nodes = last ? json_object_get(last->about, "nodes") : NULL;
+    backup->count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const char *node = json_string_value(json_array_get(nodes, i));
+
+        if (node)
+            (void)add_part_of(backup, manifest_text(last, "set"), node);
+    }
+    return backup->count > 0;
+}
+
+static bool is_held(const struct backup *backup, uint64_t incarnation)
+{
+    for (size_t i = 0; i < backup->count; i++)
+        if (!manifest_of_queue(backup->parts[i].manifest, "left_out", incarnation))
+            return true;
+    return false;
+}
+
+/* The other parts know only the names of these queues. */
+static void name_lacking_queues(struct backup *backup)
+{
+    const char *key;
+    json_t *title;
+
+    json_object_foreach(json_object_get(backup->parts[0].manifest->about, "left_out"), key, title)
+    {
+        if (json_is_string(title) && !is_held(backup, strtoull(key, NULL, 10)))
+            lines_add(&backup->lacks, "%s: all messages are lost", json_string_value(title));
+    }
+}
+
 static bool has_part_of_cluster(const struct backup *backup)
 {
     for (size_t i = 0; i < backup->directory_count; i++) {
@@ -165,7 +213,8 @@ static bool has_part_of_cluster(const struct backup *backup)
     return false;
 }
 
-int backup_open(const char *path, struct backup *out, struct backup_failure *failure)
+int backup_open(const char *path, bool takes_rest, struct backup *out,
+                struct backup_failure *failure)
 {
     int rc = 0;
 
@@ -180,6 +229,11 @@ int backup_open(const char *path, struct backup *out, struct backup_failure *fai
     }
     if (rc == 0)
         rc = choose(out, path, failure);
+    if (takes_rest && out->is_of_cluster && damage_is_error(rc) && choose_rest(out)) {
+        lines_add(&out->lacks, "%s", failure->text);
+        name_lacking_queues(out);
+        rc = 0;
+    }
     if (rc != 0)
         backup_close(out);
     return rc;
@@ -191,6 +245,7 @@ void backup_close(struct backup *backup)
         directory_close(&backup->directories[i]);
     mem_free(backup->directories);
     mem_free(backup->parts);
+    lines_fini(&backup->lacks);
     *backup = (struct backup){0};
 }
 
@@ -217,26 +272,6 @@ bool backup_holds(const struct backup *backup, const struct backup_part *part, u
     return own >= 0;
 }
 
-int backup_check_files(const struct backup_part *part, struct backup_failure *failure)
-{
-    struct backup_progress progress = {0};
-    struct copier copier;
-    int rc = 0;
-
-    copier_init(&copier, 0, &progress);
-    for (size_t i = 0; i < part->manifest->count && rc == 0; i++) {
-        const struct backup_piece *piece = &part->manifest->pieces[i];
-        struct copy_end from = {NULL, part->directory->path, piece->file};
-
-        rc = copy_open(&from, part->directory->disk, DISK_READ_ONLY | DISK_PRIVATE, failure);
-        if (rc == 0)
-            rc = copy_checked(&copier, &from, NULL, &piece->ranges, failure);
-        disk_close(from.file);
-    }
-    copier_fini(&copier);
-    return rc;
-}
-
 int backup_contents(const struct backup_part *part, struct contents **out,
                     struct backup_failure *failure)
 {
@@ -244,4 +279,41 @@ int backup_contents(const struct backup_part *part, struct contents **out,
                            failure);
 
     return rc == 0 ? 0 : backup_fail_within(failure, rc, "backup '%s'", part->directory->path);
+}
+
+/* ---- damaged parts ---- */
+
+/* To a replay, damage to the last batches looks like the end of the log. */
+static bool ends_early(const struct manifest *manifest, const struct log *log)
+{
+    uint64_t end = 0;
+
+    for (size_t i = 0; i < manifest->count; i++)
+        if (str_starts_with(str_from_c(manifest->pieces[i].name), STR("segment-")))
+            end = ranges_end(&manifest->pieces[i].ranges);
+    return log_end_offset(log) < end;
+}
+
+int backup_examine(const struct backup_part *part, struct examined_part *out,
+                   struct backup_failure *failure)
+{
+    int rc;
+
+    *out = (struct examined_part){0};
+    rc = damage_survey(part->directory, part->manifest, &out->damage, failure);
+    if (rc != 0 || !damage_is_found(&out->damage))
+        return rc == 0 ? backup_contents(part, &out->contents, failure) : rc;
+    rc = contents_recover(view_new_of_damaged(part->directory->disk, part->manifest, &out->damage),
+                          &out->contents, failure);
+    if (rc != 0)
+        return backup_fail_within(failure, rc, "backup '%s'", part->directory->path);
+    out->contents->lacks_records |= ends_early(part->manifest, out->contents->log);
+    return 0;
+}
+
+void examined_fini(struct examined_part *examined)
+{
+    contents_free(examined->contents);
+    damage_fini(&examined->damage);
+    examined->contents = NULL;
 }

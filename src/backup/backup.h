@@ -5,7 +5,7 @@
 
 #include "backup/contents.h"
 #include "backup/copy.h"
-#include "backup/directory.h"
+#include "backup/damage.h"
 
 struct backup_part {
     const struct backup_directory *directory;
@@ -19,21 +19,33 @@ struct backup {
     size_t count;
     struct backup_directory *directories;
     size_t directory_count;
+    struct lines
+        lacks; /* of a cluster's that was opened with `takes_rest`: the parts that it goes without */
 };
 
 /* Finds the newest complete backup in `path`. It reads only manifests. ERR_CORRUPT: there is none, or it is damaged.
- * ERR_REFUSED: it has a newer format. */
-MUST_CHECK int backup_open(const char *path, struct backup *out, struct backup_failure *failure);
+ * ERR_REFUSED: it has a newer format. `takes_rest`: a cluster's backup need not have all its parts. */
+MUST_CHECK int backup_open(const char *path, bool takes_rest, struct backup *out,
+                           struct backup_failure *failure);
 void backup_close(struct backup *backup);
 
 /* Does this part have the queue's messages? Of all parts at most one says so. */
 bool backup_holds(const struct backup *backup, const struct backup_part *part,
                   uint64_t incarnation);
 
-/* Reads all ranges of the part, and compares their checksums. */
-MUST_CHECK int backup_check_files(const struct backup_part *part, struct backup_failure *failure);
 /* Replays it. `*out` must be freed before the backup is closed. */
 MUST_CHECK int backup_contents(const struct backup_part *part, struct contents **out,
                                struct backup_failure *failure);
+
+/* A part whose files were all read. Owner: who embeds it, and does not move it. Thread: one. Freed by: examined_fini. */
+struct examined_part {
+    struct backup_damage damage;
+    struct contents *contents; /* all that the damage has left */
+};
+
+/* Damage is no error, unless nothing can be read. `out` is to be ended also after an error. */
+MUST_CHECK int backup_examine(const struct backup_part *part, struct examined_part *out,
+                              struct backup_failure *failure);
+void examined_fini(struct examined_part *examined);
 
 #endif

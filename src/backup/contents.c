@@ -37,8 +37,10 @@ static int replay(struct contents *contents, struct log_error *error)
     uint64_t id;
 
     recovery_finish(recovery);
-    if (rc == 0)
-        rc = recovery_check(recovery, &id);
+    while (rc == 0 && (rc = recovery_check(recovery, &id)) != 0 && recovery->recovers) {
+        contents->lacks_records = true;
+        rc = 0;
+    }
     if (rc != 0 && recovery->reason[0] != '\0')
         (void)snprintf(error->reason, sizeof error->reason, "%s", recovery->reason);
     return rc;
@@ -120,14 +122,16 @@ struct log_settings contents_log_settings(uint64_t segment_bytes)
         .segment_bytes = segment_bytes, .checkpoint_bytes = UINT64_MAX, .streams = 1};
 }
 
-int contents_open(struct disk *disk, struct contents **out, struct backup_failure *failure)
+static int open_contents(struct disk *disk, bool recovers, struct contents **out,
+                         struct backup_failure *failure)
 {
-    const struct log_settings settings = contents_log_settings(READING_SEGMENT_BYTES);
+    struct log_settings settings = contents_log_settings(READING_SEGMENT_BYTES);
     struct contents *contents = mem_alloc_zero(sizeof *contents);
     struct log_error error = {0};
     int rc;
 
     recovery_init(&contents->recovery);
+    contents->recovery.recovers = settings.recovers = settings.is_read_only = recovers;
     rc = log_open(disk, &settings, &contents->log, &error);
     if (rc == 0)
         rc = replay(contents, &error);
@@ -136,10 +140,22 @@ int contents_open(struct disk *disk, struct contents **out, struct backup_failur
     if (rc == 0)
         rc = log_start_reading(contents->log);
     *out = rc == 0 ? contents : NULL;
-    if (rc == 0)
+    if (rc == 0) {
+        contents->lacks_records |= log_has_dropped(contents->log);
         return 0;
+    }
     contents_free(contents);
     return backup_fail_in_log(failure, rc, &error);
+}
+
+int contents_open(struct disk *disk, struct contents **out, struct backup_failure *failure)
+{
+    return open_contents(disk, false, out, failure);
+}
+
+int contents_recover(struct disk *disk, struct contents **out, struct backup_failure *failure)
+{
+    return open_contents(disk, true, out, failure);
 }
 
 void contents_free(struct contents *contents)

@@ -41,11 +41,17 @@ struct contents {
     struct log_gather stream_parts; /* those that a start reads for streams */
     struct tape_totals totals;
     struct arena texts;
+    bool lacks_records; /* it was opened with contents_recover, and some are lost */
+    bool skips_damage;  /* reading.h: what is damaged is left out ... */
+    uint64_t skipped;   /* ... so often */
 };
 
 /* Replays the directory, and writes nothing. Takes `disk`, also on an error. Errors: those of log_open. */
 MUST_CHECK int contents_open(struct disk *disk, struct contents **out,
                              struct backup_failure *failure);
+/* The same, but it goes on after damage, as --recover does. */
+MUST_CHECK int contents_recover(struct disk *disk, struct contents **out,
+                                struct backup_failure *failure);
 /* NULL is fine. */
 void contents_free(struct contents *contents);
 

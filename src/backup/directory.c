@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/ring.h"
 #include "base/shortage.h"
+#include "storage/format/summed_json.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -20,6 +21,7 @@
 #include <unistd.h>
 
 #define MANIFEST "manifest"
+#define MANIFEST_COPY "manifest-copy"
 #define MANIFEST_NEW "manifest-new"
 #define MANIFEST_BYTES_MAX (1ULL << 30)
 /* So many fit the longest name of a piece. */
@@ -171,12 +173,45 @@ static void note_file(void *files, const char *name)
         *RING_PUSH(files, struct own_file) = file;
 }
 
-static bool is_manifest(const struct own_file *file)
+static bool is_called(const struct own_file *file, const char *stem)
 {
     char name[DISK_NAME_MAX];
 
-    name_of(MANIFEST, file->generation, name);
+    name_of(stem, file->generation, name);
     return strcmp(name, file->name) == 0;
+}
+
+static bool is_manifest(const struct own_file *file)
+{
+    return is_called(file, MANIFEST) || is_called(file, MANIFEST_COPY);
+}
+
+struct search {
+    const char *path;
+    bool is_found;
+};
+
+/* A part is called by its node's name. A backup in any other subdirectory is only kept there, and so may be numbered
+ * copies of a definitions file. */
+static void look_for_backup(void *context, const char *name)
+{
+    struct search *search = context;
+    struct arena arena = {0};
+
+    if (strchr(name, '@'))
+        search->is_found |=
+            directory_has(arena_print(&arena, "%s/%s", search->path, name).data, NODE_MARKER);
+    else if (!str_starts_with(str_from_c(name), STR(BACKUP_DEFINITIONS)))
+        search->is_found |= generation_of(name) != 0;
+    arena_fini(&arena);
+}
+
+bool directory_has_backup(const char *path)
+{
+    struct search search = {path, false};
+
+    return directory_has(path, NODE_MARKER) || directory_has(path, CLUSTER_MARKER) ||
+           (directory_each(path, look_for_backup, &search) == 0 && search.is_found);
 }
 
 /* ---- opening ---- */
@@ -199,10 +234,14 @@ static int read_manifest(struct disk *disk, const char *name, struct manifest *o
         rc = disk_read(file, text, (size_t)size, 0, &got);
     }
     disk_close(file);
-    if (rc == 0)
+    if (rc == 0) {
+        bool was_damaged = summed_json_repair(text, got);
+
         rc = manifest_read(str_of(text, got), out, failure);
-    else
+        out->was_damaged = was_damaged;
+    } else {
         (void)backup_fail(failure, rc, "cannot be read: %s", err_text(rc));
+    }
     mem_free(text);
     return rc;
 }
@@ -218,20 +257,56 @@ static void insert(struct backup_directory *directory, const struct manifest *ma
     directory->last_generation = MAX(directory->last_generation, manifest->generation);
 }
 
-/* Returns an error only for a shortage, which says nothing about the manifest. */
+static bool has_generation(const struct backup_directory *directory, uint64_t generation)
+{
+    for (size_t i = 0; i < directory->count; i++)
+        if (directory->manifests[i].generation == generation)
+            return true;
+    return false;
+}
+
+/* Backups of programs before 0.12.0 have no copy. A newer format is no damage. */
+static int read_either(struct disk *disk, uint64_t generation, struct manifest *out,
+                       struct backup_failure *failure)
+{
+    struct backup_failure of_copy;
+    char name[DISK_NAME_MAX];
+    int rc_of_copy;
+    int rc;
+
+    name_of(MANIFEST, generation, name);
+    rc = read_manifest(disk, name, out, failure);
+    if (rc != ERR_CORRUPT && rc != -ENOENT && rc != -EIO)
+        return rc;
+    name_of(MANIFEST_COPY, generation, name);
+    rc_of_copy = read_manifest(disk, name, out, &of_copy);
+    if (err_is_shortage(rc_of_copy))
+        return rc_of_copy;
+    if (rc_of_copy != 0)
+        return rc == -ENOENT ? ERR_CORRUPT : rc;
+    out->was_damaged = true;
+    return 0;
+}
+
+/* `file` is a manifest or its copy, whichever is listed first. Returns an error only for a shortage, which says
+ * nothing about the manifest. */
 static int take_manifest(struct backup_directory *directory, const struct own_file *file)
 {
     struct backup_failure failure;
     struct manifest manifest;
-    int rc = read_manifest(directory->disk, file->name, &manifest, &failure);
+    int rc;
 
+    if (has_generation(directory, file->generation))
+        return 0;
+    rc = read_either(directory->disk, file->generation, &manifest, &failure);
     manifest.generation = file->generation;
     directory->last_generation = MAX(directory->last_generation, file->generation);
     if (rc == 0)
         insert(directory, &manifest);
     else if (directory->damage_rc != ERR_REFUSED)
-        directory->damage_rc = backup_fail(&directory->damage, rc, "backup '%s', file %s: %s",
-                                           directory->path, file->name, failure.text);
+        directory->damage_rc =
+            backup_fail(&directory->damage, rc, "backup '%s', file " MANIFEST ".%llu: %s",
+                        directory->path, (unsigned long long)file->generation, failure.text);
     return err_is_shortage(rc) ? rc : 0;
 }
 
@@ -339,24 +414,46 @@ static bool remove_file(const struct backup_directory *directory, const char *na
 }
 
 /* The names of the pieces are durable before the name of the manifest is. */
+static int write_manifest(struct disk *disk, uint64_t generation, const char *name, struct str text)
+{
+    char unfinished[DISK_NAME_MAX];
+    int rc;
+
+    name_of(MANIFEST_NEW, generation, unfinished);
+    rc = write_file(disk, unfinished, text);
+    if (rc == 0)
+        rc = disk_sync_dir(disk);
+    if (rc == 0)
+        rc = disk_rename(disk, unfinished, name);
+    return rc == 0 ? disk_sync_dir(disk) : rc;
+}
+
+/* The backup counts already, and is whole without the copy. */
+static void add_copy(struct backup_directory *directory, uint64_t generation, struct str text)
+{
+    char name[DISK_NAME_MAX];
+    int rc;
+
+    name_of(MANIFEST_COPY, generation, name);
+    rc = write_manifest(directory->disk, generation, name, text);
+    if (rc != 0)
+        log_warn("cannot write the second copy of a backup's manifest; the backup is complete "
+                 "without it",
+                 "path='%s' error='%s'", directory->path, err_text(rc));
+}
+
 int directory_add(struct backup_directory *directory, struct manifest *manifest,
                   struct backup_failure *failure)
 {
     struct str text = manifest_write(manifest);
-    char unfinished[DISK_NAME_MAX];
     char name[DISK_NAME_MAX];
     int rc;
 
-    name_of(MANIFEST_NEW, manifest->generation, unfinished);
     name_of(MANIFEST, manifest->generation, name);
-    rc = write_file(directory->disk, unfinished, text);
+    rc = write_manifest(directory->disk, manifest->generation, name, text);
+    if (rc == 0)
+        add_copy(directory, manifest->generation, text);
     str_free(text);
-    if (rc == 0)
-        rc = disk_sync_dir(directory->disk);
-    if (rc == 0)
-        rc = disk_rename(directory->disk, unfinished, name);
-    if (rc == 0)
-        rc = disk_sync_dir(directory->disk);
     if (rc != 0) {
         if (!remove_file(directory, name))
             directory->damage_rc = rc; /* it may count, so its files must stay */

@@ -29,6 +29,9 @@ MUST_CHECK int directory_each(const char *path, void (*each)(void *context, cons
 /* ERR_NOT_EMPTY, or -errno. */
 MUST_CHECK int directory_check_empty(const char *path);
 
+/* Is it a backup, some files of one, or a directory of a cluster's parts? */
+bool directory_has_backup(const char *path);
+
 /* Makes sure that `path` is a directory with this marker, which belongs to this user and is closed to others. It is made
  * if it is missing, and taken if it is empty. Anything else is refused and left as it is. */
 MUST_CHECK int directory_claim(const char *path, const char *marker,

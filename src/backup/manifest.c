@@ -5,12 +5,11 @@
 #include "base/array.h"
 #include "base/bug.h"
 #include "base/err.h"
+#include "storage/format/summed_json.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TAIL_FORMAT ",\"crc\":\"%08x\"}\n"
-#define TAIL_BYTES (sizeof ",\"crc\":\"12345678\"}\n" - 1)
 /* No file is larger, so that sums of offsets and sizes cannot overflow. */
 #define FILE_BYTES_MAX (1LL << 50)
 
@@ -119,15 +118,10 @@ static json_t *describe_piece(const struct backup_piece *piece)
         json_array_append_new(ranges, json_pack("[I, I, I]", (json_int_t)range->offset,
                                                 (json_int_t)range->bytes, (json_int_t)range->crc));
     }
-    return json_pack("{s:s, s:s, s:b, s:I, s:I, s:o}", "name", piece->name, "file", piece->file,
-                     "head", piece->is_head, "size", (json_int_t)piece->size, "version",
-                     (json_int_t)piece->version, "ranges", ranges);
-}
-
-static void write_tail(struct str covered, char tail[TAIL_BYTES + 1])
-{
-    (void)snprintf(tail, TAIL_BYTES + 1, TAIL_FORMAT,
-                   format_crc(RANGE_CRC_SEED, covered.data, covered.len));
+    return json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:o}", "name", piece->name, "file",
+                     piece->file, "head", piece->is_head, "size", (json_int_t)piece->size,
+                     "version", (json_int_t)piece->version, "checked", (json_int_t)piece->checked,
+                     "ranges", ranges);
 }
 
 struct str manifest_write(const struct manifest *manifest)
@@ -135,32 +129,20 @@ struct str manifest_write(const struct manifest *manifest)
     json_t *pieces = json_array();
     json_t *all = json_pack("{s:i, s:O, s:o}", "format", BACKUP_FORMAT, "about", manifest->about,
                             "pieces", pieces);
-    size_t len;
+    struct str summed;
     char *text;
 
     for (size_t i = 0; i < manifest->count; i++)
         json_array_append_new(pieces, describe_piece(&manifest->pieces[i]));
-    len = json_dumpb(all, NULL, 0, JSON_COMPACT);
-    BUG_ON(len == 0, "a manifest that is no JSON");
-    text = mem_alloc(len + TAIL_BYTES);
-    (void)json_dumpb(all, text, len, JSON_COMPACT);
+    text = json_dumps(all, JSON_COMPACT);
+    BUG_ON(!text, "a manifest that is no JSON");
     json_decref(all);
-    len--; /* the tail has the closing brace */
-    write_tail(str_of(text, len), text + len);
-    return str_of(text, len + TAIL_BYTES);
+    summed = summed_json_write(str_from_c(text));
+    free(text);
+    return summed;
 }
 
 /* ---- reading ---- */
-
-static bool has_right_sum(struct str text)
-{
-    char tail[TAIL_BYTES + 1];
-
-    if (text.len < TAIL_BYTES)
-        return false;
-    write_tail(str_of(text.data, text.len - TAIL_BYTES), tail);
-    return memcmp(tail, text.data + text.len - TAIL_BYTES, TAIL_BYTES) == 0;
-}
 
 /* It cannot lead out of a directory. */
 static bool is_plain_name(const char *name)
@@ -217,6 +199,7 @@ static bool read_piece(json_t *json, struct manifest *out)
     (void)snprintf(piece->file, sizeof piece->file, "%s", file);
     piece->is_head = is_head != 0;
     piece->version = (uint64_t)version;
+    piece->checked = (uint64_t)json_integer_value(json_object_get(json, "checked"));
     return read_ranges(ranges, piece) && (out->count == 1 || compare_pieces(piece - 1, piece) < 0);
 }
 
@@ -233,7 +216,7 @@ static bool read_all(const json_t *all, struct manifest *out)
 
 int manifest_read(struct str text, struct manifest *out, struct backup_failure *failure)
 {
-    json_t *all = has_right_sum(text) ? json_loadb(text.data, text.len, 0, NULL) : NULL;
+    json_t *all = summed_json_is_whole(text) ? json_loadb(text.data, text.len, 0, NULL) : NULL;
     json_int_t format = json_integer_value(json_object_get(all, "format"));
     int rc = 0;
 

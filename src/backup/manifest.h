@@ -35,6 +35,8 @@ struct backup_piece {
     bool is_head;     /* of a stream's file, whose chunks are another piece of the same name */
     uint64_t size;    /* of `name`; what no piece has of it is zeros */
     uint64_t version; /* bytes that were copied stay right as long as this stays the same */
+    uint64_t
+        checked; /* the generation that has written `file`, or read all of it last; 0: unknown */
     struct backup_ranges ranges;
 };
 
@@ -53,6 +55,7 @@ struct manifest {
     struct backup_piece *pieces; /* sorted by manifest_sort */
     size_t count;
     size_t capacity;
+    bool was_damaged; /* its file was repaired in memory, or its copy was read */
 };
 
 static inline uint64_t range_end(const struct backup_range *range)

@@ -5,6 +5,7 @@ sources += files(
   'backup.c',
   'contents.c',
   'copy.c',
+  'damage.c',
   'directory.c',
   'failure.c',
   'leaders.c',

@@ -11,6 +11,9 @@
 
 /* Ranges with less between them become one. That bounds their number, and so the size of a manifest. */
 #define GAP_BYTES (32U * 1024U)
+/* Each backup reads again this part of the last one, so that each file has its turn within so many, and at least so much. */
+#define CHECKED_PART 8U
+#define CHECKED_BYTES_MIN (256U * 1024U * 1024U)
 
 /* ---- ranges ---- */
 
@@ -180,4 +183,36 @@ void plan_make(const struct manifest *pinned, struct contents *contents, struct 
             plan_stream(queue->tape, plan);
     }
     manifest_sort(plan);
+}
+
+/* ---- older files ---- */
+
+struct turn {
+    uint64_t checked;
+    size_t piece;
+};
+
+static int compare_turns(const void *left, const void *right)
+{
+    const struct turn *a = left;
+    const struct turn *b = right;
+
+    return (a->checked > b->checked) - (a->checked < b->checked);
+}
+
+bool *plan_checks(const struct manifest *last, bool takes_all)
+{
+    uint64_t left = MAX(manifest_bytes(last) / CHECKED_PART, (uint64_t)CHECKED_BYTES_MIN);
+    struct turn *turns = mem_alloc(last->count * sizeof *turns);
+    bool *is_due = mem_alloc_zero(last->count * sizeof *is_due);
+
+    for (size_t i = 0; i < last->count; i++)
+        turns[i] = (struct turn){last->pieces[i].checked, i};
+    qsort(turns, last->count, sizeof *turns, compare_turns);
+    for (size_t i = 0; i < last->count && (takes_all || left > 0); i++) {
+        is_due[turns[i].piece] = true;
+        left -= MIN(left, ranges_bytes(&last->pieces[turns[i].piece].ranges));
+    }
+    mem_free(turns);
+    return is_due;
 }

@@ -17,4 +17,8 @@ bool piece_is_of_stream(const struct backup_piece *piece);
 void ranges_subtract(const struct backup_ranges *wanted, const struct backup_ranges *held,
                      struct backup_ranges *out);
 
+/* Chooses the pieces of the last backup that this one reads again: all, or those that were not read for the longest time.
+ * The result has a flag for each piece, and is the caller's (mem_free). */
+bool *plan_checks(const struct manifest *last, bool takes_all);
+
 #endif

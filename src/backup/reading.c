@@ -5,21 +5,31 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/control/browse.h"
+#include "core/recovery/mend.h"
 
 #include <stdlib.h>
 
 #define CHUNK_READ_BYTES (1024U * 1024U)
 
-static int complain(const struct contents *contents, uint64_t id, const char *what,
+/* `failure` has the damage. */
+static int skip_or_fail(struct contents *contents)
+{
+    contents->skipped++;
+    return contents->skips_damage ? 0 : ERR_CORRUPT;
+}
+
+static int complain(struct contents *contents, uint64_t id, const char *what,
                     struct backup_failure *failure)
 {
     struct log_error error = {0};
 
     log_locate(contents->log, id, &error);
     if (error.file[0] == '\0')
-        return backup_fail(failure, ERR_CORRUPT, "%s is missing", what);
-    return backup_fail(failure, ERR_CORRUPT, "%s is damaged (file %s, offset %llu)", what,
-                       error.file, (unsigned long long)error.offset);
+        (void)backup_fail(failure, ERR_CORRUPT, "%s is missing", what);
+    else
+        (void)backup_fail(failure, ERR_CORRUPT, "%s is damaged (file %s, offset %llu)", what,
+                          error.file, (unsigned long long)error.offset);
+    return skip_or_fail(contents);
 }
 
 /* ---- entries ---- */
@@ -96,13 +106,16 @@ static int read_batch(struct message_reader *reader)
                                 .body_max = UINT64_MAX,
                                 .batch = reader->batch,
                                 .count = reader->count};
+    uint32_t next = 0; /* in the batch, which has lost those that were not found */
     int rc = 0;
 
     browse_read_bodies(&browsing);
     for (uint32_t i = 0; i < reader->count && rc == 0; i++) {
-        const struct browsed_message *message = &reader->batch[i];
+        const struct browsed_message *message = &reader->batch[next];
+        bool is_found = next < browsing.count && message->body == reader->ids[i];
 
-        if (i >= browsing.count || message->body != reader->ids[i] || !message->copy)
+        next += is_found;
+        if (!is_found || !message->copy)
             rc = complain(reader->contents, reader->ids[i], "a message", reader->failure);
         else if (reader->each)
             rc = reader->each(reader->context, message->copy, reader->due_ms[i]);
@@ -183,7 +196,7 @@ int read_messages(struct contents *contents, const struct stored_queue *queue,
 
 /* ---- streams ---- */
 
-static int read_file(struct disk *disk, struct archive_read *read, reading_chunk_fn *each,
+static int read_file(struct contents *contents, struct archive_read *read, reading_chunk_fn *each,
                      void *context, struct backup_failure *failure)
 {
     char name[DISK_NAME_MAX];
@@ -192,12 +205,16 @@ static int read_file(struct disk *disk, struct archive_read *read, reading_chunk
     archive_file_name(&read->file, name);
     for (read->position = read->file.start; read->position < read->file.end && rc == 0;
          read->position += read->chunks.len) {
-        rc = archive_read_from(disk, read);
+        read->has_skipped = false;
+        rc = archive_read_from(log_disk(contents->log), read);
+        if (rc != 0 || read->has_skipped)
+            (void)backup_fail(failure, rc, "a chunk cannot be read (file %s, offset %llu): %s",
+                              name,
+                              (unsigned long long)archive_file_offset(&read->file, read->position),
+                              rc == ERR_CORRUPT || rc == 0 ? "it is damaged" : err_text(rc));
         if (rc != 0)
-            return backup_fail(failure, rc, "a chunk cannot be read (file %s, offset %llu): %s",
-                               name,
-                               (unsigned long long)archive_file_offset(&read->file, read->position),
-                               rc == ERR_CORRUPT ? "it is damaged" : err_text(rc));
+            return rc;
+        contents->skipped += read->has_skipped;
         for (size_t at = 0; each && at < read->chunks.len && rc == 0;) {
             struct str rest = str_of(read->chunks.data + at, read->chunks.len - at);
 
@@ -211,13 +228,15 @@ static int read_file(struct disk *disk, struct archive_read *read, reading_chunk
 int read_chunks(struct contents *contents, const struct stored_queue *queue, reading_chunk_fn *each,
                 void *context, struct backup_failure *failure)
 {
-    struct archive_read read = {.seek = SEEK_POSITION, .wanted_bytes = CHUNK_READ_BYTES};
+    struct archive_read read = {.seek = SEEK_POSITION,
+                                .wanted_bytes = CHUNK_READ_BYTES,
+                                .skips_damage = contents->skips_damage};
     const struct tape *tape = queue->tape;
     int rc = 0;
 
     for (uint32_t i = 0; i < tape->segments.count && rc == 0; i++) {
         read.file = tape_file(tape, tape_segment(tape, i));
-        rc = read_file(log_disk(contents->log), &read, each, context, failure);
+        rc = read_file(contents, &read, each, context, failure);
     }
     mem_free(read.buffer);
     for (uint32_t i = 0; each && i < tape->fresh.count && rc == 0; i++)
@@ -225,12 +244,42 @@ int read_chunks(struct contents *contents, const struct stored_queue *queue, rea
     return rc;
 }
 
+/* ---- what is whole ---- */
+
+static int count_message(void *count, const struct message_copy *message, uint64_t due_ms)
+{
+    (void)message;
+    (void)due_ms;
+    ++*(uint64_t *)count;
+    return 0;
+}
+
+static int count_chunk(void *count, const uint8_t *chunk)
+{
+    *(uint64_t *)count += chunk_header_read(chunk).records;
+    return 0;
+}
+
 int read_queue(struct contents *contents, const struct stored_queue *queue,
                struct backup_failure *failure)
 {
-    int rc = queue->tape ? read_chunks(contents, queue, NULL, NULL, failure)
-                         : read_messages(contents, queue, NULL, NULL, failure);
+    uint64_t unsure = mend_count_lost(&contents->recovery, queue->incarnation);
+    uint64_t all = contents_messages(contents, queue) + unsure;
+    bool did_skip = contents->skips_damage;
+    uint64_t whole = 0;
+    int rc;
 
+    contents->skips_damage = true;
+    contents->skipped = 0;
+    (void)backup_fail(failure, 0, "their records are damaged");
+    rc = queue->tape ? read_chunks(contents, queue, count_chunk, &whole, failure)
+                     : read_messages(contents, queue, count_message, &whole, failure);
+    contents->skips_damage = did_skip;
+    /* A stream may have gaps in its offsets that are older than the backup. */
+    if (rc == 0 && (contents->skipped > 0 || (contents->lacks_records && whole < all)))
+        rc = backup_fail_within(
+            failure, ERR_CORRUPT, "%s%llu of %llu messages are lost", unsure > 0 ? "up to " : "",
+            (unsigned long long)(all - MIN(whole, all)), (unsigned long long)all);
     return rc == 0 ? 0
                    : backup_fail_within(failure, rc, "%s '%.*s' in vhost '%.*s'",
                                         stored_queue_kind(queue), STR_ARG(stored_queue_name(queue)),

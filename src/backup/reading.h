@@ -9,6 +9,8 @@
 /* So many messages go to a running node in one request. */
 #define RESTORE_BATCH_MAX 128U
 
+/* With contents->skips_damage the walks leave out what is damaged, instead of failing. */
+
 /* A result other than 0 ends the walk, and is its result. What they get is borrowed. */
 typedef int reading_entry_fn(void *context, uint64_t position,
                              const struct record_page_entry *entry);
@@ -30,7 +32,7 @@ MUST_CHECK int read_messages(struct contents *contents, const struct stored_queu
 MUST_CHECK int read_chunks(struct contents *contents, const struct stored_queue *queue,
                            reading_chunk_fn *each, void *context, struct backup_failure *failure);
 
-/* Reads either, only to find damage. */
+/* Reads all of either, only to find damage. ERR_CORRUPT: `failure` names the queue, and says how many messages are lost. */
 MUST_CHECK int read_queue(struct contents *contents, const struct stored_queue *queue,
                           struct backup_failure *failure);
 

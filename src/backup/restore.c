@@ -7,9 +7,11 @@
 #include "backup/restore.h"
 
 #include "backup/plan.h"
+#include "backup/view.h"
 #include "base/err.h"
 #include "base/file_replace.h"
 #include "core/catalog/stage_catalog.h"
+#include "storage/log/erase.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,6 +28,7 @@
 struct restoring {
     const struct backup *backup;
     const struct backup_part *part;
+    const struct backup_damage *damage; /* or NULL */
     const char *path;
     struct stat owner;
     struct arena texts;
@@ -40,13 +43,27 @@ static const char *path_in(struct restoring *restoring, const char *directory, c
 
 /* ---- the files ---- */
 
-static int copy_piece(struct restoring *restoring, struct copier *copier, struct disk *work,
-                      const struct backup_piece *piece)
+static int copy_unchecked(struct copier *copier, const struct copy_end *from,
+                          const struct copy_end *to, const struct backup_ranges *ranges,
+                          struct backup_failure *failure)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < ranges->count && rc == 0; i++)
+        rc = copy_more(copier, from, to, &(struct backup_range){.offset = ranges->all[i].offset},
+                       ranges->all[i].bytes, failure);
+    return rc;
+}
+
+/* `view` is that of a damaged part, or NULL. */
+static int copy_piece(struct restoring *restoring, struct copier *copier, struct disk *view,
+                      struct disk *work, const struct backup_piece *piece)
 {
     const struct backup_directory *directory = restoring->part->directory;
-    struct copy_end from = {NULL, directory->path, piece->file};
+    struct copy_end from = {NULL, directory->path, view ? piece->name : piece->file};
     struct copy_end to = {NULL, restoring->path, piece->name};
-    int rc = copy_open(&from, directory->disk, DISK_READ_ONLY | DISK_PRIVATE, restoring->failure);
+    int rc = copy_open(&from, view ? view : directory->disk, DISK_READ_ONLY | DISK_PRIVATE,
+                       restoring->failure);
 
     if (rc == 0)
         rc = copy_open(&to, work, DISK_CREATE, restoring->failure);
@@ -55,7 +72,8 @@ static int copy_piece(struct restoring *restoring, struct copier *copier, struct
         (void)backup_fail(restoring->failure, rc, "cannot write '%s/%s': %s", to.directory, to.name,
                           err_text(rc));
     if (rc == 0)
-        rc = copy_checked(copier, &from, &to, &piece->ranges, restoring->failure);
+        rc = (view ? copy_unchecked : copy_checked)(copier, &from, &to, &piece->ranges,
+                                                    restoring->failure);
     disk_close(from.file);
     return copy_put_away(copier, &to, rc, restoring->failure);
 }
@@ -64,15 +82,19 @@ static int copy_pieces(struct restoring *restoring, struct disk *work,
                        struct backup_progress *progress)
 {
     const struct manifest *manifest = restoring->part->manifest;
+    struct disk *view = restoring->damage ? view_new_of_damaged(restoring->part->directory->disk,
+                                                                manifest, restoring->damage)
+                                          : NULL;
     struct copier copier;
     int rc = 0;
 
     copier_init(&copier, 0, progress);
     for (size_t i = 0; i < manifest->count && rc == 0; i++)
         if (strcmp(manifest->pieces[i].name, BACKUP_DEFINITIONS) != 0)
-            rc = copy_piece(restoring, &copier, work, &manifest->pieces[i]);
+            rc = copy_piece(restoring, &copier, view, work, &manifest->pieces[i]);
     rc = copy_put_away(&copier, NULL, rc, restoring->failure);
     copier_fini(&copier);
+    disk_free(view);
     return rc;
 }
 
@@ -157,6 +179,7 @@ static int empty_other_queues(struct restoring *restoring, const struct contents
         disk_free(work);
         return backup_fail(restoring->failure, ERR_CORRUPT, "the manifest has no proper segment");
     }
+    settings.recovers = restoring->damage != NULL;
     rc = getrandom(&settings.seed, sizeof settings.seed, 0) < 0 ? -errno : 0;
     if (rc == 0)
         rc = log_open(work, &settings, &log, &error);
@@ -251,13 +274,14 @@ static void remove_from_work(void *context, const char *name)
 }
 
 /* The directory was empty, and the format file has kept brokers out. */
-static void take_back(struct restoring *restoring)
+static void take_back(void)
 {
-    const struct manifest *manifest = restoring->part->manifest;
+    struct disk *target = NULL;
 
     (void)!directory_each(WORK, remove_from_work, NULL);
-    for (size_t i = 0; i < manifest->count; i++)
-        (void)unlink(path_in(restoring, TARGET, manifest->pieces[i].name));
+    if (disk_open_directory(TARGET, &target) == 0)
+        (void)!log_directory_erase(target);
+    disk_free(target);
     (void)rmdir(TARGET "/" WORK_FOLDER);
 }
 
@@ -304,16 +328,18 @@ static int prepare(struct restoring *restoring, bool *is_new)
 }
 
 int backup_restore(const struct backup *backup, const struct backup_part *part,
-                   const struct contents *contents, const char *path,
-                   struct backup_progress *progress, struct backup_failure *failure)
+                   const struct contents *contents, const struct backup_damage *damage,
+                   const char *path, struct backup_progress *progress,
+                   struct backup_failure *failure)
 {
-    struct restoring restoring = {.backup = backup, .part = part, .path = path, .failure = failure};
+    struct restoring restoring = {
+        .backup = backup, .part = part, .damage = damage, .path = path, .failure = failure};
     int origin = open(".", O_PATH | O_CLOEXEC);
     bool is_new;
     int rc = prepare(&restoring, &is_new);
 
     if (rc == 0 && (rc = fill(&restoring, contents, progress)) != 0)
-        take_back(&restoring);
+        take_back();
     /* Under sudo -u, the first working directory may be one that this user cannot enter. */
     if (origin >= 0) {
         (void)!fchdir(origin);

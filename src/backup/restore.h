@@ -6,10 +6,12 @@
 #include "backup/backup.h"
 
 /* `path` is missing or empty, and is so again after an error. The node that starts there is in no cluster, and has the
- * queues that `part` holds. `contents` are those of the part. It changes the working directory while it runs, so it is
+ * queues that `part` holds. `contents` are those of the part. Without `damage` every file must be whole.
+ * It changes the working directory while it runs, so it is
  * for a process with one thread. */
 MUST_CHECK int backup_restore(const struct backup *backup, const struct backup_part *part,
-                              const struct contents *contents, const char *path,
-                              struct backup_progress *progress, struct backup_failure *failure);
+                              const struct contents *contents, const struct backup_damage *damage,
+                              const char *path, struct backup_progress *progress,
+                              struct backup_failure *failure);
 
 #endif

@@ -3,17 +3,19 @@
  *
  *     1. pin      hold the removal of stream files, have a checkpoint written, pin the log
  *     2. plan     replay the pinned state, which says what is needed; let go of the rest
- *     3. copy     what the last backup does not have, file by file; let go of each
+ *     3. copy     what the last backup does not have, file by file; read some of what it has, and copy
+ *                 that anew if it is damaged; let go of each
  *     4. commit   write the manifest, then remove the older ones and their files */
 #include "backup/take.h"
 
-#include "backup/directory.h"
+#include "backup/damage.h"
 #include "backup/leaders.h"
 #include "backup/plan.h"
 #include "backup/reading.h"
 #include "backup/view.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
 #include "storage/log/pin.h"
@@ -33,6 +35,7 @@ struct taking {
     struct backup_failure *failure;
     struct backup_directory directory;
     const struct manifest *base; /* the last backup; or NULL */
+    bool *is_due;                /* by its pieces: plan_checks */
     struct manifest manifest; /* the plan, whose pieces get their files and checksums one by one */
     char *definitions;        /* of the pinned state, as JSON; freed by: free */
     struct copier copier;
@@ -343,6 +346,7 @@ static int copy_piece(struct taking *taking, struct backup_piece *piece, struct 
         held = NULL;
         rc = 0;
     }
+    piece->checked = held ? held->checked : taking->manifest.generation;
     if (held)
         memcpy(piece->file, held->file, sizeof piece->file);
     else
@@ -353,24 +357,93 @@ static int copy_piece(struct taking *taking, struct backup_piece *piece, struct 
     return rc;
 }
 
+/* After copy_piece: the last backup's piece, if this one has kept its file and it has its turn to be read; or NULL. */
+static const struct backup_piece *find_due(const struct taking *taking,
+                                           const struct backup_piece *piece)
+{
+    const struct backup_piece *held =
+        taking->base ? manifest_find(taking->base, piece->name, piece->is_head) : NULL;
+    bool is_kept = held && strcmp(held->file, piece->file) == 0;
+
+    return is_kept && taking->is_due[held - taking->base->pieces] ? held : NULL;
+}
+
+/* The node's file may be damaged, too, so the messages are read before the last backup is given up. */
+static int copy_anew(struct taking *taking, struct backup_piece *piece, struct disk *disk)
+{
+    struct copy_end from = {NULL, taking->order->data_dir, piece->name};
+    int rc;
+
+    log_warn(
+        "a file of the previous backup is damaged, and is copied anew. Check the backup's disk",
+        "reason=\"%s\"", taking->failure->text);
+    taking->has_found_difference = true;
+    taking->copier.progress->total_bytes += ranges_bytes(&piece->ranges);
+    directory_name_file(piece, taking->manifest.generation);
+    rc = copy_open(&from, disk, DISK_DIRECT, taking->failure);
+    if (rc == 0)
+        rc = fill_piece(taking, piece, &from, &(struct backup_ranges){0});
+    disk_close(from.file);
+    return rc;
+}
+
+/* Past the page cache, which may still have what the disk has lost. */
+static int check_piece(struct taking *taking, struct backup_piece *piece,
+                       const struct backup_piece *held, struct disk *disk)
+{
+    struct copy_end old = {NULL, taking->directory.path, held->file};
+    int rc = copy_open(&old, taking->directory.disk, DISK_READ_ONLY | DISK_PRIVATE | DISK_DIRECT,
+                       taking->failure);
+
+    if (rc == 0)
+        rc = copy_checked(&taking->copier, &old, NULL, &held->ranges, taking->failure);
+    disk_close(old.file);
+    piece->checked = taking->manifest.generation;
+    return damage_is_error(rc) ? copy_anew(taking, piece, disk) : rc;
+}
+
+static void let_go(struct taking *taking, const struct backup_piece *piece)
+{
+    if (!piece_is_of_stream(piece))
+        log_unpin_file(taking->node->log, piece->name);
+}
+
+/* The pieces of streams, or the others. What is new comes first, so that a backup without room fails early. */
+static int copy_kind(struct taking *taking, bool of_streams, struct disk *disk)
+{
+    struct manifest *manifest = &taking->manifest;
+    int rc = 0;
+
+    for (size_t i = 0; i < manifest->count && rc == 0; i++) {
+        if (piece_is_of_stream(&manifest->pieces[i]) != of_streams)
+            continue;
+        rc = copy_piece(taking, &manifest->pieces[i], disk);
+        if (!find_due(taking, &manifest->pieces[i]))
+            let_go(taking, &manifest->pieces[i]);
+    }
+    for (size_t i = 0; i < manifest->count && rc == 0; i++) {
+        struct backup_piece *piece = &manifest->pieces[i];
+        const struct backup_piece *held = find_due(taking, piece);
+
+        if (piece_is_of_stream(piece) != of_streams || !held)
+            continue;
+        rc = check_piece(taking, piece, held, disk);
+        let_go(taking, piece);
+    }
+    return rc;
+}
+
 /* Streams come first, because retention waits for all of them. */
 static int copy_pieces(struct taking *taking)
 {
-    struct manifest *manifest = &taking->manifest;
     struct node *node = taking->node;
-    int rc = 0;
+    int rc;
 
-    taking->copier.progress->total_bytes = manifest_bytes(manifest);
-    for (size_t i = 0; i < manifest->count && rc == 0; i++)
-        if (piece_is_of_stream(&manifest->pieces[i]))
-            rc = copy_piece(taking, &manifest->pieces[i], archive_disk(node->archive));
+    taking->copier.progress->total_bytes = manifest_bytes(&taking->manifest);
+    rc = copy_kind(taking, true, archive_disk(node->archive));
     archive_hold_removals(node->archive, false);
-    for (size_t i = 0; i < manifest->count && rc == 0; i++) {
-        if (piece_is_of_stream(&manifest->pieces[i]))
-            continue;
-        rc = copy_piece(taking, &manifest->pieces[i], log_disk(node->log));
-        log_unpin_file(node->log, manifest->pieces[i].name);
-    }
+    if (rc == 0)
+        rc = copy_kind(taking, false, log_disk(node->log));
     return copy_put_away(&taking->copier, NULL, rc, taking->failure);
 }
 
@@ -454,10 +527,12 @@ static int take_into(struct taking *taking, json_t **claims)
     uint64_t generation = directory->last_generation + 1;
     int rc;
 
-    if (directory->damage_rc != 0 && directory->damage_rc != ERR_CORRUPT)
+    if (directory->damage_rc != 0 && !damage_is_error(directory->damage_rc))
         return backup_fail(taking->failure, directory->damage_rc, "%s", directory->damage.text);
     directory_sweep(directory);
     taking->base = directory_newest(directory);
+    if (taking->base)
+        taking->is_due = plan_checks(taking->base, taking->order->verifies);
     rc = take_state(taking);
     if (rc == 0 && taking->has_found_difference)
         rc = check_new_messages(taking);
@@ -492,6 +567,7 @@ int backup_take(struct node *node, const struct backup_order *order,
     taking.copier.ending_alarms = (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE) & ~node_alarms(node);
     rc = take_into(&taking, claims);
     free(taking.definitions);
+    mem_free(taking.is_due);
     copier_fini(&taking.copier);
     manifest_fini(&taking.manifest);
     directory_close(&taking.directory);

@@ -22,6 +22,7 @@ struct backup_order {
     const char *node_name; /* of this node */
     const char *data_dir;
     uint64_t rate;   /* bytes in a second; 0: no limit */
+    bool verifies;   /* it reads all files that it keeps of the last backup, not only some */
     const char *set; /* NULL: the backup of this node alone. Else of a cluster ... */
     json_t *nodes;   /* ... and the names of the nodes that take part */
     const struct backup_meeting *meeting; /* NULL: it pins as soon as it can */

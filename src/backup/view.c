@@ -11,6 +11,7 @@ struct view {
     struct disk *below;
     unsigned flags;
     const struct manifest *manifest;
+    const struct backup_damage *damage; /* or NULL */
 };
 
 struct view_file {
@@ -55,6 +56,10 @@ static int view_open(struct disk *disk, const char *name, unsigned flags, struct
         if (piece)
             rc = disk_open(view->below, piece->file, view->flags & (flags | DISK_READ_ONLY),
                            &own->sources[i].file);
+        if (view->damage && damage_is_error(rc)) {
+            own->sources[i].file = NULL;
+            rc = 0;
+        }
     }
     if (rc == 0)
         *out = &own->file;
@@ -82,6 +87,23 @@ static int read_piece(const struct backup_piece *piece, struct disk_file *file, 
     return rc;
 }
 
+/* `data` has zeros. After an error each block is tried by itself. */
+static int read_damaged(const struct view *view, const struct backup_piece *piece,
+                        struct disk_file *file, uint8_t *data, size_t n, uint64_t offset)
+{
+    int rc = file ? read_piece(piece, file, data, n, offset) : 0;
+    bool is_lacking = rc == -EIO || rc == -ENODATA;
+
+    for (size_t at = 0, bytes; is_lacking && at < n; at += bytes) {
+        bytes = MIN(n - at, (size_t)(DISK_ALIGN - (offset + at) % DISK_ALIGN));
+        rc = read_piece(piece, file, data + at, bytes, offset + at);
+        if (rc != 0 && rc != -EIO && rc != -ENODATA)
+            return rc;
+    }
+    damage_correct(view->damage, piece, data, n, offset);
+    return is_lacking ? 0 : rc;
+}
+
 static int view_size(struct disk_file *file, uint64_t *bytes)
 {
     *bytes = view_file(file)->sources[0].piece->size;
@@ -90,6 +112,7 @@ static int view_size(struct disk_file *file, uint64_t *bytes)
 
 static int view_read(struct disk_file *file, void *data, size_t n, uint64_t offset, size_t *got)
 {
+    const struct view *view = CONTAINER_OF(file->disk, struct view, disk);
     const struct view_file *own = view_file(file);
     uint64_t size = own->sources[0].piece->size;
     int rc = 0;
@@ -97,7 +120,10 @@ static int view_read(struct disk_file *file, void *data, size_t n, uint64_t offs
     *got = (size_t)MIN((uint64_t)n, size - MIN(size, offset));
     memset(data, 0, *got);
     for (size_t i = 0; i < ARRAY_LEN(own->sources) && own->sources[i].piece && rc == 0; i++)
-        rc = read_piece(own->sources[i].piece, own->sources[i].file, data, *got, offset);
+        rc = view->damage
+                 ? read_damaged(view, own->sources[i].piece, own->sources[i].file, data, *got,
+                                offset)
+                 : read_piece(own->sources[i].piece, own->sources[i].file, data, *got, offset);
     return rc;
 }
 
@@ -190,6 +216,15 @@ struct disk *view_new(struct disk *below, unsigned flags, const struct manifest 
 {
     struct view *view = mem_alloc(sizeof *view);
 
-    *view = (struct view){{.ops = &view_ops}, below, flags, manifest};
+    *view = (struct view){{.ops = &view_ops}, below, flags, manifest, NULL};
     return &view->disk;
+}
+
+struct disk *view_new_of_damaged(struct disk *below, const struct manifest *manifest,
+                                 const struct backup_damage *damage)
+{
+    struct disk *disk = view_new(below, DISK_READ_ONLY, manifest);
+
+    CONTAINER_OF(disk, struct view, disk)->damage = damage;
+    return disk;
 }

@@ -8,6 +8,7 @@ from pathlib import Path
 import durable
 import streams
 from backups import back_up, counts, ctl, listing, restored
+from damage import flip
 from harness import check, eq, main
 from management import Api
 from replicated import QUORUM, bodies, empty, fill, mirror, send, shows, three_nodes, tool
@@ -62,6 +63,26 @@ def a_restored_node_is_alone_and_has_the_messages_of_the_queues_that_it_led():
         channel = copy.again()
         eq([durable.bodies(channel, name) for name in ("plain-a", "quorum-a")], [["new"], ["new"]])
         eq([body for _, body in streams.read(channel, "log", "first", 1)], [b"new"])
+
+
+@check
+def damage_costs_what_it_hit():
+    def damage(path):
+        files = Path(path, c.name).glob("[sc][eo]*")
+        for file, at in [(file, file.read_bytes().find(b"<7>")) for file in files]:
+            if at >= 0:
+                flip(file, at + 100, 3)
+
+    harmed = f"{a.directory}/harmed"
+    shutil.copytree(PATH, harmed)
+    damage(harmed)
+    assert "in vhost '/': 1 of 300 messages are lost" in ctl("nowhere", "verify-backup", harmed, code=65)
+    back_up(a, harmed, "--verify")
+    eq(counts(harmed), LENGTHS)
+    shutil.rmtree(f"{harmed}/{b.name}")
+    assert "'log' in vhost '/': all messages are lost" in ctl("nowhere", "verify-backup", harmed, code=65)
+    with restored(harmed, "--from-node", a.name, "--recover") as copy:
+        assert bodies(durable.take(copy.channel(), "plain-a")) == BODIES
 
 
 @check

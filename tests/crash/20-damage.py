@@ -225,7 +225,7 @@ def damage_everywhere(original, name, n, lost=10**9):
     for at in places(data, n):
         tried += 1
         if at % 3:
-            refused += original.probe(name, flipped(data, at), f"{name}, a bit at {at}", lost)
+            refused += original.probe(name, flipped(data, at), f"{name}, a bit at {at}", 0)
         else:
             refused += original.probe(name, data[:at], f"{name}, cut at {at}", lost)
     print(f"{name}: {refused} of {tried} refused")
@@ -264,7 +264,7 @@ def what_lies_behind_damage():
             data = file.read()
             middle = (used(data) - 50 * 4096) // 4096 * 4096
             file.seek(0)
-            file.write(flipped(data, middle + 100))
+            file.write(flipped(flipped(data, middle + 100), middle + 101))
         assert not original.start() and f"offset {middle}: a batch is damaged" in original.said, original.said
         assert original.start("--recover"), original.said
         got = bodies(original.node.channel(), "many")
@@ -278,14 +278,13 @@ def the_checkpoint():
     with Original([50000] * 40, lives=2) as original:
         (newest,) = original.names("checkpoint-")
         damage_everywhere(original, newest, PLACES // 2)
-        original.probe(newest, None, "without its checkpoint")  # fine when no segment was recycled
+        eq(original.probe(newest, None, "without its checkpoint"), True)
 
 
 @check
 def a_missing_segment():
     with Original([50000] * 20) as original:
-        # Without the last it looks like a crash before that was begun.
-        for name in original.names("segment-")[:-1]:
+        for name in original.names("segment-"):
             eq(original.probe(name, None, f"without {name}"), True)
 
 
@@ -325,7 +324,7 @@ def the_first_record():
     """The vhost's: all names are in it."""
     with Original([10, 20]) as original:
         data = bytearray(original.read("segment-0000000000000001"))
-        data[4096 + 70] ^= 1
+        data[4096 + 70] ^= 3
         original.damage("segment-0000000000000001", bytes(data))
         assert not original.start()
         assert original.start("--recover"), original.said

@@ -50,6 +50,7 @@ def only_administrators_and_only_our_directories():
             {"path": "/a\0b"},
             {"path": f"{home}/b", "rate": -1},
             {"path": f"{home}/b", "local": 1},
+            {"path": f"{home}/b", "verify": 1},
         ):
             api.post("/backup", body, 400)
         eq(api.get("/backup")["state"], "none")
@@ -128,26 +129,25 @@ def damage_is_found_and_nothing_is_restored():
         Publisher(node).put("q", "last")
         back_up(node.broker, good)
 
-        def is_refused(harm, text, code=65):
+        def is_refused(harm, text):
             shutil.rmtree(bad, ignore_errors=True)
-            shutil.copytree(good, bad)
+            shutil.copytree(good, bad, ignore=shutil.ignore_patterns("manifest-copy.*"))
             harm()
             for data, words in (
                 (new, ["verify-backup"]),
                 (new, ["restore"]),
-                (node.broker.data, ["restore", "--queue=q"]),
+                (node.broker.data, ["restore", "--queue=."]),
             ):
-                said = ctl(data, *words, bad, code=code)
+                said = ctl(data, *words, bad, code=65)
                 assert text in said, said
             assert not new.exists()
             eq(node.channel().count("q"), 2001)
 
-        for pattern in "segment-*", "checkpoint-*", "tokkimq.format.*", "manifest.*":
-            is_refused(lambda: flip(largest(bad, pattern), 40), "damaged")
+        for pattern in "segment-*", "checkpoint-*", "manifest.*":
             is_refused(lambda: os.truncate(largest(bad, pattern), 30), "cut off")
-        is_refused(lambda: flip(largest(bad, "segment-*"), 500_000), "damaged")
-        is_refused(lambda: flip(largest(bad, "stream-*"), 50_000), "damaged")
-        is_refused(lambda: largest(bad, "segment-*").unlink(), "No such file", code=69)
+        is_refused(lambda: flip(largest(bad, "manifest.*"), 40, 3), "damaged")
+        is_refused(lambda: flip(largest(bad, "stream-*"), 50_000, 3), "queue 'log' in vhost '/': ")
+        is_refused(lambda: largest(bad, "segment-*").unlink(), "No such file")
         is_refused(lambda: largest(bad, "manifest.*").unlink(), "no backup was finished")
         is_refused(lambda: rewrite_manifest(bad, b'"name":"checkpoint', b'"name":"../checkpoint'), "malformed")
         is_refused(lambda: rewrite_manifest(bad, b'"name":"checkpoint', b'"name":"a'), "malformed")
@@ -171,7 +171,7 @@ def damage_is_found_and_nothing_is_restored():
         assert "the previous backup is kept" in ctl(node.broker.data, "backup", good, code=69)
         eq(counts(good), {"q": 2001, "log": 300})
         back_up(node.broker, home / "other")
-        assert "queue 'q' in vhost '/': a message is damaged" in ctl(new, "verify-backup", home / "other", code=65)
+        assert "queue 'q' in vhost '/': 1 of 2001 messages are lost" in ctl(new, "verify-backup", home / "other", code=65)
 
 
 @check

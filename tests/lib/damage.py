@@ -12,10 +12,10 @@ def crc32c(data):
     return crc
 
 
-def flip(path, offset):
-    """Changes one bit of the file."""
+def flip(path, offset, bits=1):
+    """Changes these bits of one byte. A checksum can locate one bit, and never two."""
     with open(path, "r+b") as file:
         file.seek(offset)
         byte = file.read(1)[0]
         file.seek(offset)
-        file.write(bytes([byte ^ 1]))
+        file.write(bytes([byte ^ bits]))

@@ -93,13 +93,13 @@ def damage_is_named_and_skipped_only_on_order():
         data = bytearray(damaged.read_bytes())
         data[data.index(b"<2>") + 20] ^= 1
         damaged.write_bytes(data)
-        missing.unlink()
         ch = node.up()
+        missing.unlink()
         subscribe(ch, "s", "first")
         eq([offset for offset, _ in receive(ch, 2)], [0, 1])
         ch.wait("basic.cancel")
         ch.quiet("s")
-        line = rf"cannot be read.* stream='s' vhost='/' file={damaged.name} byte=\d+"
+        line = rf"cannot be read.* stream='s' vhost='/' file={damaged.name} byte=\d+.* messages_at_most=1\b"
         until(lambda: re.search(line, node.broker.log().decode()), "the log names it")
         set_policy(node, '{"stream-skip-damaged": true}')
         eq(read(ch, "s", "first", 24), [(i, entry(i)) for i in range(30) if i not in (2, 10, 11, 12, 13, 14)])
@@ -116,7 +116,7 @@ def damage_in_the_log_needs_recover():
         if files(node.broker):
             return  # this machine is so slow that the copier was faster
         segment = next(path for path in Path(node.broker.data).glob("segment-*") if entry(1) in path.read_bytes())
-        segment.write_bytes(segment.read_bytes().replace(entry(1), entry(2)).replace(entry(3), entry(2)))
+        segment.write_bytes(segment.read_bytes().replace(entry(1), entry(2)).replace(entry(3), entry(0)))
         assert "stream 's'" in str(node.broker.refused())
         for node.broker.options in OPTIONS + ["--recover"], OPTIONS:
             eq(read(node.up(), "s", "first", 2), [(0, entry(0)), (2, entry(2))])

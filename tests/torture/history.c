@@ -233,6 +233,8 @@ void history_run(uint64_t seed, bool is_verbose)
             live(&sim);
         end_life(&sim);
     }
+    if (hits(&sim, 1, 4))
+        bits_flip_each_kind(&sim);
     torture_counts.lives += sim.lives;
     disk_free(sim.disk);
     spill_fini(&sim);

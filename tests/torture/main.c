@@ -15,6 +15,12 @@ static void tell_of_lives(const struct torture_counts *counts)
            U(counts->events), U(counts->unsure), U(counts->transactions), U(counts->checkpoints),
            U(counts->messages));
     printf("%llu shortages of descriptors or memory refused a call\n", U(counts->shortages));
+    printf(
+        "flipped bits: %llu in format files, %llu in checkpoints, %llu in segments, %llu in cold "
+        "segments, %llu in pages; %llu were met and repaired\n",
+        U(counts->flips[FLIP_FORMAT]), U(counts->flips[FLIP_CHECKPOINT]),
+        U(counts->flips[FLIP_SEGMENT]), U(counts->flips[FLIP_COLD]), U(counts->flips[FLIP_PAGE]),
+        U(counts->repairs));
 }
 
 static void tell_of_pages(const struct torture_counts *counts)

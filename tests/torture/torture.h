@@ -344,6 +344,7 @@ struct sim {
     uint64_t lives;
     bool is_alive;        /* recovered, and not ended yet */
     bool has_failed_call; /* a fault was planned in this life */
+    bool has_flipped_bit; /* this start has --recover, and may tell of damage */
     bool is_unreadable;   /* the disk did not give something back: the life ends */
 
     /* Of the present life. */
@@ -547,6 +548,11 @@ bool bound_look(struct sim *sim);
 bool no_room_come(struct sim *sim);
 void no_room_end(struct sim *sim);
 
+/* bits.c */
+enum flip_kind { FLIP_FORMAT, FLIP_CHECKPOINT, FLIP_SEGMENT, FLIP_COLD, FLIP_PAGE, FLIP_KINDS };
+/* After the last life. */
+void bits_flip_each_kind(struct sim *sim);
+
 /* catalog.c: what clients declare and delete. */
 /* x-max-priority of all queues of this name. */
 uint8_t max_priority_of(uint8_t name);
@@ -604,6 +610,8 @@ struct torture_counts {
     uint64_t stops;
     uint64_t failures; /* the log ended by a planned fault */
     uint64_t second_cuts;
+    uint64_t flips[FLIP_KINDS];
+    uint64_t repairs; /* of those, what a start has met */
     uint64_t checkpoints;
     uint64_t shared;
     uint64_t transactions;

@@ -346,9 +346,10 @@ static int try_once(struct coordinator *self, struct node *node)
     const struct backup_order *order = self->order;
     int rc;
 
-    self->request = json_pack("{s:o, s:s, s:s, s:I, s:O, s:b}", "cluster", backup_cluster_id(node),
-                              "id", order->set, "path", order->path, "rate",
-                              (json_int_t)order->rate, "nodes", order->nodes, "waits", true);
+    self->request =
+        json_pack("{s:o, s:s, s:s, s:I, s:O, s:b, s:b}", "cluster", backup_cluster_id(node), "id",
+                  order->set, "path", order->path, "rate", (json_int_t)order->rate, "nodes",
+                  order->nodes, "waits", true, "verify", order->verifies);
     self->started = 1;
     self->waiting = json_array();
     self->claims = json_array();

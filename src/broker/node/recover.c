@@ -15,6 +15,7 @@
 #include "broker/node/life.h"
 #include "core/catalog/replicated.h"
 #include "core/recovery/restore.h"
+#include "core/stream/stream.h"
 
 #include <stdio.h>
 #include "broker/ops/undo.h"
@@ -317,6 +318,35 @@ static void log_start_of_node(const struct recover *recover)
     (void)stage_submit(stage, true);
 }
 
+/* A stream counts its messages only when they are committed anew. */
+static uint64_t count_kept(const struct queue *queue)
+{
+    const struct stream_queue *stream = stream_of(queue);
+
+    return stream ? stream->tape.end.offset - tape_first_offset(&stream->tape)
+                  : queue_count(queue).ready + queue_count(queue).delayed;
+}
+
+/* What a destroyed record held last for a queue leaves no trace, so the operator gets each length to compare. */
+static void report_queues(const struct node *node)
+{
+    log_report_line(
+        node->log, "%s",
+        log_has_dropped(node->log)
+            ? "If records are missing above, a queue may also lack its newest messages, "
+              "and acknowledged ones may be back. The queues now have:"
+            : "No message was lost. The queues have:");
+    for (uint16_t i = 0; i < node->shards->count; i++)
+        for (uint32_t slot = 0; slot < atomic_load(&node->slots[i].used); slot++) {
+            const struct queue *queue = queue_table_get(node->brokers[i]->queues.table, slot);
+
+            if (queue)
+                log_report_line(node->log, "queue '%.*s' in vhost '%.*s': %llu messages",
+                                STR_ARG(queue->name), STR_ARG(queue->vhost),
+                                (unsigned long long)count_kept(queue));
+        }
+}
+
 int node_recover_checked(struct node *node, const struct metadata_check *check,
                          struct log_error *error)
 {
@@ -339,6 +369,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
             rc = undo_restore(node, &recover.recovery, error);
         memories_restore(node, &recover.recovery);
     }
+    if (rc == 0 && log_report_name(node->log))
+        report_queues(node);
     shard_current = NULL;
     if (rc == 0) {
         recovery_log_undone(&recover.recovery, &node->brokers[CATALOG_SHARD]->stage);

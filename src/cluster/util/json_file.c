@@ -4,18 +4,45 @@
 
 #include "base/err.h"
 #include "base/file_replace.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/format/summed_json.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+/* A file of a program before 0.12.0, or one that somebody has edited, has no right checksum, and is read as it is. */
+static int read_file(int fd, const char *path, json_t **out)
+{
+    struct stat status;
+    ssize_t len;
+    char *text;
+    int rc;
+
+    if (fstat(fd, &status) != 0)
+        return -errno;
+    text = mem_alloc((size_t)status.st_size + 1);
+    len = read(fd, text, (size_t)status.st_size);
+    rc = len < 0 ? -errno : ERR_CORRUPT;
+    if (len >= 0 && summed_json_repair(text, (size_t)len))
+        log_warn("a flipped bit in a file of the data directory was corrected. Check the disk",
+                 "file='%s'", path);
+    if (len >= 0)
+        *out = json_loadb(text, (size_t)len, 0, NULL);
+    mem_free(text);
+    return *out ? 0 : rc;
+}
 
 int json_file_load(const char *directory, const char *name, json_t **out)
 {
     char path[PATH_MAX];
     int fd;
+    int rc;
 
     *out = NULL;
     if (snprintf(path, sizeof path, "%s/%s", directory, name) >= PATH_MAX)
@@ -23,17 +50,23 @@ int json_file_load(const char *directory, const char *name, json_t **out)
     fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return errno == ENOENT ? 0 : -errno;
-    *out = json_loadfd(fd, 0, NULL);
+    rc = read_file(fd, path, out);
     close(fd);
-    return *out ? 0 : ERR_CORRUPT;
+    return rc;
 }
 
 /* It has no secrets, and the node must be able to read what root's tools have written. */
 static int write_file(const char *path, const json_t *json)
 {
     char *text = json_dumps(json, JSON_INDENT(2));
-    int rc = text ? file_replace(path, str_from_c(text), 0644) : -EIO;
+    struct str summed;
+    int rc;
 
+    if (!text)
+        return -EIO;
+    summed = summed_json_write(str_from_c(text));
+    rc = file_replace(path, summed, 0644);
+    str_free(summed);
     free(text);
     return rc;
 }

@@ -9,7 +9,7 @@
 
 /* `*out` is the caller's, or NULL if there is no such file. Errors: ERR_CORRUPT, -errno. */
 MUST_CHECK int json_file_load(const char *directory, const char *name, json_t **out);
-/* Takes `json`; NULL removes the file. The change is synced. Errors: -errno. */
+/* Takes `json`, an object with members; NULL removes the file. The change is synced. Errors: -errno. */
 MUST_CHECK int json_file_save(const char *directory, const char *name, json_t *json);
 
 #endif

@@ -2,6 +2,8 @@
 /* --recover: catalog records whose predecessors were lost, and what is known of queues. */
 #include "core/recovery/mend.h"
 
+#include <stdio.h>
+
 /* How far a number that is made up here lies above all that were seen: records behind the damage carry numbers
  * in between. */
 #define NUMBERS_APART (UINT64_C(1) << 36)
@@ -120,20 +122,64 @@ int mend_catalog(struct recovery *recovery, const struct catalog_command *comman
                         STR_ARG(command->binding.source), STR_ARG(command->binding.destination));
 }
 
+/* ---- queues, as people know them ---- */
+
+struct naming {
+    uint64_t incarnation;
+    struct queue_title title;
+};
+
+static void take_name(void *context, const struct catalog_command *command)
+{
+    struct naming *naming = context;
+
+    if (command->kind == CATALOG_QUEUE_DECLARE &&
+        command->queue_declare.incarnation == naming->incarnation)
+        (void)snprintf(naming->title.text, sizeof naming->title.text,
+                       "queue '%.*s' in vhost '%.*s'", STR_ARG(command->queue_declare.name),
+                       STR_ARG(command->vhost));
+}
+
+struct queue_title mend_name_queue(const struct recovery *recovery,
+                                   const struct recovered_queue *lane)
+{
+    struct naming naming = {.incarnation = recovery_number(lane)};
+
+    (void)snprintf(naming.title.text, sizeof naming.title.text, "queue %llu",
+                   recovery_number(lane));
+    catalog_emit(recovery->catalog, take_name, &naming);
+    return naming.title;
+}
+
+uint64_t mend_count_lost(const struct recovery *recovery, uint64_t incarnation)
+{
+    const struct recovered_queue *first = recovery_find(recovery, incarnation);
+    uint64_t lost = 0;
+
+    for (uint64_t i = 0; first && i <= first->last_lane; i++) {
+        const struct recovered_queue *lane = recovery_find(recovery, incarnation | i << LANE_SHIFT);
+
+        lost += lane ? lane->lost + lane->missing : 0;
+    }
+    return lost;
+}
+
 /* ---- queues whose record was lost ---- */
 
 /* Count what all lanes of the queue have. `first` is its lane 0. */
-static void count_messages(const struct recovery *recovery, const struct recovered_queue *first,
-                           size_t *messages, size_t *pages)
+static size_t count_messages(const struct recovery *recovery, const struct recovered_queue *first)
 {
-    *messages = 0;
-    *pages = 0;
+    size_t messages = 0;
+
     for (uint64_t i = 0; i <= first->last_lane; i++) {
         const struct recovered_queue *lane =
             recovery_find(recovery, first->incarnation | i << LANE_SHIFT);
-        *messages += lane ? lane->count - lane->gone : 0;
-        *pages += lane ? lane->page_count : 0;
+
+        messages += lane ? lane->count - lane->gone : 0;
+        for (size_t page = 0; lane && page < lane->page_count; page++)
+            messages += bits_count(&lane->pages[page].page.live);
     }
+    return messages;
 }
 
 /* Those of which not even a declaration or a deletion was seen. */
@@ -142,16 +188,15 @@ int mend_check(struct recovery *recovery)
     for (size_t i = 0; i < recovery->queue_capacity; i++) {
         struct recovered_queue *queue = recovery->queues[i];
         size_t messages;
-        size_t pages;
         if (!queue || queue->is_known || queue->incarnation > LANE_REST)
             continue;
         queue->is_known = true;
-        count_messages(recovery, queue, &messages, &pages);
-        if (messages + pages > 0)
-            return recovery_bad(recovery,
-                                "queue %llu: its declaration is lost, and with it %zu messages"
-                                " and %zu pages of them",
-                                recovery_number(queue), messages, pages);
+        messages = count_messages(recovery, queue);
+        if (messages > 0)
+            return recovery_bad(
+                recovery,
+                "queue %llu: its declaration is lost, and with it its name and %zu messages",
+                recovery_number(queue), messages);
     }
     return 0;
 }

@@ -13,6 +13,16 @@ unsigned long long recovery_number(const struct recovered_queue *lane);
 __attribute__((format(printf, 2, 3))) int recovery_bad(struct recovery *recovery,
                                                        const char *format, ...);
 
+struct queue_title {
+    char text[560];
+};
+
+/* "queue 'q' in vhost '/'", or its number if the catalog does not have it. It walks the catalog. */
+struct queue_title mend_name_queue(const struct recovery *recovery,
+                                   const struct recovered_queue *lane);
+/* At most so many messages of the queue were in records that are missing between those that were replayed. */
+uint64_t mend_count_lost(const struct recovery *recovery, uint64_t incarnation);
+
 /* Note whose declaration or deletion was seen, also of a record that the checkpoint has already. */
 void mend_note_queues(struct recovery *recovery, const struct catalog_command *command);
 /* The catalog was given `command`, with this result. What it did not apply and can be is applied. ERR_CORRUPT:

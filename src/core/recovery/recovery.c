@@ -252,12 +252,13 @@ static int gap(struct recovery *recovery, struct recovered_queue *queue, uint64_
 {
     int rc;
 
+    queue->missing += sequence - queue->sequence - 1;
     if (queue->sequence == 0) {
         queue->headless = id;
         return 0;
     }
-    rc = recovery_bad(recovery, "queue %llu: command %llu is followed by %llu",
-                      recovery_number(queue), (unsigned long long)queue->sequence,
+    rc = recovery_bad(recovery, "%s: command %llu is followed by %llu",
+                      mend_name_queue(recovery, queue).text, (unsigned long long)queue->sequence,
                       (unsigned long long)sequence);
     return recovery->recovers ? 0 : rc;
 }
@@ -325,10 +326,14 @@ static int enqueue(struct recovery *recovery, struct cursor *in, uint64_t id, bo
         return 0; /* its part of the state was written behind it */
     if (has_body)
         describe(&entry, &body);
+    if (queue->missing > 0 && entry.position >= queue->tail) {
+        queue->lost += MIN(queue->missing, entry.position - queue->tail);
+        queue->missing = 0;
+    }
     if (queue_model_add(queue, &entry) != 0)
-        return recovery_bad(recovery, "queue %llu: position %llu comes after %llu",
-                            recovery_number(queue), (unsigned long long)entry.position,
-                            (unsigned long long)queue->tail);
+        return recovery_bad(recovery, "%s: position %llu comes after %llu",
+                            mend_name_queue(recovery, queue).text,
+                            (unsigned long long)entry.position, (unsigned long long)queue->tail);
     if (command.transaction != 0)
         add_step(get_undo(recovery, command.transaction), &(struct undo_step){queue, entry, true});
     return 0;
@@ -646,7 +651,7 @@ static int queue_state(struct recovery *recovery, struct cursor *in)
             return recovery_bad(recovery, "queue state with pages out of order");
     }
     if (tail > QUEUE_POSITION_MAX)
-        return recovery_bad(recovery, "queue %llu: it ends at %llu", recovery_number(queue),
+        return recovery_bad(recovery, "%s: it ends at %llu", mend_name_queue(recovery, queue).text,
                             (unsigned long long)tail);
     /* The last record of a queue has the true end; those before end at their last entry. */
     queue->tail = MAX(queue->tail, tail);
@@ -886,8 +891,8 @@ int recovery_check(struct recovery *recovery, uint64_t *id)
     }
     *id = search.found->headless;
     search.found->headless = 0;
-    return recovery_bad(recovery, "queue %llu: its first commands are missing",
-                        recovery_number(search.found));
+    return recovery_bad(recovery, "%s: its first commands are missing",
+                        mend_name_queue(recovery, search.found).text);
 }
 
 /* ---- life ---- */

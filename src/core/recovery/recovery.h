@@ -54,6 +54,8 @@ struct recovered_queue {
     bool is_known;      /* in lane 0: the queue's declaration or its deletion was seen; noted when
                            recovering */
     uint64_t headless;  /* the first record, when those before it were not seen; else 0 */
+    uint64_t missing;   /* when recovering: commands that were lost since its last message ... */
+    uint64_t lost;      /* ... and how many messages those before may have brought */
     struct recovered_entry *entries; /* by position; some may be gone */
     size_t count;
     size_t capacity;
@@ -94,7 +96,7 @@ struct recovery {
     struct applied_entry applied;
     bool has_undone;  /* something of transactions that had no commit record */
     bool recovers;    /* records behind a gap are applied, after ERR_CORRUPT has told of it once */
-    char reason[512]; /* why the last record was refused */
+    char reason[700]; /* why the last record was refused */
 };
 
 void recovery_init(struct recovery *recovery);

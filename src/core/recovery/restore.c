@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "core/queue/replica/copy.h"
 #include "core/queue/replica/copy_history.h"
+#include "core/recovery/mend.h"
 #include "core/recovery/queue_model.h"
 #include "core/stream/state.h"
 
@@ -15,19 +16,51 @@
 #include "core/queue/classic/classic.h"
 #include "core/recovery/past_records.h"
 
+/* What --recover has dropped of one queue. */
+struct loss {
+    uint64_t messages;
+    uint64_t first; /* identity of the first record that could not be read */
+};
+
 struct restoring {
     struct lane *lane;
     const struct recovered_queue *model;
     struct log *log;
     struct log_error *error;
+    struct loss *loss;
 };
 
 /* ---- what can be read, after damage ---- */
 
+static void note_loss(struct restoring *restoring, uint64_t id, uint64_t messages)
+{
+    if (restoring->loss->messages == 0)
+        restoring->loss->first = id;
+    restoring->loss->messages += messages;
+}
+
+/* `unsure`: so many more may have been in records of which nothing is left. */
+static void report_loss(const struct queue *queue, const struct loss *loss, uint64_t unsure,
+                        struct log *log)
+{
+    struct log_error error = {0};
+
+    if (loss->messages + unsure == 0)
+        return;
+    if (loss->messages > 0)
+        log_locate(log, loss->first, &error);
+    snprintf(error.reason, sizeof error.reason,
+             "queue '%.*s' in vhost '%.*s': %s%llu messages are lost", STR_ARG(queue->name),
+             STR_ARG(queue->vhost), unsure > 0 ? "up to " : "",
+             (unsigned long long)(loss->messages + unsure));
+    log_report(log, &error);
+}
+
+/* Messages, their chunks and pages have checksums of their own. */
 static int read_record(struct restoring *restoring, uint64_t id, enum record_kind kind,
                        struct record_header *header, const uint8_t **payload)
 {
-    int rc = log_read(restoring->log, id, header, payload, restoring->error);
+    int rc = log_read_unchecked(restoring->log, id, header, payload, restoring->error);
 
     if (rc == 0 && kind != 0 && header->kind != kind)
         rc = ERR_CORRUPT;
@@ -71,18 +104,17 @@ static int check_body(struct restoring *restoring, uint64_t id)
     return rc;
 }
 
-/* 0: it is there. ERR_NOT_FOUND: it is not, and that was reported. */
+/* 0: it is there. ERR_NOT_FOUND: it is not, and that was noted. */
 static int look_at(struct restoring *restoring, uint64_t id)
 {
     int rc;
 
     if (!log_recovers(restoring->log))
         return 0;
-    *restoring->error = (struct log_error){.reason = "a message is damaged"};
     rc = check_body(restoring, id);
     if (rc != ERR_CORRUPT && rc != ERR_NOT_FOUND)
         return rc;
-    log_report(restoring->log, restoring->error);
+    note_loss(restoring, id, 1);
     return ERR_NOT_FOUND;
 }
 
@@ -129,7 +161,7 @@ static int restore_taken_apart(struct restoring *restoring, const struct recover
         rc = record_page_read(payload, header.bytes, restoring->model->incarnation, page->first,
                               entries, ENTRIES_PER_CHUNK);
     if (rc == ERR_CORRUPT || rc == ERR_NOT_FOUND) {
-        log_report(restoring->log, restoring->error);
+        note_loss(restoring, page->page.id, bits_count(&page->page.live));
         return 0;
     }
     for (uint32_t i = bits_next(&page->page.live, 0); rc == 0 && i < ENTRIES_PER_CHUNK;
@@ -216,9 +248,9 @@ static void restore_copy(struct lane *lane, const struct recovered_queue *model)
 }
 
 static int restore_lane(struct lane *lane, const struct recovered_queue *model, struct log *log,
-                        struct log_error *error)
+                        struct log_error *error, struct loss *loss)
 {
-    struct restoring restoring = {lane, model, log, error};
+    struct restoring restoring = {lane, model, log, error, loss};
     size_t entry = 0;
     size_t page = 0;
     uint64_t end = model->tail;
@@ -255,6 +287,7 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
 {
     struct classic_queue *classic = classic_of(queue);
     const struct recovered_queue *first = recovery_find(recovery, queue->ref.incarnation);
+    struct loss loss = {0};
     struct lane *lane;
     int rc = 0;
 
@@ -267,8 +300,10 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
     for (uint32_t i = 0; rc == 0 && (lane = queue_lane(queue, i)); i++) {
         const struct recovered_queue *model = recovery_find(recovery, lane->incarnation);
         if (model)
-            rc = restore_lane(lane, model, log, error);
+            rc = restore_lane(lane, model, log, error, &loss);
     }
+    if (rc == 0 && log_recovers(log))
+        report_loss(queue, &loss, mend_count_lost(recovery, queue->ref.incarnation), log);
     return rc;
 }
 

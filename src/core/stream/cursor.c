@@ -213,22 +213,51 @@ static void read_ahead(struct tape_cursor *cursor, struct cursor_read *read, uin
     submit_read(stream_host_of(stream), read);
 }
 
-static COLD void name_damage(const struct queue *queue, const struct archive_read *read)
+/* The damage lies between the chunks that the cursor has read and the next whole one, or the ends of the file. */
+static uint64_t count_damaged(const struct tape_cursor *cursor, const struct archive_read *read)
 {
+    const struct tape *tape = &cursor->stream->tape;
+    uint64_t index = read->file.number - tape_files(tape).first;
+    struct str before = cursor->now ? cursor->now->read.chunks : (struct str){0};
+    const struct tape_segment *segment;
+    uint64_t first;
+    uint64_t end;
+
+    if (index >= tape->segments.count)
+        return 0; /* retention has removed it meanwhile */
+    segment = tape_segment(tape, (uint32_t)index);
+    first = segment->first_offset;
+    end = read->next_offset != 0 ? read->next_offset : segment->end.offset;
+    for (size_t at = 0; at < before.len;) {
+        struct chunk_header header = chunk_header_read((const uint8_t *)before.data + at);
+
+        if (header.offset + header.records <= end)
+            first = MAX(first, header.offset + header.records);
+        at += chunk_bytes(&header);
+    }
+    return end - MIN(first, end);
+}
+
+static COLD void name_damage(const struct tape_cursor *cursor, const struct archive_read *read)
+{
+    const struct queue *queue = &cursor->stream->queue;
+    unsigned long long messages = count_damaged(cursor, read);
     unsigned long long byte = archive_file_offset(&read->file, read->position);
     char file[DISK_NAME_MAX];
 
     archive_file_name(&read->file, file);
     if (read->has_skipped)
-        log_warn_rarely("a consumer skips damaged chunks of a stream (policy stream-skip-damaged). "
-                        "Check the disk",
-                        "stream='%.*s' vhost='%.*s' file=%s byte=%llu bytes=%zu",
-                        STR_ARG(queue->name), STR_ARG(queue->vhost), file, byte, read->chunks.len);
+        log_warn_rarely(
+            "a consumer skips damaged chunks of a stream (policy stream-skip-damaged). "
+            "Check the disk",
+            "stream='%.*s' vhost='%.*s' file=%s byte=%llu bytes=%zu messages_at_most=%llu",
+            STR_ARG(queue->name), STR_ARG(queue->vhost), file, byte, read->chunks.len, messages);
     else
         log_error("a chunk of a stream cannot be read, and consumers stop there: repair the file, "
                   "or set the policy stream-skip-damaged",
-                  "stream='%.*s' vhost='%.*s' file=%s byte=%llu error='%s'", STR_ARG(queue->name),
-                  STR_ARG(queue->vhost), file, byte, err_text(read->job.rc));
+                  "stream='%.*s' vhost='%.*s' file=%s byte=%llu error='%s' messages_at_most=%llu",
+                  STR_ARG(queue->name), STR_ARG(queue->vhost), file, byte, err_text(read->job.rc),
+                  messages);
 }
 
 /* Make cursor->ahead the current buffer, and start the next read. */
@@ -243,7 +272,7 @@ static enum tape_answer take_ahead(struct tape_cursor *cursor)
         return TAPE_WAIT;
     read = &cursor->ahead->read;
     if (UNLIKELY(read->job.rc != 0 || read->has_skipped))
-        name_damage(&cursor->stream->queue, read);
+        name_damage(cursor, read);
     if (UNLIKELY(read->job.rc != 0)) {
         tape_cursor_close(cursor);
         return TAPE_UNREADABLE;

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/shortage.h"
+#include "core/stream/files.h"
 #include "core/stream/state.h"
 
 #include <stdio.h>
@@ -39,6 +40,7 @@ struct restoring {
     uint32_t pieces;           /* ... pieces ... */
     uint64_t bytes;            /* ... and bytes have come */
     uint64_t state_sequence;   /* the checkpoint reflects the records up to this one */
+    bool has_complained;
 };
 
 /* ---- keeping ---- */
@@ -346,7 +348,23 @@ static int complain(struct restoring *r, const struct kept_record *record, const
     if (!log_recovers(r->log))
         return ERR_CORRUPT;
     log_report(r->log, r->error);
+    r->has_complained = true;
     return 0;
+}
+
+/* The offsets that are not in files yet, and that no chunk has. */
+static void report_lost(struct restoring *r)
+{
+    const struct tape *tape = r->tape;
+    uint64_t lost = tape->end.offset - tape->stored.offset;
+
+    for (uint32_t i = 0; i < tape->fresh.count; i++)
+        lost -= MIN(lost, (uint64_t)chunk_header_read(tape_fresh(tape, i)->data).records);
+    *r->error = (struct log_error){0};
+    snprintf(r->error->reason, sizeof r->error->reason,
+             "stream '%.*s' in vhost '%.*s': %llu messages are lost", STR_ARG(r->stream->name),
+             STR_ARG(r->stream->vhost), (unsigned long long)lost);
+    log_report(r->log, r->error);
 }
 
 static int take(struct restoring *r, const struct kept_record *record)
@@ -394,6 +412,8 @@ int stream_replay_tape(struct stream_replay *replay, struct replayed_tape *strea
         record->payload = (struct str){0};
     }
     drop_unfinished(&r);
+    if (rc == 0 && r.has_complained)
+        report_lost(&r);
     return rc;
 }
 
@@ -411,5 +431,5 @@ int stream_replay_restore(struct stream_replay *replay, struct stream_queue *str
     queue->copy_id = replayed.copy_id;
     stream->tape.stage = queue->host->stage;
     stream->needs_round = true;
-    return rc;
+    return rc == 0 ? stream_check_files(stream, log, error) : rc;
 }

@@ -167,8 +167,12 @@ static int load(struct node *node, const struct settings *settings, const struct
     node_await_recovery(node);
     if (!log_report_name(node->log))
         return 0;
-    log_warn("the data directory was recovered with data loss; see the report", "file=%s/%s",
-             settings->data_dir, log_report_name(node->log));
+    if (log_has_dropped(node->log))
+        log_warn("the data directory was recovered with data loss; see the report", "file=%s/%s",
+                 settings->data_dir, log_report_name(node->log));
+    else
+        log_warn("the data directory was repaired, and no message was lost; see the report",
+                 "file=%s/%s", settings->data_dir, log_report_name(node->log));
     /* A checkpoint now, so that the next start does not read the damage
      * again and needs no --recover. */
     atomic_store(&node->wants_checkpoint, true);

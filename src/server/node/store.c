@@ -2,6 +2,7 @@
 /* From the option --data-dir to an open log. */
 #include "server/node/store.h"
 
+#include "backup/directory.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/file_replace.h"
@@ -97,7 +98,8 @@ void store_complain(const struct settings *settings, const struct log_error *err
               error->file[0] ? ", file " : "", error->file, offset,
               error->reason[0] ? error->reason : err_text(code));
     if (code == ERR_CORRUPT)
-        lines_add(errors, "nothing was changed. Start with --recover to keep everything readable; "
+        lines_add(errors, "nothing was changed. Put a missing file back if you have it, restore a "
+                          "backup, or start with --recover to keep everything readable; "
                           "what is dropped is written to a report there");
     if (code == -ENOSPC)
         complain_of_room(settings, errors);
@@ -227,14 +229,37 @@ static int open_spill(const struct settings *settings, uint16_t streams, struct 
     return rc;
 }
 
+/* A backup has no file that a log knows, so it would pass for a new directory. One that has a log, too, is that log's. */
+static int check_is_no_backup(const struct settings *settings, struct lines *errors)
+{
+    const char *path = settings->data_dir;
+
+    if (!directory_has_backup(path))
+        return 0;
+    if (directory_has(path, FORMAT_FILE)) {
+        log_warn("the data directory also holds the files of a backup, which the node does not "
+                 "read; 'tokkictl restore' makes a data directory of a backup",
+                 "path='%s'", path);
+        return 0;
+    }
+    lines_add(errors, "'%s' holds a backup, and is no data directory; nothing was changed", path);
+    lines_add(errors,
+              "make a data directory of it with 'tokkictl restore %s --data-dir NEW', and "
+              "start the broker there",
+              path);
+    return ERR_REFUSED;
+}
+
 int store_open(const struct settings *settings, uint16_t streams, struct log **out,
                struct log **spill, struct lines *errors)
 {
     struct log_settings log_settings;
     struct log_error error = {0};
     struct disk *disk = NULL;
-    int rc = open_disk(settings, &disk, errors);
+    int rc = check_is_no_backup(settings, errors);
 
+    if (rc == 0)
+        rc = open_disk(settings, &disk, errors);
     if (rc != 0)
         return rc;
     log_settings = log_settings_of(settings, streams); /* the directory exists now */

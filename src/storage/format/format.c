@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/cursor.h"
 #include "base/err.h"
+#include "storage/format/one_bit.h"
 
 #include <isa-l/crc.h>
 
@@ -213,4 +214,92 @@ int frame_header_read(const uint8_t *at, size_t left, struct frame_header *out)
         out->bytes > left - FRAME_HEADER_BYTES)
         return ERR_CORRUPT;
     return crc == frame_crc(at, out->bytes) ? 0 : ERR_CORRUPT;
+}
+
+void frame_add_to_parity(uint8_t *sum, const uint8_t *frame, size_t bytes)
+{
+    for (size_t i = 0; i < bytes; i++)
+        sum[i] ^= frame[i];
+}
+
+/* ---- repairs ---- */
+
+struct suspect {
+    const uint8_t *at;
+    size_t left;
+    uint32_t seed;
+};
+
+static bool is_whole_batch_header(void *context)
+{
+    const struct suspect *suspect = context;
+
+    return batch_header_read(suspect->at, suspect->seed, &(struct batch_header){0}) == 0;
+}
+
+static bool is_whole_part(void *context)
+{
+    const struct suspect *suspect = context;
+
+    return part_header_read(suspect->at, suspect->left, suspect->seed, &(struct part_header){0}) ==
+           0;
+}
+
+static bool is_whole_frame(void *context)
+{
+    const struct suspect *suspect = context;
+
+    return frame_header_read(suspect->at, suspect->left, &(struct frame_header){0}) == 0;
+}
+
+/* `bit` counts from the end of the header. */
+static uint64_t repair_payload(uint8_t *at, size_t header_bytes, uint64_t bit,
+                               bool (*is_whole)(void *context), struct suspect *suspect)
+{
+    if (bit == NO_BIT)
+        return NO_BIT;
+    bit += 8 * header_bytes;
+    bit_flip(at, bit);
+    if (is_whole(suspect))
+        return bit;
+    bit_flip(at, bit);
+    return NO_BIT;
+}
+
+uint64_t batch_header_repair(uint8_t *at, uint32_t seed)
+{
+    return bit_try_each(at, BATCH_HEADER_BYTES, is_whole_batch_header,
+                        &(struct suspect){at, BATCH_HEADER_BYTES, seed});
+}
+
+uint64_t part_repair(uint8_t *at, size_t left, uint32_t seed)
+{
+    struct suspect suspect = {at, left, seed};
+    uint32_t bytes;
+    uint64_t bit;
+
+    if (left < PART_HEADER_BYTES)
+        return NO_BIT;
+    bit = bit_try_each(at, PART_HEADER_BYTES, is_whole_part, &suspect);
+    bytes = load_u32(at + 8);
+    if (bit != NO_BIT || bytes > left - PART_HEADER_BYTES)
+        return bit;
+    bit = bit_locate(CRC_CASTAGNOLI, load_u32(at + 16) ^ part_crc(seed, at, bytes), bytes);
+    return repair_payload(at, PART_HEADER_BYTES, bit, is_whole_part, &suspect);
+}
+
+uint64_t frame_repair(uint8_t *at, size_t left)
+{
+    struct suspect suspect = {at, left, 0};
+    uint32_t bytes;
+    uint64_t bit;
+
+    if (left < FRAME_HEADER_BYTES)
+        return NO_BIT;
+    bit = bit_try_each(at, FRAME_HEADER_BYTES, is_whole_frame, &suspect);
+    bytes = load_u32(at + 20);
+    if (bit != NO_BIT || bytes > left - FRAME_HEADER_BYTES)
+        return bit;
+    bit = bit_locate(CRC_CASTAGNOLI, load_u32(at + 4) ^ frame_crc(at, bytes), bytes);
+    return repair_payload(at, FRAME_HEADER_BYTES, bit, is_whole_frame, &suspect);
 }

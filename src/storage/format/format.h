@@ -89,7 +89,17 @@ struct record_header {
     uint8_t version; /* the format that brought this kind, or its present layout */
 };
 
-enum frame_kind { FRAME_HEAD = 1, FRAME_RECORDS = 2, FRAME_PARTS = 3, FRAME_END = 4 };
+enum frame_kind {
+    FRAME_HEAD = 1,
+    FRAME_RECORDS = 2,
+    FRAME_PARTS = 3,
+    FRAME_END = 4,
+    FRAME_PARITY = 5, /* behind the end, where older programs do not look */
+};
+
+/* A parity frame holds the XOR of all earlier frames whose index is the same modulo this. With two, damage may cross the
+ * border between two frames. */
+#define PARITY_FRAMES 2U
 
 /* A piece of a checkpoint file. */
 struct frame_header {
@@ -128,5 +138,14 @@ MUST_CHECK int part_header_read(const uint8_t *at, size_t left, uint32_t seed,
 /* `left`: bytes from `at` to the end of the part. */
 MUST_CHECK int record_header_read(const uint8_t *at, size_t left, struct record_header *out);
 MUST_CHECK int frame_header_read(const uint8_t *at, size_t left, struct frame_header *out);
+
+/* Each corrects one flipped bit in what the function above has refused (one_bit.h). It returns the number of that bit, or
+ * NO_BIT if the damage is greater; then nothing is changed. */
+uint64_t batch_header_repair(uint8_t *at, uint32_t seed);
+uint64_t part_repair(uint8_t *at, size_t left, uint32_t seed);
+uint64_t frame_repair(uint8_t *at, size_t left);
+
+/* XORs `bytes` of a frame, with its header, into `sum`. */
+void frame_add_to_parity(uint8_t *sum, const uint8_t *frame, size_t bytes);
 
 #endif

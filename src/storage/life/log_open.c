@@ -7,6 +7,7 @@
 #include "storage/clean/clean.h"
 #include "storage/fetch/fetch_internal.h"
 #include "storage/log/cold_segment.h"
+#include "storage/log/newest.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -23,6 +24,8 @@ struct listing {
     size_t spare_count;
     uint64_t *checkpoints;
     size_t checkpoint_count;
+    char (*newest)[DISK_NAME_MAX]; /* the names of newest.h */
+    size_t newest_count;
 };
 
 static void push_number(uint64_t **numbers, size_t *count, uint64_t number)
@@ -42,6 +45,12 @@ static bool read_numbered_name(const char *name, const char *prefix, uint64_t *n
     return *end == '\0';
 }
 
+static void push_newest(struct listing *listing, const char *name)
+{
+    listing->newest = mem_resize(listing->newest, (listing->newest_count + 1) * DISK_NAME_MAX);
+    snprintf(listing->newest[listing->newest_count++], DISK_NAME_MAX, "%s", name);
+}
+
 static void note_name(void *context, const char *name)
 {
     struct listing *listing = context;
@@ -55,6 +64,8 @@ static void note_name(void *context, const char *name)
         push_number(&listing->spares, &listing->spare_count, number);
     else if (read_numbered_name(name, "checkpoint-", &number))
         push_number(&listing->checkpoints, &listing->checkpoint_count, number);
+    else if (str_starts_with(str_from_c(name), STR(NEWEST_PREFIX)))
+        push_newest(listing, name);
 }
 
 static void free_listing(struct listing *listing)
@@ -62,6 +73,7 @@ static void free_listing(struct listing *listing)
     mem_free(listing->segments);
     mem_free(listing->spares);
     mem_free(listing->checkpoints);
+    mem_free(listing->newest);
 }
 
 static void remove_quietly(struct log *log, const char *name)
@@ -117,7 +129,7 @@ static void set_aside(struct log *log, uint64_t number)
 
     segment_name(number, from);
     snprintf(to, sizeof to, "damaged-%016llx", (unsigned long long)number);
-    rc = disk_rename(log->disk, from, to);
+    rc = log->settings.is_read_only ? 0 : disk_rename(log->disk, from, to);
     if (rc != 0)
         log_warn("cannot quarantine a damaged file. Check the disk", "file=%s error='%s'", from,
                  err_text(rc));
@@ -261,7 +273,9 @@ static int note_files(struct log *log, const struct listing *listing, struct log
     for (size_t i = 0; i < listing->segment_count && rc == 0; i++)
         rc = note_segment(log, listing->segments[i], error);
     cold_segment_init(log);
-    return rc;
+    for (size_t i = 0; i < listing->newest_count; i++)
+        newest_read_name(log, listing->newest[i]);
+    return rc == 0 ? newest_check(log, error) : rc;
 }
 
 /* ---- what this directory is ---- */
@@ -302,7 +316,7 @@ static int write_format_of(struct log *log, uint64_t id, uint32_t format, struct
     int rc;
 
     log->directory_id = id;
-    rc = format_file_write(log, format);
+    rc = log->settings.is_read_only ? 0 : format_file_write(log, format);
     return rc == 0
                ? 0
                : log_error_set(error, rc, FORMAT_FILE, 0, "cannot be written: %s", err_text(rc));
@@ -328,7 +342,7 @@ static int mend_format(struct log *log, const struct listing *listing, int rc, b
                            "all segments belong to another data directory");
     if (rc != ERR_CORRUPT && rc != ERR_REFUSED && rc != -EIO)
         return rc;
-    log_report(log, error);
+    log_report_repair(log, error);
     /* Which format it had is unknown. A number that is too high only keeps older programs out. */
     return write_format_of(log, vote.whole > 0 ? vote.id : log->settings.seed | 1, FORMAT_NEWEST,
                            error);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/log/log_internal.h"
+#include "storage/log/newest.h"
 
 #include "base/cursor.h"
 
@@ -173,11 +174,25 @@ struct frame_writer {
     uint64_t checkpoint;
     uint32_t index;
     uint32_t copy_of; /* of the next frame, when copies are written; else 0 */
+    struct parity {
+        uint8_t *sum; /* heap; as long as the longest frame in it */
+        uint32_t bytes;
+    } parities[PARITY_FRAMES];
 };
 
 static uint8_t *frame_payload(struct frame_writer *to)
 {
     return to->buffer + FRAME_HEADER_BYTES;
+}
+
+static void add_to_parity(struct parity *parity, const uint8_t *frame, uint32_t bytes)
+{
+    if (bytes > parity->bytes) {
+        parity->sum = mem_resize(parity->sum, bytes);
+        memset(parity->sum + parity->bytes, 0, bytes - parity->bytes);
+        parity->bytes = bytes;
+    }
+    frame_add_to_parity(parity->sum, frame, bytes);
 }
 
 static int frame_put(struct frame_writer *to, enum frame_kind kind, uint32_t bytes)
@@ -190,6 +205,9 @@ static int frame_put(struct frame_writer *to, enum frame_kind kind, uint32_t byt
 
     memset(frame_payload(to) + bytes, 0, whole - FRAME_HEADER_BYTES - bytes);
     frame_header_write(&header, to->buffer);
+    if (kind != FRAME_PARITY)
+        add_to_parity(&to->parities[header.index % PARITY_FRAMES], to->buffer,
+                      FRAME_HEADER_BYTES + bytes);
     rc = disk_write(to->file, to->buffer, whole, to->at);
     to->at += whole;
     return rc;
@@ -245,6 +263,19 @@ static int put_records(struct frame_writer *to, const struct log_checkpoint *che
     return rc;
 }
 
+static int put_parities(struct frame_writer *to)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; i < PARITY_FRAMES && rc == 0; i++) {
+        const struct parity *parity = &to->parities[to->index % PARITY_FRAMES];
+
+        memcpy(frame_payload(to), parity->sum, parity->bytes);
+        rc = frame_put(to, FRAME_PARITY, parity->bytes);
+    }
+    return rc;
+}
+
 /* What is written twice. */
 static int put_vital(struct frame_writer *to, const struct log_checkpoint *checkpoint,
                      const struct live_places *places)
@@ -271,6 +302,10 @@ static int put_all(struct frame_writer *to, const struct log_checkpoint *checkpo
     to->copy_of = 0;
     if (rc == 0)
         rc = frame_put(to, FRAME_END, 0);
+    if (rc == 0)
+        rc = put_parities(to);
+    for (uint32_t i = 0; i < PARITY_FRAMES; i++)
+        mem_free(to->parities[i].sum);
     mem_free(places.all);
     return rc;
 }
@@ -339,6 +374,7 @@ static int name_file(struct log *log, uint64_t number)
         rc = disk_sync_dir(log->disk);
     if (rc != 0)
         return rc;
+    newest_note_checkpoint(log, number);
     pthread_mutex_lock(&log->mutex);
     old = log->checkpoint == log->pinned_checkpoint ? 0 : log->checkpoint;
     log->checkpoint = number;

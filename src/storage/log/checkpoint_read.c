@@ -5,6 +5,7 @@
 #include "base/cursor.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "storage/format/one_bit.h"
 #include "storage/log/log_internal.h"
 
 #include <errno.h>
@@ -28,6 +29,9 @@ struct frame_reader {
     uint32_t index; /* of the next frame */
     bool is_clean;
     bool is_damaged;
+    bool is_truncated;
+    bool only_looks;          /* it takes nothing and reports nothing */
+    uint64_t missing;         /* the segment that was last reported as such */
     struct lost_frames *lost; /* by index */
     size_t lost_count;
     uint32_t first_copy; /* its index; UINT32_MAX: none was seen */
@@ -47,12 +51,76 @@ static int pass_damage(struct frame_reader *from, int rc)
 {
     if ((rc != ERR_CORRUPT && rc != -EIO) || !from->log->settings.recovers)
         return rc;
-    log_report(from->log, from->error);
+    if (!from->only_looks)
+        log_report(from->log, from->error);
     from->is_damaged = true;
     return 0;
 }
 
 /* ---- frames ---- */
+
+static bool is_next(const struct frame_reader *from, const struct frame_header *frame)
+{
+    return frame->checkpoint == from->log->checkpoint && frame->index == from->index;
+}
+
+/* Does a whole frame of this checkpoint begin at `at`? It is in the buffer then. Most blocks show at their first bytes that
+ * none does. */
+static bool is_frame_at(struct frame_reader *from, uint64_t at, struct frame_header *frame)
+{
+    size_t got = 0;
+    int rc;
+
+    if (disk_read(from->file, from->buffer, FORMAT_BLOCK, at, &got) != 0 || got < FORMAT_BLOCK ||
+        !frame_may_begin(from->buffer))
+        return false;
+    /* What cannot be read may lie behind the frame. */
+    rc = log_read_around(from->log, from->file, from->buffer, FRAME_WHOLE_MAX, at, &got);
+    if (rc != 0 && rc != ERR_CORRUPT)
+        return false;
+    return frame_header_read(from->buffer, got, frame) == 0 &&
+           frame->checkpoint == from->log->checkpoint;
+}
+
+/* The next frame is the XOR of its parity frame and the others in that, if none of these is lost, too. */
+static bool rebuild_frame(struct frame_reader *from, struct frame_header *frame)
+{
+    uint8_t *sum = mem_alloc_zero(FRAME_WHOLE_MAX);
+    uint32_t covered = 0; /* by the parity frame */
+    uint32_t found = 0;
+
+    for (uint64_t at = 0; at < from->size; at += FORMAT_BLOCK) {
+        if (!is_frame_at(from, at, frame))
+            continue;
+        at += (FRAME_HEADER_BYTES + frame->bytes - 1) / FORMAT_BLOCK * FORMAT_BLOCK;
+        if (frame->index % PARITY_FRAMES != from->index % PARITY_FRAMES)
+            continue;
+        if (frame->kind == FRAME_PARITY) {
+            frame_add_to_parity(sum, from->buffer + FRAME_HEADER_BYTES, frame->bytes);
+            covered = frame->index / PARITY_FRAMES;
+        } else {
+            frame_add_to_parity(sum, from->buffer, FRAME_HEADER_BYTES + frame->bytes);
+            found++;
+        }
+    }
+    memcpy(from->buffer, sum, FRAME_WHOLE_MAX);
+    mem_free(sum);
+    return found + 1 == covered && frame_header_read(from->buffer, FRAME_WHOLE_MAX, frame) == 0 &&
+           is_next(from, frame);
+}
+
+/* Parity comes first, because it cannot err. Checkpoints of programs before 0.12.0 have none. */
+static bool restore_frame(struct frame_reader *from, struct frame_header *frame)
+{
+    size_t got = 0;
+    int rc;
+
+    if (rebuild_frame(from, frame))
+        return true;
+    rc = log_read_around(from->log, from->file, from->buffer, FRAME_WHOLE_MAX, from->at, &got);
+    return rc == 0 && frame_repair(from->buffer, got) != NO_BIT &&
+           frame_header_read(from->buffer, got, frame) == 0 && is_next(from, frame);
+}
 
 /* The next frame; its payload is behind the header in the buffer. */
 static int read_frame(struct frame_reader *from, struct frame_header *frame)
@@ -63,29 +131,25 @@ static int read_frame(struct frame_reader *from, struct frame_header *frame)
     if (rc != 0 && rc != ERR_CORRUPT)
         return log_error_set(from->error, rc, from->name, from->at, "cannot be read: %s",
                              err_text(rc));
-    if (frame_header_read(from->buffer, got, frame) != 0)
-        return frame_error(from, "a frame of the checkpoint is damaged");
-    if (frame->checkpoint != from->log->checkpoint || frame->index != from->index)
-        return frame_error(from, "a frame of the checkpoint is out of place");
-    return 0;
+    rc = frame_header_read(from->buffer, got, frame);
+    if (rc == 0 && is_next(from, frame))
+        return 0;
+    if (from->log->settings.recovers && restore_frame(from, frame)) {
+        (void)frame_error(from, "a damaged frame of the checkpoint was repaired");
+        if (!from->only_looks)
+            log_report_repair(from->log, from->error);
+        return 0;
+    }
+    if (got < FORMAT_BLOCK)
+        return frame_error(from, "the checkpoint is truncated");
+    return frame_error(from, rc != 0 ? "a frame of the checkpoint is damaged"
+                                     : "a frame of the checkpoint is out of place");
 }
 
-/* Does a later frame of this checkpoint begin here? Most blocks show at their
- * first bytes that none does. */
 static bool is_later_frame(struct frame_reader *from, struct frame_header *frame)
 {
-    size_t got = 0;
-    int rc;
-
-    if (disk_read(from->file, from->buffer, FORMAT_BLOCK, from->at, &got) != 0 ||
-        got < FORMAT_BLOCK || !frame_may_begin(from->buffer))
-        return false;
-    /* What cannot be read may lie behind the frame. */
-    rc = log_read_around(from->log, from->file, from->buffer, FRAME_WHOLE_MAX, from->at, &got);
-    if (rc != 0 && rc != ERR_CORRUPT)
-        return false;
-    return frame_header_read(from->buffer, got, frame) == 0 &&
-           frame->checkpoint == from->log->checkpoint && frame->index >= from->index;
+    return is_frame_at(from, from->at, frame) && frame->index >= from->index &&
+           frame->kind != FRAME_PARITY;
 }
 
 static void note_lost(struct frame_reader *from, uint32_t end)
@@ -104,6 +168,7 @@ static int find_frame(struct frame_reader *from, struct frame_header *frame)
     while (from->at < from->size && !is_later_frame(from, frame));
     if (from->at >= from->size) {
         *frame = (struct frame_header){.index = from->index, .kind = FRAME_END};
+        from->is_truncated = true;
         return pass_damage(from, frame_error(from, "the checkpoint is truncated"));
     }
     note_lost(from, frame->index);
@@ -160,13 +225,17 @@ static int take_head(struct frame_reader *from, const struct frame_header *frame
     return 0;
 }
 
+/* A segment's parts stand together in the list, so --recover reports it once. */
 static int segment_is_missing(struct frame_reader *from, uint64_t number)
 {
     char name[DISK_NAME_MAX];
 
+    if (number == from->missing)
+        return 0;
+    from->missing = number;
     segment_name(number, name);
-    return log_error_set(from->error, ERR_CORRUPT, from->name, from->at,
-                         "%s, which the checkpoint needs, is missing", name);
+    return pass_damage(from, log_error_set(from->error, ERR_CORRUPT, from->name, from->at,
+                                           "%s, which the checkpoint needs, is missing", name));
 }
 
 static int take_places(struct frame_reader *from, const struct frame_header *frame)
@@ -190,8 +259,8 @@ static int take_places(struct frame_reader *from, const struct frame_header *fra
             segment = segment_find(log, number);
         if (segment)
             segment_add_part(log, segment, &part, offset);
-        else if (!log->settings.recovers)
-            return segment_is_missing(from, number);
+        else if (segment_is_missing(from, number) != 0)
+            return ERR_CORRUPT;
     }
     return 0;
 }
@@ -229,7 +298,7 @@ static int take_frame(struct frame_reader *from, const struct frame_header *fram
 {
     uint32_t place = frame->copy_of != 0 ? frame->copy_of - 1 : frame->index;
 
-    if (!is_wanted(from, frame))
+    if (!is_wanted(from, frame) || from->only_looks)
         return 0;
     if ((place == 0) != (frame->kind == FRAME_HEAD) && frame->kind != FRAME_END)
         return frame_error(from, "the checkpoint does not begin with its head");
@@ -241,6 +310,7 @@ static int take_frame(struct frame_reader *from, const struct frame_header *fram
     case FRAME_RECORDS:
         return pass_damage(from, take_records(from, frame));
     case FRAME_END:
+    case FRAME_PARITY:
         return 0;
     }
     return frame_error(from, "a frame of the checkpoint is of an unknown kind");
@@ -260,48 +330,76 @@ static int read_frames(struct frame_reader *from)
     return rc;
 }
 
-/* The report already says where the damage is; this adds what it has cost. */
-static void report_lost(struct frame_reader *from)
+/* Originals that neither a copy nor a repair has given back. */
+static uint32_t count_lost(const struct frame_reader *from)
 {
     uint32_t lost = 0;
 
     for (size_t i = 0; i < from->lost_count; i++)
         if (from->lost[i].first < from->first_copy)
             lost += MIN(from->lost[i].end, from->first_copy) - from->lost[i].first;
+    return lost - MIN(lost, from->replaced);
+}
+
+static bool has_lost(const struct frame_reader *from)
+{
+    return count_lost(from) > 0 || (from->is_truncated && from->first_copy == UINT32_MAX);
+}
+
+/* The report already says where the damage is; this adds what it has cost. */
+static void report_lost(struct frame_reader *from)
+{
     if (from->replaced > 0) {
         (void)log_error_set(from->error, 0, from->name, 0,
                             "%u damaged frames were restored from their copies", from->replaced);
-        log_report(from->log, from->error);
+        log_report_repair(from->log, from->error);
     }
-    if (lost > from->replaced) {
+    if (has_lost(from)) {
         (void)log_error_set(from->error, 0, from->name, 0,
-                            "%u frames are lost: the queues in them lack messages",
-                            lost - from->replaced);
+                            "the lists of some queues are lost, and with them their messages");
         log_report(from->log, from->error);
     }
 }
 
-int checkpoint_read(struct log *log, log_replay_fn fn, void *context, struct log_error *error)
+/* The caller frees from->lost. */
+static int read_file(struct frame_reader *from)
 {
-    struct frame_reader from = {
-        .log = log, .first_copy = UINT32_MAX, .fn = fn, .context = context, .error = error};
     int rc;
 
-    checkpoint_name(log->checkpoint, from.name);
-    rc = disk_open(log->disk, from.name, DISK_DIRECT, &from.file);
+    from->first_copy = UINT32_MAX;
+    checkpoint_name(from->log->checkpoint, from->name);
+    rc = disk_open(from->log->disk, from->name, DISK_DIRECT, &from->file);
     if (rc == 0)
-        rc = disk_size(from.file, &from.size);
+        rc = disk_size(from->file, &from->size);
     if (rc != 0) {
-        disk_close(from.file);
-        return log_error_set(error, rc, from.name, 0, "cannot be opened: %s", err_text(rc));
+        disk_close(from->file);
+        return log_error_set(from->error, rc, from->name, 0, "cannot be opened: %s", err_text(rc));
     }
-    from.buffer = mem_alloc_aligned(DISK_ALIGN, FRAME_WHOLE_MAX);
-    rc = read_frames(&from);
+    from->buffer = mem_alloc_aligned(DISK_ALIGN, FRAME_WHOLE_MAX);
+    rc = read_frames(from);
+    mem_free(from->buffer);
+    disk_close(from->file);
+    return rc;
+}
+
+bool checkpoint_has_lost_frames(struct log *log)
+{
+    struct log_error error;
+    struct frame_reader from = {.log = log, .only_looks = true, .error = &error};
+    bool is_lacking = read_file(&from) == 0 && has_lost(&from);
+
+    mem_free(from.lost);
+    return is_lacking;
+}
+
+int checkpoint_read(struct log *log, log_replay_fn fn, void *context, struct log_error *error)
+{
+    struct frame_reader from = {.log = log, .fn = fn, .context = context, .error = error};
+    int rc = read_file(&from);
+
     if (rc == 0)
         report_lost(&from);
-    mem_free(from.buffer);
     mem_free(from.lost);
-    disk_close(from.file);
     log->was_clean = rc == 0 && from.is_clean && !from.is_damaged;
     return rc;
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Damage in a checkpoint of several frames: --recover keeps every frame that is whole, and what
- * stands there twice is lost only when both are. */
+/* Damage in a checkpoint of several frames: --recover restores a frame from its parity, its checksum or
+ * its copy, else replays the whole log if that is there, and else keeps every frame that is whole. */
 #include "storage/log/log_fixture.h"
 
 #define CHECKPOINT "checkpoint-0000000000000001"
-/* The frames, one block each: what is vital, the states, the copies, the end. */
+/* The frames, one block each: what is vital, the states, the copies, the end. The parities follow. */
 enum { HEAD, PARTS, VITAL, STATES, STATES_2, STATES_3, HEAD_2, PARTS_2, VITAL_2, END, FRAMES };
 /* In each of VITAL, STATES, STATES_2 and STATES_3. */
 #define EACH 10U
@@ -18,7 +18,7 @@ static void gather(struct log_gather *to, uint32_t first)
 }
 
 /* A log with live bodies before the checkpoint and records behind it. */
-static void make(struct log_fixture *f)
+static void make_whole(struct log_fixture *f)
 {
     struct log_checkpoint *checkpoint;
 
@@ -39,12 +39,27 @@ static void make(struct log_fixture *f)
     assert_int_equal(log_wait_idle(f->log), 0);
     write_batch(f, BEHIND);
     fixture_end(f);
-    assert_int_equal(file_size(f->disk, CHECKPOINT), FRAMES * FORMAT_BLOCK);
+    assert_int_equal(file_size(f->disk, CHECKPOINT), (FRAMES + PARITY_FRAMES) * FORMAT_BLOCK);
 }
 
+/* The same, but the log cannot be replayed from its beginning, as after compaction: its first batch has no header. */
+static void make(struct log_fixture *f)
+{
+    make_whole(f);
+    assert_int_equal(disk_memory_corrupt(f->disk, "segment-0000000000000001", FORMAT_BLOCK, 0xFF),
+                     0);
+}
+
+/* As programs before 0.12.0 wrote it. */
+static void drop_parities(struct log_fixture *f)
+{
+    assert_int_equal(disk_memory_truncate(f->disk, CHECKPOINT, FRAMES * FORMAT_BLOCK), 0);
+}
+
+/* More than a checksum can locate. */
 static void damage(struct log_fixture *f, uint32_t frame)
 {
-    assert_int_equal(disk_memory_corrupt(f->disk, CHECKPOINT, frame * FORMAT_BLOCK + 21, 4), 0);
+    assert_int_equal(disk_memory_corrupt(f->disk, CHECKPOINT, frame * FORMAT_BLOCK + 21, 6), 0);
 }
 
 static bool has_state(const struct log_fixture *f, uint32_t number)
@@ -107,12 +122,62 @@ static void go_on(struct log_fixture *f)
 
 /* ---- tests ---- */
 
+static void assert_nothing_is_lost(struct log_fixture *f)
+{
+    recover(f, 0);
+    assert_false(log_has_dropped(f->log));
+    assert_int_equal(count_of(f, FIXTURE_KIND), BEHIND);
+    assert_bodies(f);
+    go_on(f);
+}
+
+static void test_parity_restores_any_two_neighbours(void **state)
+{
+    (void)state;
+    for (uint32_t frame = HEAD; frame < END; frame++) {
+        struct log_fixture f;
+        make(&f);
+        damage(&f, frame);
+        damage(&f, frame + 1);
+        assert_nothing_is_lost(&f);
+    }
+}
+
+static void test_a_flipped_bit_without_parity(void **state)
+{
+    (void)state;
+    for (uint32_t frame = HEAD; frame < END; frame++)
+        for (uint32_t at = 0; at < FRAME_HEADER_BYTES + 24; at += 5) {
+            struct log_fixture f;
+            make(&f);
+            drop_parities(&f);
+            assert_int_equal(disk_memory_corrupt(f.disk, CHECKPOINT, frame * FORMAT_BLOCK + at, 4),
+                             0);
+            assert_nothing_is_lost(&f);
+        }
+}
+
+static void test_a_whole_log_takes_the_place_of_lost_frames(void **state)
+{
+    struct log_fixture f;
+    (void)state;
+
+    make_whole(&f);
+    drop_parities(&f);
+    damage(&f, STATES_2);
+    recover(&f, UINT32_MAX);
+    assert_false(log_has_dropped(f.log));
+    assert_found(&f, BEFORE + BEHIND);
+    go_on(&f);
+}
+
 static void test_one_damaged_frame(void **state)
 {
     (void)state;
     for (uint32_t frame = HEAD; frame < FRAMES; frame++) {
         struct log_fixture f;
         make(&f);
+        drop_parities(&f);
         damage(&f, frame);
         recover(&f, frame == STATES || frame == STATES_2 || frame == STATES_3 ? 1U << frame : 0);
         assert_int_equal(count_of(&f, FIXTURE_KIND), BEHIND);
@@ -134,7 +199,7 @@ static void test_an_original_and_its_copy(void **state)
     go_on(&f);
 }
 
-/* Then the whole log is replayed: nobody says where the checkpoint begins. */
+/* Then all that is left of the log is replayed: nobody says where the checkpoint begins. */
 static void test_both_heads(void **state)
 {
     struct log_fixture f;
@@ -144,7 +209,7 @@ static void test_both_heads(void **state)
     damage(&f, HEAD);
     damage(&f, HEAD_2);
     recover(&f, 0);
-    assert_int_equal(count_of(&f, FIXTURE_KIND), BEFORE + BEHIND);
+    assert_int_equal(count_of(&f, FIXTURE_KIND), BEHIND);
     go_on(&f);
 }
 
@@ -172,7 +237,7 @@ static void test_a_checkpoint_without_its_end(void **state)
         for (uint32_t i = MAX(frame, (uint32_t)VITAL); i <= STATES_3; i++)
             lost |= 1U << i;
         recover(&f, lost);
-        assert_int_equal(count_of(&f, FIXTURE_KIND), frame == HEAD ? BEFORE + BEHIND : BEHIND);
+        assert_int_equal(count_of(&f, FIXTURE_KIND), BEHIND);
         go_on(&f);
     }
 }
@@ -209,6 +274,9 @@ static void test_parts_that_the_checkpoint_names_are_replayed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_parity_restores_any_two_neighbours),
+        cmocka_unit_test(test_a_flipped_bit_without_parity),
+        cmocka_unit_test(test_a_whole_log_takes_the_place_of_lost_frames),
         cmocka_unit_test(test_one_damaged_frame),
         cmocka_unit_test(test_an_original_and_its_copy),
         cmocka_unit_test(test_both_heads),

@@ -217,21 +217,24 @@ static void assert_reported(struct log_fixture *f, const char *file)
     assert_non_null(strstr(text, "offset"));
 }
 
-/* All batches but the damaged one are there; what is dropped is in the
- * report; and the log goes on. */
+/* A flipped bit costs nothing, and a cut what lay behind it; what is dropped is in the report; and the log goes on. */
 static void check_recovers(const struct original *o, uint64_t at, enum damage damage)
 {
     struct log_fixture f = damaged(o, SEGMENT, at, damage);
     struct log_settings settings = fixture_settings(&f);
     uint32_t batch = batch_of(o, at);
     uint32_t first = batch < BATCHES ? o->records[batch] : f.written;
-    uint32_t last = batch < BATCHES && damage == DAMAGE_FLIP ? o->records[batch + 1] : f.written;
+    uint32_t last = damage == DAMAGE_FLIP ? first : f.written;
 
     settings.recovers = true;
     fixture_open(&f, &settings);
     if (check_found(&f, first, last) > 0 && batch + 1 < BATCHES)
         assert_reported(&f, SEGMENT);
     write_batch(&f, 1);
+    if (damage == DAMAGE_FLIP) { /* the repair is on the disk */
+        fixture_again(&f);
+        assert_found(&f, f.written);
+    }
     fixture_free(&f);
 }
 
@@ -246,6 +249,24 @@ static void test_recover_keeps_what_can_be_read(void **state)
             check_recovers(&o, at, DAMAGE_FLIP);
             check_recovers(&o, at, DAMAGE_CUT);
         }
+    fixture_free(&o.f);
+}
+
+/* The third batch has three parts, of one record each. */
+static void test_recover_keeps_the_other_parts_of_a_batch(void **state)
+{
+    struct original o;
+    struct log_settings settings;
+    (void)state;
+
+    make_log(&o, true);
+    assert_int_equal(
+        disk_memory_corrupt(o.f.disk, SEGMENT, o.begins[2] + BATCH_HEADER_BYTES + 10, 0xFF), 0);
+    settings = fixture_settings(&o.f);
+    settings.recovers = true;
+    fixture_open(&o.f, &settings);
+    assert_int_equal(check_found(&o.f, o.records[2], o.records[3]), 1);
+    assert_reported(&o.f, SEGMENT);
     fixture_free(&o.f);
 }
 
@@ -401,8 +422,8 @@ static void test_damage_of_a_checkpoint(void **state)
     take_checkpoint(&o.f, 6, o.f.ids, 5, false);
     write_batch(&o.f, 2);
     fixture_end(&o.f);
-    /* HEAD, PARTS, RECORDS, copies of HEAD and PARTS, END: one block each. */
-    assert_int_equal(file_size(o.f.disk, CHECKPOINT), 6 * FORMAT_BLOCK);
+    /* HEAD, PARTS, RECORDS, copies of HEAD and PARTS, END, the parities: one block each. */
+    assert_int_equal(file_size(o.f.disk, CHECKPOINT), (6 + PARITY_FRAMES) * FORMAT_BLOCK);
     for (uint64_t block = 0; block < 6; block++)
         every_byte_of(&o, CHECKPOINT, block * FORMAT_BLOCK, block * FORMAT_BLOCK + 300, 8);
     fixture_free(&o.f);
@@ -421,7 +442,7 @@ static void write_segments(struct log_fixture *f)
 static void test_a_missing_segment(void **state)
 {
     (void)state;
-    for (uint64_t number = 1; number <= 3; number++) {
+    for (uint64_t number = 1; number <= 4; number++) {
         struct log_fixture f;
         struct log_settings settings;
         struct disk *original;
@@ -552,6 +573,7 @@ int main(void)
         cmocka_unit_test(test_no_byte_of_a_record_is_unchecked),
         cmocka_unit_test(test_a_batch_in_the_place_of_another),
         cmocka_unit_test(test_recover_keeps_what_can_be_read),
+        cmocka_unit_test(test_recover_keeps_the_other_parts_of_a_batch),
         cmocka_unit_test(test_damage_of_a_segment_header),
         cmocka_unit_test(test_damage_of_the_format_file),
         cmocka_unit_test(test_a_segment_header_stands_twice),

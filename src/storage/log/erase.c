@@ -4,29 +4,39 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "storage/log/log_internal.h"
+#include "storage/log/newest.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 struct names {
+    const char *const *prefixes; /* up to a NULL */
     char (*all)[DISK_NAME_MAX + 1];
     size_t count;
 };
 
 static void note_name(void *context, const char *name)
 {
-    static const char *const ours[] = {"segment-", "cold-",          "spare-",  "checkpoint-",
-                                       "damaged-", "recover-report", "stream-", "reserve-"};
     struct names *names = context;
 
-    for (size_t i = 0; i < ARRAY_LEN(ours); i++) {
-        if (strncmp(name, ours[i], strlen(ours[i])) != 0)
+    for (const char *const *prefix = names->prefixes; *prefix; prefix++) {
+        if (strncmp(name, *prefix, strlen(*prefix)) != 0)
             continue;
         names->all = mem_resize(names->all, (names->count + 1) * sizeof *names->all);
         snprintf(names->all[names->count++], sizeof *names->all, "%s", name);
     }
+}
+
+static int remove_all(struct disk *disk, const char *const *prefixes)
+{
+    struct names names = {.prefixes = prefixes};
+    int rc = disk_list(disk, note_name, &names);
+
+    for (size_t i = 0; i < names.count && rc == 0; i++)
+        rc = disk_unlink(disk, names.all[i]);
+    mem_free(names.all);
+    return rc == 0 ? disk_sync_dir(disk) : rc;
 }
 
 int log_directory_lock(struct disk *disk)
@@ -34,18 +44,17 @@ int log_directory_lock(struct disk *disk)
     return disk_lock(disk, LOCK_FILE);
 }
 
-/* The format file goes last: alone it is what a new directory begins with. */
+/* The files that vouch for others go first. The format file goes last: alone it is what a new directory begins with. */
 int log_directory_erase(struct disk *disk)
 {
-    struct names names = {0};
-    int rc = disk_list(disk, note_name, &names);
+    static const char *const first[] = {NEWEST_PREFIX, NULL};
+    static const char *const ours[] = {"segment-", "cold-",          "spare-",  "checkpoint-",
+                                       "damaged-", "recover-report", "stream-", "reserve-", NULL};
+    int rc = remove_all(disk, first);
 
-    for (size_t i = 0; i < names.count && rc == 0; i++)
-        rc = disk_unlink(disk, names.all[i]);
     if (rc == 0)
-        rc = disk_sync_dir(disk);
+        rc = remove_all(disk, ours);
     if (rc == 0)
         rc = disk_unlink(disk, FORMAT_FILE);
-    mem_free(names.all);
     return rc == -ENOENT ? 0 : rc;
 }

@@ -56,9 +56,10 @@ struct log_settings {
     uint64_t segment_bytes;    /* multiple of FORMAT_BLOCK */
     uint64_t checkpoint_bytes; /* log written between checkpoints */
     uint16_t streams;
-    bool is_threaded; /* false: log_step does the work, for tests that must repeat */
-    bool recovers;    /* go on after damage, with a report */
-    uint64_t seed;    /* of salts; random */
+    bool is_threaded;  /* false: log_step does the work, for tests that must repeat */
+    bool recovers;     /* go on after damage, with a report */
+    bool is_read_only; /* with `recovers`: nothing is mended on the disk, and there is no report */
+    uint64_t seed;     /* of salts; random */
     struct log_events events;
     log_mark_fn mark;      /* NULL: nothing is cleaned */
     uint64_t slack_bytes;  /* that may hold nothing live before the cleaner begins */
@@ -149,9 +150,13 @@ MUST_CHECK int log_replay(struct log *log, log_replay_fn fn, void *context,
                           struct log_error *error);
 
 /* The record `id`, read from the disk after log_replay and before log_start. Borrowed until the
- * next call. ERR_NOT_FOUND: no such part is known. ERR_CORRUPT: damaged. */
+ * next call. ERR_NOT_FOUND: no such part is known. ERR_CORRUPT: damaged. With --recover a flipped bit
+ * is repaired on the disk. */
 MUST_CHECK int log_read(struct log *log, uint64_t id, struct record_header *header,
                         const uint8_t **payload, struct log_error *error);
+/* The same for a caller who checks the record's own checksum: it may come from a damaged part, as in a fetch. */
+MUST_CHECK int log_read_unchecked(struct log *log, uint64_t id, struct record_header *header,
+                                  const uint8_t **payload, struct log_error *error);
 
 /* Where record `id` lies, for people: file and offset of `*error`; no file when it
  * is not known. Any thread. */
@@ -160,7 +165,13 @@ void log_locate(struct log *log, uint64_t id, struct log_error *error);
 /* Note something that --recover has dropped, or could not make use of; goes
  * to the report and the log. */
 void log_report(struct log *log, const struct log_error *error);
-/* Name of the report file, or NULL when nothing was dropped. */
+/* The same for damage that has cost nothing. */
+void log_report_repair(struct log *log, const struct log_error *error);
+/* A line for the report alone. */
+PRINTF_LIKE(2, 3) void log_report_line(struct log *log, const char *format, ...);
+/* Was log_report called? */
+bool log_has_dropped(const struct log *log);
+/* Name of the report file, or NULL when no damage was found. */
 const char *log_report_name(const struct log *log);
 
 /* Did the node before stop in good order (the checkpoint is the whole truth)? After log_replay. */

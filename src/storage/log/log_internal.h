@@ -85,7 +85,8 @@ struct segment_reader {
     uint64_t number; /* 0: none is open */
     uint64_t size;
     uint64_t loaded;
-    uint64_t checked; /* part whose checksum was right the last time */
+    uint64_t checked; /* part whose checksum was looked at last */
+    bool is_checked_damaged;
     uint64_t capacity;
     uint8_t *data;
 };
@@ -202,12 +203,15 @@ struct log {
     /* Replay. */
     struct log_position replay;
     struct segment_reader reader;
-    char report_name[DISK_NAME_MAX];
+    bool has_dropped;
     struct disk_file *report;
     uint64_t report_end;
 
     struct cold_segment cold; /* the helper's */
     struct reserve reserve;
+    /* What the files of newest.h say; 0: there is none. The writer's, and the helper's. */
+    uint64_t noted_segment;
+    uint64_t noted_checkpoint;
 
     const struct log_hooks *hooks;
     struct fetcher *fetcher;
@@ -363,6 +367,9 @@ bool checkpoint_is_durable(const struct log_checkpoint *checkpoint);
 MUST_CHECK int checkpoint_read(struct log *log, log_replay_fn fn, void *context,
                                struct log_error *error);
 
+/* Has the checkpoint lost frames that --recover cannot restore? Reports nothing. */
+bool checkpoint_has_lost_frames(struct log *log);
+
 /* segment_reader.c */
 /* disk_read; with --recover past blocks that the disk does not give, which read as zeros: then
  * ERR_CORRUPT, and `*got` counts. */
@@ -371,6 +378,8 @@ MUST_CHECK int log_read_around(const struct log *log, struct disk_file *file, ui
 MUST_CHECK int segment_reader_open(struct segment_reader *reader, struct log *log, uint64_t number);
 /* At least the bytes up to `end`, when the file has them. */
 MUST_CHECK int segment_reader_load(struct segment_reader *reader, uint64_t end);
+/* The byte at `offset` was corrected in `data`: correct it in the file, too. */
+MUST_CHECK int segment_reader_write_back(struct segment_reader *reader, uint64_t offset);
 void segment_reader_close(struct segment_reader *reader);
 
 /* Walk the records of a part; `id` of the first is record_id(part, 0). */

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/format/one_bit.h"
 #include "storage/log/log_internal.h"
 
 #include <errno.h>
@@ -57,32 +58,44 @@ static int take_record(void *context, uint64_t id, const struct record_header *h
                          "a record is malformed, or what it follows is missing");
 }
 
-static int walk_parts(struct replay *replay, const struct batch_header *batch, const uint8_t *bytes)
+/* `at` counts from the end of the batch's header. */
+static int take_part(struct replay *replay, const struct part_header *part, const uint8_t *bytes,
+                     uint32_t at)
 {
     struct log *log = replay->log;
-    uint32_t at = 0;
+
+    if (!part_places_fits(part->number, 0, part->bytes))
+        return ERR_CORRUPT;
+    segment_add_part(log, replay->segment, part,
+                     (uint32_t)replay->at.offset + BATCH_HEADER_BYTES + at);
+    if (part->number >= atomic_load(&log->next_part))
+        atomic_store(&log->next_part, part->number + 1);
+    /* Early programs wrote moved parts into the log itself. They change nothing. */
+    if (part->flags & PART_MOVED)
+        return 0;
+    log->was_clean = false;
+    return part_walk(part->number, bytes + at + PART_HEADER_BYTES, part->bytes, take_record,
+                     replay);
+}
+
+/* Only in a damaged batch is there something between its whole parts. The salt keeps it from passing for one. */
+static int walk_parts(struct replay *replay, const struct batch_header *batch)
+{
+    const uint8_t *bytes = replay->log->reader.data + replay->at.offset + BATCH_HEADER_BYTES;
     int rc = 0;
 
-    for (uint32_t i = 0; i < batch->parts && rc == 0; i++) {
+    for (uint32_t at = 0; at < batch->bytes && rc == 0;) {
         struct part_header part;
-        rc = part_header_read(bytes + at, batch->bytes - at, replay->segment->seed, &part);
-        if (rc != 0)
-            return rc; /* checked before: cannot be */
-        if (!part_places_fits(part.number, 0, part.bytes))
-            return ERR_CORRUPT;
-        segment_add_part(log, replay->segment, &part,
-                         (uint32_t)replay->at.offset + BATCH_HEADER_BYTES + at);
-        if (part.number >= atomic_load(&log->next_part))
-            atomic_store(&log->next_part, part.number + 1);
-        /* Early programs wrote moved parts into the log itself. They change nothing. */
-        if (!(part.flags & PART_MOVED)) {
-            log->was_clean = false;
-            rc = part_walk(part.number, bytes + at + PART_HEADER_BYTES, part.bytes, take_record,
-                           replay);
+
+        if (part_header_read(bytes + at, batch->bytes - at, replay->segment->seed, &part) != 0) {
+            at += RECORD_ALIGN;
+            continue;
         }
+        rc = take_part(replay, &part, bytes, at);
         at += PART_HEADER_BYTES + part.bytes;
     }
-    return rc;
+    return rc == ERR_CORRUPT ? report_damage(replay, replay->at.offset, "a record is malformed")
+                             : rc;
 }
 
 /* Are all parts whole? Before the first record is handed on: a batch counts
@@ -123,18 +136,23 @@ static bool header_at(struct replay *replay, uint64_t offset, struct batch_heade
            batch->segment == replay->segment->header.number;
 }
 
-/* The next batch, when it is there and whole. */
-static bool next_batch(struct replay *replay, struct batch_header *batch)
+/* The next batch, when its header is there. Its parts are loaded, and may be damaged. */
+static bool load_batch(struct replay *replay, struct batch_header *batch)
 {
-    struct segment_reader *reader = &replay->log->reader;
     uint64_t end;
 
     if (!header_at(replay, replay->at.offset, batch) || batch->sequence != replay->at.sequence)
         return false;
     end = replay->at.offset + BATCH_HEADER_BYTES + batch->bytes;
-    if (end > reader->size || !load_until(replay, end))
-        return false;
-    return parts_are_whole(replay, batch, reader->data + replay->at.offset + BATCH_HEADER_BYTES);
+    return end <= replay->log->reader.size && load_until(replay, end);
+}
+
+/* The next batch, when it is there and whole. */
+static bool next_batch(struct replay *replay, struct batch_header *batch)
+{
+    return load_batch(replay, batch) &&
+           parts_are_whole(replay, batch,
+                           replay->log->reader.data + replay->at.offset + BATCH_HEADER_BYTES);
 }
 
 /* ---- what follows the last whole batch of a segment ---- */
@@ -169,6 +187,28 @@ static struct segment *in_order(struct segment *segment)
     return segment && segment_is_cold(segment) ? NULL : segment;
 }
 
+static int report_break(struct replay *replay, const struct segment *next)
+{
+    uint64_t wanted = replay->segment->header.number + 1;
+    char reason[DISK_NAME_MAX + 64];
+    char name[DISK_NAME_MAX];
+
+    if (next->header.number == wanted)
+        return report_damage(replay, replay->at.offset,
+                             "batches are missing between here and the next segment");
+    segment_name(wanted, name);
+    snprintf(reason, sizeof reason, "%s, which follows here, is missing", name);
+    return report_damage(replay, replay->at.offset, reason);
+}
+
+/* --recover, at a batch that was durable, because others follow it. */
+static int take_whole_parts(struct replay *replay)
+{
+    struct batch_header batch;
+
+    return load_batch(replay, &batch) ? walk_parts(replay, &batch) : 0;
+}
+
 /* No whole batch is here: end of the segment, end of the log, or damage. Sets *done at the end. */
 static int pass_gap(struct replay *replay, bool *done)
 {
@@ -183,13 +223,16 @@ static int pass_gap(struct replay *replay, bool *done)
     }
     if (find_later(replay, &offset, &later)) {
         rc = report_damage(replay, replay->at.offset, "a batch is damaged; intact ones follow it");
+        if (rc == 0)
+            rc = take_whole_parts(replay);
         replay->at.offset = offset;
         replay->at.sequence = later.sequence;
         return rc;
     }
     if (next) {
-        rc = report_damage(replay, replay->at.offset,
-                           "batches are missing between here and the next segment");
+        rc = report_break(replay, next);
+        if (rc == 0)
+            rc = take_whole_parts(replay);
         go_to_segment(replay, next);
         return rc;
     }
@@ -205,6 +248,71 @@ static int segment_error(const struct replay *replay, int rc, uint64_t offset, c
     return log_error_set(replay->error, rc, name, offset, "cannot be %s: %s", what, err_text(rc));
 }
 
+/* ---- --recover: flipped bits ---- */
+
+/* `bit` counts from `offset`. */
+static bool keep_repair(struct replay *replay, uint64_t offset, uint64_t bit)
+{
+    if (bit == NO_BIT)
+        return false;
+    replay->read_error = segment_reader_write_back(&replay->log->reader, offset + bit / 8);
+    return replay->read_error == 0;
+}
+
+static bool repair_parts(struct replay *replay, const struct batch_header *batch)
+{
+    uint64_t at = replay->at.offset + BATCH_HEADER_BYTES;
+    uint64_t end = at + batch->bytes;
+    uint32_t seed = replay->segment->seed;
+
+    for (uint32_t i = 0; i < batch->parts;) {
+        uint8_t *bytes = replay->log->reader.data + at;
+        struct part_header part;
+
+        if (part_header_read(bytes, end - at, seed, &part) == 0) {
+            at += PART_HEADER_BYTES + part.bytes;
+            i++;
+        } else if (!keep_repair(replay, at, part_repair(bytes, end - at, seed))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The next batch is not whole. Is it after a flipped bit in its header, and one in each part, is corrected? */
+static bool repair_batch(struct replay *replay, struct batch_header *batch)
+{
+    struct segment_reader *reader = &replay->log->reader;
+    uint64_t offset = replay->at.offset;
+    struct batch_header later;
+    char name[DISK_NAME_MAX];
+
+    if (!replay->log->settings.recovers || replay->read_error != 0 ||
+        offset + FORMAT_BLOCK > reader->loaded)
+        return false;
+    if (!header_at(replay, offset, batch))
+        (void)keep_repair(replay, offset,
+                          batch_header_repair(reader->data + offset, replay->segment->seed));
+    if (replay->read_error != 0 || !load_batch(replay, batch) || !repair_parts(replay, batch) ||
+        !next_batch(replay, batch))
+        return false;
+    /* The very last batch is no damage: a power cut may have kept back a sector in which one bit was to change. */
+    if (in_order(replay->segment->next) || find_later(replay, &offset, &later)) {
+        segment_name(replay->segment->header.number, name);
+        log_error_set(replay->error, 0, name, replay->at.offset, "a flipped bit was repaired");
+        log_report_repair(replay->log, replay->error);
+    }
+    return true;
+}
+
+/* ---- all batches ---- */
+
+static void step_over(struct replay *replay, const struct batch_header *batch)
+{
+    replay->at.offset += format_round_up(BATCH_HEADER_BYTES + batch->bytes, FORMAT_BLOCK);
+    replay->at.sequence++;
+}
+
 static int replay_segments(struct replay *replay)
 {
     struct log *log = replay->log;
@@ -216,19 +324,16 @@ static int replay_segments(struct replay *replay)
         rc = segment_reader_open(&log->reader, log, replay->segment->header.number);
         if (rc != 0)
             return segment_error(replay, rc, 0, "opened");
-        if (!next_batch(replay, &batch)) {
+        if (!next_batch(replay, &batch) && !repair_batch(replay, &batch)) {
             if (replay->read_error == 0)
                 rc = pass_gap(replay, &done);
             if (replay->read_error != 0)
                 return segment_error(replay, replay->read_error, log->reader.loaded, "read");
             continue;
         }
-        rc = walk_parts(replay, &batch, log->reader.data + replay->at.offset + BATCH_HEADER_BYTES);
-        if (rc == ERR_CORRUPT)
-            rc = report_damage(replay, replay->at.offset, "a record is malformed");
+        rc = walk_parts(replay, &batch);
         log->replayed = replay->at.offset;
-        replay->at.offset += format_round_up(BATCH_HEADER_BYTES + batch.bytes, FORMAT_BLOCK);
-        replay->at.sequence++;
+        step_over(replay, &batch);
     }
     return rc;
 }
@@ -267,11 +372,44 @@ static int find_beginning(struct replay *replay)
     return 0;
 }
 
+/* Is every batch there that this directory ever had? Not after a segment was used again, or after a restore. */
+static bool has_whole_log(struct log *log, struct log_error *error)
+{
+    struct replay replay = {.log = log, .error = error};
+    struct segment *next = in_order(log->segments);
+    struct batch_header batch;
+    uint64_t offset;
+
+    if (!next || next->header.number != 1)
+        return false;
+    do {
+        go_to_segment(&replay, next);
+        if (segment_reader_open(&log->reader, log, next->header.number) != 0)
+            return false;
+        while (next_batch(&replay, &batch) || repair_batch(&replay, &batch))
+            step_over(&replay, &batch);
+        next = in_order(next->next);
+    } while (next && is_next_segment(&replay, next));
+    return !next && replay.at.sequence > 1 && !find_later(&replay, &offset, &batch) &&
+           replay.read_error == 0;
+}
+
 static int read_checkpoint(struct log *log, log_replay_fn fn, void *context,
                            struct log_error *error)
 {
-    int rc = log->checkpoint ? checkpoint_read(log, fn, context, error) : 0;
+    char name[DISK_NAME_MAX];
+    int rc;
 
+    if (log->checkpoint == 0)
+        return 0;
+    if (log->settings.recovers && checkpoint_has_lost_frames(log) && has_whole_log(log, error)) {
+        checkpoint_name(log->checkpoint, name);
+        log_error_set(error, 0, name, 0,
+                      "the checkpoint is damaged, so the queues were rebuilt from the segments");
+        log_report_repair(log, error);
+        return 0;
+    }
+    rc = checkpoint_read(log, fn, context, error);
     if (rc != ERR_CORRUPT || !log->settings.recovers)
         return rc;
     log_report(log, error);
@@ -302,34 +440,4 @@ int log_replay(struct log *log, log_replay_fn fn, void *context, struct log_erro
     log->position = replay.at;
     log->is_sealed = false;
     return rc;
-}
-
-/* ---- the report of --recover ---- */
-
-void log_report(struct log *log, const struct log_error *error)
-{
-    char line[DISK_NAME_MAX + sizeof error->reason + 64];
-    int n;
-
-    if (atomic_load(&log->disk->shortage) != 0)
-        return; /* It may be no damage, and log_start will refuse to go on. */
-    log_warn("recovery dropped damaged data; see recover-report.txt in the data directory",
-             "file=%s offset=%llu reason='%s'", error->file, (unsigned long long)error->offset,
-             error->reason);
-    if (!log->report) {
-        snprintf(log->report_name, sizeof log->report_name, "recover-report.txt");
-        if (disk_open(log->disk, log->report_name, DISK_CREATE, &log->report) != 0)
-            return;
-        if (disk_size(log->report, &log->report_end) != 0)
-            log->report_end = 0;
-    }
-    n = snprintf(line, sizeof line, "%s offset %llu: %s\n", error->file,
-                 (unsigned long long)error->offset, error->reason);
-    if (disk_write(log->report, line, (size_t)n, log->report_end) == 0)
-        log->report_end += (uint64_t)n;
-}
-
-const char *log_report_name(const struct log *log)
-{
-    return log->report ? log->report_name : NULL;
 }

@@ -149,6 +149,11 @@ uint64_t log_end(const struct log *log)
     return log->position.sequence;
 }
 
+uint64_t log_end_offset(const struct log *log)
+{
+    return log->position.offset;
+}
+
 uint64_t log_directory_id(const struct log *log)
 {
     return log->directory_id;

@@ -43,6 +43,8 @@ void log_unpin(struct log *log);
 
 /* The sequence number of the next batch. */
 uint64_t log_end(const struct log *log);
+/* Where the replay has ended in the last segment. */
+uint64_t log_end_offset(const struct log *log);
 uint64_t log_directory_id(const struct log *log);
 
 /* Calls `each` with all bytes that a start and its queues can read, in no order; they may overlap. Of the parts that the

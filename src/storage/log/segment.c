@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "storage/log/log_internal.h"
+#include "storage/log/newest.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -316,6 +317,8 @@ static int begin_segment(struct log *log, const char *from, uint64_t bytes)
         rc = rename_segment(log, from, name);
     if (rc == 0)
         rc = disk_sync_dir(log->disk);
+    if (rc == 0)
+        rc = newest_note_segment(log, header.number);
     if (rc != 0) {
         disk_close(file);
         return rc;
@@ -373,7 +376,10 @@ int segment_open_last(struct log *log)
     log->current = segment_find(log, log->position.segment);
     BUG_ON(!log->current, "the segment that is written to is unknown");
     segment_name(log->position.segment, name);
-    rc = disk_open(log->disk, name, DISK_DIRECT, &log->file);
+    newest_note_checkpoint(log, log->checkpoint);
+    rc = newest_note_segment(log, log->position.segment);
+    if (rc == 0)
+        rc = disk_open(log->disk, name, DISK_DIRECT, &log->file);
     return rc == 0 ? rewrite_last_batch(log) : rc;
 }
 

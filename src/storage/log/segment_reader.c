@@ -96,6 +96,18 @@ int segment_reader_load(struct segment_reader *reader, uint64_t end)
     return 0;
 }
 
+/* Only one sector changes, so a power cut leaves the bit right or as it was. */
+int segment_reader_write_back(struct segment_reader *reader, uint64_t offset)
+{
+    uint64_t block = offset / FORMAT_BLOCK * FORMAT_BLOCK;
+    int rc;
+
+    if (reader->log->settings.is_read_only)
+        return 0;
+    rc = disk_write(reader->file, reader->data + block, FORMAT_BLOCK, block);
+    return rc == 0 ? disk_sync(reader->file) : rc;
+}
+
 void segment_reader_close(struct segment_reader *reader)
 {
     disk_close(reader->file);

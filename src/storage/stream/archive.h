@@ -82,8 +82,9 @@ struct archive_read {
 
     uint8_t *buffer; /* heap, or NULL; kept for the next read. Freed by: the job's owner */
     size_t capacity;
-    struct str chunks; /* result, in `buffer` */
-    bool has_skipped;  /* result: `chunks` stand for damage */
+    struct str chunks;    /* result, in `buffer` */
+    bool has_skipped;     /* result: `chunks` stand for damage */
+    uint64_t next_offset; /* result at damage: of the first message behind it; 0: unknown */
 };
 
 /* Does that job at once, without an archive, and returns its rc. */

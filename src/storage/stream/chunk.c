@@ -3,6 +3,7 @@
 #include "storage/stream/chunk.h"
 
 #include "storage/format/format.h"
+#include "storage/format/one_bit.h"
 
 #include <isa-l/crc.h>
 
@@ -89,6 +90,15 @@ bool chunk_is_whole(struct str bytes, uint64_t position)
     header = chunk_header_read(chunk);
     return (load_u32(chunk + FILTER_BYTES_AT) & CHECK_MASK) == check_of(chunk, &header, position) &&
            load_u32(chunk + CRC_AT) == crc_of_entries(chunk, &header);
+}
+
+uint64_t chunk_locate_bit(const uint8_t *chunk)
+{
+    struct chunk_header header = chunk_header_read(chunk);
+    uint64_t bit = bit_locate(CRC_GZIP, load_u32(chunk + CRC_AT) ^ crc_of_entries(chunk, &header),
+                              header.entry_bytes);
+
+    return bit == NO_BIT ? NO_BIT : 8 * CHUNK_HEADER_BYTES + bit;
 }
 
 void chunk_write_for_client(struct writer *w, const uint8_t *chunk,

@@ -74,6 +74,8 @@ void chunk_write_lost(uint8_t *chunk, size_t bytes, uint64_t position);
 size_t chunk_claimed_bytes(struct str bytes);
 /* Do `bytes` begin with a whole, undamaged chunk that belongs at `position`? */
 bool chunk_is_whole(struct str bytes, uint64_t position);
+/* Which flipped bit of the entries would explain their checksum (format/one_bit.h)? It counts from the chunk's beginning. */
+uint64_t chunk_locate_bit(const uint8_t *chunk);
 /* Write header and entries, as a client gets them. */
 void chunk_write_for_client(struct writer *w, const uint8_t *chunk,
                             const struct chunk_header *header);

@@ -77,14 +77,29 @@ static size_t measure_damage(const struct archive_read *read, struct str window)
     return window.len == left ? window.len : at - CHUNK_HEADER_BYTES;
 }
 
+static uint64_t offset_behind(const struct archive_read *read, struct str window, size_t at)
+{
+    struct chunk_header header;
+
+    if (!chunk_is_whole(behind(window, at), read->position + at))
+        return 0;
+    header = chunk_header_read((const uint8_t *)window.data + at);
+    return header.type == CHUNK_LOST ? 0 : header.offset;
+}
+
 static int check_chunks(struct archive_read *read, struct str window)
 {
     size_t bytes = 0;
+    size_t damaged = 0;
 
     while (chunk_is_whole(behind(window, bytes), read->position + bytes))
         bytes += chunk_claimed_bytes(behind(window, bytes));
-    if (bytes == 0 && read->skips_damage && window.len >= CHUNK_HEADER_BYTES) {
-        bytes = measure_damage(read, window);
+    if (bytes == 0 && window.len >= CHUNK_HEADER_BYTES) {
+        damaged = measure_damage(read, window);
+        read->next_offset = offset_behind(read, window, damaged);
+    }
+    if (damaged > 0 && read->skips_damage) {
+        bytes = damaged;
         chunk_write_lost(read->buffer, bytes, read->position);
         window.data = (const char *)read->buffer;
         read->has_skipped = true;

@@ -34,6 +34,7 @@ ctl_sources += files(
   'node/secrets.c',
   'node/status.c',
   'queues/backup.c',
+  'queues/backup_findings.c',
   'queues/backup_queues.c',
   'queues/cluster.c',
   'queues/cluster_offline.c',

@@ -21,6 +21,7 @@ static json_t *read_order(struct request *request)
 {
     json_t *path = json_object_get(request->body, "path");
     const json_t *rate = json_object_get(request->body, "rate");
+    const json_t *verify = json_object_get(request->body, "verify");
     struct str text = json_text(path);
 
     if (!str_starts_with(text, STR("/")) || text.len > PATH_BYTES_MAX || escape_is_needed(text)) {
@@ -33,7 +34,12 @@ static json_t *read_order(struct request *request)
                        "'rate' must be a number of bytes per second, or 0 for no limit");
         return NULL;
     }
-    return json_pack("{s:O, s:I}", "path", path, "rate", json_integer_value(rate));
+    if (verify && !json_is_boolean(verify)) {
+        request_refuse(request, REQUEST_BAD, "'verify' must be true or false");
+        return NULL;
+    }
+    return json_pack("{s:O, s:I, s:b}", "path", path, "rate", json_integer_value(rate), "verify",
+                     json_is_true(verify));
 }
 
 /* Takes `order`. */

@@ -4,7 +4,6 @@
 
 #include "admin/json/json.h"
 #include "admin/json/json_print.h"
-#include "backup/reading.h"
 #include "backup/restore.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -14,7 +13,9 @@
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/client/far_node.h"
 #include "tools/ctl/format/rows.h"
+#include "tools/ctl/queues/backup_findings.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -80,7 +81,8 @@ static json_t *backup_order(const struct invocation *invocation, bool is_here)
         print_error("the directory's path must be UTF-8");
         return NULL;
     }
-    return json_pack("{s:o, s:I, s:b}", "path", path, "rate", (json_int_t)bytes, "local",
+    return json_pack("{s:o, s:I, s:b, s:b}", "path", path, "rate", (json_int_t)bytes, "verify",
+                     invocation_option(invocation, "verify") != NULL, "local",
                      invocation->only && strcmp(invocation->only, "local") == 0);
 }
 
@@ -233,41 +235,59 @@ static void print_part(const struct backup_part *part)
         escape_print_line(stdout, "Definitions: %s/%s", part->directory->path, definitions->file);
 }
 
-static int verify_part(const struct backup *backup, const struct backup_part *part, json_t *rows,
-                       struct backup_failure *failure)
+/* Reads all of a part. `rows` may be NULL. */
+static int read_part(const struct backup *backup, const struct backup_part *part,
+                     struct examined_part *examined, struct findings *findings, json_t *rows,
+                     struct backup_failure *failure)
 {
-    struct contents *contents = NULL;
-    int rc = backup_check_files(part, failure);
+    int rc = findings_examine(findings, part, examined, failure);
 
-    if (rc == 0)
-        rc = backup_contents(part, &contents, failure);
-    for (size_t i = 0; rc == 0 && i < contents->count; i++) {
-        if (!backup_holds(backup, part, contents->queues[i].incarnation))
+    for (size_t i = 0; rc == 0 && i < examined->contents->count; i++) {
+        const struct stored_queue *queue = &examined->contents->queues[i];
+
+        if (!backup_holds(backup, part, queue->incarnation))
             continue;
-        rc = read_queue(contents, &contents->queues[i], failure);
-        if (rc != 0)
-            (void)backup_fail_within(failure, rc, "the node's data was damaged before the backup");
-        json_array_append_new(rows, row_of(part, contents, &contents->queues[i]));
+        rc = findings_read_queue(findings, examined, queue, failure);
+        if (rows)
+            json_array_append_new(rows, row_of(part, examined->contents, queue));
     }
-    contents_free(contents);
     return rc;
+}
+
+static int judge(const struct findings *findings, struct backup_failure *failure)
+{
+    if (findings->has_loss)
+        return findings_refuse(failure);
+    if (findings->lines.count == 0)
+        return 0;
+    return backup_fail(failure, ERR_CORRUPT,
+                       "the backup is damaged, but no message is lost; 'backup --verify' copies "
+                       "the damaged files anew");
 }
 
 int verify_backup(struct invocation *invocation, const struct command *command)
 {
     struct backup_failure failure;
     struct columns columns = {0};
+    struct findings findings;
     struct backup backup;
     json_t *rows = json_array();
     int rc;
 
     print_remark(invocation, command->banner);
-    rc = backup_open(invocation->arguments[0], &backup, &failure);
+    rc = backup_open(invocation->arguments[0], true, &backup, &failure);
+    findings_begin(&findings, &backup);
     for (size_t i = 0; i < backup.count && rc == 0; i++) {
+        struct examined_part examined;
+
         if (shows_remarks(invocation))
             print_part(&backup.parts[i]);
-        rc = verify_part(&backup, &backup.parts[i], rows, &failure);
+        rc = read_part(&backup, &backup.parts[i], &examined, &findings, rows, &failure);
+        examined_fini(&examined);
     }
+    if (rc == 0)
+        rc = judge(&findings, &failure);
+    findings_print(&findings);
     if (rc == 0) {
         columns_read(backup.is_of_cluster ? "vhost name type messages node"
                                           : "vhost name type messages",
@@ -282,22 +302,59 @@ int verify_backup(struct invocation *invocation, const struct command *command)
 
 /* ---- restore ---- */
 
-static int restore_directory(const struct invocation *invocation, const struct backup *backup,
+static int restore_whole(const struct backup *backup, const struct backup_part *part,
+                         const char *path, struct backup_failure *failure)
+{
+    struct contents *contents = NULL;
+    int rc = backup_contents(part, &contents, failure);
+
+    if (rc == 0)
+        rc = backup_restore(backup, part, contents, NULL, path, &(struct backup_progress){0},
+                            failure);
+    contents_free(contents);
+    return rc;
+}
+
+/* The files are copied with their damage, which the broker's --recover then drops in the way that was just foreseen. */
+static int restore_damaged(const struct invocation *invocation, struct backup *backup,
+                           const struct backup_part *part, const char *path,
+                           struct backup_failure *failure)
+{
+    struct examined_part examined;
+    struct findings findings;
+    bool needs_recovery;
+    int rc;
+
+    findings_begin(&findings, backup);
+    rc = read_part(backup, part, &examined, &findings, NULL, failure);
+    needs_recovery = findings.has_loss || examined.damage.is_beyond_repair;
+    if (rc == 0 && needs_recovery && !invocation_option(invocation, "recover"))
+        rc = findings_refuse(failure);
+    if (rc == 0)
+        rc = backup_restore(backup, part, examined.contents,
+                            damage_is_found(&examined.damage) ? &examined.damage : NULL, path,
+                            &(struct backup_progress){0}, failure);
+    if (rc == 0 && needs_recovery)
+        lines_add(&findings.lines, "start the broker on the new directory once with --recover");
+    findings_print(&findings);
+    examined_fini(&examined);
+    return rc;
+}
+
+/* A whole backup is read only once. */
+static int restore_directory(const struct invocation *invocation, struct backup *backup,
                              const struct backup_part *part)
 {
-    struct backup_progress progress = {0};
+    bool is_suspect = invocation_option(invocation, "recover") || part->manifest->was_damaged;
     struct backup_failure failure;
-    struct contents *contents = NULL;
     struct client_place place;
-    int rc = backup_contents(part, &contents, &failure);
-    int file_rc;
+    int rc = 0;
 
     client_find_place(invocation, &place);
-    if (rc == 0)
-        rc = backup_restore(backup, part, contents, place.data_dir, &progress, &failure);
-    else if ((file_rc = backup_check_files(part, &failure)) != 0)
-        rc = file_rc; /* it names the damaged file */
-    contents_free(contents);
+    if (!is_suspect)
+        rc = restore_whole(backup, part, place.data_dir, &failure);
+    if (is_suspect || damage_is_error(rc) || rc == ERR_REFUSED || rc == -ENODATA)
+        rc = restore_damaged(invocation, backup, part, place.data_dir, &failure);
     if (rc != 0)
         return backup_complain(rc, &failure);
     if (invocation->format == FORMAT_JSON) {
@@ -336,7 +393,7 @@ static int refuse_choice(const struct backup *backup, const char *problem)
 }
 
 static int restore_open(struct invocation *invocation, const struct command *command,
-                        const struct backup *backup)
+                        struct backup *backup)
 {
     const char *node = invocation_option(invocation, "from-node");
     const struct backup_part *part = node ? find_part(backup, node) : NULL;
@@ -366,7 +423,8 @@ int restore_backup(struct invocation *invocation, const struct command *command)
         return refuse_usage(invocation, command, "a virtual host can be chosen only with --queue.");
     if (!is_online && far_node_refuses(invocation))
         return EXIT_UNAVAILABLE;
-    rc = backup_open(invocation->arguments[0], &backup, &failure);
+    rc = backup_open(invocation->arguments[0], invocation_option(invocation, "recover") != NULL,
+                     &backup, &failure);
     if (rc != 0)
         return backup_complain(rc, &failure);
     code = restore_open(invocation, command, &backup);

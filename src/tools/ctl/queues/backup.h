@@ -16,6 +16,6 @@ int backup_complain(int rc, const struct backup_failure *failure);
 
 /* backup_queues.c: `restore --queue`, from `only` or with NULL from all parts. Returns the exit code. */
 int restore_queues(struct invocation *invocation, const struct command *command,
-                   const struct backup *backup, const struct backup_part *only);
+                   struct backup *backup, const struct backup_part *only);
 
 #endif

@@ -15,6 +15,7 @@
 #include "base/percent.h"
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
+#include "tools/ctl/queues/backup_findings.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -33,7 +34,8 @@ struct chosen_queue {
 struct transfer {
     const struct invocation *invocation;
     struct pattern pattern;
-    struct contents **contents; /* one for each part; NULL: it is not open */
+    struct examined_part *parts; /* one for each part of the backup; all 0: it is not open */
+    struct findings findings;
     struct chosen_queue *queues;
     size_t count;
     size_t capacity;
@@ -111,12 +113,13 @@ static void leave_behind(struct transfer *transfer, const struct contents *conte
 
 static int choose_in(struct transfer *transfer, const struct backup *backup, size_t part)
 {
-    struct contents *contents;
-    int rc = backup_check_files(&backup->parts[part], &transfer->failure);
+    struct examined_part *examined = &transfer->parts[part];
+    int rc =
+        findings_examine(&transfer->findings, &backup->parts[part], examined, &transfer->failure);
+    struct contents *contents = examined->contents;
 
     if (rc == 0)
-        rc = backup_contents(&backup->parts[part], &transfer->contents[part], &transfer->failure);
-    contents = transfer->contents[part];
+        contents->skips_damage = invocation_option(transfer->invocation, "recover") != NULL;
     for (size_t i = 0; rc == 0 && i < contents->count; i++) {
         const struct stored_queue *queue = &contents->queues[i];
 
@@ -130,7 +133,7 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
                 leave_behind(transfer, contents, queue, "does not match; give --queue its name");
             continue;
         }
-        rc = read_queue(contents, queue, &transfer->failure);
+        rc = findings_read_queue(&transfer->findings, examined, queue, &transfer->failure);
         transfer->has_real_queue |= !queue->exchange.data;
         ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
         transfer->queues[transfer->count++] = (struct chosen_queue){contents, queue, false};
@@ -206,6 +209,9 @@ static int check_all(struct transfer *transfer, const struct backup *backup,
     for (size_t i = 0; i < backup->count && rc == 0; i++)
         if (!only || only == &backup->parts[i])
             rc = choose_in(transfer, backup, i);
+    if (rc == 0 && transfer->findings.has_loss &&
+        !invocation_option(transfer->invocation, "recover"))
+        return findings_refuse(&transfer->failure);
     if (rc == 0 && transfer->count == 0)
         return backup_fail(&transfer->failure, ERR_NOT_FOUND,
                            "no queue of the backup matches; verify-backup lists them");
@@ -372,7 +378,7 @@ static int send_all(struct transfer *transfer)
 }
 
 int restore_queues(struct invocation *invocation, const struct command *command,
-                   const struct backup *backup, const struct backup_part *only)
+                   struct backup *backup, const struct backup_part *only)
 {
     struct transfer transfer = {.invocation = invocation};
     char reason[200];
@@ -381,13 +387,15 @@ int restore_queues(struct invocation *invocation, const struct command *command,
 
     if (code != EXIT_SUCCESS)
         return code;
-    transfer.contents = mem_alloc_zero(backup->count * sizeof(struct contents *));
+    transfer.parts = mem_alloc_zero(backup->count * sizeof *transfer.parts);
+    findings_begin(&transfer.findings, backup);
     rc = pattern_init(&transfer.pattern, str_from_c(invocation_option(invocation, "queue")), reason,
                       sizeof reason);
     if (rc != 0)
         (void)backup_fail(&transfer.failure, rc, "--queue is no regular expression: %s", reason);
     if (rc == 0 && (rc = check_all(&transfer, backup, only)) != 0)
         (void)backup_fail_within(&transfer.failure, rc, "nothing was restored");
+    findings_print(&transfer.findings);
     if (rc == 0)
         rc = send_all(&transfer);
     for (struct str rest = lines_end(&transfer.warnings); rest.len > 0 && rc == 0;) {
@@ -397,8 +405,8 @@ int restore_queues(struct invocation *invocation, const struct command *command,
     }
     lines_fini(&transfer.warnings);
     for (size_t i = 0; i < backup->count; i++)
-        contents_free(transfer.contents[i]);
-    mem_free(transfer.contents);
+        examined_fini(&transfer.parts[i]);
+    mem_free(transfer.parts);
     mem_free(transfer.queues);
     pattern_fini(&transfer.pattern);
     return rc == 0 ? EXIT_SUCCESS : backup_complain(rc, &transfer.failure);

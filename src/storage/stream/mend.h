@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The files of streams at a start: whether one is there, and what --recover makes of its damage. */
+#ifndef TOKKI_STORAGE_STREAM_MEND_H
+#define TOKKI_STORAGE_STREAM_MEND_H
+
+#include "storage/stream/archive.h"
+
+/* -ENOENT: it is missing. ERR_CORRUPT: it is shorter than its chunks. */
+MUST_CHECK int archive_check_file(struct disk *disk, const struct archive_file *file);
+
+struct archive_mending {
+    uint64_t first_offset; /* the caller's: the file has the messages [first_offset, end_offset) */
+    uint64_t end_offset;
+    uint64_t repaired;      /* chunks in which a flipped bit was corrected */
+    uint64_t lost_messages; /* in chunks that CHUNK_LOST has replaced */
+    bool has_lost;          /* there are such chunks */
+    uint64_t first_damage;  /* in the file */
+};
+
+/* Reads all of the file, which may be missing, and leaves only whole chunks in it. Before the archive's first job.
+ * Errors: -errno. */
+MUST_CHECK int archive_mend_file(struct disk *disk, const struct archive_file *file,
+                                 struct archive_mending *mending);
+
+#endif

@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: Apache-2.0
+# A flipped bit costs nothing, greater damage costs what it hit and is reported by queue, and missing files are noticed.
+# timeout: 120
+import json
+import re
+import shutil
+from pathlib import Path
+
+import streams
+from backups import SMALL_FILES, await_stored, back_up, begin, counts, ctl, fingerprint, largest, restored
+from damage import flip
+from durable import Node, Publisher
+from harness import TOKKI, check, eq, main, skip
+
+if not TOKKI:
+    skip("damages TokkiMQ's own files")
+
+RECOVER = [*SMALL_FILES, "--recover"]
+TEXTS = {name: [f"<{name} {i}>".ljust(1000) for i in range(count)] for name, count in (("logs", 1500), ("orders", 100))}
+ENTRIES = 40
+
+
+def fill(node):
+    publisher = Publisher(node)
+    for name, texts in TEXTS.items():
+        publisher.ch.queue(name, exclusive=False, durable=True)
+        publisher.put(name, *texts)
+    channel = node.channel()
+    streams.declare(channel, "events", segment=10_000)
+    for entry in streams.entries(0, ENTRIES):
+        streams.append(channel, "events", [entry])
+    await_stored(node, "events", 4)
+    publisher.put("orders", "last")  # with it the log has the record that names the stream's files
+
+
+def flip_in(directory, pattern, text, bits=1):
+    """In every copy of the message, since compaction may have made a second one."""
+    found = [(file, at) for file in Path(directory).glob(pattern) if (at := file.read_bytes().find(text)) >= 0]
+    assert found, f"{text!r} is in no file"
+    for file, at in found:
+        flip(file, at + 100, bits)
+
+
+def assert_holds(node, lost_log=None, lost_entries=()):
+    channel = node.channel()
+    eq(channel.drain("logs"), [text for i, text in enumerate(TEXTS["logs"]) if i != lost_log])
+    eq(channel.drain("orders"), [*TEXTS["orders"], "last"])
+    entries = [(i, streams.entry(i)) for i in range(ENTRIES) if i not in lost_entries]
+    eq(streams.read(channel, "events", "first", len(entries)), entries)
+    Publisher(node).put("orders", "new")
+    eq(channel.drain("orders"), ["new"])
+
+
+def recover(node):
+    """Starts with --recover, and then without. Returns the report."""
+    node.broker.options = RECOVER
+    node.up()
+    node.halt()
+    node.broker.options = SMALL_FILES
+    node.up()
+    return Path(node.broker.data, "recover-report.txt").read_text()
+
+
+def refusal(node):
+    def files():
+        found = fingerprint(node.broker.data)
+        return {name: found[name] for name in found if not re.search(r"^tokkimq.lock|^transient/|\.new$", name)}
+
+    before = files()
+    said = str(node.broker.refused())
+    eq(files(), before)
+    return said
+
+
+@check
+def one_bit_in_each_file_costs_nothing():
+    with Node(SMALL_FILES) as node:
+        fill(node)
+        node.halt()
+        data = Path(node.broker.data)
+        checkpoint = largest(data, "checkpoint-*")
+        frames = [found.start() for found in re.finditer(b"TKCP", checkpoint.read_bytes()) if found.start() % 4096 == 0]
+        for frame in frames:
+            flip(checkpoint, frame + 30)
+        flip(data / "tokkimq.format", 40)
+        flip_in(data, "[sc][eo]*", b"<logs 500>")
+        flip_in(data, "stream-*", b"<2>")
+        second = streams.files(node.broker)[1]
+        flip(second, second.read_bytes().index(b"<12>") - 30)
+        assert "--recover" in refusal(node)
+        report = recover(node)
+        assert "No message was lost" in report and "queue 'logs' in vhost '/': 1500 messages\n" in report, report
+        assert_holds(node)
+
+
+@check
+def greater_damage_is_reported_by_queue():
+    with Node(SMALL_FILES) as node:
+        fill(node)
+        node.halt()
+        flip_in(node.broker.data, "[sc][eo]*", b"<logs 500>", 3)
+        flip_in(node.broker.data, "stream-*", b"<2>", 3)
+        second = streams.files(node.broker)[1]
+        gone = [int(number) for number in re.findall(rb"<(\d+)>", second.read_bytes())]
+        whole = second.read_bytes()
+        second.write_bytes(whole[:-1])
+        assert f"{len(gone)} messages is truncated" in refusal(node)
+        second.unlink()
+        said = refusal(node)
+        assert second.name in said and f"stream 'events' in vhost '/': this file with {len(gone)} messages is missing" in said
+        report = recover(node)
+        for loss in "queue 'logs' in vhost '/': 1", *(f"stream 'events' in vhost '/': {n}" for n in (1, len(gone))):
+            assert f"{loss} messages are lost" in report, report
+        assert_holds(node, 500, [2, *gone])
+
+
+@check
+def the_newest_files_are_missed():
+    with Node(SMALL_FILES) as node:
+        fill(node)
+        data = Path(node.broker.data)
+        for end, pattern in (node.kill, "segment-*"), (node.halt, "segment-*"), (node.halt, "checkpoint-*"):
+            end()
+            newest = max(data.glob(pattern))
+            aside = newest.rename(data.parent / "aside")
+            said = refusal(node)
+            assert re.search(rf"{newest.name}: the newest \w+ is missing", said) and "--recover" in said, said
+            aside.rename(newest)
+            node.up()
+        assert_holds(node)
+
+
+@check
+def a_backup_is_no_data_directory():
+    with Node(SMALL_FILES) as node:
+        backup, data = Path(node.broker.directory, "backup"), Path(node.broker.data)
+        back_up(node.broker, backup)
+        node.halt()
+        for target, left_out in (data, ""), (data, "tokkimq.backup"), (data / "rabbit@a", ""):
+            shutil.rmtree(data)
+            shutil.copytree(backup, target, ignore=shutil.ignore_patterns(left_out))
+            before = fingerprint(data)
+            for node.broker.options in SMALL_FILES, RECOVER:
+                assert "tokkictl restore" in str(node.broker.refused())
+            eq(fingerprint(data), before)
+
+
+@check
+def a_flipped_bit_in_a_backup_is_corrected_and_copied_anew():
+    with Node(SMALL_FILES) as node:
+        backup = Path(node.broker.directory, "backup")
+        fill(node)
+        back_up(node.broker, backup)
+        flip_in(backup, "[sc][eo]*", b"<logs 500>")
+        flip_in(backup, "stream-*", b"<2>")
+        largest(backup, "manifest-copy.*").unlink()  # as in a backup of 0.11.0
+        for pattern in "checkpoint-*", "tokkimq.format.*", "manifest.*":
+            flip(largest(backup, pattern), 40)
+        assert "no message is lost" in ctl("nowhere", "verify-backup", backup, code=65)
+        with restored(backup) as other:
+            assert_holds(other)
+        for words in [], ["--verify"]:
+            back_up(node.broker, backup, *words)
+            eq(counts(backup), {"logs": 1500, "orders": 101, "events": ENTRIES})
+            flip_in(backup, "[sc][eo]*", b"<logs 700>", 3)
+
+
+@check
+def a_restore_takes_what_is_whole():
+    with Node(SMALL_FILES) as node:
+        backup, data = Path(node.broker.directory, "backup"), node.broker.data
+        fill(node)
+        back_up(node.broker, backup)
+        flip_in(backup, "[sc][eo]*", b"<logs 500>", 3)
+        flip_in(backup, "stream-*", b"<2>", 3)
+        largest(backup, "manifest.*").write_bytes(b"")
+        losses = ["'logs' in vhost '/': 1 of 1500 messages are lost", f"'events' in vhost '/': 1 of {ENTRIES} messages"]
+        for words in ["verify-backup"], ["restore"]:
+            said = ctl(f"{data}.new", *words, backup, code=65)
+            assert all(loss in said for loss in losses) and "--recover" in said and "'orders'" not in said, said
+        with restored(backup, "--recover", options=RECOVER) as other:
+            assert_holds(other, 500, [2])
+
+        channel = node.channel()
+        for name in "logs", "orders":
+            channel.rpc("queue.purge", queue=name)
+        ctl(data, "restore", backup, "--queue=^orders$")
+        assert losses[0] in ctl(data, "restore", backup, "--queue=^logs$", code=65)
+        tool = begin(data, "restore", backup, "--queue=^logs$", "--recover", "--formatter=json")
+        out, warnings = tool.communicate()
+        eq((tool.returncode, json.loads(out)[0]["messages_restored"]), (0, 1499))
+        assert losses[0] in warnings, warnings
+        assert_holds(node, 500)
+
+
+main()
