@@ -165,6 +165,8 @@ static void set_tls(const struct http_client *client, CURL *handle)
     curl->set(handle, CURLOPT_CAPATH, NULL);
     /* libcurl would keep the first connection's authorities for a day, although their file changes. */
     curl->set(handle, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+    /* A resumed session would skip the check of a certificate that has expired or was revoked since. */
+    curl->set(handle, CURLOPT_SSL_SESSIONID_CACHE, 0L);
     curl->set(handle, CURLOPT_SSL_VERIFYPEER, verifies ? 1L : 0L);
     curl->set(handle, CURLOPT_SSL_VERIFYHOST, verifies_host ? 2L : 0L);
     curl->set(handle, CURLOPT_SSL_CTX_FUNCTION, equip);

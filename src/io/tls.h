@@ -19,24 +19,31 @@ struct transport;
 /* Bits of tls_settings.versions. */
 enum tls_version { TLS_1_0 = 1, TLS_1_1 = 2, TLS_1_2 = 4, TLS_1_3 = 8 };
 
+/* Which certificates are looked up in the revocation lists: the values of crl_check. The root is never looked up. */
+enum tls_revocation {
+    TLS_REVOCATION_CHAIN,       /* "true": all, and each needs a current list of its issuer */
+    TLS_REVOCATION_PEER,        /* "peer": likewise, but only the peer's own */
+    TLS_REVOCATION_BEST_EFFORT, /* all, but one without a usable list is accepted */
+};
+
 /* What a port offers and demands. Owner: who made it; all strings stay as long as the context. */
 struct tls_settings {
-    const char *certificate_file; /* with the chain behind it */
-    const char *key_file;         /* NULL: in the certificate's file */
-    const char *password;         /* of the key; NULL: it has none */
-    const char *authorities_file; /* who may sign the certificates of clients; NULL: nobody */
-    const char *ciphers;          /* up to TLS 1.2, with ':' between; NULL: OpenSSL's */
-    const char *suites;           /* TLS 1.3; likewise */
-    const char *curves;           /* likewise */
-    const char *parameters_file;  /* for Diffie-Hellman; NULL: those that fit the key */
-    const char *revoked_file;     /* revocation lists; NULL: none */
-    uint32_t versions;            /* enum tls_version; 0: 1.2 and 1.3 */
-    uint32_t depth;               /* authorities between a client's certificate and ours */
-    bool asks_client;             /* for a certificate, which must be good */
-    bool needs_client;            /* and there must be one */
-    bool server_chooses;          /* the cipher, by our order */
-    bool resumes_sessions;        /* without a full handshake */
-    bool checks_revocation;       /* with revoked_file */
+    const char *certificate_file;   /* with the chain behind it */
+    const char *key_file;           /* NULL: in the certificate's file */
+    const char *password;           /* of the key; NULL: it has none */
+    const char *authorities_file;   /* who may sign the certificates of clients; NULL: nobody */
+    const char *ciphers;            /* up to TLS 1.2, with ':' between; NULL: OpenSSL's */
+    const char *suites;             /* TLS 1.3; likewise */
+    const char *curves;             /* likewise */
+    const char *parameters_file;    /* for Diffie-Hellman; NULL: those that fit the key */
+    const char *revoked_file;       /* revocation lists; NULL: none */
+    uint32_t versions;              /* enum tls_version; 0: 1.2 and 1.3 */
+    uint32_t depth;                 /* authorities between a client's certificate and ours */
+    bool asks_client;               /* for a certificate, which must be good */
+    bool needs_client;              /* and there must be one */
+    bool server_chooses;            /* the cipher, by our order */
+    bool resumes_sessions;          /* without a full handshake */
+    enum tls_revocation revocation; /* with revoked_file */
 };
 
 /* Certificates and rules of ports, loaded. Any thread. Freed by: tls_context_free, after all transports. */

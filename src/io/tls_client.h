@@ -16,8 +16,9 @@ struct tls_client_options {
     const char *ciphers; /* These two are as in tls_settings. */
     const char *suites;
     const char *revoked_file; /* NULL means that revocation is not checked. */
-    uint32_t versions;        /* enum tls_version; 0 means 1.2 and 1.3 */
-    uint32_t depth;           /* the most intermediate authorities, if has_depth is set */
+    enum tls_revocation revocation;
+    uint32_t versions; /* enum tls_version; 0 means 1.2 and 1.3 */
+    uint32_t depth;    /* the most intermediate authorities, if has_depth is set */
     bool has_depth;
     bool trusts_anyone; /* verify_none */
     /* Of the machine's authorities only the directory is read, if there is one: the bundle takes long for a shard. */

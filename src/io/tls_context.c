@@ -8,9 +8,6 @@
 #include "io/tls_internal.h"
 #include "io/tls_trust_store.h"
 
-#include <dirent.h>
-#include <fnmatch.h>
-#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <pthread.h>
@@ -162,44 +159,6 @@ static int use_authorities(SSL_CTX *ssl, const struct tls_settings *settings, ch
     return 0;
 }
 
-static bool is_directory(const char *path)
-{
-    struct stat status;
-    return path && stat(path, &status) == 0 && S_ISDIR(status.st_mode);
-}
-
-/* Loads the files HASH.rN that "openssl rehash" makes, and returns their number, or 0 if one is bad. OpenSSL's own lookup
- * for such directories would also trust the certificates that lie there. */
-static int load_hashed_lists(X509_LOOKUP *lookup, const char *directory)
-{
-    DIR *entries = opendir(directory);
-    char path[PATH_MAX];
-    int count = 0;
-
-    for (const struct dirent *entry; entries && count >= 0 && (entry = readdir(entries));) {
-        if (fnmatch("+([0-9a-f]).r+([0-9])", entry->d_name, FNM_EXTMATCH) != 0)
-            continue;
-        (void)snprintf(path, sizeof path, "%s/%s", directory, entry->d_name);
-        count = X509_load_crl_file(lookup, path, X509_FILETYPE_PEM) < 1 ? -1 : count + 1;
-    }
-    if (entries)
-        (void)closedir(entries);
-    return MAX(count, 0);
-}
-
-int tls_use_revocations(SSL_CTX *ssl, const char *file, char *error)
-{
-    X509_STORE *store = SSL_CTX_get_cert_store(ssl);
-    bool has_many = is_directory(file);
-    X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
-
-    if (!file || (has_many ? load_hashed_lists(lookup, file)
-                           : X509_load_crl_file(lookup, file, X509_FILETYPE_PEM)) < 1)
-        return tls_complain(error, "cannot use the revocation list", file ? file : "");
-    X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
-    return 0;
-}
-
 static void use_usual(SSL_CTX *ssl, bool resumes_sessions)
 {
     static const unsigned char name[] = "tokkimq";
@@ -229,6 +188,7 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
     BUG_ON(!ssl, "OpenSSL makes no context");
     ERR_clear_error();
     use_usual(ssl, settings->resumes_sessions);
+    tls_guard_resumption(ssl);
     tls_use_versions(ssl, settings->versions);
     rc = tls_use_certificate(ssl, settings, error);
     if (rc == 0)
@@ -237,8 +197,8 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
         rc = use_parameters(ssl, settings->parameters_file, error);
     if (rc == 0)
         rc = use_authorities(ssl, settings, error);
-    if (rc == 0 && settings->checks_revocation && settings->asks_client)
-        rc = tls_use_revocations(ssl, settings->revoked_file, error);
+    if (rc == 0 && settings->revoked_file && settings->asks_client)
+        rc = tls_use_revocations(ssl, settings->revoked_file, settings->revocation, error);
     if (rc == 0 && self->trust_store)
         rc = tls_use_trust_store(ssl, self->trust_store, error);
     if (rc == 0)

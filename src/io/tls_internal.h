@@ -34,7 +34,8 @@ struct tls_transport {
 /* These steps are the same for servers and clients. ERR_USAGE: `error` says which file is wrong. */
 MUST_CHECK int tls_use_certificate(SSL_CTX *ssl, const struct tls_settings *settings, char *error);
 MUST_CHECK int tls_use_ciphers(SSL_CTX *ssl, const struct tls_settings *settings, char *error);
-MUST_CHECK int tls_use_revocations(SSL_CTX *ssl, const char *file, char *error);
+MUST_CHECK int tls_use_revocations(SSL_CTX *ssl, const char *path, enum tls_revocation revocation,
+                                   char *error);
 void tls_use_versions(SSL_CTX *ssl, uint32_t versions);
 /* Writes "WHAT 'NAME': OpenSSL's reason" and returns ERR_USAGE. */
 int tls_complain(char error[TLS_ERROR_MAX], const char *what, const char *name);
@@ -47,6 +48,11 @@ struct tls_suite tls_suite_of(const SSL_CIPHER *cipher); /* tls_facts.c */
 /* These two are in tls_trust_store.c. The stamp changes when a file of the directory comes, changes or goes. */
 MUST_CHECK int tls_use_trust_store(SSL_CTX *ssl, const char *directory, char *error);
 int64_t tls_trust_store_stamp(const char *directory);
+
+/* These two are in tls_resumption.c. A function that replaces the verification of a client's chain calls the second one when
+ * it has accepted the chain. */
+void tls_guard_resumption(SSL_CTX *ssl);
+void tls_limit_resumption(X509_STORE_CTX *verification);
 
 /* How OpenSSL reads and writes: BIO_set_data takes the struct tls_transport. */
 const BIO_METHOD *tls_context_io(const struct tls_context *context);

@@ -95,7 +95,7 @@ static int compare_certificates(const X509 *const *a, const X509 *const *b)
     return X509_cmp(*a, *b);
 }
 
-static int verify_client(X509_STORE_CTX *verification, void *trusted)
+static bool is_accepted(X509_STORE_CTX *verification, STACK_OF(X509) * trusted)
 {
     X509 *certificate = X509_STORE_CTX_get0_cert(verification);
     int error = X509_V_OK;
@@ -108,6 +108,14 @@ static int verify_client(X509_STORE_CTX *verification, void *trusted)
         error = X509_V_ERR_CERT_HAS_EXPIRED;
     X509_STORE_CTX_set_error(verification, error);
     return error == X509_V_OK;
+}
+
+static int verify_client(X509_STORE_CTX *verification, void *trusted)
+{
+    if (!is_accepted(verification, trusted))
+        return 0;
+    tls_limit_resumption(verification);
+    return 1;
 }
 
 int tls_use_trust_store(SSL_CTX *ssl, const char *directory, char *error)

@@ -162,6 +162,16 @@ static int take_revocation(const struct reading *reading, bool verifies, const c
                     errors);
 }
 
+static enum tls_revocation revocation_of(const struct reading *reading)
+{
+    struct str check = str_from_c(text_of(reading, "crl_check"));
+
+    if (str_equals(check, STR("peer")))
+        return TLS_REVOCATION_PEER;
+    return str_equals(check, STR("best_effort")) ? TLS_REVOCATION_BEST_EFFORT
+                                                 : TLS_REVOCATION_CHAIN;
+}
+
 static int take(const struct reading *reading, struct tls_settings *out, struct lines *errors)
 {
     const char *verify = text_of(reading, "verify");
@@ -185,13 +195,13 @@ static int take(const struct reading *reading, struct tls_settings *out, struct 
         .needs_client = is_true(reading, "fail_if_no_peer_cert", false),
         .server_chooses = is_true(reading, "honor_cipher_order", false),
         .resumes_sessions = is_true(reading, "reuse_sessions", true),
+        .revocation = revocation_of(reading),
     };
     if (out->needs_client && !out->asks_client)
         return complain(reading, "fail_if_no_peer_cert", "needs 'verify = verify_peer'", errors);
     if (take_revocation(reading, out->asks_client || reading->settings->trust_store,
                         &out->revoked_file, errors) != 0)
         return ERR_USAGE;
-    out->checks_revocation = out->revoked_file != NULL;
     return check_versions(reading->begin, join(reading, "versions", false), errors);
 }
 
@@ -251,6 +261,7 @@ static int take_client(const struct reading *reading, struct tls_client_options 
         .ciphers = join(reading, "ciphers", false),
         .suites = join(reading, "ciphers", true),
         .trusts_anyone = verify && strcmp(verify, "verify_none") == 0,
+        .revocation = revocation_of(reading),
     };
     if (take_revocation(reading, !out->trusts_anyone, &out->revoked_file, errors) != 0)
         return ERR_USAGE;

@@ -1,0 +1,198 @@
+# SPDX-License-Identifier: Apache-2.0
+# Each value of crl_check means what it means in Erlang's ssl, and no resumed session outlasts its certificate.
+import datetime
+import os
+import socket
+import ssl
+import tempfile
+import time
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from broker import free_port
+from configured import Configured
+from harness import TOKKI, check, eq, main, skip, unique
+from login_service import LoginService
+from management import Api
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+directory = tempfile.TemporaryDirectory(prefix="tokkimq-tls-")
+PEM = serialization.Encoding.PEM
+BEGIN, TOMORROW = time.time() - 3600, time.time() + 86400
+
+
+def date(seconds):
+    return datetime.datetime.fromtimestamp(int(seconds), datetime.timezone.utc).replace(tzinfo=None)
+
+
+def write(*parts, name=None):
+    path = os.path.join(directory.name, name or unique("file"))
+    with open(path + ".new", "wb") as file:
+        file.write(b"".join(parts))
+    os.rename(path + ".new", path)
+    return path
+
+
+class Certificate:
+    """`file` has its key and its chain, without the root."""
+
+    def __init__(self, issuer=None, is_ca=False, end=TOMORROW):
+        self.key = ec.generate_private_key(ec.SECP256R1())
+        self.name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, unique("name"))])
+        self.serial, signer = x509.random_serial_number(), issuer or self
+        draft = x509.CertificateBuilder(
+            signer.name, self.name, self.key.public_key(), self.serial, date(BEGIN), date(end)
+        )
+        draft = draft.add_extension(x509.BasicConstraints(is_ca, None), True)
+        draft = draft.add_extension(x509.SubjectAlternativeName([x509.DNSName("localhost")]), False)
+        self.pem = draft.sign(signer.key, hashes.SHA256()).public_bytes(PEM)
+        self.chain = self.pem + issuer.chain if issuer else b""
+        key = self.key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+        self.file = write(self.chain, key)
+
+    def revokes(self, *others, end=TOMORROW):
+        draft = x509.CertificateRevocationListBuilder(self.name, date(BEGIN), date(end))
+        for other in others:
+            draft = draft.add_revoked_certificate(x509.RevokedCertificateBuilder(other.serial, date(BEGIN)).build())
+        return draft.sign(self.key, hashes.SHA256()).public_bytes(PEM)
+
+
+root = Certificate(is_ca=True)
+good, lost, silent, stale = (Certificate(root, True) for _ in range(4))
+PEERS = {
+    "valid": Certificate(good),
+    "revoked": Certificate(good),
+    "of a revoked CA": Certificate(lost),
+    "without a list": Certificate(silent),
+    "with an old list": Certificate(stale),
+}
+LISTS = write(root.revokes(lost), good.revokes(PEERS["revoked"]), lost.revokes(), stale.revokes(end=BEGIN + 1))
+ACCEPTED = {
+    "true": ["valid"],
+    "peer": ["valid", "of a revoked CA"],
+    "best_effort": ["valid", "without a list", "with an old list"],
+    "false": list(PEERS),
+}
+
+
+def listeners(crl_check, lists):
+    """Returns the configuration and the ports of both kinds of listener: one on a worker thread, and one for HTTP."""
+    ports = free_port(), free_port()
+    options = {"certfile": PEERS["valid"].file, "keyfile": PEERS["valid"].file, "cacertfile": write(root.pem)}
+    options |= {"verify": "verify_peer", "fail_if_no_peer_cert": "true", "crl_check": crl_check, "crl_file": lists}
+    conf = f"listeners.ssl.1 = {ports[0]}\nmanagement.ssl.port = {ports[1]}\n"
+    for prefix in "ssl_options", "management.ssl":
+        conf += "".join(f"{prefix}.{key} = {value}\n" for key, value in options.items())
+    return conf, ports
+
+
+class Visitor:
+    """A client that resumes its last session."""
+
+    def __init__(self, port, certificate, version=ssl.TLSVersion.TLSv1_3, options=0):
+        self.port, self.session, self.context = port, None, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE
+        self.context.maximum_version = version
+        self.context.options |= options
+        self.context.load_cert_chain(certificate.file)
+
+    def visit(self):
+        try:
+            plain = socket.create_connection(("127.0.0.1", self.port), 60)
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with self.context.wrap_socket(plain, session=self.session) as link:
+                link.sendall(b"GET /api/auth HTTP/1.0\r\n\r\n")  # AMQP's port answers with its protocol header.
+                if not link.recv(1):
+                    return "refused"
+                self.session = link.session
+                outcome = "resumed" if link.session_reused else "admitted"
+                while link.recv(4096):  # OpenSSL forgets the session of a connection that was cut.
+                    pass
+                return outcome
+        except OSError:
+            return "refused"
+
+
+@check
+def each_value_for_listeners():
+    for value, accepted in ACCEPTED.items():
+        conf, ports = listeners(value, LISTS)
+        with Configured(conf):
+            for port in ports:
+                eq([name for name in PEERS if Visitor(port, PEERS[name]).visit() != "refused"], accepted, value)
+
+
+@check
+def best_effort_starts_without_any_list():
+    with tempfile.TemporaryDirectory() as empty:
+        conf, ports = listeners("best_effort", empty)
+        with Configured(conf):
+            eq(Visitor(ports[0], PEERS["valid"]).visit(), "admitted")
+
+
+@check
+def each_value_for_outgoing_connections():
+    """One service shows the certificate that the test chooses, and closes each connection."""
+    service = LoginService(lambda kind, fields: "allow management", PEERS["valid"].file)
+    service.server.RequestHandlerClass.protocol_version = "HTTP/1.0"
+    conf = "auth_backends.1 = http\n" + service.settings().replace("127.0.0.1", "localhost")
+    conf += f"auth_http.ssl_options.crl_file = {LISTS}\n"
+
+    def is_trusted(broker, name):
+        service.server.socket.context.load_cert_chain(PEERS[name].file)
+        return Api(broker.http_port(), unique("user")).send("GET", "/whoami")[0] == 200
+
+    for value, trusted in [(value, root.pem) for value in ACCEPTED] + [("true", root.pem + good.pem + lost.pem)]:
+        options = f"auth_http.ssl_options.crl_check = {value}\nauth_http.ssl_options.cacertfile = {write(trusted)}\n"
+        with Configured(conf + options) as broker:
+            eq([name for name in PEERS if is_trusted(broker, name)], ACCEPTED[value], value)
+
+
+def visitors(ports, certificates):
+    ways = (ssl.TLSVersion.TLSv1_3, 0), (ssl.TLSVersion.TLSv1_2, 0), (ssl.TLSVersion.TLSv1_2, ssl.OP_NO_TICKET)
+    return [Visitor(port, certificate, *way) for port in ports for certificate in certificates for way in ways]
+
+
+def outcomes(clients):
+    return {client.visit() for client in clients}
+
+
+@check
+def a_revoked_certificate_resumes_no_session():
+    conf, ports = listeners("true", write(root.revokes(), good.revokes(), name="changing"))
+    with Configured(conf) as broker:
+        clients = visitors(ports, [PEERS["valid"]])
+        eq(outcomes(clients), {"admitted"})
+        assert "resumed" in outcomes(clients)
+        write(root.revokes(good), good.revokes(), name="changing")
+        broker.ctl("reload")
+        eq(outcomes(clients), {"refused"})
+
+
+@check
+def no_session_outlasts_its_certificate_its_ca_or_its_list():
+    conf, ports = listeners("true", write(root.revokes(), name="ending"))
+    with Configured(conf) as broker:
+        for seconds in 3, 10, 30:  # A slow machine needs longer for the visits before the end.
+            end = int(time.time()) + seconds
+            ending = Certificate(root, True, end)
+            write(root.revokes(), good.revokes(), ending.revokes(), silent.revokes(end=end), name="ending")
+            broker.ctl("reload")
+            lasting = visitors(ports, [PEERS["valid"]])
+            clients = visitors(ports, [Certificate(good, end=end), Certificate(ending), Certificate(silent)])
+            before = outcomes(lasting + clients) | outcomes(clients)
+            if before == {"admitted", "resumed"}:
+                break
+        eq(before, {"admitted", "resumed"})
+        while time.time() < end + 1:  # Each resumption of TLS 1.3 brings a new ticket.
+            outcomes(clients[::3])
+            time.sleep(0.3)
+        eq(outcomes(clients), {"refused"})
+        eq(outcomes(lasting) - {"admitted"}, {"resumed"})
+
+
+main()
