@@ -32,9 +32,11 @@ sources += files(
   'slot_table.c',
   'str.c',
   'thread.c',
+  'url_secrets.c',
 )
 
 unit_tests += {
+  'base-url-secrets': files('url_secrets_test.c'),
   'base-arena': files('arena_test.c'),
   'base-array': files('array_test.c'),
   'base-cgroup': files('cgroup_test.c'),

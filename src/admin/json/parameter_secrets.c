@@ -4,7 +4,7 @@
 
 #include "admin/json/json.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/url_secrets.h"
 
 #define STARS STR("***")
 
@@ -23,48 +23,21 @@ static void walk(json_t *value, const char *key, text_visit *visit, void *contex
 
 /* ---- hiding ---- */
 
-/* Copy `*rest` up to and including the first `separator`. */
-static void copy_through(struct writer *w, struct str *rest, char separator)
+static bool is_webhook(struct str uri)
 {
-    struct str all = *rest;
-
-    (void)text_cut(rest, separator);
-    writer_str(w, str_of(all.data, all.len - rest->len));
-}
-
-/* The password of the login, and that of the key file. */
-static void hide_in_uri(struct writer *w, struct str rest)
-{
-    size_t login_len;
-
-    copy_through(w, &rest, '/');
-    copy_through(w, &rest, '/');
-    for (login_len = strcspn(rest.data, "/?"); login_len > 0 && rest.data[login_len] != '@';)
-        login_len--;
-    if (memchr(rest.data, ':', login_len)) {
-        struct str behind = str_of(rest.data + login_len, rest.len - login_len);
-        copy_through(w, &rest, ':');
-        writer_str(w, STARS);
-        rest = behind;
-    }
-    for (copy_through(w, &rest, '?'); rest.len > 0; copy_through(w, &rest, '&'))
-        if (str_starts_with(rest, STR("password="))) {
-            copy_through(w, &rest, '=');
-            writer_str(w, STARS);
-            text_skip(&rest, str_of(rest.data, strcspn(rest.data, "&")));
-        }
+    return !str_starts_with(uri, STR("amqp"));
 }
 
 static void hide(void *context, const char *key, json_t *text)
 {
-    size_t room = 2 * json_string_length(text) + STARS.len;
+    size_t room = URL_HIDDEN_MAX(json_string_length(text));
     struct writer w = writer_of(mem_alloc(room), room);
 
     (void)context;
     if (strcmp(key, "dest-secret") == 0)
         writer_str(&w, STARS);
     else
-        hide_in_uri(&w, json_text(text));
+        url_secrets_hide(&w, json_text(text), is_webhook(json_text(text)));
     json_string_setn(text, (const char *)w.start, writer_len(&w));
     mem_free(w.start);
 }
@@ -77,7 +50,8 @@ void parameter_secrets_hide(json_t *value)
 /* ---- restoring ---- */
 
 struct restoring {
-    json_t *originals; /* by their hidden form */
+    json_t *
+        originals; /* by their key, and then by their hidden form: two ends may differ only in secrets */
     bool is_complete;
 };
 
@@ -86,20 +60,31 @@ static void note_original(void *originals, const char *key, json_t *text)
     json_t *hidden = json_copy(text);
 
     hide(NULL, key, hidden);
-    json_object_set(originals, json_string_value(hidden), text);
+    if (!json_object_get(originals, key))
+        json_object_set_new(originals, key, json_object());
+    json_object_set(json_object_get(originals, key), json_string_value(hidden), text);
     json_decref(hidden);
+}
+
+static bool has_stars(const char *text)
+{
+    static const char *const forms[] = {":***@", "/***", "=***", "?***", "&***", "#***"};
+
+    for (size_t i = 0; i < ARRAY_LEN(forms); i++)
+        if (strstr(text, forms[i]))
+            return true;
+    return strcmp(text, "***") == 0;
 }
 
 static void restore(void *context, const char *key, json_t *text)
 {
     struct restoring *restoring = context;
     const char *given = json_string_value(text);
-    const json_t *original = json_object_get(restoring->originals, given);
+    const json_t *original = json_object_get(json_object_get(restoring->originals, key), given);
 
-    (void)key;
     if (original)
         json_string_setn(text, json_string_value(original), json_string_length(original));
-    else if (strcmp(given, "***") == 0 || strstr(given, ":***@") || strstr(given, "password=***"))
+    else if (has_stars(given))
         restoring->is_complete = false;
 }
 

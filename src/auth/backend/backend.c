@@ -3,6 +3,7 @@
 #include "auth/backend/backend.h"
 
 #include "base/mem.h"
+#include "base/url_secrets.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -33,4 +34,5 @@ void answer_set(struct answer *answer, enum verdict verdict, const char *format,
     va_start(args, format);
     (void)vsnprintf(answer->reason, sizeof answer->reason, format, args);
     va_end(args);
+    url_secrets_hide_in(answer->reason, sizeof answer->reason);
 }

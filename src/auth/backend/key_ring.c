@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/url_secrets.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -88,6 +89,17 @@ static json_t *get_json(struct key_ring *ring, const char *url, char *error)
     return answer;
 }
 
+static void warn_of_plain_keys(const char *url)
+{
+    char shown[200];
+
+    (void)snprintf(shown, sizeof shown, "%s", url);
+    url_secrets_hide_in(shown, sizeof shown);
+    log_warn_rarely("the OAuth 2 issuer publishes its keys without TLS, so they can be forged; "
+                    "have it use HTTPS",
+                    "jwks_uri='%s'", shown);
+}
+
 /* Where the keys are: heap, or NULL. */
 static char *find_url(struct key_ring *ring, char *error)
 {
@@ -105,9 +117,7 @@ static char *find_url(struct key_ring *ring, char *error)
     else if (facts)
         snprintf(error, HTTP_ERROR_MAX, "%.200s has no jwks_uri", path);
     if (url && strncasecmp(url, "https://", strlen("https://")) != 0)
-        log_warn_rarely("the OAuth 2 issuer publishes its keys without TLS, so they can be forged; "
-                        "have it use HTTPS",
-                        "jwks_uri='%.200s'", url);
+        warn_of_plain_keys(url);
     json_decref(facts);
     return url;
 }
@@ -138,6 +148,8 @@ static void ask_issuer(struct key_ring *ring, char *error)
 
     if (answer && !keys)
         snprintf(error, HTTP_ERROR_MAX, "%.200s has no keys", url);
+    if (!keys)
+        url_secrets_hide_in(error, HTTP_ERROR_MAX);
     pthread_mutex_lock(&ring->mutex);
     if (keys) {
         old = ring->published;

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/saved_text.h"
+#include "base/url_secrets.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -60,6 +61,7 @@ void config_complain(struct lines *errors, const char *file, uint32_t line, cons
     va_start(args, format);
     vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
+    url_secrets_hide_in(reason, sizeof reason);
     if (line > 0)
         lines_add(errors, "%s:%u: %s", file, line, reason);
     else

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/url_secrets.h"
 #include "cluster/etcd/roll.h"
 
 #include <stdarg.h>
@@ -48,6 +49,7 @@ int discovery_fail(struct discovery_call *call, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(call->error, sizeof call->error, format, arguments);
     va_end(arguments);
+    url_secrets_hide_in(call->error, sizeof call->error);
     return ERR_REFUSED;
 }
 

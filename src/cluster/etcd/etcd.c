@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/url_secrets.h"
 #include "cluster/net/door.h"
 #include "io/http_client.h"
 
@@ -182,6 +183,7 @@ static int read_answer(struct etcd *etcd, const struct http_reply *reply, json_t
     snprintf(etcd->error, sizeof etcd->error, "%s: status %ld, %s",
              etcd->settings.endpoints[etcd->at], reply->status,
              error ? error : "the response is not etcd's JSON");
+    url_secrets_hide_in(etcd->error, sizeof etcd->error);
     json_decref(body);
     return rc;
 }
@@ -205,6 +207,7 @@ static int post_once(struct etcd *etcd, const char *call, struct str body, uint6
     else
         snprintf(etcd->error, sizeof etcd->error, "%.100s: %.150s",
                  etcd->settings.endpoints[etcd->at], reply.error);
+    url_secrets_hide_in(etcd->error, sizeof etcd->error);
     http_reply_fini(&reply);
     return rc;
 }
@@ -406,6 +409,7 @@ int etcd_watch(struct etcd *etcd, const struct etcd_watch *watch)
     if (rc == 0 && http_client_send(etcd->http, &request, &reply) != 0)
         snprintf(etcd->error, sizeof etcd->error, "%.100s: %.150s",
                  etcd->settings.endpoints[etcd->at], reply.error);
+    url_secrets_hide_in(etcd->error, sizeof etcd->error);
     turn_to_next(etcd);
     http_reply_fini(&reply);
     mem_free(watching.line);

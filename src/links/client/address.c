@@ -183,7 +183,7 @@ void address_show(struct str text, char out[ADDRESS_SHOWN_MAX])
     size_t end = scheme_len;
 
     for (; mark && end < text.len && text.data[end] != '?'; end++) {
-        if (text.data[end] == '/' && address_is_http(text))
+        if ((text.data[end] == '/' || text.data[end] == '#') && address_is_http(text))
             break;
         if (text.data[end] == '@')
             begin = end + 1;

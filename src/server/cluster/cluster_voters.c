@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports which nodes vote in etcd, and which votes are missing. admin/request/program.h has the format. */
 #include "server/cluster/cluster_tasks_internal.h"
+#include "base/url_secrets.h"
 
 #include <string.h>
 
@@ -31,13 +32,16 @@ static void add_external(const struct cluster_life *life, json_t *members)
         char error[ETCD_ERROR_MAX];
         struct etcd *etcd;
 
+        char shown[MEMBER_URL_MAX];
         one.endpoints = &client->endpoints[i];
         one.endpoint_count = 1;
         one.total_ms = EXTERNAL_MS;
         if (etcd_new(&one, &etcd, error) == 0)
             voters_ask_status(etcd, &status);
         etcd_free(etcd);
-        json_array_append_new(members, describe_member(client->endpoints[i], "external", &status));
+        (void)snprintf(shown, sizeof shown, "%s", client->endpoints[i]);
+        url_secrets_hide_in(shown, sizeof shown);
+        json_array_append_new(members, describe_member(shown, "external", &status));
     }
 }
 

@@ -3,6 +3,7 @@
 #include "server/config/settings_list.h"
 
 #include "server/settings/settings_keys.h"
+#include "base/url_secrets.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -166,6 +167,7 @@ static void list_items(const struct settings *settings, enum setting_type type,
         add(&(struct text){row.value, sizeof row.value}, "%s",
             setting_is_secret(item) ? "(hidden)" : item->value.data);
         add_source(&(struct text){row.source, sizeof row.source}, item);
+        url_secrets_hide_in(row.value, sizeof row.value);
         each(context, &row);
     }
 }
@@ -197,6 +199,7 @@ void settings_list(const struct settings *started, const struct settings *curren
             snprintf(row.source, sizeof row.source, "rabbitmqctl");
         if (item && (item->is_secret || has_secret_member(&from->items, key)))
             snprintf(row.value, sizeof row.value, "(hidden)");
+        url_secrets_hide_in(row.value, sizeof row.value);
         each(context, &row);
     }
     list_items(current, SETTING_LOG, each, context);

@@ -585,6 +585,8 @@ bool setting_name_is_secret(struct str name)
 
     if (str_equals(name, STR("definitions.https.url"))) /* It may hold a password or a token. */
         return true;
+    if (memmem(name.data, name.len, "_endpoint_params.", strlen("_endpoint_params.")))
+        return true; /* These become query parameters. */
     /* A signing key that is not in a file may be a shared secret or a private key. */
     if (memmem(name.data, name.len, ".signing_keys.", strlen(".signing_keys.")))
         return str_has_word(STR("pem json"), last) ||
