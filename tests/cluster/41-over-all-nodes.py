@@ -12,10 +12,13 @@ if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 
+forbidden = {"secret", "amq.fanout"}
+
+
 def rules(kind, fields):
     if kind == "user":
         return "allow management" if fields["password"] == "outside" else "deny"
-    return "deny" if fields.get("name") in ("secret", "amq.fanout") or fields["vhost"] != "/" else "allow"
+    return "deny" if fields.get("name") in forbidden or fields["vhost"] != "/" else "allow"
 
 
 # Only node a knows the backend.
@@ -127,6 +130,33 @@ def a_user_of_another_backend():
     job = user.post("/queues/%2F/open/jobs", {"action": "copy", "destination": "copies"})
     until(lambda: user.get(f"/jobs/{job['id']}")["state"] == "done", "the end of the job")
     eq(channel.count("copies"), 2)
+
+
+@check
+def a_job_on_another_node_ends_with_its_user_or_permission():
+    new_tenant("leaver")
+    api.put("/permissions/%2F/leaver", {"configure": ".*", "write": ".*", "read": ".*"})
+    leaver, carol = api.as_user("leaver", "inside"), api.as_user("carol", "outside")
+    channel = connect(port=b.port).channel()
+    for name in "slow", "letters", "back":
+        channel.queue(name, exclusive=False)
+    for _ in range(3000):
+        channel.publish("", "slow", "m")
+    for exchange in "amq.fanout", "amq.direct":
+        death = {"queue": "back", "exchange": exchange, "routing-keys": ["k"]}
+        channel.publish("", "letters", exchange, {"headers": {"x-first-death-queue": "back", "x-death": [death]}})
+    until(lambda: channel.count("letters") == 2 and channel.count("slow") == 3000, "the messages")
+    jobs = [user.post("/queues/%2F/slow/jobs", {"action": "delete", "rate": 1}) for user in (leaver, carol)]
+    jobs.append(carol.post("/queues/%2F/letters/return-dead-letters", {}))
+    forbidden.add("slow")
+    api.delete("/users/leaver")
+    for job, reason in zip(jobs, ["was deleted", "read access to queue 'slow'", "exchange 'amq.fanout'"]):
+        until(lambda: api.get(f"/jobs/{job['id']}")["state"] != "running", "the end of the job", 45)
+        assert reason in api.get(f"/jobs/{job['id']}")["reason"], api.get("/jobs")
+    eq(channel.drain("back"), ["amq.direct"])
+    new_tenant("leaver")
+    api.put("/permissions/%2F/leaver", {"configure": ".*", "write": ".*", "read": ".*"})
+    eq({job["started_by"] for job in leaver.get("/jobs")}, {"carol"})
 
 
 @check

@@ -142,3 +142,36 @@ bool job_chooses(const struct job_choice *choice, const struct browsed_message *
         send_to_exchange(choice, &out->draft);
     return true;
 }
+
+/* ---- permissions ---- */
+
+/* The way to a named queue is the default exchange, whose name is "". */
+int job_check_rights(const struct job_choice *choice, const struct mandate *mandate,
+                     struct refusal *refusal)
+{
+    if (mandate_check(mandate, refusal) != 0 ||
+        mandate_check_reading(mandate, choice->queue, refusal) != 0)
+        return ERR_REFUSED;
+    if (choice->action == JOB_DELETE)
+        return 0;
+    return mandate_check_writing(mandate, text_of(choice, "to_exchange"), NULL, refusal);
+}
+
+/* A message that returns to its own queue, or to a fork of it, claims nothing new. The address of a dead letter is always new:
+ * it comes from x-death, which any publisher can write. */
+static bool claims_nothing_new(const struct job_choice *choice, const struct chosen_message *chosen)
+{
+    if (choice->action == JOB_DELETE || choice->action == JOB_FORK)
+        return true;
+    return choice->action != JOB_RETURN_DEAD_LETTERS && chosen->queue.data &&
+           str_equals(chosen->queue, choice->queue);
+}
+
+int job_check_message(const struct job_choice *choice, const struct mandate *mandate,
+                      const struct chosen_message *chosen, struct refusal *refusal)
+{
+    if (claims_nothing_new(choice, chosen))
+        return 0;
+    return mandate_check_writing(mandate, chosen->draft.exchange, &chosen->draft.routing_key,
+                                 refusal);
+}

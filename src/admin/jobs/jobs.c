@@ -2,7 +2,9 @@
 /* The list of jobs, and the thread of each. */
 #include "admin/jobs/jobs.h"
 
+#include "admin/jobs/sponsor.h"
 #include "admin/json/json.h"
+#include "admin/request/relayed_user.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -20,6 +22,9 @@
 /* With a rate, messages are changed in parts of a tenth of a second. */
 #define PARTS_PER_SECOND 10U
 
+/* How often a job looks for a verdict of another node. */
+#define VERDICT_PAUSE_NS 2000000U
+
 enum job_state { JOB_RUNS, JOB_IS_DONE, JOB_WAS_STOPPED, JOB_HAS_FAILED };
 
 /* Owner: the list. Thread: the job's; others read it under the mutex, which guards all that changes. */
@@ -28,7 +33,8 @@ struct job {
     struct jobs *jobs;
     struct node *node;
     uint64_t id;
-    struct caller caller;
+    struct mandate mandate;
+    struct refusal refusal; /* why the job must end; only its thread uses this */
     struct job_choice choice;
     json_t *order;
     uint64_t rate;   /* 0: no limit */
@@ -53,18 +59,13 @@ void jobs_init(struct jobs *jobs)
 
 static void free_job(struct job *job)
 {
-    identity_fini(&job->caller.identity);
+    mandate_fini(&job->mandate);
     json_decref(job->order);
     mem_free(job);
 }
 
 void jobs_fini(struct jobs *jobs)
 {
-    while (jobs->newest) {
-        struct job *job = jobs->newest;
-        jobs->newest = job->next;
-        free_job(job);
-    }
     pthread_cond_destroy(&jobs->changed);
     pthread_mutex_destroy(&jobs->mutex);
 }
@@ -83,8 +84,13 @@ void jobs_close(struct jobs *jobs)
     for (struct job *job = jobs->newest; job; job = job->next)
         job->must_stop = true;
     pthread_cond_broadcast(&jobs->changed);
-    while (jobs->running > 0)
+    while (jobs->running > 0 || jobs->sponsors > 0)
         pthread_cond_wait(&jobs->changed, &jobs->mutex);
+    while (jobs->newest) { /* They point into the node, which is about to be freed. */
+        struct job *job = jobs->newest;
+        jobs->newest = job->next;
+        free_job(job);
+    }
     pthread_mutex_unlock(&jobs->mutex);
 }
 
@@ -137,9 +143,10 @@ static json_t *describe(const struct job *job)
         "delete", "copy", "move", "requeue", "return-dead-letters", "undo", "rewind", "fork"};
     static const char *const states[] = {"running", "done", "stopped", "failed"};
     json_t *json = json_deep_copy(job->order);
-    const char *user = job->caller.is_local ? "" : identity_text(&job->caller.identity);
+    const char *user = identity_text(&job->mandate.caller.identity);
 
     json_object_set_new(json, "id", json_integer((json_int_t)job->id));
+    json_object_set_new(json, "node", json_of_text(job->node->settings.name));
     json_object_set_new(json, "action", json_string(actions[job->choice.action]));
     json_object_set_new(json, "state", json_string(states[job->state]));
     json_object_set_new(json, "messages_read", json_integer((json_int_t)job->read));
@@ -148,6 +155,8 @@ static json_t *describe(const struct job *job)
     json_object_set_new(json, "reason", json_of_text(str_from_c(job->reason)));
     json_object_set_new(json, "warning", describe_risk(&job->risk));
     json_object_set_new(json, "started_by", json_of_text(str_from_c(user)));
+    if (!mandate_has_user(&job->mandate))
+        json_object_set_new(json, "user_deleted", json_true());
     return json;
 }
 
@@ -157,10 +166,22 @@ json_t *jobs_describe(struct jobs *jobs, uint64_t id)
 
     pthread_mutex_lock(&jobs->mutex);
     for (const struct job *job = jobs->newest; job; job = job->next)
-        if (id == 0 || job->id == id)
+        if ((id == 0 || job->id == id) && mandate_has_vhost(&job->mandate))
             json_array_append_new(list, describe(job));
     pthread_mutex_unlock(&jobs->mutex);
     return list;
+}
+
+json_t *jobs_exchange_verdict(struct jobs *jobs, uint64_t id, const json_t *verdict)
+{
+    json_t *question = NULL;
+
+    pthread_mutex_lock(&jobs->mutex);
+    for (const struct job *job = jobs->newest; job; job = job->next)
+        if (job->id == id && rights_are_relayed(job->mandate.caller.identity.rights))
+            question = relayed_user_exchange(job->mandate.caller.identity.rights, verdict);
+    pthread_mutex_unlock(&jobs->mutex);
+    return question;
 }
 
 /* ---- the job's thread ---- */
@@ -178,16 +199,48 @@ static bool wait_until(struct job *job, uint64_t ns)
     return goes_on;
 }
 
+/* Checks the job's rights, or with `chosen` those for that message. If the verdict has to come from another node and does not,
+ * the job must end. */
+static bool is_permitted(struct job *job, const struct chosen_message *chosen,
+                         struct refusal *refusal)
+{
+    uint64_t end_ms = clock_mono_ms() + SPONSOR_PATIENCE_MS;
+
+    do {
+        if ((chosen ? job_check_message(&job->choice, &job->mandate, chosen, refusal)
+                    : job_check_rights(&job->choice, &job->mandate, refusal)) == 0)
+            return true;
+        if (refusal->code != REFUSAL_LATER)
+            return false;
+    } while (clock_mono_ms() < end_ms && wait_until(job, clock_mono_ns() + VERDICT_PAUSE_NS));
+    refuse(refusal, REFUSAL_ACCESS_REFUSED,
+           "the node where its user logged in has not confirmed the user's permissions");
+    job->refusal = *refusal;
+    return false;
+}
+
+/* Once this is false it stays so, because the job has skipped messages. */
+static bool has_rights(struct job *job)
+{
+    struct refusal refusal;
+
+    if (job->refusal.code == 0 && !is_permitted(job, NULL, &refusal))
+        job->refusal = refusal;
+    return job->refusal.code == 0;
+}
+
 static bool may_go_on(struct job *job)
 {
     while (job->choice.action != JOB_DELETE && node_alarms(job->node) != 0)
-        if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS))
+        if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS) || !has_rights(job))
             return false;
-    return wait_until(job, job->rate > 0 ? job->due_ns : 0);
+    return wait_until(job, job->rate > 0 ? job->due_ns : 0) && has_rights(job);
 }
 
 static void note_results(struct job *job, const struct message_change *change)
 {
+    uint64_t left_before = job->left;
+
     pthread_mutex_lock(&job->jobs->mutex);
     for (uint32_t i = 0; i < change->count; i++) {
         job->done += change->list[i].result == CHOSEN_IS_DONE;
@@ -195,11 +248,33 @@ static void note_results(struct job *job, const struct message_change *change)
     }
     if (job->risk.kind == DROPS_NOTHING && job->done > 0)
         job->risk = change->risk;
-    if (job->left > 0)
+    if (job->left > left_before)
         snprintf(job->reason, sizeof job->reason, "%s",
                  change->refusal.code ? change->refusal.text
                                       : "no queue accepted some of the messages");
     pthread_mutex_unlock(&job->jobs->mutex);
+}
+
+/* A message that the user may not send stays where it is. */
+static bool may_send(struct job *job, const struct chosen_message *chosen)
+{
+    struct refusal refusal;
+
+    if (is_permitted(job, chosen, &refusal))
+        return true;
+    pthread_mutex_lock(&job->jobs->mutex);
+    job->left++;
+    snprintf(job->reason, sizeof job->reason, "%s", refusal.text);
+    pthread_mutex_unlock(&job->jobs->mutex);
+    return false;
+}
+
+/* A shard cannot wait for another backend, so for the users of one the checks of this thread are the only ones. */
+static const struct identity *identity_for_shard(const struct job *job)
+{
+    const struct caller *caller = &job->mandate.caller;
+
+    return caller->identity.rights ? NULL : caller_identity(caller);
 }
 
 /* Returns what messages_change returned. */
@@ -215,7 +290,7 @@ static int change_part(struct job *job, const struct browsing *browsing,
                                                      [JOB_REWIND] = MESSAGES_COPY,
                                                      [JOB_FORK] = MESSAGES_COPY};
     struct message_change change = {.kind = kinds[job->choice.action],
-                                    .by = caller_identity(&job->caller),
+                                    .by = identity_for_shard(job),
                                     .vhost = json_text(json_object_get(job->order, "vhost")),
                                     .queue = browsing->queue,
                                     .is_of_past = browsing->scope.is_past,
@@ -253,8 +328,9 @@ static int change_batch(struct job *job, struct browsing *browsing)
     uint32_t count = 0;
     int rc = 0;
 
-    for (uint32_t i = 0; i < browsing->count && rc == 0; i++) {
-        count += job_chooses(&job->choice, &browsing->batch[i], &list[count]);
+    for (uint32_t i = 0; i < browsing->count && rc == 0 && job->refusal.code == 0; i++) {
+        count += job_chooses(&job->choice, &browsing->batch[i], &list[count]) &&
+                 may_send(job, &list[count]);
         if (job->rate == 0 || count < most)
             continue;
         rc = change_part(job, browsing, list, count);
@@ -294,7 +370,7 @@ static int work(struct job *job, struct refusal *refusal)
 {
     struct browsing browsing;
     int rc =
-        browse_begin(&browsing, job->node, caller_identity(&job->caller),
+        browse_begin(&browsing, job->node, identity_for_shard(job),
                      json_text(json_object_get(job->order, "vhost")), job->choice.queue, refusal);
 
     browsing.is_bounded = true;
@@ -303,10 +379,14 @@ static int work(struct job *job, struct refusal *refusal)
     browsing.body_max = job_body_max(&job->choice);
     if (rc == 0 && job->choice.action == JOB_UNDO)
         rc = find_undone(job, &browsing.queue);
-    while (rc == 0 && !browsing.is_over && wait_until(job, 0)) {
+    while (rc == 0 && !browsing.is_over && wait_until(job, 0) && has_rights(job)) {
         rc = browse_next(&browsing);
         if (rc == 0)
             rc = change_batch(job, &browsing);
+    }
+    if (rc == 0 && job->refusal.code != 0) {
+        *refusal = job->refusal;
+        rc = ERR_REFUSED;
     }
     if (rc == 0 && job->choice.action == JOB_UNDO)
         rc = undo_forget(job->node, browsing.queue, true);
@@ -359,10 +439,8 @@ static struct job *make_job(struct jobs *jobs, struct node *node, const struct c
 
     job->jobs = jobs;
     job->node = node;
-    job->caller = *caller;
-    job->caller.identity = identity_copy(&caller->identity);
-    if (job->caller.identity.rights)
-        rights_freeze(job->caller.identity.rights); /* what he was permitted holds to the end */
+    mandate_init(&job->mandate, node, caller, TAG_MANAGEMENT,
+                 json_text(json_object_get(order, "vhost")));
     job->order = json_deep_copy(order);
     job->choice =
         (struct job_choice){action, job->order, json_text(json_object_get(job->order, "queue"))};

@@ -3,7 +3,7 @@
 #ifndef TOKKI_ADMIN_JOBS_H
 #define TOKKI_ADMIN_JOBS_H
 
-#include "admin/request/caller.h"
+#include "admin/request/mandate.h"
 #include "broker/control/browse.h"
 #include "broker/control/messages.h"
 
@@ -11,7 +11,7 @@
 
 /* A job has a thread, which browses the queue (broker/control/browse.h), chooses, and has the shard change what it chose
  * (broker/control/messages.h), some at a time. It looks at what was there when it began, once. A moved message leaves its queue when its
- * copy is safe, so whatever ends a job loses nothing. A job ends with its node; those that have ended are remembered for a while.
+ * copy is safe, so whatever ends a job loses nothing. A job ends with its node, its mandate or a permission that it needs; those that have ended are remembered for a while.
  *
  * Owner: the server. Thread: any. Freed by: jobs_fini. */
 struct jobs {
@@ -20,7 +20,8 @@ struct jobs {
     struct job *newest;
     uint64_t last_id;
     uint32_t running;
-    bool is_closed; /* the node stops */
+    uint32_t sponsors; /* threads of sponsor.h */
+    bool is_closed;    /* the node stops */
 };
 
 enum job_action {
@@ -52,8 +53,11 @@ void jobs_open(struct jobs *jobs);
  * Its values were checked. Returns the job's number; 0: there are too many, or the node stops. */
 uint64_t jobs_start(struct jobs *jobs, struct node *node, const struct caller *caller,
                     enum job_action action, const json_t *order);
-/* An array of all, or of the one with this number. The caller's. */
+/* An array of all, or of the one with this number, except those of deleted vhosts. One whose user was deleted has
+ * "user_deleted". The caller's. */
 json_t *jobs_describe(struct jobs *jobs, uint64_t id);
+/* relayed_user_exchange for the job's user. NULL also if there is no such job, or its user has logged in here. */
+json_t *jobs_exchange_verdict(struct jobs *jobs, uint64_t id, const json_t *verdict);
 /* It stops soon; one that has ended is forgotten. */
 void jobs_stop(struct jobs *jobs, uint64_t id);
 
@@ -68,6 +72,12 @@ struct job_choice {
 /* Fill `out` for one that is meant. False: it is not. */
 bool job_chooses(const struct job_choice *choice, const struct browsed_message *message,
                  struct chosen_message *out);
+/* May the job go on? Returns 0 or ERR_REFUSED, like the next one. Both may wait for the user's backend. */
+MUST_CHECK int job_check_rights(const struct job_choice *choice, const struct mandate *mandate,
+                                struct refusal *refusal);
+/* May the job's user send this message, with the exchange and routing key that its consumers will see? */
+MUST_CHECK int job_check_message(const struct job_choice *choice, const struct mandate *mandate,
+                                 const struct chosen_message *chosen, struct refusal *refusal);
 /* How much of each body it needs. */
 uint64_t job_body_max(const struct job_choice *choice);
 /* Which messages of the queue it reads. */

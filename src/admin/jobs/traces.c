@@ -32,11 +32,13 @@ struct trace {
     struct trace *next; /* older */
     struct traces *traces;
     struct node *node;
+    struct mandate mandate;
     json_t *order;
     char queue[48];
     uint64_t next_position; /* of the queue; a message behind it: those between were dropped */
     uint64_t missing;       /* since the last message in the file */
     bool must_stop;
+    bool is_over; /* its mandate has ended, and it takes no more messages */
 };
 
 static struct str text_of(const struct trace *trace, const char *name)
@@ -168,7 +170,7 @@ static int write_batch(struct trace *trace)
         return 0; /* The messages wait in the queue until the file can be opened. */
     rc = messages_take(trace->node, NULL, text_of(trace, "vhost"), &taking, &taken, &refusal);
     if (rc == ERR_REFUSED) /* somebody has deleted the queue */
-        return open_queue(trace, &refusal);
+        return mandate_has_vhost(&trace->mandate) ? open_queue(trace, &refusal) : 0;
     if (rc == 0 && taken.count > 0) {
         rc = (int)taken.count;
         write_messages(trace, &taken);
@@ -194,6 +196,7 @@ static bool pause_trace(struct trace *trace, uint64_t ns)
 
 static void free_trace(struct trace *trace)
 {
+    mandate_fini(&trace->mandate);
     json_decref(trace->order);
     mem_free(trace);
 }
@@ -212,19 +215,50 @@ static void forget(struct trace *trace)
     pthread_mutex_unlock(&traces->mutex);
 }
 
+/* Turns tracing off if the vhost has no trace left. */
+static void end_tracing(struct traces *traces, struct node *node, struct str vhost)
+{
+    bool has_others = false;
+
+    pthread_mutex_lock(&traces->switching);
+    pthread_mutex_lock(&traces->mutex);
+    for (const struct trace *each = traces->newest; each; each = each->next)
+        has_others |= !each->is_over && str_equals(text_of(each, "vhost"), vhost);
+    pthread_mutex_unlock(&traces->mutex);
+    if (!has_others && trace_vhost(node, vhost, false) != 0)
+        log_warn("cannot turn tracing off for a vhost; run 'rabbitmqctl trace_off'", "vhost='%.*s'",
+                 STR_ARG(vhost));
+    pthread_mutex_unlock(&traces->switching);
+}
+
+/* Nobody has asked for this end, so the trace turns tracing off itself. */
+static void end_without_mandate(struct trace *trace)
+{
+    pthread_mutex_lock(&trace->traces->mutex);
+    trace->is_over = true;
+    pthread_mutex_unlock(&trace->traces->mutex);
+    if (mandate_has_vhost(&trace->mandate))
+        end_tracing(trace->traces, trace->node, text_of(trace, "vhost"));
+}
+
 static void *trace_main(void *arg)
 {
     struct trace *trace = arg;
+    struct refusal refusal = {.text = "stopped"};
     bool must_stop = false;
     int rc = 0;
 
     while (!must_stop && rc >= 0) {
         must_stop = pause_trace(trace, rc > 0 ? 0 : PAUSE_NS);
+        if (mandate_check(&trace->mandate, &refusal) != 0) {
+            end_without_mandate(trace);
+            break;
+        }
         rc = write_batch(trace); /* also what came before the stop */
     }
     close_queue(trace);
     log_info("trace ended", "name='%.*s' reason=\"%s\"", STR_ARG(text_of(trace, "name")),
-             rc < 0 ? err_text(rc) : "stopped");
+             rc < 0 ? err_text(rc) : refusal.text);
     forget(trace);
     return NULL;
 }
@@ -246,19 +280,6 @@ static struct trace *find(const struct traces *traces, const struct str *vhost,
     while (trace && !is_meant(trace, vhost, name))
         trace = trace->next;
     return trace;
-}
-
-/* Of a vhost without traces. */
-static void end_tracing(struct traces *traces, struct node *node, struct str vhost)
-{
-    bool has_others;
-
-    pthread_mutex_lock(&traces->mutex);
-    has_others = find(traces, &vhost, NULL) != NULL;
-    pthread_mutex_unlock(&traces->mutex);
-    if (!has_others && trace_vhost(node, vhost, false) != 0)
-        log_warn("cannot turn tracing off for a vhost; run 'rabbitmqctl trace_off'", "vhost='%.*s'",
-                 STR_ARG(vhost));
 }
 
 static int check_file(const struct trace *trace)
@@ -290,22 +311,27 @@ static bool run(struct traces *traces, struct trace *trace)
     return runs;
 }
 
-int traces_start(struct traces *traces, struct node *node, const json_t *order,
-                 struct refusal *refusal)
+int traces_start(struct traces *traces, struct node *node, const struct caller *caller,
+                 const json_t *order, struct refusal *refusal)
 {
     struct trace *trace = mem_alloc_zero(sizeof *trace);
+    bool runs;
     int rc;
 
     trace->traces = traces;
     trace->node = node;
     trace->order = json_deep_copy(order);
+    mandate_init(&trace->mandate, node, caller, TAG_ADMINISTRATOR, text_of(trace, "vhost"));
     /* The name must differ from those of the other nodes of a cluster. */
     snprintf(trace->queue, sizeof trace->queue, "amq.trace-%016llx-%llu",
              (unsigned long long)node->run, (unsigned long long)++traces->last_id);
     rc = check_file(trace);
+    pthread_mutex_lock(&traces->switching);
     if (rc == 0)
         rc = open_queue(trace, refusal);
-    if (rc == 0 && run(traces, trace))
+    runs = rc == 0 && run(traces, trace);
+    pthread_mutex_unlock(&traces->switching);
+    if (runs)
         return 0;
     if (rc == 0)
         end_tracing(traces, node, text_of(trace, "vhost"));
@@ -346,7 +372,7 @@ json_t *traces_describe(struct traces *traces, const struct str *vhost, const st
     pthread_mutex_lock(&traces->mutex);
     for (const struct trace *trace = traces->newest; trace; trace = trace->next) {
         json_t *row;
-        if (!is_meant(trace, vhost, name))
+        if (!is_meant(trace, vhost, name) || !mandate_has_vhost(&trace->mandate))
             continue;
         row = json_deep_copy(trace->order);
         json_object_set_new(row, "queue",
@@ -368,12 +394,14 @@ void traces_init(struct traces *traces, const char *dir, const char *data_dir)
     snprintf(traces->dir, size, "%s%s", dir ? dir : data_dir, dir ? "" : "/traces");
     pthread_mutex_init(&traces->mutex, NULL);
     pthread_mutex_init(&traces->writing, NULL);
+    pthread_mutex_init(&traces->switching, NULL);
     pthread_cond_init(&traces->changed, NULL);
 }
 
 void traces_fini(struct traces *traces)
 {
     pthread_cond_destroy(&traces->changed);
+    pthread_mutex_destroy(&traces->switching);
     pthread_mutex_destroy(&traces->writing);
     pthread_mutex_destroy(&traces->mutex);
     mem_free(traces->dir);

@@ -3,6 +3,7 @@
 #ifndef TOKKI_ADMIN_TRACES_H
 #define TOKKI_ADMIN_TRACES_H
 
+#include "admin/request/mandate.h"
 #include "broker/control/messages.h"
 
 #include <jansson.h>
@@ -10,13 +11,15 @@
 #include <stdio.h>
 
 /* A trace has a queue, which gets copies from amq.rabbitmq.trace (broker/events/trace.h), and a thread, which writes them to
- * the file. When the disk is slow the queue drops its oldest ones, and the file says how many. A trace ends with its node.
+ * the file. When the disk is slow the queue drops its oldest ones, and the file says how many. A trace ends with its node or its mandate.
  *
  * Owner: the server. Thread: any. Freed by: traces_fini. */
 struct traces {
     pthread_mutex_t mutex;
     pthread_cond_t changed;  /* a trace is to stop, or has ended */
     pthread_mutex_t writing; /* traces of two vhosts may share a file: each writes whole messages */
+    pthread_mutex_t
+        switching; /* held while a trace starts, or tracing is turned off; taken before `mutex` */
     struct trace *newest;
     uint64_t last_id;
     bool is_closed; /* the node stops */
@@ -32,8 +35,8 @@ void traces_open(struct traces *traces);
 
 /* `order` is an object with vhost, name, format ("text" or "json"), pattern and perhaps max_payload_bytes. Its values were
  * checked. ERR_REFUSED: why is in `refusal`. ERR_NOT_FOUND: no such vhost. ERR_STOPPED; -errno: the file cannot be written. */
-MUST_CHECK int traces_start(struct traces *traces, struct node *node, const json_t *order,
-                            struct refusal *refusal);
+MUST_CHECK int traces_start(struct traces *traces, struct node *node, const struct caller *caller,
+                            const json_t *order, struct refusal *refusal);
 /* Returns when the file has all that the trace writes. False: there is none. One thread at a time, also with
  * traces_start. */
 bool traces_stop(struct traces *traces, struct node *node, struct str vhost, struct str name);

@@ -71,7 +71,7 @@ static void ask(struct call *call, struct shard *here)
                                    &self->peer, on_login, self);
 }
 
-static unsigned with_included(unsigned tags)
+unsigned caller_tags_with_included(unsigned tags)
 {
     if (tags & TAG_ADMINISTRATOR)
         tags |= TAG_POLICYMAKER | TAG_MONITORING;
@@ -104,7 +104,7 @@ enum login_result caller_log_in(struct node *node, struct str name, struct str p
     if (result == LOGIN_DONE) {
         out->identity = self->identity;
         self->identity = (struct identity){0};
-        out->tags = with_included(out->identity.tags);
+        out->tags = caller_tags_with_included(out->identity.tags);
     }
     login_call_free(self);
     return result;

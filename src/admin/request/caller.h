@@ -40,6 +40,9 @@ enum login_result {
 enum login_result caller_log_in(struct node *node, struct str name, struct str password,
                                 const struct sockaddr_storage *peer, struct caller *out);
 
+/* Adds the tags that these include. */
+unsigned caller_tags_with_included(unsigned tags);
+
 /* Does he see what is not his? */
 static inline bool caller_is_monitor(const struct caller *caller)
 {

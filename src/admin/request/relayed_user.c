@@ -36,17 +36,22 @@ json_t *relayed_user_new(const struct caller *caller)
                      "expires", (json_int_t)rights_expire_s(caller->identity.rights), "verdicts");
 }
 
-void relayed_user_add_verdict(json_t *user, const struct caller *caller, json_t *question)
+bool relayed_user_decide(struct rights *rights, json_t *question)
 {
-    struct rights *rights = caller->identity.rights;
     struct question read;
 
     if (!question_read(question, &read))
-        return;
+        return false;
     if (rights_ask(rights, &read) == VERDICT_UNKNOWN)
         rights_find_out(rights);
     json_object_set_new(question, "may", json_boolean(rights_ask(rights, &read) == VERDICT_YES));
-    json_array_append(json_object_get(user, "verdicts"), question);
+    return true;
+}
+
+void relayed_user_add_verdict(json_t *user, const struct caller *caller, json_t *question)
+{
+    if (relayed_user_decide(caller->identity.rights, question))
+        json_array_append(json_object_get(user, "verdicts"), question);
 }
 
 void relayed_user_read(const char *text, struct caller *caller)
@@ -80,4 +85,16 @@ void relayed_user_ask(struct request *request)
     json_decref(request->answer);
     request->answer = question_write(question);
     request->status = RELAYED_QUESTION_STATUS;
+}
+
+json_t *relayed_user_exchange(struct rights *rights, const json_t *verdict)
+{
+    bool may = json_is_true(json_object_get(verdict, "may"));
+    const struct question *next;
+    struct question answered;
+
+    if (question_read(verdict, &answered))
+        rights_answer(rights, &answered, may ? VERDICT_YES : VERDICT_NO);
+    next = rights_open_question(rights);
+    return next ? question_write(next) : NULL;
 }

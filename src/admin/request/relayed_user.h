@@ -23,6 +23,8 @@
 json_t *relayed_user_new(const struct caller *caller);
 /* Add the verdict on `question`, the body of a 428. Waits for the backend. */
 void relayed_user_add_verdict(json_t *user, const struct caller *caller, json_t *question);
+/* Sets the verdict in `question` itself. False: it is no question. Waits for the backend. */
+bool relayed_user_decide(struct rights *rights, json_t *question);
 
 /* ---- at the other node ---- */
 
@@ -30,5 +32,7 @@ void relayed_user_add_verdict(json_t *user, const struct caller *caller, json_t 
 void relayed_user_read(const char *text, struct caller *caller);
 /* Behind the handler: if it lacked a verdict, the question becomes the answer. */
 void relayed_user_ask(struct request *request);
+/* For a job (jobs/sponsor.h): takes `verdict`, which may be NULL, and returns the next open question or NULL. The caller's. */
+json_t *relayed_user_exchange(struct rights *rights, const json_t *verdict);
 
 #endif

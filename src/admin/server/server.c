@@ -6,6 +6,7 @@
 #include "admin/http/statistics_switch.h"
 #include "admin/jobs/backups.h"
 #include "admin/jobs/jobs.h"
+#include "admin/jobs/sponsor.h"
 #include "admin/jobs/traces.h"
 #include "admin/request/node_gate.h"
 #include "admin/request/page.h"
@@ -50,6 +51,7 @@ static void make_answer(void *context, struct request *request)
     bool gathers = !request->is_part && reach_gathers(operation, request);
 
     if (reach_pass_on(operation, request)) {
+        sponsor_follow(request);
         cut_remote_answer(request);
         return;
     }
@@ -72,6 +74,7 @@ static void make_answer(void *context, struct request *request)
     if (gathers && operation->gathered && request->status == 200)
         operation->gathered(request);
     relayed_user_ask(request);
+    sponsor_follow(request);
     if (operation->order && !request->caller.is_local && !request->is_part)
         row_order_apply(request->answer, operation->order);
     if (!request->caller.is_local || request->wants_values)

@@ -367,6 +367,31 @@ const struct question *rights_open_question(struct rights *rights)
     return kept ? &kept->question : NULL;
 }
 
+void rights_let_expire(struct rights *rights)
+{
+    pthread_mutex_lock(&rights->mutex);
+    for (size_t i = 0; i < BUCKETS; i++)
+        LIST_FOR_EACH (link, &rights->buckets[i]) {
+            struct kept *kept = CONTAINER_OF(link, struct kept, link);
+            if (kept->verdict != VERDICT_UNKNOWN)
+                keep(kept, kept->verdict, clock_mono_ms());
+        }
+    pthread_mutex_unlock(&rights->mutex);
+}
+
+void rights_answer(struct rights *rights, const struct question *question, enum verdict verdict)
+{
+    struct kept *kept;
+
+    pthread_mutex_lock(&rights->mutex);
+    kept = rights->open;
+    if (kept && is_same(&kept->question, question)) {
+        rights->open = kept->opened;
+        keep(kept, verdict, clock_mono_ms());
+    }
+    pthread_mutex_unlock(&rights->mutex);
+}
+
 /* ---- beside the shards ---- */
 
 /* Owner: who started it and its rights, each with a reference. Freed by: the last. */

@@ -43,8 +43,12 @@ MUST_CHECK struct rights *rights_new_relayed(struct str user, uint64_t expires_s
 bool rights_are_relayed(const struct rights *rights);
 /* Before anybody asks. */
 void rights_settle(struct rights *rights, const struct question *question, enum verdict verdict);
-/* The oldest, which lives as long as the rights; NULL: none. */
+/* The oldest, which lives until it is answered; NULL: none. */
 const struct question *rights_open_question(struct rights *rights);
+/* For a job: the settled verdicts get old like any others, and rights_answer renews them. */
+void rights_let_expire(struct rights *rights);
+/* Has no effect unless `question` is the oldest open one. */
+void rights_answer(struct rights *rights, const struct question *question, enum verdict verdict);
 
 /* Owner: who started it, until `done` or inquiry_forget. */
 struct inquiry;

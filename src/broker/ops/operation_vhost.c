@@ -6,6 +6,7 @@
 #include "broker/limits/entry.h"
 #include "broker/limits/room.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/stats/tally.h"
 #include "core/table.h"
 
 #include <stdio.h>
@@ -95,6 +96,7 @@ static void end_vhost(struct operation *operation, struct broker_shard *here)
 
     snprintf(reason, sizeof reason, "vhost '%.*s' is deleted", STR_ARG(delete->name));
     connections_close(here, &filter, reason);
+    tally_end_vhost(here, delete->name);
     delete->slot = 0;
     end_queues(&delete->next_batch, here->shard);
 }

@@ -209,7 +209,8 @@ static bool sample_queue(struct broker_shard *here)
 
 static struct belonging belonging_of(const struct connection *connection)
 {
-    if (!connection->vhost)
+    /* The sums go by name, and a later vhost may have this one's. */
+    if (!connection->vhost || catalog_view(connection->vhost)->deleted)
         return (struct belonging){0};
     return (struct belonging){connection->vhost->name, identity_name(&connection->identity)};
 }

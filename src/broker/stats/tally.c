@@ -125,6 +125,18 @@ static bool lives(const struct node *node, const struct tally *tally)
     return true;
 }
 
+void tally_end_vhost(struct broker_shard *here, struct str vhost)
+{
+    struct tally *tally = tally_of(&sampler_of(here)->tallies,
+                                   &(struct tally_key){.kind = TALLY_OF_VHOST, .name = vhost});
+
+    for (uint32_t counter = 0; counter < tally->width; counter++)
+        if (!(COUNTER_LEVELS & COUNTER_BIT(counter)))
+            tally->values[counter] = 0;
+    history_free(tally->history);
+    tally->history = NULL;
+}
+
 void tallies_begin_clean(struct tally_table *table)
 {
     table->clean_count = (table->by_slot.capacity + WALKS_PER_MINUTE - 1) / WALKS_PER_MINUTE;

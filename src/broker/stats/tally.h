@@ -51,6 +51,9 @@ __attribute__((returns_nonnull)) struct tally *tally_of(struct tally_table *tabl
 void tally_add(struct tally_table *table, struct tally *tally, enum counter counter, uint64_t more);
 void tally_read(const struct tally *tally, struct counters *out);
 
+/* The vhost was deleted, and a later one of its name counts from zero. The levels fall by themselves as its queues end. */
+void tally_end_vhost(struct broker_shard *here, struct str vhost);
+
 /* A walk of the sampler frees those whose vhost, user or exchange was deleted: in a minute it comes to all, however many
  * there are. */
 void tallies_begin_clean(struct tally_table *table);

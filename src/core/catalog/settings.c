@@ -142,6 +142,7 @@ void apply_setting_put(struct catalog *catalog, struct vhost *vhost,
     struct setting *setting = setting_new(catalog, command);
     struct hamt_item *old =
         hamt_put(entries_own(catalog, vhost, command->kind), &catalog->edit, &setting->item);
+    setting->birth = old ? out->setting->birth : catalog->last_generation;
     if (old)
         setting_drop(&catalog->edit, old);
     out->setting = setting;

@@ -59,6 +59,9 @@ struct setting {
     struct str second;
     struct str value; /* a valid table without the u32 length */
     uint64_t stamp;   /* the catalog's */
+    /* It stays when the value changes, so it tells a setting from an earlier one of the same names. It is never 0, and has
+     * a meaning only on this node while it runs. */
+    uint64_t birth;
 };
 
 struct settings_of_kind {

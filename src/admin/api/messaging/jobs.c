@@ -2,6 +2,7 @@
 /* Jobs with messages are started, watched and stopped. What an order says is checked here, so that mistakes are told at once. */
 #include "admin/api/routes.h"
 #include "admin/jobs/jobs.h"
+#include "admin/jobs/sponsor.h"
 
 #include "admin/request/message_filter.h"
 #include "admin/request/object_answer.h"
@@ -298,9 +299,25 @@ static void fork_queue(struct request *request)
 
 /* ---- watch and stop ---- */
 
+/* Only administrators see the jobs of a deleted user, so that a later user of that name does not. Returns `jobs`. */
+static json_t *without_orphans(const struct request *request, json_t *jobs)
+{
+    if (request->caller.is_local || (request->caller.tags & TAG_ADMINISTRATOR))
+        return jobs;
+    for (size_t i = json_array_size(jobs); i-- > 0;)
+        if (json_object_get(json_array_get(jobs, i), "user_deleted"))
+            json_array_remove(jobs, i);
+    return jobs;
+}
+
 static void get_jobs(struct request *request)
 {
-    request_answer(request, jobs_describe(request->jobs, 0));
+    request_answer(request, without_orphans(request, jobs_describe(request->jobs, 0)));
+}
+
+static void merge_jobs(struct request *request)
+{
+    (void)without_orphans(request, request->answer);
 }
 
 static uint64_t id_of(const struct request *request)
@@ -316,9 +333,25 @@ static uint64_t id_of(const struct request *request)
     return id == 0 ? UINT64_MAX : id;
 }
 
+/* Another node sends a verdict for the job's user, and gets the next question. */
+static void serve_sponsor(struct request *request, const char *text)
+{
+    json_t *verdict = json_loads(text, JSON_ALLOW_NUL, NULL);
+    json_t *question = jobs_exchange_verdict(request->jobs, id_of(request), verdict);
+
+    if (question)
+        json_object_set_new(request->answer, "question", question);
+    json_decref(verdict);
+}
+
 static void get_job(struct request *request)
 {
-    request_answer_first(request, jobs_describe(request->jobs, id_of(request)));
+    const char *verdict = request_argument(request, SPONSOR_ARGUMENT);
+
+    request_answer_first(request,
+                         without_orphans(request, jobs_describe(request->jobs, id_of(request))));
+    if (verdict && request->caller.is_local && request->status == 200)
+        serve_sponsor(request, verdict);
 }
 
 /* Who started it, and administrators. */
@@ -332,7 +365,7 @@ static bool may_stop(const struct request *request, const json_t *job)
 
 static void delete_job(struct request *request)
 {
-    json_t *jobs = jobs_describe(request->jobs, id_of(request));
+    json_t *jobs = without_orphans(request, jobs_describe(request->jobs, id_of(request)));
 
     if (json_array_size(jobs) == 0) {
         request_refuse(request, REQUEST_NOT_FOUND, "There is no such job");
@@ -375,7 +408,8 @@ const struct route_table fork_routes = ROUTE_TABLE(fork_operations);
 
 static const struct admin_operation job_operations[] = {
     ROUTE("GET", "/api/jobs", get_jobs, FOR_MANAGEMENT,
-          .help = "list jobs that move, copy or delete messages", .reach = REACH_ROWS),
+          .help = "list jobs that move, copy or delete messages", .reach = REACH_ROWS,
+          .merge = merge_jobs),
     ROUTE("GET", "/api/jobs/*", get_job, FOR_MANAGEMENT, .help = "one job", .reach = REACH_ANY),
     ROUTE("DELETE", "/api/jobs/*", delete_job, FOR_MANAGEMENT, .help = "cancel a job",
           .is_parallel = true, .reach = REACH_ANY),

@@ -86,7 +86,7 @@ static void put_trace(struct request *request)
     if (!order)
         return;
     was_there = traces_stop(request->traces, request->node, request->names[0], request->names[1]);
-    rc = traces_start(request->traces, request->node, order, &refusal);
+    rc = traces_start(request->traces, request->node, &request->caller, order, &refusal);
     json_decref(order);
     if (rc == ERR_REFUSED)
         object_refuse(request, rc, &refusal);
