@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/session/access.h"
 #include "broker/events/event.h"
 #include "broker/exchange/intake.h"
 #include "broker/limits/entry.h"
@@ -231,6 +232,7 @@ static void free_end(struct local_end *self, struct broker_shard *broker)
 {
     broker_remove_connection(broker, &self->connection);
     list_remove(&self->watcher.link);
+    catalog_watch_stop(&self->permissions);
     end_fini(&self->end);
     mem_free((void *)(uintptr_t)self->properties.data);
     mem_free(self->arrived.items);
@@ -331,6 +333,39 @@ static struct str properties_new(struct str title)
     return writer_text(&w);
 }
 
+/* Each publish and request is checked, but a consumer only when it begins. A link would keep its consumer for good. */
+static void on_catalog_change(struct catalog_watch *watch)
+{
+    struct local_end *self = CONTAINER_OF(watch, struct local_end, permissions);
+    struct str queue = str_from_c(self->consumed_queue);
+    struct refusal refusal;
+
+    if (self->end.is_closed)
+        return;
+    if (auth_may_enter(&self->connection.identity, self->session.vhost) != 0)
+        (void)on_forced_close(&self->connection, "its user has no permissions in the vhost");
+    else if (queue.len > 0 &&
+             check_permission(session_requester(&self->session), self->session.vhost,
+                              PERMISSION_READ, "queue", queue, &refusal) != 0)
+        (void)on_forced_close(&self->connection, refusal.text);
+}
+
+/* A link that acts as a user may set another user's user-id only if that user may. */
+static unsigned tags_of(const struct node *node, const struct uri *uri)
+{
+    const struct setting *setting;
+    struct user user;
+
+    if (!uri->has_user)
+        return USER_IMPERSONATOR;
+    setting = settings_find(catalog_settings(node->catalog), SETTING_USER, str_from_c(uri->user),
+                            STR(""));
+    if (!setting)
+        return 0;
+    user_read(setting->value, &user);
+    return user_tag_bits(&user) & USER_IMPERSONATOR;
+}
+
 /* A user in the URI only narrows what the end may do, so it needs no password. */
 static int enter(struct connection *connection, struct broker_shard *broker, const struct uri *uri,
                  struct refusal *refusal)
@@ -342,7 +377,7 @@ static int enter(struct connection *connection, struct broker_shard *broker, con
 
     connection_init(connection);
     connection->events = &events;
-    connection->identity.tags = USER_IMPERSONATOR;
+    connection->identity.tags = tags_of(broker->node, uri);
     connection->identity.is_broker = !uri->has_user;
     identity_set_name(&connection->identity, str_from_c(uri->has_user ? uri->user : "none"));
     broker_add_connection(broker, connection);
@@ -375,6 +410,7 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
     end_init(&self->end, &ops, owner);
     self->end.is_local = true;
     list_init(&self->watcher.link);
+    list_init(&self->permissions.link);
     self->watcher.on_alarm = on_alarm;
     self->properties = properties_new(title);
     if (enter(connection, broker, &address->uri, &refusal) != 0) {
@@ -384,6 +420,8 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
     }
     session_open(&self->session, broker, connection, connection->vhost, &connection->identity,
                  &events);
+    if (address->uri.has_user)
+        catalog_watch_start(broker, &self->permissions, on_catalog_change);
     memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
     snprintf(self->end.cluster_name, sizeof self->end.cluster_name, "%.*s",
              STR_ARG(node_cluster_name(broker->node)));

@@ -5,6 +5,7 @@
 
 #include "broker/limits/alarm.h"
 #include "broker/session/session.h"
+#include "broker/state/catalog_watch.h"
 #include "links/endpoint/end.h"
 
 /* A connection without a socket, with one session. Operators see and close it like any other.
@@ -16,11 +17,13 @@ struct local_end {
     struct str properties; /* heap: the client properties that listings show */
     struct ring arrived;   /* deliveries that the owner has not seen yet */
     uint64_t arrived_bytes;
-    struct alarm_watcher watcher; /* of a destination that is not blocked */
+    struct alarm_watcher watcher;     /* of a destination that is not blocked */
+    struct catalog_watch permissions; /* runs if the end has a user */
     struct deferred work;
-    bool has_work;        /* `work` is deferred */
-    bool has_operation;   /* the close waits for it */
-    char last_queue[256]; /* what an empty queue name stands for */
+    bool has_work;            /* `work` is deferred */
+    bool has_operation;       /* the close waits for it */
+    char last_queue[256];     /* what an empty queue name stands for */
+    char consumed_queue[256]; /* "": it has no consumer */
 };
 
 static inline struct local_end *local_end_of(struct end *end)

@@ -106,6 +106,7 @@ static void consume(struct local_end *self, const struct amqp_basic_consume *arg
         .prefetch = session->prefetch,
     };
 
+    snprintf(self->consumed_queue, sizeof self->consumed_queue, "%.*s", STR_ARG(args->queue));
     if (arguments_consumer(args->arguments, args->queue, session->vhost->name, &request.priority,
                            &request.operation.refusal) == 0)
         consume_start(session->broker, &request);

@@ -42,6 +42,42 @@ static void send_notice(struct broker_shard *here, const struct session_notice *
                    deliver_notice);
 }
 
+/* It visits all shards, one after the other. */
+struct user_notice {
+    struct operation operation;
+    struct mqtt_service *service;
+    struct str user;
+};
+
+static void on_user_ended(struct operation *operation, struct broker_shard *here)
+{
+    (void)operation;
+    calls_release(here->shard);
+}
+
+static void end_user(struct operation *operation, struct broker_shard *here)
+{
+    struct user_notice *notice = CONTAINER_OF(operation, struct user_notice, operation);
+
+    if (here->shard->id < notice->service->shard_count) /* The link shard has no sessions. */
+        mqtt_sessions_end_user(notice->service->shards[here->shard->id], notice->user);
+    operation_next_shard(operation, here, end_user);
+}
+
+static void send_user_notice(struct broker_shard *here, struct mqtt_service *service,
+                             struct str user)
+{
+    const struct user_notice request = {
+        .operation.done = on_user_ended, .service = service, .user = user};
+    struct user_notice *notice;
+
+    if (!calls_try_hold(here->shard))
+        return;
+    notice = operation_new(here, &request, sizeof request, user.len);
+    operation_keep(&notice->operation, &notice->user);
+    operation_send(&notice->operation, here, 0, end_user);
+}
+
 static void on_changed(struct settings_watcher *watcher, struct broker_shard *here,
                        const struct setting_change *change)
 {
@@ -51,6 +87,8 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
 
     if (setting->kind == SETTING_MQTT_RETAINED && setting->second.len == 0)
         retained_follow(&service->retained, here, vhost, setting->name);
+    else if (setting->kind == SETTING_USER && change->is_deletion)
+        send_user_notice(here, service, setting->name);
     else if (setting->kind == SETTING_MQTT_SESSION && here->follows_others)
         send_notice(here, &(struct session_notice){.service = service,
                                                    .vhost = vhost,

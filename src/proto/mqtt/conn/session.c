@@ -227,6 +227,26 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
     wake(session);
 }
 
+void mqtt_session_revoke(struct mqtt_session *session)
+{
+    mqtt_session_drop_will(session);
+    session->record.expiry_s = 0;
+}
+
+void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user)
+{
+    struct mqtt_session *session;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, &shard->sessions);
+    while ((session = (struct mqtt_session *)hamt_iter_next(&iter))) {
+        if (!session->record.has_internal_user || !str_equals(session->record.user, user))
+            continue;
+        mqtt_session_revoke(session);
+        wake(session);
+    }
+}
+
 /* ---- for connections ---- */
 
 bool mqtt_session_has_room(const struct mqtt_conn *conn, size_t extra_bytes)

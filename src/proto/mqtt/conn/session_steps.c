@@ -5,6 +5,8 @@
 #include "base/log.h"
 #include "broker/limits/alarm.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/session/access.h"
+#include "broker/state/drops.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
 #include "core/table.h"
@@ -117,6 +119,11 @@ static void adopt(struct mqtt_session *session, const struct session_record *sto
     session->is_end_restored = record->ended_ms != 0;
     record->ended_ms = end_by_own_clock(session, record);
     record->home = home;
+    /* The user may have been deleted while the session's node was down. */
+    if (record->has_internal_user &&
+        !settings_find(catalog_settings(session->shard->broker->node->catalog), SETTING_USER,
+                       record->user, STR("")))
+        mqtt_session_revoke(session);
 }
 
 static bool must_wait_for_home(const struct mqtt_session *session,
@@ -251,12 +258,45 @@ static void limit_wills_in_alarm(struct mqtt_session *session)
     mqtt_session_drop_will(session);
 }
 
+/* The permission was checked at CONNECT, and an internal user may have lost it since. Another backend cannot be asked without
+ * the login. */
+static int check_will(const struct mqtt_session *session, struct refusal *refusal)
+{
+    const struct mqtt_shard *shard = session->shard;
+    const struct exchange *exchange =
+        view_find_exchange(broker_view(shard->broker, session->vhost), shard->exchange);
+    struct identity user = {.client_id = session->item.key};
+    const struct requester by = {.identity = &user};
+    struct mqtt_message will;
+    struct mqtt_name key;
+    int rc;
+
+    if (!session->record.has_internal_user)
+        return 0;
+    identity_set_name(&user, session->record.user);
+    rc = check_permission(by, session->vhost, PERMISSION_WRITE, "exchange", shard->exchange,
+                          refusal);
+    if (rc == 0 && exchange && mqtt_message_unpack(session->record.will, &will) &&
+        mqtt_topic_to_key(will.topic, shard->settings->sparkplug, &key))
+        rc = check_topic(by, session->vhost, PERMISSION_WRITE, exchange, mqtt_name_str(&key),
+                         refusal);
+    identity_fini(&user);
+    return rc;
+}
+
 static bool publish_will(struct mqtt_session *session)
 {
     const struct operation operation = operation_of(session, on_will_published);
+    struct refusal refusal;
 
     if (!is_will_due(session))
         return false;
+    if (check_will(session, &refusal) != 0) {
+        drops_note(session->shard->broker->node, DROP_MQTT_WILL, session->vhost->name,
+                   str_from_c(refusal.text));
+        mqtt_session_drop_will(session);
+        return false;
+    }
     mqtt_will_publish(session->shard, session->vhost, session->record.will, &operation);
     return true;
 }
@@ -330,6 +370,7 @@ static void attach_next(struct mqtt_session *session)
     request->has_session = session->exists && !mqtt_has_lost_queue(session);
     str_free(session->record.user);
     session->record.user = str_dup(identity_name(&conn->client.base.identity));
+    session->record.has_internal_user = !conn->client.base.identity.rights;
     session->record.will = request->will;
     request->will = str_of(NULL, 0);
     session->record.expiry_s = request->expiry_s;

@@ -27,6 +27,7 @@ bool session_record_read(const struct vhost_view *view, struct str client_id,
     out->queues = (uint32_t)queues;
     out->ended_ms = table_number(setting->value, STR("ended"));
     table_find_longstr(setting->value, STR("user"), &out->user);
+    out->has_internal_user = table_number(setting->value, STR("internal")) != 0;
     table_find_longstr(setting->value, STR("will"), &out->will);
     table_find_longstr(setting->value, STR("shares"), &out->shares);
     return true;
@@ -48,6 +49,7 @@ static struct str encode(const struct session_record *record)
     put_number(&w, STR("variant"), record->variant);
     table_put_i64(&w, STR("queues"), record->queues);
     put_number(&w, STR("ended"), record->ended_ms);
+    put_number(&w, STR("internal"), record->has_internal_user);
     if (record->user.len > 0)
         table_put_longstr(&w, STR("user"), record->user);
     if (record->will.len > 0)

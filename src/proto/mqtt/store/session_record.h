@@ -14,6 +14,8 @@ struct session_record {
 
     uint64_t ended_ms; /* when its connection ended, since 1970; 0: it has one */
     struct str user;   /* of the last connection */
+    bool
+        has_internal_user; /* the catalog has that user's permissions; releases before 0.12 did not store this */
     struct str will;   /* packed (message.h); empty: none */
     struct str shares; /* table: "$share/group/filter" -> options (filters.h) */
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Publishing a will. Its connection is gone; the permission was checked at CONNECT. */
+/* Publishing a will. Its connection is gone, so the caller checks the permission. */
 #ifndef TOKKI_MQTT_WILL_H
 #define TOKKI_MQTT_WILL_H
 

@@ -1,0 +1,273 @@
+# SPDX-License-Identifier: Apache-2.0
+# What outlives a request ends with its user, permission or vhost, and a message claims only what its sender may send.
+import json
+
+from broker import free_port
+from configured import Configured
+from harness import TOKKI, check, eq, main, skip, unique, until
+from management import Api
+from mqtt_brokers import Listener
+from wire import connect
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+mqtt = Listener(free_port())
+PLUGINS = "[rabbitmq_management, rabbitmq_mqtt, rabbitmq_shovel_management, rabbitmq_tracing]."
+broker = Configured(f"mqtt.listeners.tcp.default = {mqtt.mqtt_port}\n", plugins=PLUGINS)
+api = Api(broker.http_port())
+ALL = {"configure": ".*", "write": ".*", "read": ".*"}
+
+
+class Tenant:
+    """A vhost, a user in it, and a channel of guest there."""
+
+    def __init__(self, tags="management", **permissions):
+        self.vhost, self.user = unique("vhost"), unique("user")
+        self.tags, self.api = tags, api.as_user(self.user, "secret")
+        self.add_vhost()
+        self.add_user(**permissions)
+
+    def add_vhost(self):
+        api.put(f"/vhosts/{self.vhost}")
+        api.put(f"/permissions/{self.vhost}/guest", ALL)
+        self.ch = connect(port=broker.port, vhost=self.vhost).channel()
+
+    def add_user(self, **permissions):
+        api.put(f"/users/{self.user}", {"password": "secret", "tags": self.tags})
+        self.permit(**permissions)
+
+    def permit(self, **permissions):
+        api.put(f"/permissions/{self.vhost}/{self.user}", ALL | permissions)
+
+    def permit_topics(self, exchange, write):
+        api.put(f"/topic-permissions/{self.vhost}/{self.user}", {"exchange": exchange, "write": write, "read": ".*"})
+
+    def replace_user(self):
+        api.delete(f"/users/{self.user}")
+        self.add_user()
+
+    def replace_vhost(self):
+        api.delete(f"/vhosts/{self.vhost}")
+        self.add_vhost()
+        self.permit()
+
+    def fill(self, queue, count=0):
+        self.ch.queue(queue, exclusive=False, durable=True)
+        for _ in range(count):
+            self.ch.publish("", queue, "m")
+        until(lambda: self.ch.count(queue) == count, "the messages")
+
+    def consumers(self, queue):
+        return self.ch.rpc("queue.declare", queue=queue, passive=True).consumer_count
+
+    def start(self, queue, path="jobs", **order):
+        return f"/jobs/{self.api.post(f'/queues/{self.vhost}/{queue}/{path}', order)['id']}"
+
+
+def ended(job):
+    until(lambda: api.get(job)["state"] != "running", "the end of the job")
+    return api.get(job)
+
+
+@check
+def a_job_ends_with_its_ground():
+    for take_away, reasons in [
+        (lambda t: api.delete(f"/users/{t.user}"), ["was deleted", "access to vhost"]),
+        (Tenant.replace_user, ["was deleted", "access to vhost"]),
+        (lambda t: api.delete(f"/permissions/{t.vhost}/{t.user}"), ["refused for user"]),
+        (lambda t: t.permit(read="^other$"), ["read access to queue 'from'"]),
+        (lambda t: t.permit(write="^other$"), ["write access to exchange 'amq.default'"]),
+        (lambda t: broker.ctl("set_user_tags", t.user), ["tag"]),
+    ]:
+        tenant = Tenant()
+        tenant.fill("from", 3000)
+        tenant.fill("to")
+        job = tenant.start("from", action="move", destination="to", rate=9)
+        take_away(tenant)
+        row = ended(job)
+        assert row["state"] == "failed" and any(reason in row["reason"] for reason in reasons), row
+        eq((tenant.ch.count("from"), tenant.ch.count("to")), (3000 - row["messages_done"], row["messages_done"]))
+
+
+@check
+def a_new_password_ends_no_job():
+    tenant = Tenant()
+    tenant.fill("q", 10)
+    job = tenant.start("q", action="delete", rate=10)
+    broker.ctl("change_password", tenant.user, "another")
+    eq((ended(job)["state"], tenant.ch.count("q")), ("done", 0))
+
+
+@check
+def a_later_user_or_vhost_of_the_name_sees_nothing():
+    for replace in Tenant.replace_user, Tenant.replace_vhost:
+        tenant = Tenant()
+        tenant.fill("q", 3)
+        job = tenant.start("q", action="requeue")
+        ended(job)
+        tenant.ch.rpc("queue.delete", queue="q")
+        tenant.ch.c.end()
+
+        def published():
+            return api.get(f"/vhosts/{tenant.vhost}").get("message_stats", {}).get("publish", 0)
+
+        eq((len(tenant.api.get("/jobs")), len(tenant.api.get("/deleted-queues"))), (1, 1))
+        until(published, "the statistics")
+        replace(tenant)
+        eq(tenant.api.get("/jobs"), [])
+        tenant.api.get(job, 404)
+        tenant.api.delete(job, 404)
+    eq((tenant.api.get("/deleted-queues"), published()), ([], 0))
+
+
+@check
+def a_trace_ends_with_its_administrator_or_vhost():
+    for take_away in Tenant.replace_user, Tenant.replace_vhost, lambda t: broker.ctl("set_user_tags", t.user):
+        tenant = Tenant("administrator")
+        tenant.api.put(f"/traces/{tenant.vhost}/t", {"format": "text", "pattern": "#"})
+        take_away(tenant)
+        until(lambda: not api.get(f"/traces/{tenant.vhost}") + api.get(f"/queues/{tenant.vhost}"), "its end")
+        until(lambda: not api.get(f"/vhosts/{tenant.vhost}")["tracing"], "the end of tracing")
+
+
+def start_shovel(tenant, more):
+    uri = f"amqp://{tenant.user}@/{tenant.vhost}"
+    value = {"src-uri": uri, "src-queue": "from", "dest-uri": f"amqp:///{tenant.vhost}", "dest-queue": "to"}
+    tenant.fill("from")
+    tenant.fill("to")
+    api.put(f"/parameters/shovel/{tenant.vhost}/s", {"value": value | more})
+
+
+@check
+def a_link_ends_with_the_user_in_its_uri():
+    for take_away in (
+        lambda t: api.delete(f"/users/{t.user}"),
+        lambda t: api.delete(f"/permissions/{t.vhost}/{t.user}"),
+        lambda t: t.permit(read="^other$"),
+    ):
+        tenant = Tenant()
+        start_shovel(tenant, {})
+        until(lambda: tenant.consumers("from") == 1, "the shovel")
+        take_away(tenant)
+        until(lambda: tenant.consumers("from") == 0, "its end")
+        api.delete(f"/vhosts/{tenant.vhost}")
+
+
+@check
+def a_link_sets_no_user_id_that_its_user_may_not():
+    tenant = Tenant()
+    forging = {"dest-uri": f"amqp://{tenant.user}@/{tenant.vhost}", "dest-publish-properties": {"user_id": "guest"}}
+    start_shovel(tenant, forging | {"reconnect-delay": 1})
+    tenant.ch.publish("", "from", "m")
+    until(lambda: b"user_id property set to" in broker.log(), "the refusal")
+    eq(tenant.ch.count("to"), 0)
+    broker.ctl("set_user_tags", tenant.user, "impersonator")
+    until(lambda: tenant.ch.count("to") == 1, "the message")
+
+
+@check
+def a_will_needs_its_permission_when_it_is_published():
+    for take_away, wills in [
+        (lambda t: None, ["gone"]),
+        (Tenant.replace_user, []),
+        (lambda t: t.permit(write="^other$"), []),
+        (lambda t: t.permit_topics("amq.topic", "^other$"), []),
+    ]:
+        tenant = Tenant()
+        login = f"{tenant.vhost}:{tenant.user}", "secret"
+        tenant.fill("wills")
+        tenant.ch.bind("wills", "amq.topic", "#")
+        client = mqtt.client("c", login=login, will=("w", "gone", 1, False, {}))
+        take_away(tenant)
+        client.drop()
+        mqtt.client("c", login=login).disconnect()  # It gets the session when the old one's will is dealt with.
+        eq(tenant.ch.drain("wills"), wills)
+
+
+@check
+def a_persistent_session_ends_with_its_user():
+    tenant, other = Tenant(), Tenant()
+    for each in tenant, other:
+        will = "w", "gone", 1, False, {"will_delay": 500}
+        client = mqtt.lasting("c", login=(f"{each.vhost}:{each.user}", "secret"), will=will)
+        client.subscribe("t")
+        client.drop()
+    tenant.fill("wills")
+    tenant.ch.bind("wills", "amq.topic", "#")
+    tenant.replace_user()
+    until(lambda: [queue["name"] for queue in api.get(f"/queues/{tenant.vhost}")] == ["wills"], "the session's end")
+    eq((tenant.ch.count("wills"), len(api.get(f"/queues/{other.vhost}"))), (0, 1))
+
+
+@check
+def a_returned_letter_claims_only_what_the_user_may_send():
+    tenant = Tenant(write="^amq\\.(default|topic)$")
+    tenant.permit_topics("amq.topic", "^own$")
+    tenant.fill("ledger")
+    tenant.fill("dead")
+    claims = ("amq.direct", "own"), ("amq.topic", "approved"), ("amq.topic", "own"), ("", "ledger")
+    for exchange, key in claims:
+        death = {"queue": "ledger", "exchange": exchange, "routing-keys": [key]}
+        tenant.ch.publish("", "dead", "m", {"headers": {"x-first-death-queue": "ledger", "x-death": [death]}})
+    until(lambda: tenant.ch.count("dead") == 4, "the letters")
+    row = ended(tenant.start("dead", "return-dead-letters"))
+    assert row["messages_left"] == 2 and "write access to topic 'approved'" in row["reason"], row
+    arrived = [tenant.ch.get("ledger") for _ in range(2)]
+    eq(tuple((message.exchange, message.routing_key) for message in arrived), claims[2:])
+    eq((tenant.ch.count("ledger"), tenant.ch.count("dead")), (0, 2))
+
+
+@check
+def a_copy_claims_only_what_the_user_may_send():
+    tenant = Tenant(write="^amq\\.default$")
+    tenant.fill("ledger")
+    tenant.fill("own")
+    tenant.ch.bind("own", "amq.direct", "approved")
+    tenant.ch.publish("amq.direct", "approved", "m")
+    until(lambda: tenant.ch.count("own") == 1, "the message")
+    row = ended(tenant.start("own", action="copy", destination="ledger"))
+    assert "write access to exchange 'amq.direct'" in row["reason"] and tenant.ch.count("ledger") == 0, row
+    eq(ended(tenant.start("own", action="requeue"))["messages_done"], 1)
+
+
+@check
+def no_part_of_a_links_uri_shows_a_secret():
+    tenant, port = Tenant("policymaker"), free_port()
+    path = f"/parameters/shovel/{tenant.vhost}/s"
+    value = {
+        "src-uri": f"amqp://u:sesame@127.0.0.1:{port}/v?pass%77ord=sesame&token=sesame&heartbeat=3",
+        "src-queue": "q",
+        "dest-protocol": "http",
+        "dest-uri": f"http://sesame@127.0.0.1:{port}/hooks/sesame?key=sesame&sesame#sesame",
+    }
+    api.put(path, {"value": value})
+    shown = [tenant.api.get(path), api.get("/shovels"), broker.ctl("report"), broker.log().decode()]
+    assert "sesame" not in json.dumps(shown), shown
+    api.put(path, shown[0])
+    eq(api.get(path)["value"], value)
+    shown[0]["value"]["dest-uri"] = "http://127.0.0.1:1/***"
+    api.put(path, shown[0], 400)
+    api.delete(path)
+
+
+@check
+def no_url_of_a_setting_shows_a_secret():
+    url = f"http://u:sesame@127.0.0.1:{free_port()}/auth?key=sesame"
+    conf = "".join(f"auth_http.{kind}_path = {url}\n" for kind in ("user", "vhost", "resource", "topic"))
+    with Configured(f"auth_backends.1 = http\n{conf}tokkimq.otlp_traces_url = {url}\n") as other:
+        assert Api(other.http_port()).send("GET", "/whoami")[0] != 200
+        until(lambda: b"/auth?key=" in other.log(), "the failure in the log")
+        shown = other.log().decode() + other.ctl("environment") + other.ctl("report") + other.check()[1]
+        assert "sesame" not in shown, shown
+    with Configured(f"heartbeat = {url}\n", starts=False) as other:
+        code, said = other.check()
+        assert code == 2 and "sesame" not in said, said
+
+
+@check
+def the_broker_stops_cleanly():
+    eq(broker.stop(), 0)
+
+
+main()
