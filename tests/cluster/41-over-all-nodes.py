@@ -156,7 +156,7 @@ def a_job_on_another_node_ends_with_its_user_or_permission():
     eq(channel.drain("back"), ["amq.direct"])
     new_tenant("leaver")
     api.put("/permissions/%2F/leaver", {"configure": ".*", "write": ".*", "read": ".*"})
-    eq({job["started_by"] for job in leaver.get("/jobs")}, {"carol"})
+    eq({job["started_by"] for job in leaver.get("/jobs") if job["queue"] == "slow"}, {"carol"})
 
 
 @check

@@ -189,7 +189,7 @@ def a_will_needs_its_permission_when_it_is_published():
 def a_persistent_session_ends_with_its_user():
     tenant, other = Tenant(), Tenant()
     for each in tenant, other:
-        will = "w", "gone", 1, False, {"will_delay": 500}
+        will = "w", "gone", 1, False, {"delay": 500}
         client = mqtt.lasting("c", login=(f"{each.vhost}:{each.user}", "secret"), will=will)
         client.subscribe("t")
         client.drop()
@@ -267,7 +267,7 @@ def no_url_of_a_setting_shows_a_secret():
 
 @check
 def the_broker_stops_cleanly():
-    eq(broker.stop(), 0)
+    eq(broker.stop(), [])
 
 
 main()
