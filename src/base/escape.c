@@ -8,8 +8,7 @@
 
 #define REPLACEMENT_CHARACTER 0xFFFDU
 
-/* `character` is one UTF-8 sequence, or one byte that begins none. */
-static uint32_t code_point_of(struct str character)
+uint32_t escape_code_point(struct str character)
 {
     uint32_t code = (uint8_t)character.data[0];
 
@@ -52,7 +51,7 @@ struct str escape_next(struct str *rest, struct str *unsafe)
         if (text.data[at] >= ' ' && text.data[at] <= '~')
             continue;
         len = str_utf8_first(str_of(text.data + at, text.len - at));
-        if (len == 0 || is_unsafe(code_point_of(str_of(text.data + at, len)))) {
+        if (len == 0 || is_unsafe(escape_code_point(str_of(text.data + at, len)))) {
             len = MAX(len, 1U);
             *unsafe = str_of(text.data + at, len);
             *rest = str_of(text.data + at + len, text.len - at - len);
@@ -81,7 +80,7 @@ static void spell_in_octal(FILE *to, struct str character)
 
 static void spell_for_json(FILE *to, struct str character)
 {
-    (void)fprintf(to, "\\u%04X", code_point_of(character));
+    (void)fprintf(to, "\\u%04X", escape_code_point(character));
 }
 
 /* The characters of `kept` pass although they are unsafe. */

@@ -16,6 +16,8 @@
  * one; else `*unsafe` is empty. */
 struct str escape_next(struct str *rest, struct str *unsafe);
 bool escape_is_needed(struct str text);
+/* `character` is one UTF-8 sequence, or one byte that begins none; that counts as U+FFFD. */
+uint32_t escape_code_point(struct str character);
 
 /* For a terminal or a text file: each byte of an unsafe character becomes \ooo. */
 void escape_print(FILE *to, struct str text);

@@ -31,6 +31,7 @@ enum log_category {
     LOG_UPGRADE,
     LOG_RA,
     LOG_USER,
+    LOG_AUDIT, /* written by logger/audit.h alone; its entries are JSON, and are never thinned out */
     LOG_CATEGORIES,
 };
 
@@ -43,7 +44,7 @@ MUST_CHECK int log_level_parse(struct str name, enum log_level *level);
 const char *log_level_name(enum log_level level);
 
 /* From now on every output takes lines of `level` and above, whatever their category. What the configuration has
- * switched off stays off. Thread: any. */
+ * switched off stays off, and the audit log keeps its level. Thread: any. */
 void log_set_level(enum log_level level);
 
 /* Does any output want such a line? */

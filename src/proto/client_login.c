@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a client waits for: its login, answers of authorization backends, operations. */
 #include "auth/login/login.h"
+#include "broker/events/client_audit.h"
 #include "proto/client_internal.h"
 
 #include "base/mem.h"
@@ -67,7 +68,8 @@ void client_ask(struct client *client)
 void client_forget_login(struct client *client)
 {
     if (client->login)
-        login_forget(client->login);
+        login_forget(client->login,
+                     client->title ? client->title : client->base.port->protocol->title);
     if (client->inquiry)
         inquiry_forget(client->inquiry);
     str_free(client->wanted_vhost);
@@ -106,6 +108,7 @@ static void on_login(void *context, struct str name, const struct identity *iden
     event_login(client->broker, &client->base, name, identity ? NULL : reason);
     if (!identity) {
         client_log(client, LOG_ERROR, "login refused: user '%.*s' %s", STR_ARG(name), reason);
+        client_audit_refused_login(client->broker, &client->base, name, "credentials");
         client->ops->logged_in(client, CLIENT_BAD_LOGIN, "");
         client_close(client);
         return;
@@ -133,8 +136,14 @@ void client_login(struct client *client, struct str user, const struct str *pass
 
 /* ---- SASL ---- */
 
-static void refuse_sasl(struct client *client, enum client_verdict verdict, const char *reason)
+static void refuse_sasl(struct client *client, enum client_verdict verdict, struct str user,
+                        const char *reason)
 {
+    bool is_mechanism = verdict == CLIENT_UNKNOWN_MECHANISM ||
+                        verdict == CLIENT_MALFORMED_RESPONSE || verdict == CLIENT_OTHER_MECHANISM;
+
+    client_audit_refused_login(client->broker, &client->base, user,
+                               is_mechanism ? "mechanism" : "credentials");
     client_log_end(client, LOG_ERROR, reason);
     client->ops->authenticated(client, verdict);
     client_close(client);
@@ -179,7 +188,7 @@ static void on_authenticated(void *context, struct str name, const struct identi
     }
     client_log(client, LOG_ERROR, "login refused: user '%.*s' %s", STR_ARG(name),
                identity ? "is not the user of this connection" : reason);
-    refuse_sasl(client, verdict, "login refused");
+    refuse_sasl(client, verdict, name, "login refused");
 }
 
 static void authenticate_by_certificate(struct client *client)
@@ -190,7 +199,7 @@ static void authenticate_by_certificate(struct client *client)
                                        node->settings.sasl.name_index, name);
 
     if (reason)
-        refuse_sasl(client, CLIENT_WRONG_CREDENTIALS, reason);
+        refuse_sasl(client, CLIENT_WRONG_CREDENTIALS, STR(""), reason);
     else
         client->login = login_start_certified(node->logins, client->broker->shard, str_from_c(name),
                                               &client->peer, on_authenticated, client);
@@ -205,18 +214,19 @@ void client_authenticate(struct client *client, struct str mechanism, struct str
 
     if (found == SASL_UNKNOWN ||
         !sasl_is_offered(client->sasl ? client->sasl : &node->settings.sasl, found)) {
-        refuse_sasl(client, CLIENT_UNKNOWN_MECHANISM, "unknown authentication mechanism");
+        refuse_sasl(client, CLIENT_UNKNOWN_MECHANISM, STR(""), "unknown authentication mechanism");
         return;
     }
     if (client->mechanism && !str_equals(mechanism, str_from_c(client->mechanism))) {
-        refuse_sasl(client, CLIENT_OTHER_MECHANISM, "the authentication mechanism cannot change");
+        refuse_sasl(client, CLIENT_OTHER_MECHANISM, STR(""),
+                    "the authentication mechanism cannot change");
         return;
     }
     client->mechanism = sasl_mechanism_name(found);
     if (found == SASL_EXTERNAL)
         authenticate_by_certificate(client);
     else if (sasl_credentials(&node->settings.sasl, found, response, &name, &password) != 0)
-        refuse_sasl(client, CLIENT_MALFORMED_RESPONSE, "malformed SASL response");
+        refuse_sasl(client, CLIENT_MALFORMED_RESPONSE, STR(""), "malformed SASL response");
     else
         client->login = login_start(node->logins, client->broker->shard, name, password,
                                     &client->peer, on_authenticated, client);

@@ -266,7 +266,7 @@ check("every view, and a reason that travels in a header", async ({ open, api, a
     const both = `${NAME}/${NAME}`;
     for (const where of ["", "connections", "channels", `channels/${encodeURIComponent(channel.name)}`, "exchanges", `exchanges/${both}`, `exchanges/${both}?bindings=table`,
       `queues?name=${NAME}`, `queues/${both}`, "users", `users/${NAME}`, "vhosts", `vhosts/${NAME}`, `policies/${both}`, `operator-policies/${both}`, "limits", "shovels",
-      "federation", "parameters", "definitions", "backup", "traces", "biographies", "cluster-name", connection]) {
+      "federation", "parameters", "definitions", "backup", "traces", "biographies", "audit", "cluster-name", connection]) {
       await visit(page, where);
       for (const width of [390, 1440]) {
         await page.setViewportSize({ width, height: 900 });

@@ -19,6 +19,7 @@ export const adminPages = [
   { path: "plugins", title: "Plugins", may: may.monitor },
   { path: "traces", title: "Tracing", may: may.administer },
   { path: "biographies", title: "Message history", may: may.administer },
+  { path: "audit", title: "Audit log", may: may.administer },
   { path: "cluster-name", title: "Cluster", may: everybody },
 ];
 

@@ -49,5 +49,6 @@ export const views = [
   { path: "plugins", View: admin.Plugins, tab: "admin", title: "Plugins" },
   { path: "traces", View: admin.Traces, tab: "admin", title: "Tracing" },
   { path: "biographies", View: admin.Biographies, tab: "admin", title: "Message history" },
+  { path: "audit", View: admin.Audit, tab: "admin", title: "Audit log" },
   { path: "cluster-name", View: admin.Cluster, tab: "admin", title: "Cluster" },
 ];

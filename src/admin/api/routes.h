@@ -46,6 +46,7 @@
     X(certificate_routes) \
     X(legacy_health_check_routes) \
     X(log_routes) \
+    X(audit_routes) \
     X(auth_attempt_routes) \
     X(connection_routes) \
     X(channel_routes) \

@@ -237,6 +237,18 @@ void http_peer(const struct request *request, struct sockaddr_storage *out)
     read_peer(request->connection, out);
 }
 
+struct str http_peer_account(const struct request *request, char room[HTTP_ACCOUNT_MAX])
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    struct sockaddr_storage peer;
+
+    http_peer(request, &peer);
+    if (peer.ss_family != AF_UNSPEC)
+        return STR("");
+    return local_socket_account(info->connect_fd, room, HTTP_ACCOUNT_MAX);
+}
+
 bool http_has_tls(const struct request *request)
 {
     return has_tls(request->connection);
@@ -510,6 +522,26 @@ static bool take_slots(struct http_port *port, struct arrival *arrival)
             take_slot(&port->scrapes, &arrival->scrape, "scrapes under way", request));
 }
 
+/* Each connection has a thread, so a user who is no administrator gets only a share of them. */
+static void take_share(struct http_port *port, struct arrival *arrival)
+{
+    struct request *request = &arrival->request;
+    struct str user = identity_name(&request->caller.identity);
+
+    if (port->role == HTTP_TOOLS || user.len == 0 || caller_is_administrator(&request->caller) ||
+        client_slot_assign(&port->connections, &state_of(request->connection)->slot, user))
+        return;
+    request_refuse(request, REQUEST_UNAVAILABLE,
+                   "This port has too many connections: the limit is %u for one user, and a "
+                   "quarter of all is kept for administrators",
+                   client_slots_share(&port->connections));
+    request_add_header(request, "Retry-After", "1");
+    request_add_header(request, "Connection", "close");
+    log_warn_rarely("an HTTP request was refused, because its user has no share of connections "
+                    "left; look for clients that keep connections open",
+                    "user='%.*s'", STR_ARG(user));
+}
+
 /* Browsers drop "." and ".." from a path, however they are encoded. With ?padded-dots=true a name that has only dots comes
  * with two more. */
 static void unpad_names(struct request *request)
@@ -680,6 +712,7 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
     if (!arrival->has_begun) {
         stop_watching(port, state_of(connection)); /* a login may wait for its backend */
         begin(port, arrival, method);
+        take_share(port, arrival);
         state_of(connection)->requests++;
         allow_silence(port, connection, state_of(connection), true);
         if (!refuse_by_length(arrival))

@@ -77,6 +77,9 @@ void http_port_close(struct http_port *self);
 
 /* Who sends it. */
 void http_peer(const struct request *request, struct sockaddr_storage *out);
+#define HTTP_ACCOUNT_MAX 64U
+/* Returns the operating system's account of a tool on this machine, in `room`; "" for a tool of another machine. */
+struct str http_peer_account(const struct request *request, char room[HTTP_ACCOUNT_MAX]);
 /* Has he left meanwhile? */
 bool http_peer_has_left(const struct request *request);
 /* Did it come to the port with TLS? */

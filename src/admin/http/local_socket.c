@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdbool.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -125,4 +126,21 @@ void local_socket_close(struct local_socket *self)
     shutdown(self->listener, SHUT_RDWR); /* wakes accept */
     pthread_join(self->thread, NULL);
     free_all(self);
+}
+
+struct str local_socket_account(int fd, char *room, size_t room_bytes)
+{
+    struct ucred peer;
+    socklen_t len = sizeof peer;
+    struct passwd *found = NULL;
+    struct passwd account;
+    char texts[4096];
+
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0)
+        return STR("");
+    if (getpwuid_r(peer.uid, &account, texts, sizeof texts, &found) == 0 && found)
+        (void)snprintf(room, room_bytes, "%s", found->pw_name);
+    else
+        (void)snprintf(room, room_bytes, "%u", (unsigned)peer.uid);
+    return str_from_c(room);
 }

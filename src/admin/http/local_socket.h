@@ -4,6 +4,7 @@
 #define TOKKI_ADMIN_LOCAL_SOCKET_H
 
 #include "base/attr.h"
+#include "base/str.h"
 
 /* Owner: who opened it. Freed by: local_socket_close. */
 struct local_socket;
@@ -16,5 +17,8 @@ MUST_CHECK int local_socket_open(const char *directory, const char *name, local_
                                  void *context, struct local_socket **out);
 /* Nothing is taken any more after this. NULL is fine. */
 void local_socket_close(struct local_socket *self);
+
+/* Returns the name of the account at the other end of `fd`, or else its number, in `room`. */
+struct str local_socket_account(int fd, char *room, size_t room_bytes);
 
 #endif

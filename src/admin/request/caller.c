@@ -5,6 +5,7 @@
 #include "admin/json/json.h"
 #include "auth/login/login.h"
 #include "base/log.h"
+#include "base/logger/audit.h"
 #include "base/mem.h"
 #include "broker/state/broker_shard.h"
 #include "io/call.h"
@@ -42,6 +43,21 @@ static void on_ended(struct call *call)
     login_call_free(CONTAINER_OF(call, struct login_call, call));
 }
 
+static void audit_refusal(const struct node *node, const struct sockaddr_storage *peer,
+                          struct str name, const char *cause)
+{
+    char host[INET6_ADDRSTRLEN];
+
+    (void)address_host(peer, host);
+    audit_write(&(struct audit_record){.node = node->settings.name,
+                                       .user = name,
+                                       .address = host,
+                                       .via = "HTTP",
+                                       .action = "login",
+                                       .details = {{"cause", str_from_c(cause)}},
+                                       .outcome = AUDIT_REFUSED});
+}
+
 static void on_login(void *context, struct str name, const struct identity *identity,
                      const char *reason)
 {
@@ -55,6 +71,7 @@ static void on_login(void *context, struct str name, const struct identity *iden
         address_format(&self->peer, where);
         log_warn("HTTP access denied", "user='%.*s' peer=%s reason=\"%s\"", STR_ARG(name), where,
                  reason);
+        audit_refusal(self->node, &self->peer, name, "credentials");
         self->result = LOGIN_REFUSED;
         if (!address_is_loopback(&self->peer) && login_is_only_local(self->node->logins, name))
             self->result = LOGIN_REFUSED_BY_ADDRESS;
@@ -105,6 +122,8 @@ enum login_result caller_log_in(struct node *node, struct str name, struct str p
         out->identity = self->identity;
         self->identity = (struct identity){0};
         out->tags = caller_tags_with_included(out->identity.tags);
+        if (!(out->tags & TAG_MANAGEMENT)) /* every route refuses this user */
+            audit_refusal(node, peer, identity_name(&out->identity), "no management tag");
     }
     login_call_free(self);
     return result;

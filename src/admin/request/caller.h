@@ -49,6 +49,11 @@ static inline bool caller_is_monitor(const struct caller *caller)
     return caller->is_local || (caller->tags & TAG_MONITORING);
 }
 
+static inline bool caller_is_administrator(const struct caller *caller)
+{
+    return caller->is_local || (caller->tags & TAG_ADMINISTRATOR);
+}
+
 /* As whom the broker does what he asks for: AMQP's permissions hold. NULL: as itself. */
 const struct identity *caller_identity(const struct caller *caller);
 

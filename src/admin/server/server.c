@@ -14,6 +14,7 @@
 #include "admin/request/relayed_user.h"
 #include "admin/request/row_order.h"
 #include "admin/server/admission.h"
+#include "admin/server/request_audit.h"
 #include "admin/server/routes.h"
 #include "admin/server/shared_answers.h"
 #include "base/mem.h"
@@ -174,10 +175,9 @@ static bool is_for_this_node(const struct admin_operation *operation, struct req
     return true;
 }
 
-static void serve(void *context, const struct admin_operation *operation, struct request *request)
+static void dispatch(struct admin_server *server, const struct admin_operation *operation,
+                     struct request *request)
 {
-    struct admin_server *server = context;
-
     request->program = &server->program;
     request->routes = server->events.routes;
     request->ports = &server->ports;
@@ -198,6 +198,16 @@ static void serve(void *context, const struct admin_operation *operation, struct
         run_change(server, operation, request);
 }
 
+static void serve(void *context, const struct admin_operation *operation, struct request *request)
+{
+    struct admin_server *server = context;
+    struct str names[REQUEST_NAMES_MAX];
+
+    memcpy(names, request->names, sizeof names); /* is_for_this_node shifts them */
+    dispatch(server, operation, request);
+    request_audit(operation, request, names, server->program.node_name);
+}
+
 static void admit(void *context, enum http_role role, const struct admin_operation *operation,
                   const char *methods, struct request *request)
 {
@@ -211,6 +221,8 @@ static void admit(void *context, enum http_role role, const struct admin_operati
     if (role == HTTP_METRICS && needs_login && request->status == 0)
         admission_check_monitor(node, request);
     node_gate_leave(&server->gate);
+    if (operation && request->status != 0)
+        request_audit(operation, request, request->names, server->program.node_name);
 }
 
 static void end(void *context)

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/logger/audit.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "io/call.h"
@@ -25,8 +26,9 @@ struct login {
     struct login *next;
     struct login_service *service;
     struct shard *shard;
-    login_done *done; /* the shard's; NULL: nobody waits */
-    void *context;    /* likewise */
+    login_done *done;     /* the shard's; NULL: nobody waits */
+    void *context;        /* likewise */
+    const char *protocol; /* likewise; known once nobody waits */
     struct sockaddr_storage peer;
     uint64_t pace_key;
     uint64_t came_ms;
@@ -36,6 +38,7 @@ struct login {
     bool is_refused;     /* its answer waits; else it waits to be looked at */
     bool is_certified;   /* there is no password to compare */
     bool has_answer;     /* `tried` has */
+    bool is_over_http;
     _Atomic bool is_forgotten;
     uint32_t rule;         /* of the chain: its turn */
     uint32_t rule_end;     /* the first one that is not for this login */
@@ -155,6 +158,19 @@ static void tell(const struct login *login)
                 reason);
 }
 
+/* Whoever waits for a refusal records it. A client that guesses passwords need not wait, though. */
+static void audit_unheard_refusal(const struct login *login)
+{
+    audit_write(
+        &(struct audit_record){.node = login->service->settings.node_name,
+                               .user = login->name,
+                               .address = login->address,
+                               .via = login->protocol,
+                               .action = "login",
+                               .details = {{"cause", STR("the client left before the refusal")}},
+                               .outcome = AUDIT_REFUSED});
+}
+
 static void answer(struct call *call, struct shard *here)
 {
     const struct login *login = CONTAINER_OF(call, struct login, call);
@@ -162,6 +178,8 @@ static void answer(struct call *call, struct shard *here)
     (void)here;
     if (login->done)
         tell(login);
+    else if (login->is_refused)
+        audit_unheard_refusal(login);
     call_end(call, 0);
 }
 
@@ -228,6 +246,7 @@ static void ask_others(struct login *login, const struct auth_rule *rule)
 
     if (!tried)
         tried = login->tried = mem_alloc_zero(sizeof *tried);
+    tried->work.may_use_reserve = login->is_over_http;
     tried->rule = rule;
     tried->is_forgotten = &login->is_forgotten;
     tried->login = login;
@@ -575,6 +594,7 @@ struct login *login_start_http(struct login_service *service, struct shard *here
 {
     struct login *login = make_login(service, here, name, &password, peer, done, context);
 
+    login->is_over_http = true;
     if (service->chain.rule_count > login->rule_end) {
         login->rule = login->rule_end;
         login->rule_end = service->chain.rule_count;
@@ -589,8 +609,9 @@ struct login *login_start_certified(struct login_service *service, struct shard 
     return start(make_login(service, here, name, NULL, peer, done, context));
 }
 
-void login_forget(struct login *login)
+void login_forget(struct login *login, const char *protocol)
 {
+    login->protocol = protocol;
     login->done = NULL;
     atomic_store(&login->is_forgotten, true);
 }

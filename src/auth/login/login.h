@@ -19,6 +19,7 @@ struct loopback_users;
 struct login_service;
 
 struct login_settings {
+    struct str node_name; /* borrowed for good */
     const struct catalog *catalog;
     const struct str *loopback_users; /* who may connect from this machine only; they are copied */
     size_t loopback_user_count;
@@ -63,7 +64,8 @@ MUST_CHECK struct login *login_start_certified(struct login_service *service, st
 bool login_is_only_local(struct login_service *service, struct str name);
 /* All such users; at first those of the settings. Any thread. */
 struct loopback_users *login_loopback_users(struct login_service *service);
-/* The client is gone: `done` is not called any more. Before that, on the same shard. */
-void login_forget(struct login *login);
+/* The client is gone: `done` is not called any more. Before that, on the same shard. If the login is refused
+ * afterwards, its audit record names `protocol`, a constant text. */
+void login_forget(struct login *login, const char *protocol);
 
 #endif

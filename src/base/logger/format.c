@@ -244,6 +244,11 @@ size_t log_format_entry(const struct log_format *format, const struct log_entry 
     struct text out = {line, line + cap - 1};
     const char *color = format->colors ? format->colors[entry->level] : "";
 
+    if (entry->category == LOG_AUDIT) { /* it is a JSON object already, with its own time */
+        put(&out, entry->text, entry->len);
+        *out.at++ = '\n';
+        return (size_t)(out.at - line);
+    }
     put_c(&out, format->is_json ? "" : color);
     if (format->is_json)
         put_json(&out, format, entry);

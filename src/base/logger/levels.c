@@ -88,7 +88,7 @@ void log_set_level(enum log_level level)
     pthread_mutex_lock(&levels.mutex);
     for (size_t i = 0; i < levels.count; i++)
         for (size_t category = 0; category < LOG_CATEGORIES; category++)
-            if (read_level(&levels.of[i][category]) != NEVER)
+            if (category != LOG_AUDIT && read_level(&levels.of[i][category]) != NEVER)
                 write_level(&levels.of[i][category], (unsigned char)level);
     find_least();
     pthread_mutex_unlock(&levels.mutex);

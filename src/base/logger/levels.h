@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#define LOG_OUTPUTS_MAX 12
+#define LOG_OUTPUTS_MAX 16
 
 /* Of one output: the least severe level that it takes, by category. */
 struct log_levels {

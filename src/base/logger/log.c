@@ -14,7 +14,8 @@
 #include <unistd.h>
 
 static const char *const category_names[LOG_CATEGORIES] = {
-    "default", "connection", "channel", "queue", "mirroring", "federation", "upgrade", "ra", "user",
+    "default",    "connection", "channel", "queue", "mirroring",
+    "federation", "upgrade",    "ra",      "user",  "audit",
 };
 
 int log_category_parse(struct str name, enum log_category *category)

@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/clock.h"
+#include "base/logger/audit.h"
 #include "base/logger/queue.h"
 #include "base/logger/repeats.h"
 #include "base/mem.h"
@@ -204,12 +205,20 @@ static void rotate_if_wanted(uint64_t wanted)
     pthread_mutex_unlock(&logger.mutex);
 }
 
+/* Writes the audit log's counts that are due. Returns how long the thread may sleep; 0: until there are entries. */
+static unsigned prepare_sleep(void)
+{
+    bool has_counts = audit_write_counts(clock_mono_ms());
+
+    return has_counts || log_repeats_wait(&logger.repeats) ? REPEATS_LOOK_MS : 0;
+}
+
 static void *logger_main(void *context)
 {
     struct log_batch batch;
 
     (void)context;
-    while (log_queue_take(&batch, log_repeats_wait(&logger.repeats) ? REPEATS_LOOK_MS : 0)) {
+    while (log_queue_take(&batch, prepare_sleep())) {
         write_batch(&batch);
         /* Behind what was said before somebody asked. */
         rotate_if_wanted(atomic_load(&logger.rotations_wanted));
@@ -284,6 +293,7 @@ void logger_stop(void)
 
     if (!logger.is_running)
         return;
+    (void)audit_write_counts(UINT64_MAX);
     log_queue_close();
     clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += STOP_WAIT_S;

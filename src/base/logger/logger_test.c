@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/clock.h"
+#include "base/logger/audit.h"
 #include "base/logger/directory_fixture.h"
 #include "base/logger/repeats.h"
 
@@ -370,6 +371,41 @@ static void syslog_by_tcp(void **state)
     close(fd);
 }
 
+struct stalled_sink {
+    pthread_mutex_t stall;
+    unsigned lines;
+};
+
+static int take_when_released(void *context, const struct log_entry *entry, struct str line,
+                              bool is_json)
+{
+    struct stalled_sink *sink = context;
+
+    pthread_mutex_lock(&sink->stall);
+    sink->lines++;
+    pthread_mutex_unlock(&sink->stall);
+    return 0;
+}
+
+/* They are several times what the queue takes of other entries. */
+static void audit_records_outlast_an_output_that_stalls(void **state)
+{
+    const struct audit_record record = {.address = "", .via = "tool", .action = "vhost.set"};
+    struct stalled_sink stalled = {.stall = PTHREAD_MUTEX_INITIALIZER};
+    const struct log_sink sink = {take_when_released, &stalled};
+    struct logger_setup setup = {.count = 1, .outputs = {file_output("unused", LOG_INFO)}};
+
+    setup.outputs[0].kind = LOG_TO_SINK;
+    setup.outputs[0].sink = &sink;
+    start(&setup);
+    pthread_mutex_lock(&stalled.stall);
+    for (unsigned i = 0; i < 20000; i++)
+        audit_write(&record);
+    pthread_mutex_unlock(&stalled.stall);
+    logger_stop();
+    assert_int_equal(stalled.lines, 20000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -379,6 +415,7 @@ int main(void)
         cmocka_unit_test(a_burst_into_small_files),
         cmocka_unit_test(repeats_are_counted),
         cmocka_unit_test(strangers_write_little),
+        cmocka_unit_test(audit_records_outlast_an_output_that_stalls),
         cmocka_unit_test(a_full_disk),
         cmocka_unit_test(last_words),
         cmocka_unit_test(many_threads),

@@ -21,6 +21,7 @@ static struct {
     size_t filled;
     uint64_t lost;
     uint64_t taken; /* what `pushed` was at the last take */
+    size_t filling_bytes;
     char *filling;
     char *writing; /* the logger's thread reads it without the mutex */
 
@@ -41,6 +42,7 @@ void log_queue_open(void)
 {
     pthread_mutex_lock(&queue.mutex);
     if (!queue.filling) {
+        queue.filling_bytes = LOG_QUEUE_BYTES;
         queue.filling = mem_alloc(LOG_QUEUE_BYTES);
         queue.writing = mem_alloc(LOG_QUEUE_BYTES);
     }
@@ -64,6 +66,20 @@ void log_queue_wake(void)
     pthread_mutex_unlock(&queue.mutex);
 }
 
+/* Under the mutex. Returns false if the entry has to be dropped. */
+static bool make_room(const struct log_entry *entry, size_t bytes)
+{
+    size_t needed = queue.filled + bytes;
+
+    if (needed > (entry->category == LOG_AUDIT ? LOG_QUEUE_AUDIT_BYTES : LOG_QUEUE_BYTES))
+        return false;
+    if (needed > queue.filling_bytes) {
+        queue.filling_bytes *= 2;
+        queue.filling = mem_resize(queue.filling, queue.filling_bytes);
+    }
+    return true;
+}
+
 bool log_queue_push(const struct log_entry *entry)
 {
     size_t bytes = LOG_ENTRY_HEAD + entry->len;
@@ -71,7 +87,7 @@ bool log_queue_push(const struct log_entry *entry)
 
     pthread_mutex_lock(&queue.mutex);
     is_open = queue.is_open;
-    if (is_open && queue.filled + padded(bytes) <= LOG_QUEUE_BYTES) {
+    if (is_open && make_room(entry, padded(bytes))) {
         memcpy(queue.filling + queue.filled, entry, bytes);
         queue.filled += padded(bytes);
         atomic_fetch_add(&queue.pushed, 1);
@@ -107,7 +123,8 @@ bool log_queue_take(struct log_batch *batch, unsigned ms)
     wait_for_entries(ms);
     bytes = queue.filling;
     *batch = (struct log_batch){bytes, queue.filled, queue.lost};
-    queue.filling = queue.writing;
+    queue.filling = mem_resize(queue.writing, LOG_QUEUE_BYTES); /* it may have grown */
+    queue.filling_bytes = LOG_QUEUE_BYTES;
     queue.writing = bytes;
     queue.filled = 0;
     queue.lost = 0;

@@ -12,6 +12,8 @@
  *
  * There are two buffers. One is filled while the logger's thread writes what is in the other. */
 #define LOG_QUEUE_BYTES (1024U * 1024U)
+/* For audit records a buffer grows up to this size, so only an output that hangs can lose them. */
+#define LOG_QUEUE_AUDIT_BYTES (32U * LOG_QUEUE_BYTES)
 
 struct log_batch {
     char *bytes;

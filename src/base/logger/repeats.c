@@ -35,7 +35,8 @@ static struct log_repeat *find_site(struct log_repeats *repeats, const char *sit
 
 bool log_repeats_pass(struct log_repeats *repeats, const struct log_entry *entry)
 {
-    struct log_repeat *at = entry->level == LOG_DEBUG ? NULL : find_site(repeats, entry->site);
+    bool is_exempt = entry->level == LOG_DEBUG || entry->category == LOG_AUDIT;
+    struct log_repeat *at = is_exempt ? NULL : find_site(repeats, entry->site);
     uint64_t second = second_of(entry->time_us);
 
     if (!at)

@@ -24,7 +24,7 @@ struct log_repeats {
     } sites[LOG_REPEAT_SITES];
 };
 
-/* False: leave the entry out; it was counted. Debug entries always pass. */
+/* False: leave the entry out; it was counted. Debug entries and audit records always pass. */
 bool log_repeats_pass(struct log_repeats *repeats, const struct log_entry *entry);
 /* Fill `out` with "N more lines ..." about a site whose second was over at `now_us`. False: there is none. */
 bool log_repeats_next(struct log_repeats *repeats, uint64_t now_us, struct log_entry *out);

@@ -45,6 +45,8 @@ void operation_send(struct operation *operation, struct broker_shard *here, uint
 
 static void finish(struct operation *operation, struct broker_shard *here)
 {
+    if (operation->audit)
+        operation->audit(operation, here);
     if (operation->pipeline) {
         pipeline_ended(operation, here);
         return;

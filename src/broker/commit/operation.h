@@ -41,6 +41,10 @@ struct operation {
     bool was_promised;
     struct refusal refusal; /* code 0: it has worked */
 
+    /* Set by requests that the audit log knows (events/client_audit.h). `audit` runs before `done`. */
+    operation_step audit;
+    bool is_audited; /* it changes something durable, or destroys messages */
+
     /* On the way (operation.c). */
     /* Of its change in the cluster's agreement, or among this node's ephemeral changes; 0: nobody else need have it. */
     uint64_t place;

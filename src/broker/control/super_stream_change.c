@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/control/stream_declaration.h"
+#include "broker/events/client_audit.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
 #include "core/table.h"
@@ -28,6 +29,30 @@ static struct super_stream_change *change_new(struct broker_shard *here,
         operation_keep(&change->operation, &change->partitions.all[i].key);
     }
     return change;
+}
+
+/* The steps have no connection, so the whole change has one record. */
+static void audit_change(struct operation *operation, struct broker_shard *here, const char *action)
+{
+    const struct super_stream_change *change =
+        CONTAINER_OF(operation, struct super_stream_change, operation);
+
+    operation->is_audited = !change->has_existed;
+    if (client_audit_is_due(operation))
+        client_audit_operation(operation, here,
+                               (struct audit_record){.action = action,
+                                                     .vhost = change->vhost->name,
+                                                     .object = change->name});
+}
+
+static void audit_creation(struct operation *operation, struct broker_shard *here)
+{
+    audit_change(operation, here, "super-stream.declare");
+}
+
+static void audit_deletion(struct operation *operation, struct broker_shard *here)
+{
+    audit_change(operation, here, "super-stream.delete");
 }
 
 /* The head of one step. All permissions were checked before the first. */
@@ -111,6 +136,7 @@ void super_stream_delete_start(struct broker_shard *here, const struct super_str
     struct refusal *refusal = &change->operation.refusal;
 
     mem_free(found.all);
+    change->operation.audit = audit_deletion;
     change->present = found.count;
     if (stream_name_check(change->name, refusal) == 0 &&
         check_permissions(change, PERMISSION_CONFIGURE, PERMISSION_CONFIGURE) == 0 && !exists)
@@ -223,6 +249,7 @@ void super_stream_create_start(struct broker_shard *here, const struct super_str
     uint8_t table[32];
     struct writer w = writer_of(table, sizeof table);
 
+    change->operation.audit = audit_creation;
     if (check_names(change, node_limits(here->node)->partitions_max) != 0 ||
         check_permissions(change, PERMISSION_CONFIGURE, PERMISSION_CONFIGURE) != 0 ||
         check_permissions(change, PERMISSION_READ, PERMISSION_WRITE) != 0 ||

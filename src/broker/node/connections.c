@@ -3,6 +3,7 @@
 #include "broker/node/connections.h"
 
 #include "base/clock.h"
+#include "broker/events/client_audit.h"
 #include "broker/events/event.h"
 #include "broker/limits/entry.h"
 #include "broker/limits/rights_watch.h"
@@ -32,6 +33,12 @@ int connection_enter(struct broker_shard *broker, struct connection *connection,
 {
     int rc = connection_admit(broker, connection, name, refusal);
 
+    if (rc != 0 && refusal->code != REFUSAL_LATER)
+        client_audit_write(broker, connection,
+                           (struct audit_record){.action = "login",
+                                                 .vhost = name,
+                                                 .details = {{"cause", str_from_c(refusal->text)}},
+                                                 .outcome = AUDIT_REFUSED});
     if (rc != 0)
         return rc;
     sampler_count(broker, COUNTER_CONNECTION_CREATED);

@@ -235,6 +235,7 @@ int node_start(struct node *node)
 {
     char error[AUTH_ERROR_MAX] = "";
     const struct login_settings logins = {
+        .node_name = node->settings.name,
         .catalog = node->catalog,
         .loopback_users = node->settings.loopback_users,
         .loopback_user_count = node->settings.loopback_user_count,

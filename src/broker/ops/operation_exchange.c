@@ -11,6 +11,7 @@
 #include "broker/limits/room.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
+#include "broker/ops/operation_audit.h"
 #include "broker/policy/arguments.h"
 #include "broker/policy/policy.h"
 #include "broker/state/peers.h"
@@ -58,6 +59,7 @@ static void declare_applied(struct operation *operation, struct broker_shard *he
     struct exchange_declare *declare = CONTAINER_OF(operation, struct exchange_declare, operation);
 
     if (result->status == CATALOG_EXISTED) {
+        operation->is_audited = false;
         operation_after_commit(operation, here, declare_again);
         return;
     }
@@ -93,6 +95,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
                                       .vhost = declare->vhost->name,
                                       .vhost_incarnation = declare->vhost->incarnation};
 
+    operation->is_audited = declare->durable;
     if (!view_find_exchange(catalog_working_view(declare->vhost), declare->name) &&
         check_room_for_exchange(here->node, declare->vhost->name, declare->name,
                                 &operation->refusal) != 0) {
@@ -194,6 +197,7 @@ void exchange_declare_start(struct broker_shard *here, const struct exchange_dec
     operation_keep(&declare->operation, &declare->name);
     operation_keep(&declare->operation, &declare->type);
     operation_keep(&declare->operation, &declare->arguments);
+    declare->operation.audit = audit_exchange_declare;
     declare_look_up(&declare->operation, here);
 }
 
@@ -220,6 +224,7 @@ static void delete_propose(struct operation *operation, struct broker_shard *her
     const struct exchange *exchange =
         view_find_exchange(catalog_working_view(delete->vhost), delete->name);
 
+    operation->is_audited = exchange && exchange->durable;
     /* The agreed command cannot count these bindings. A bind is answered only after the linked nodes have it. */
     if (delete->if_unused && exchange && exchange->ephemeral_binding_count > 0) {
         delete_applied(operation, here, &(struct catalog_result){.status = CATALOG_IN_USE});
@@ -249,6 +254,7 @@ void exchange_delete_start(struct broker_shard *here, const struct exchange_dele
         operation_new(here, request, sizeof *request, request->name.len);
 
     operation_keep(&delete->operation, &delete->name);
+    delete->operation.audit = audit_exchange_delete;
     if (delete_check(delete) != 0)
         operation_return(&delete->operation, here);
     else
@@ -313,11 +319,35 @@ static bool has_history(struct bind *bind)
     return true;
 }
 
+/* Does the binding outlast a restart? */
+static bool bind_is_durable(const struct bind *bind)
+{
+    const struct vhost_view *view = catalog_working_view(bind->vhost);
+    const struct exchange *source = view_find_exchange(view, bind->source);
+    const struct exchange *exchange;
+    const struct queue_record *queue;
+
+    if (!source || !source->durable)
+        return false;
+    if (bind->is_to_exchange) {
+        exchange = view_find_exchange(view, bind->destination);
+        return exchange && exchange->durable;
+    }
+    queue = view_find_queue(view, bind->destination);
+    return queue && queue->durable;
+}
+
 static void bind_applied(struct operation *operation, struct broker_shard *here,
                          const struct catalog_result *result)
 {
     struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
 
+    /* A proposal that has timed out is refused already, and may still be applied. */
+    if (operation->refusal.code == REFUSAL_NONE &&
+        (result->status == CATALOG_EXISTED || result->status == CATALOG_MISSING))
+        operation->is_audited = false;
+    else if (!bind->is_unbind)
+        operation->is_audited = bind_is_durable(bind);
     /* Unbinding what is not there succeeds (reference, section 6.1). */
     if (!bind->is_unbind)
         refuse_bind(bind, result->status);
@@ -421,6 +451,8 @@ static void bind_propose(struct operation *operation, struct broker_shard *here)
     struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
     struct catalog_command command = bind_command(bind);
 
+    /* An auto-delete source may be gone once the unbind is applied. */
+    operation->is_audited = bind->is_unbind && bind_is_durable(bind);
     /* Clients that reconnect bind again, and what is declared must keep working without a majority. */
     if (!bind->is_unbind && agreed_lacks_majority(here->node) &&
         is_bound_everywhere(here->node, bind->vhost, &command.binding)) {
@@ -527,6 +559,7 @@ void bind_start(struct broker_shard *here, const struct bind *request)
     operation_keep(operation, &bind->destination);
     operation_keep(operation, &bind->routing_key);
     operation_keep(operation, &bind->arguments);
+    operation->audit = audit_bind;
     bind->follows_queue = operation->pipeline &&
                           pipeline_declares(operation->pipeline, PIPELINE_QUEUE, bind->destination);
     if (bind_check(bind, here) != 0)

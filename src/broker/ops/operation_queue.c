@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
+#include "broker/ops/operation_audit.h"
 #include "broker/policy/arguments.h"
 #include "broker/exchange/divided.h"
 #include "broker/commit/durable.h"
@@ -139,6 +140,7 @@ static void declare_applied(struct operation *operation, struct broker_shard *he
     if (result->status != CATALOG_DONE && is_here)
         slot_give(here->node, declare->placement, declare->slot);
     if (result->status == CATALOG_EXISTED) {
+        operation->is_audited = false;
         operation_after_commit(operation, here, declare_again);
         return;
     }
@@ -222,6 +224,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
                                       .vhost = declare->vhost->name,
                                       .vhost_incarnation = declare->vhost->incarnation};
 
+    operation->is_audited = declare->durable && !queue_name_is_hidden(declare->name);
     if (check_room(declare, here->node) != 0 ||
         agreed_check(here->node, &operation->refusal) != 0) {
         operation_return(operation, here);
@@ -561,6 +564,7 @@ void queue_declare_start(struct broker_shard *here, const struct queue_declare *
     operation_keep(operation, &declare->name);
     operation_keep(operation, &declare->arguments);
     mem_free(arguments);
+    operation->audit = audit_queue_declare;
     /* RabbitMQ keeps an exclusive queue as non-durable (reference, section 9). */
     if (declare->exclusive)
         declare->durable = false;
@@ -638,6 +642,8 @@ void queue_purge_start(struct broker_shard *here, const struct queue_purge *requ
     struct operation *operation = &purge->operation;
 
     operation_keep(operation, &purge->name);
+    operation->audit = audit_queue_purge;
+    operation->is_audited = true;
     if (check_undivided(here, operation->by, purge->vhost, purge->name, "purge",
                         &operation->refusal) != 0 ||
         find_readable_queue(here, operation->by, purge->vhost, purge->name, &purge->queue,

@@ -13,6 +13,7 @@
 #include "broker/exchange/delayed.h"
 #include "broker/exchange/divided.h"
 #include "broker/commit/durable.h"
+#include "broker/ops/operation_audit.h"
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
 #include "broker/ops/operation_consume.h"
@@ -319,6 +320,8 @@ void queue_delete_start(struct broker_shard *here, const struct queue_delete *re
     const struct queue_record *queue =
         view_find_queue(broker_view(here, delete->vhost), delete->name);
 
+    operation->audit = audit_queue_delete;
+    operation->is_audited = queue && queue->durable;
     if (check_undivided(here, operation->by, delete->vhost, delete->name, "delete",
                         &operation->refusal) != 0 ||
         check_permission(operation->by, delete->vhost, PERMISSION_CONFIGURE, "queue", delete->name,
@@ -344,7 +347,12 @@ void queue_delete_idle(struct queue *queue)
         return;
     }
     request.vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
-    if (request.vhost && queue->state != QUEUE_DELETING && !ends_by_group(queue))
+    if (!request.vhost || queue->state == QUEUE_DELETING)
+        return;
+    /* A replicated queue comes here again when its replicas have agreed on the end, whoever asked for it. */
+    if (!queue->copy || !replica_of(queue)->group.is_ending)
+        audit_unused_queue(here, queue);
+    if (!ends_by_group(queue))
         delete_decided(delete_new(here, &request), here, queue);
 }
 

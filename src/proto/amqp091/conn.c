@@ -219,7 +219,7 @@ static void end_queues(struct amqp_conn *conn)
 void conn_end_channels(struct amqp_conn *conn)
 {
     if (conn->login)
-        login_forget(conn->login);
+        login_forget(conn->login, "AMQP 0-9-1");
     conn->login = NULL;
     if (conn->inquiry)
         inquiry_forget(conn->inquiry);

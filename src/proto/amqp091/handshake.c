@@ -2,6 +2,7 @@
 /* Methods of class connection: start, login, tune, open, close. */
 #include "auth/login/login.h"
 #include "base/mem.h"
+#include "broker/events/client_audit.h"
 #include "broker/events/event.h"
 #include "broker/limits/entry.h"
 #include "broker/limits/rights_watch.h"
@@ -128,6 +129,7 @@ static void refuse_login(struct amqp_conn *conn, struct str user, const char *re
 {
     conn_log_error(conn, "%s login refused: %s%.*s%s%s", sasl_mechanism_name(conn->mechanism),
                    user.len ? "user '" : "", STR_ARG(user), user.len ? "' " : "", reason);
+    client_audit_refused_login(conn->broker, &conn->base, user, "credentials");
     if (!conn->wants_auth_close) {
         conn_cut(conn);
         return;
@@ -166,6 +168,7 @@ static void refuse_response(struct amqp_conn *conn, struct str mechanism)
     conn_log_closing(conn, LOG_ERROR, "handshake_error: %s authentication mechanism '%.*s'",
                      conn->mechanism == SASL_UNKNOWN ? "unknown" : "malformed response for",
                      STR_ARG(mechanism));
+    client_audit_refused_login(conn->broker, &conn->base, STR(""), "mechanism");
     conn_cut(conn);
 }
 
@@ -347,6 +350,7 @@ static void on_renewed(void *context, struct str name, const struct identity *id
     }
     conn_log_error(conn, "new secret refused: user '%.*s' %s", STR_ARG(name),
                    identity ? "is another one" : reason);
+    client_audit_refused_login(conn->broker, &conn->base, STR(""), "new secret");
     identity_fini(&renewed);
     conn_fail(conn, REFUSAL_NOT_ALLOWED, AMQP_CONNECTION_UPDATE_SECRET,
               "New secret was refused by one of the backends");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* CONNECT: version, heartbeats, who the user is; and what listings show of the result. */
 #include "auth/login/login.h"
+#include "broker/events/client_audit.h"
 #include "proto/stomp/conn.h"
 
 #include "base/text.h"
@@ -83,8 +84,11 @@ static enum stomp_result log_in_otherwise(struct stomp_conn *conn, struct str vh
     user = settings->default_user ? str_from_c(settings->default_user) : sasl->anonymous_user;
     password = settings->default_password ? str_from_c(settings->default_password)
                                           : sasl->anonymous_password;
-    if (str_equals(user, STR("none")))
+    if (str_equals(user, STR("none"))) {
+        client_audit_refused_login(conn->client.broker, &conn->client.base, STR(""),
+                                   "no credentials");
         return stomp_fail(conn, "Bad CONNECT", "Missing login or passcode header(s)");
+    }
     return log_in(conn, user, &password, vhost);
 }
 

@@ -72,7 +72,8 @@ struct operation rsp_operation(struct rsp_conn *conn, operation_step done)
     struct operation operation = client_operation(&conn->client, done);
 
     conn->client.broker->work += OPERATION_WORK;
-    operation.by = (struct requester){.name = identity_name(&conn->client.base.identity)};
+    operation.by = (struct requester){.connection = &conn->client.base,
+                                      .name = identity_name(&conn->client.base.identity)};
     return operation;
 }
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/control/stream_declaration.h"
 #include "broker/control/super_stream.h"
+#include "broker/events/client_audit.h"
 #include "broker/ops/operation_queue.h"
 
 static enum rsp_code read_declaration(struct rsp_conn *conn, const struct rsp_request *request,
@@ -33,6 +34,19 @@ static void on_created(struct operation *operation, struct broker_shard *here)
     rsp_answer(conn, code == RSP_OK && !declare->was_created ? RSP_STREAM_EXISTS : code);
 }
 
+/* This protocol checks permissions before it starts the operation, which would record the refusal. */
+static void refuse_change(struct rsp_conn *conn, enum rsp_code code, const char *action,
+                          struct str stream)
+{
+    if (code == RSP_ACCESS_REFUSED && !conn->current.must_repeat)
+        client_audit_write(conn->client.broker, &conn->client.base,
+                           (struct audit_record){.action = action,
+                                                 .vhost = conn->session.vhost->name,
+                                                 .object = stream,
+                                                 .outcome = AUDIT_REFUSED});
+    rsp_answer(conn, code);
+}
+
 void rsp_on_create(struct rsp_conn *conn, const struct rsp_request *request)
 {
     struct queue_declare declare = {
@@ -43,7 +57,7 @@ void rsp_on_create(struct rsp_conn *conn, const struct rsp_request *request)
     if (code == RSP_OK)
         code = rsp_permit(conn, PERMISSION_CONFIGURE, "queue", request->stream);
     if (code != RSP_OK) {
-        rsp_answer(conn, code);
+        refuse_change(conn, code, "queue.declare", request->stream);
         return;
     }
     declare.arguments = arguments.table;
@@ -68,7 +82,7 @@ void rsp_on_delete(struct rsp_conn *conn, const struct rsp_request *request)
     enum rsp_code code = rsp_find(conn, PERMISSION_CONFIGURE, request->stream, &leader);
 
     if (code != RSP_OK) {
-        rsp_answer(conn, code);
+        refuse_change(conn, code, "queue.delete", request->stream);
         return;
     }
     deletion.operation = rsp_operation(conn, on_deleted);

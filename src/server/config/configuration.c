@@ -144,9 +144,12 @@ static int open_outputs(const struct settings *settings, struct logger_setup *se
     SSL_CTX *tls = NULL;
     int rc = 0;
 
-    for (size_t i = 0; i < setup->count && !tls; i++) {
+    for (size_t i = 0; i < setup->count && rc == 0; i++) {
         struct log_syslog_setup *syslog = &setup->outputs[i].syslog;
         if (setup->outputs[i].kind != LOG_TO_SYSLOG || syslog->transport != LOG_SYSLOG_TLS)
+            continue;
+        syslog->tls = tls; /* the audit log has a connection of its own to the same server */
+        if (tls)
             continue;
         syslog->tls = tls = SSL_CTX_new(TLS_client_method());
         BUG_ON(!tls, "OpenSSL makes no context");

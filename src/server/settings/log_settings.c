@@ -399,6 +399,37 @@ static void add_category(const struct build *build, enum log_category category, 
             level_of(text, default_level(build));
 }
 
+/* Scripts read the main outputs, so these get audit records only when log.audit.level asks for that. No other level
+ * applies: an operator who quiets the log must not lose the audit log with it. */
+static void add_audit(const struct build *build, size_t main_count)
+{
+    const char *file = look_up(build, "log.audit", ".file", NULL);
+    const char *text = look_up(build, "log.audit", ".level", NULL);
+    bool has_syslog = is_true(look_up(build, "log.audit", ".syslog", "false"));
+    enum log_level level = level_of(text, LOG_INFO);
+    struct logger_setup *out = build->out;
+    size_t shared_count = out->count;
+
+    for (size_t i = 0; i < shared_count; i++) {
+        /* Tenants may be able to read the log exchange. */
+        bool is_wanted =
+            text && !file && !has_syslog && i < main_count && out->outputs[i].kind != LOG_TO_SINK;
+        out->outputs[i].levels.of[LOG_AUDIT] = is_wanted ? level : LOG_NONE;
+    }
+    if (file)
+        file_output(build, "log.audit", in_directory(build, file))->levels.of[LOG_AUDIT] = level;
+    if (has_syslog) {
+        struct log_output_setup *output = add_output(build, LOG_TO_SYSLOG, LOG_NONE);
+        output->syslog = syslog_of(build);
+        output->levels.of[LOG_AUDIT] = level;
+    }
+    /* The notice about lost lines is JSON where all other lines are. */
+    for (size_t i = shared_count; i < out->count; i++) {
+        out->outputs[i].format = (struct log_format)LOG_FORMAT_DEFAULT;
+        out->outputs[i].format.is_json = true;
+    }
+}
+
 /* --log-level wins over all that files say. */
 static void set_all(struct logger_setup *out, enum log_level level)
 {
@@ -419,9 +450,10 @@ void log_settings_build(const struct config_items *items, struct str node_name, 
     build.flags = look_up(&build, "tokkimq.log", "", "");
     add_main_outputs(&build);
     main_count = out->count;
-    for (enum log_category i = LOG_DEFAULT + 1; i < LOG_CATEGORIES; i++)
+    for (enum log_category i = LOG_DEFAULT + 1; i < LOG_AUDIT; i++)
         add_category(&build, i, main_count);
     level = look_up(&build, "tokkimq.log_level", "", NULL);
     if (level)
         set_all(out, level_of(level, LOG_INFO));
+    add_audit(&build, main_count);
 }

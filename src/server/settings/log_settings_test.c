@@ -22,7 +22,7 @@ static void describe(const struct log_output_setup *output, char *text, size_t c
                          output->path ? output->path : "", levels[output->levels.of[LOG_DEFAULT]]);
 
     for (enum log_category i = LOG_DEFAULT + 1; i < LOG_CATEGORIES; i++)
-        if (output->levels.of[i] != output->levels.of[LOG_DEFAULT])
+        if (output->levels.of[i] != (i == LOG_AUDIT ? LOG_NONE : output->levels.of[LOG_DEFAULT]))
             len += (size_t)snprintf(text + len, cap - len, " %s=%s", log_category_name(i),
                                     levels[output->levels.of[i]]);
 }
@@ -95,6 +95,17 @@ static void levels_of_categories(void **state)
                    "channel=info");
     assert_outputs("log.file=/f;log.upgrade.file=/f;log.upgrade.level=error",
                    "file:/f info upgrade=error");
+}
+
+static void the_audit_log_goes_only_where_it_is_asked_for(void **state)
+{
+    assert_outputs("log.audit.file=/a;log.default.level=none",
+                   "stderr none; file:/a none audit=info");
+    assert_outputs("log.audit.file=/a;-tokkimq.log_level=error",
+                   "stderr error; file:/a none audit=info");
+    assert_outputs("log.audit.syslog=true", "stderr info; syslog none audit=info");
+    assert_outputs("log.audit.level=info;log.exchange=true",
+                   "stderr info audit=info; exchange info");
 }
 
 static void variables_and_options(void **state)
@@ -186,9 +197,13 @@ static void mistakes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(which_outputs),         cmocka_unit_test(levels_of_categories),
-        cmocka_unit_test(variables_and_options), cmocka_unit_test(the_old_notation),
-        cmocka_unit_test(formats_and_rotation),  cmocka_unit_test(mistakes),
+        cmocka_unit_test(which_outputs),
+        cmocka_unit_test(levels_of_categories),
+        cmocka_unit_test(the_audit_log_goes_only_where_it_is_asked_for),
+        cmocka_unit_test(variables_and_options),
+        cmocka_unit_test(the_old_notation),
+        cmocka_unit_test(formats_and_rotation),
+        cmocka_unit_test(mistakes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -432,6 +432,8 @@ const struct setting_key setting_keys[] = {
     LOG_CATEGORY("upgrade"),
     LOG_CATEGORY("ra"),
     LOG_CATEGORY("user"),
+    LOG_CATEGORY("audit"),
+    LOG("log.audit.syslog", rule_flag),
     CLIENT_TLS("log.syslog.ssl_options"),
     LOG("log.journald", rule_flag, .term = "rabbit.log.journald.enabled"),
     LOG("log.journald.level", rule_level),

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The views of the Admin tab, each in its frame.
+import { Audit } from "./audit.jsx";
 import { Backup } from "./backup.jsx";
 import { Cluster } from "./cluster.jsx";
 import { Definitions } from "./definitions.jsx";
@@ -35,5 +36,6 @@ export const admin = {
   Plugins: framed("plugins", Plugins),
   Traces: framed("traces", Traces),
   Biographies: framed("biographies", Biographies),
+  Audit: framed("audit", Audit),
   Cluster: framed("cluster-name", Cluster),
 };

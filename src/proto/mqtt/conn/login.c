@@ -2,6 +2,7 @@
 /* Which user and which vhost a CONNECT means, by RabbitMQ's rules. */
 #include "proto/mqtt/conn/conn.h"
 
+#include "broker/events/client_audit.h"
 #include "broker/state/connection_name.h"
 #include "core/table.h"
 
@@ -61,6 +62,13 @@ static void login_with_certificate(struct mqtt_conn *conn, struct str name)
     client_login(&conn->client, user, NULL, vhost);
 }
 
+static void refuse_login(struct mqtt_conn *conn, enum mqtt_reason reason, struct str user,
+                         const char *cause)
+{
+    client_audit_refused_login(conn->client.broker, &conn->client.base, user, cause);
+    mqtt_fail(conn, reason, "%s", cause);
+}
+
 static void login_anonymously(struct mqtt_conn *conn)
 {
     const struct mqtt_settings *settings = conn->shard->settings;
@@ -69,7 +77,7 @@ static void login_anonymously(struct mqtt_conn *conn)
         settings->default_user ? str_from_c(settings->default_user) : sasl->anonymous_user;
 
     if (!settings->allows_anonymous || str_equals(user, STR("none")))
-        mqtt_fail(conn, MQTT_BAD_CREDENTIALS, "no credentials provided");
+        refuse_login(conn, MQTT_BAD_CREDENTIALS, STR(""), "no credentials provided");
     else
         login_with_password(conn, user,
                             settings->default_password ? str_from_c(settings->default_password)
@@ -98,11 +106,13 @@ void mqtt_login(struct mqtt_conn *conn, const struct mqtt_connect *connect)
     char name[TLS_NAME_MAX];
 
     if (!may_use_client_id(conn))
-        mqtt_fail(conn, MQTT_BAD_CLIENT_ID, "the client id does not match the certificate");
+        refuse_login(conn, MQTT_BAD_CLIENT_ID, connect->user,
+                     "the client id does not match the certificate");
     else if (connect->has_user && connect->has_password)
         login_with_password(conn, connect->user, connect->password);
     else if (connect->has_user || connect->has_password)
-        mqtt_fail(conn, MQTT_BAD_CREDENTIALS, "a user name and a password are both needed");
+        refuse_login(conn, MQTT_BAD_CREDENTIALS, connect->user,
+                     "a user name and a password are both needed");
     else if (conn->shard->settings->has_certificate_login &&
              !tls_user_name(&conn->client.stream, sasl->name_source, sasl->name_index, name))
         login_with_certificate(conn, str_from_c(name));

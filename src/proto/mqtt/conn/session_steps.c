@@ -3,6 +3,7 @@
 #include "proto/mqtt/conn/session.h"
 
 #include "base/log.h"
+#include "broker/events/client_audit.h"
 #include "broker/limits/alarm.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/session/access.h"
@@ -320,10 +321,28 @@ static void on_share_left(struct operation *operation, struct broker_shard *here
         mqtt_shares_set(operation->context, first_share(operation->context), NULL);
 }
 
+/* Either a client has asked for a clean start, or the session has expired. */
+static void on_queue_deleted(struct operation *operation, struct broker_shard *here)
+{
+    const struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
+    const struct mqtt_session *session = operation->context;
+
+    if (!queue_name_is_hidden(delete->name))
+        client_audit_write(
+            here, session->next ? &session->next->client.base : NULL,
+            (struct audit_record){.action = "queue.delete",
+                                  .vhost = delete->vhost->name,
+                                  .object = delete->name,
+                                  .details = {{"cause", STR("end of an MQTT session")}},
+                                  .outcome = client_audit_outcome(&operation->refusal)});
+    on_done(operation, here);
+}
+
 static bool delete_queue(struct mqtt_session *session, const struct queue_record *queue)
 {
-    const struct queue_delete request = {
-        .operation = operation_of(session, on_done), .vhost = session->vhost, .name = queue->name};
+    const struct queue_delete request = {.operation = operation_of(session, on_queue_deleted),
+                                         .vhost = session->vhost,
+                                         .name = queue->name};
 
     queue_delete_start(session->shard->broker, &request);
     return true;

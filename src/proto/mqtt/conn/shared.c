@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/events/client_audit.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
@@ -177,7 +178,17 @@ int mqtt_share_cancel(struct mqtt_conn *conn, struct str filter)
 /* A refusal means that a new member has come. */
 static void on_deleted(struct operation *operation, struct broker_shard *here)
 {
-    operation_return(operation->context, here);
+    const struct queue_delete *delete = CONTAINER_OF(operation, struct queue_delete, operation);
+    struct operation *leaving = operation->context;
+
+    if (operation->refusal.code == REFUSAL_NONE)
+        client_audit_write(
+            here, leaving->by.connection,
+            (struct audit_record){.action = "queue.delete",
+                                  .vhost = delete->vhost->name,
+                                  .object = delete->name,
+                                  .details = {{"cause", STR("end of a shared subscription")}}});
+    operation_return(leaving, here);
 }
 
 static void on_unbound(struct operation *operation, struct broker_shard *here)
@@ -206,6 +217,7 @@ void mqtt_share_leave(const struct mqtt_session *session, struct str filter,
 
     describe_membership(session, filter, &member);
     member.bind.is_unbind = true;
+    member.bind.operation.by.connection = operation->by.connection;
     member.bind.operation.done = on_unbound;
     member.bind.operation.context = operation_new(here, operation, sizeof *operation, 0);
     bind_start(here, &member.bind);
