@@ -2,6 +2,9 @@
 /* A list is enough: each slot stands for a thread, so there are few. */
 #include "admin/http/client_slots.h"
 
+/* A browser opens several connections. */
+#define SHARE_MIN 8U
+
 void client_slots_init(struct client_slots *slots, unsigned max, unsigned max_per_address)
 {
     *slots = (struct client_slots){.max = max, .max_per_address = max_per_address};
@@ -47,6 +50,42 @@ bool client_slot_take(struct client_slots *slots, struct client_slot *slot,
     }
     pthread_mutex_unlock(&slots->mutex);
     return slot->is_taken;
+}
+
+unsigned client_slots_share(const struct client_slots *slots)
+{
+    return MAX(slots->max / 4, SHARE_MIN);
+}
+
+static unsigned without_reserve(unsigned max)
+{
+    return max - max / 4;
+}
+
+bool client_slot_assign(struct client_slots *slots, struct client_slot *slot, struct str user)
+{
+    uint64_t user_hash = str_hash(user, 0);
+    unsigned count = 0;
+    unsigned of_address = 0;
+    unsigned of_user = 0;
+
+    if (slot->is_of_tenant && slot->user_hash == user_hash)
+        return true;
+    pthread_mutex_lock(&slots->mutex);
+    LIST_FOR_EACH (link, &slots->taken) {
+        const struct client_slot *other = CONTAINER_OF(link, struct client_slot, link);
+        if (other == slot || !other->is_of_tenant)
+            continue;
+        count++;
+        of_address += IN6_ARE_ADDR_EQUAL(&other->address, &slot->address) ? 1U : 0U;
+        of_user += other->user_hash == user_hash;
+    }
+    slot->user_hash = user_hash;
+    slot->is_of_tenant = count < without_reserve(slots->max) &&
+                         of_address < without_reserve(slots->max_per_address) &&
+                         of_user < client_slots_share(slots);
+    pthread_mutex_unlock(&slots->mutex);
+    return slot->is_of_tenant;
 }
 
 void client_slot_release(struct client_slots *slots, struct client_slot *slot)

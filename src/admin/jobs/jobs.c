@@ -15,7 +15,6 @@
 #include "base/thread.h"
 #include "broker/ops/undo.h"
 
-#define RUNNING_MAX 16U
 #define REMEMBERED_MAX 100U
 /* An alarm blocks publishers, and jobs with them. */
 #define ALARM_PAUSE_NS 200000000U
@@ -24,6 +23,12 @@
 
 /* How often a job looks for a verdict of another node. */
 #define VERDICT_PAUSE_NS 2000000U
+
+/* Whose shares a job counts against. Those of administrators count against none. */
+struct job_share {
+    bool is_of_tenant;
+    uint64_t user_hash;
+};
 
 enum job_state { JOB_RUNS, JOB_IS_DONE, JOB_WAS_STOPPED, JOB_HAS_FAILED };
 
@@ -39,6 +44,7 @@ struct job {
     json_t *order;
     uint64_t rate;   /* 0: no limit */
     uint64_t due_ns; /* with a rate: when the next part may be changed */
+    struct job_share share;
     bool must_stop;
     enum job_state state;
     uint64_t read;
@@ -459,14 +465,35 @@ static bool is_running_already(const struct jobs *jobs, const struct job *wanted
     return false;
 }
 
+/* Under the mutex. */
+static bool has_room(const struct jobs *jobs, const struct job *wanted)
+{
+    const json_t *vhost = json_object_get(wanted->order, "vhost");
+    uint32_t of_tenants = 0;
+    uint32_t of_vhost = 0;
+    uint32_t of_user = 0;
+
+    for (const struct job *job = jobs->newest; job && wanted->share.is_of_tenant; job = job->next) {
+        if (job->state != JOB_RUNS || !job->share.is_of_tenant)
+            continue;
+        of_tenants++;
+        of_vhost += json_equal(json_object_get(job->order, "vhost"), vhost) != 0;
+        of_user += job->share.user_hash == wanted->share.user_hash;
+    }
+    return jobs->running < JOBS_MAX && of_tenants < JOBS_OF_TENANTS_MAX &&
+           MAX(of_vhost, of_user) < JOBS_SHARE_MAX;
+}
+
 uint64_t jobs_start(struct jobs *jobs, struct node *node, const struct caller *caller,
                     enum job_action action, const json_t *order)
 {
     struct job *job = make_job(jobs, node, caller, action, order);
     uint64_t id = 0;
 
+    job->share = (struct job_share){.is_of_tenant = !caller_is_administrator(caller),
+                                    .user_hash = str_hash(identity_name(&caller->identity), 0)};
     pthread_mutex_lock(&jobs->mutex);
-    if (!jobs->is_closed && jobs->running < RUNNING_MAX && !is_running_already(jobs, job) &&
+    if (!jobs->is_closed && has_room(jobs, job) && !is_running_already(jobs, job) &&
         thread_start_detached("job", job_main, job) == 0) {
         /* Another one than on all other nodes of a cluster, which may be asked for it. */
         id = job->id = job->node->home % 100000U * 100000ULL + ++jobs->last_id;

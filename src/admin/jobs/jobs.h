@@ -9,6 +9,11 @@
 
 #include <pthread.h>
 
+/* Running jobs of a node: in all, of all users who are no administrators, and of one such user or one vhost. */
+#define JOBS_MAX 64U
+#define JOBS_OF_TENANTS_MAX 48U
+#define JOBS_SHARE_MAX 16U
+
 /* A job has a thread, which browses the queue (broker/control/browse.h), chooses, and has the shard change what it chose
  * (broker/control/messages.h), some at a time. It looks at what was there when it began, once. A moved message leaves its queue when its
  * copy is safe, so whatever ends a job loses nothing. A job ends with its node, its mandate or a permission that it needs; those that have ended are remembered for a while.

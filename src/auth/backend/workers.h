@@ -5,18 +5,28 @@
 
 #include "base/attr.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Embed it in what is to be done. `run` may free it. */
 struct work {
     void (*run)(struct work *work);
+    uint64_t owner; /* a hash of the user or vhost whose share it takes; owners take turns */
+    bool may_use_reserve;
     struct work *next;
+};
+
+/* Numbers of threads. */
+struct workers_limits {
+    uint32_t most;
+    uint32_t share;   /* for one owner */
+    uint32_t reserve; /* of `most`, only for work that may use it */
 };
 
 struct workers;
 
-/* `most` threads, which start when they are needed, but for the first. NULL: not even that can start. */
-MUST_CHECK struct workers *workers_new(uint32_t most);
+/* The threads start when they are needed, but for the first. NULL: not even that can start. */
+MUST_CHECK struct workers *workers_new(struct workers_limits limits);
 /* Any thread. Once the workers have ended, the caller runs it. */
 void workers_put(struct workers *workers, struct work *work);
 /* All that waits is run, then the threads end. */

@@ -7,8 +7,9 @@
 
 #include <stdio.h>
 
-/* Threads that may wait for a backend at a time. */
-#define WORKERS_MAX 16U
+/* Threads that may wait for a backend at a time. Only the backend knows who is an administrator, so the reserve is for all
+ * logins to the HTTP API, and for the permissions of administrators. */
+static const struct workers_limits worker_limits = {.most = 48, .share = 16, .reserve = 8};
 
 /* ---- making ---- */
 
@@ -24,7 +25,7 @@ static bool is_internal(const char *name)
 
 static int keep(struct auth_chain *chain, struct auth_backend *backend, char *error)
 {
-    backend->workers = workers_new(WORKERS_MAX);
+    backend->workers = workers_new(worker_limits);
     chain->backends[chain->backend_count++] = backend;
     if (backend->workers)
         return 0;
@@ -179,9 +180,12 @@ static void run(struct work *work)
 void attempt_start(struct attempt *attempt)
 {
     const struct auth_rule *rule = attempt->rule;
+    struct str user = attempt->question.user;
 
     attempt_fini(attempt);
     attempt->work.run = run;
+    /* A token comes without a name. */
+    attempt->work.owner = str_hash(user.len > 0 ? user : attempt->question.address, 0);
     workers_put((rule->authn ? rule->authn : rule->authz)->workers, &attempt->work);
 }
 

@@ -3,6 +3,7 @@
 #include "auth/login/rights.h"
 
 #include "auth/backend/workers.h"
+#include "auth/user/user.h"
 #include "base/clock.h"
 #include "base/list.h"
 #include "base/log.h"
@@ -79,6 +80,8 @@ struct rights *rights_new(struct auth_backend *backend, const struct question *l
     answer->memory = (struct str){0};
     rights->expires_s = answer->expires_s;
     rights->look_at = KEPT_MAX;
+    rights->work.owner = str_hash(user, 0);
+    rights->work.may_use_reserve = (user_tag_bits_of_text(tags) & USER_ADMINISTRATOR) != 0;
     rights->work.run = find_out;
     pthread_mutex_init(&rights->asking, NULL);
     pthread_mutex_init(&rights->mutex, NULL);

@@ -116,8 +116,9 @@ MUST_CHECK struct end *end_open_remote(const struct end_owner *owner, const stru
 MUST_CHECK struct end *end_open_amqp10(const struct end_owner *owner, const struct address *address,
                                        struct str title, struct str definition,
                                        char why[END_ERROR_MAX]);
-MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str url,
-                                     struct str definition, char why[END_ERROR_MAX]);
+MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str vhost,
+                                     struct str url, struct str definition,
+                                     char why[END_ERROR_MAX]);
 
 /* Requests are AMQP 0-9-1 methods, whatever the end speaks. They are copied and run one after the other. `then` may be
  * NULL, and may run before this returns. A refusal fails the end. */

@@ -16,6 +16,7 @@
 
 /* Of one shard; they start when they are needed. So many servers may hang before others have to wait. */
 #define WORKERS_MAX 64U
+#define WORKERS_OF_VHOST_MAX 32U
 #define TIMEOUT_S 30
 #define RETRY_FIRST_MS 100U
 #define RETRY_MAX_MS 30000U
@@ -225,15 +226,16 @@ static void read_definition(struct http_end *self, struct str url, struct str de
     self->settings.stops = &self->stops;
 }
 
-struct end *end_open_http(const struct end_owner *owner, struct str url, struct str definition,
-                          char why[END_ERROR_MAX])
+struct end *end_open_http(const struct end_owner *owner, struct str vhost, struct str url,
+                          struct str definition, char why[END_ERROR_MAX])
 {
     static const struct end_ops ops = {
         .request = http_request, .publish = http_publish, .close = http_close};
+    const struct workers_limits limits = {.most = WORKERS_MAX, .share = WORKERS_OF_VHOST_MAX};
     struct end_site *site = owner->site;
     struct http_end *self;
 
-    if (!site->http_workers && !(site->http_workers = workers_new(WORKERS_MAX))) {
+    if (!site->http_workers && !(site->http_workers = workers_new(limits))) {
         snprintf(why, END_ERROR_MAX, "cannot start a thread");
         return NULL;
     }
@@ -242,6 +244,7 @@ struct end *end_open_http(const struct end_owner *owner, struct str url, struct 
     list_init(&self->posts);
     timer_init(&self->timer, on_timer);
     self->work.run = post_first;
+    self->work.owner = str_hash(vhost, 0);
     read_definition(self, url, definition);
     site->outside_ends++;
     end_set_open(&self->end);

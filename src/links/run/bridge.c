@@ -300,7 +300,8 @@ static struct end *open_end(struct bridge *bridge, bool is_source, char why[END_
     struct address address;
 
     if (address_is_http(uri))
-        return end_open_http(&owner, uri, plan->definition, why);
+        return end_open_http(&owner, plan->vhost ? plan->vhost->name : STR(""), uri,
+                             plan->definition, why);
     if (address_parse(uri, &address, why) != 0)
         return NULL;
     bridge->answers = 0;

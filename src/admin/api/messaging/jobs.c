@@ -131,8 +131,9 @@ void job_request_start(struct request *request, enum job_action action, const js
     id = jobs_start(request->jobs, request->node, &request->caller, action, order);
     if (id == 0) {
         request_refuse(request, REQUEST_UNAVAILABLE,
-                       "Cannot start the job: there are too many jobs, it is already running, or "
-                       "the node is stopping");
+                       "Cannot start the job: there are too many jobs (%u for one user or vhost, "
+                       "%u on a node), it is already running, or the node is stopping",
+                       JOBS_SHARE_MAX, JOBS_MAX);
         return;
     }
     jobs = jobs_describe(request->jobs, id);
