@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# In a cluster an action has one audit record, on the node that was asked, and any node searches those of all. timeout: 120
+# In a cluster only the node that was asked records an action, and any node searches all records. timeout: 120
 import os
 import subprocess
 

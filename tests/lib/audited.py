@@ -42,8 +42,12 @@ class Audited(Node):
             connection.close()
 
     def records(self):
-        with open(self.file, "rb") as file:
-            return [json.loads(line) for line in file if line.endswith(b"\n")]
+        """All of them, also after one rotation."""
+        records = []
+        for path in filter(os.path.exists, (f"{self.file}.0", self.file)):
+            with open(path, "rb") as file:
+                records += [json.loads(line) for line in file if line.endswith(b"\n")]
+        return records
 
     def news(self):
         """The records since the last call. A recorded request marks their end, so none can come late."""

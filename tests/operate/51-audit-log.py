@@ -189,7 +189,10 @@ def names_stay_text():
     forged = 'a"}\n{"user":"boss","action":"x\\\u2028\x1b[2J\u202e한'
     node.api.put(f"/global-parameters/{quote(forged)}", {"value": 1})
     node.api.as_user(forged.replace(":", ""), "x").get("/overview", 401)
-    eq(node.actions("object", "user"), [("global-parameter.set", forged, "guest"), ("login", "", forged.replace(":", ""))])
+    eq(
+        node.actions("object", "user"),
+        [("global-parameter.set", forged, "guest"), ("login", "", forged.replace(":", ""))],
+    )
     eq(len(node.api.get(f"/audit?search={quote(forged)}")["records"]), 1)
     name = "%01%FF%00" * 80
     node.api.send("POST", f"/bindings/{name}/e/{name}/q/{name}", {"routing_key": "\x01" * 9000})
