@@ -42,6 +42,11 @@ struct str binding_key(struct str routing_key, struct str arguments, char out[BI
     return add_arguments(arguments, out, quote(routing_key, out));
 }
 
+struct str binding_key_in_path(struct str key, char out[3 * BINDING_KEY_MAX])
+{
+    return str_equals(key, STR("~")) ? key : str_of(out, quote(key, out));
+}
+
 struct str binding_key_unquoted(struct str routing_key, struct str arguments,
                                 char out[BINDING_KEY_MAX])
 {

@@ -9,6 +9,8 @@
  * neither. Fits for any routing key. */
 #define BINDING_KEY_MAX 800U
 struct str binding_key(struct str routing_key, struct str arguments, char out[BINDING_KEY_MAX]);
+/* A properties_key as a segment of a path, where it is quoted once more. */
+struct str binding_key_in_path(struct str key, char out[3 * BINDING_KEY_MAX]);
 /* What is left of the key when a client puts it into a path without quoting it once more, or takes the routing key for it. */
 struct str binding_key_unquoted(struct str routing_key, struct str arguments,
                                 char out[BINDING_KEY_MAX]);

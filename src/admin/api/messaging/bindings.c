@@ -326,7 +326,7 @@ static void get_binding_exchange_exchange(struct request *request)
 static void add(struct request *request, enum destination_kind kind)
 {
     char key[BINDING_KEY_MAX];
-    char quoted[BINDING_KEY_MAX];
+    char quoted[3 * BINDING_KEY_MAX];
     struct object_change change = {.kind = BIND,
                                    .source = exchange_of_path(request->names[1]),
                                    .name = request->names[2],
@@ -346,11 +346,10 @@ static void add(struct request *request, enum destination_kind kind)
     if (object_change_make(request, &change, NULL)) {
         shown = binding_key(change.routing_key, change.arguments, key);
         request->status = 201;
-        /* Where it is found from here on; the key is quoted once more, as part of a path. */
-        shown = binding_key(shown, STR(""), quoted);
+        shown = binding_key_in_path(shown, quoted);
         percent_encode(&destination, request->names[2]);
         request_add_header(request, "Location", "%.*s/%.*s", STR_ARG(writer_text(&destination)),
-                           STR_ARG(str_equals(shown, STR("%7E")) ? STR("~") : shown));
+                           STR_ARG(shown));
     }
     mem_free((void *)(uintptr_t)change.arguments.data);
 }
