@@ -130,13 +130,17 @@ static void look(struct divided_follow *follow, struct broker_shard *here)
 {
     struct division division;
     uint32_t number = follow->next;
+    uint32_t changing = 0;
 
     follow->has_changed = false;
     follow->under_way = 1;
     (void)policy_divides(&here->policies, broker_view(here, follow->vhost), follow->exchange,
                          &division);
-    while (follow->under_way <= AT_ONCE && look_at_queue(follow, here, &division, number)) {
+    /* A request may end at once, so `under_way` does not tell how many this turn has made. */
+    while (changing < AT_ONCE && !follow->has_failed &&
+           look_at_queue(follow, here, &division, number)) {
         number++;
+        changing += follow->has_changed;
         if (!follow->has_changed)
             follow->next = number;
     }

@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include "core/queue/features/steering.h"
 
+/* The broker declares these queues by itself, so one number must not be able to fill its memory. */
+#define SHARDS_PER_NODE_MAX 10000
+
 #define TERM_MAX 100
 
 static void check_node_names(struct str names, char *out, size_t cap)
@@ -117,6 +120,9 @@ static void check_division(struct str definition, char *out, size_t cap)
     } else if (has_queues && queues.integer < 0) {
         snprintf(out, cap, "shards-per-node should be greater than 0, actually was %lld",
                  (long long)queues.integer);
+    } else if (has_queues && queues.integer > SHARDS_PER_NODE_MAX) {
+        snprintf(out, cap, "shards-per-node should be at most %d, actually was %lld",
+                 SHARDS_PER_NODE_MAX, (long long)queues.integer);
     } else if (has_key && key.tag != 'S') {
         table_term_text(&key, term, sizeof term);
         snprintf(out, cap, "routing-key should be binary, actually was %s", term);
