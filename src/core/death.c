@@ -99,7 +99,7 @@ static void write_keys(struct writer *w, struct str headers, const struct death 
     struct table_iter iter;
 
     array_put_longstr(w, death->routing_key);
-    if (table_find(headers, STR("CC"), &copies) && copies.tag == 'A') {
+    if (!death->omits_copies && table_find(headers, STR("CC"), &copies) && copies.tag == 'A') {
         table_iter_init(&iter, copies.bytes);
         while (array_next(&iter, &key))
             if (key.tag == 'S')

@@ -15,6 +15,7 @@ struct death {
     uint64_t time_s;
     uint32_t own_deaths; /* how many entries of x-death, from the first, no client has sent */
     bool forgets_others; /* the other entries are left out, as if the message had not died before */
+    bool omits_copies;   /* the new entry does not repeat the keys of the CC header */
 };
 
 /* The new headers are at most so much longer than twice the old ones. */

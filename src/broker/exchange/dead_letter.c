@@ -14,6 +14,7 @@
 #include "broker/state/drops.h"
 #include "broker/state/service.h"
 #include "core/image.h"
+#include "core/image_limits.h"
 #include "core/queue/classic/dead_hand_over.h"
 
 /* Of a turn. A letter takes a microsecond, but a millisecond when thousands of queues get it. */
@@ -258,6 +259,30 @@ static bool is_only_for_later(const struct route_result *route)
     return true;
 }
 
+/* The message has died in so many queues that the log could not keep it with one more entry in x-death. */
+static bool has_outgrown(const struct letter_form *form, const struct message *message)
+{
+    return message->length - form->old_headers.len + form->headers.len > IMAGE_DEAD_LETTER_MAX;
+}
+
+static COLD void refuse_outgrown(struct dead_letters *letters, struct queue *queue,
+                                 const struct origin *origin)
+{
+    bool is_kept = must_arrive(queue);
+
+    letters->form.queue = 0; /* the session has not got the form's route */
+    log_warn_rarely("a dead letter's headers have grown too large to go on; shorten the chain of "
+                    "dead-letter exchanges, or the headers",
+                    "queue='%.*s' vhost='%.*s' kept=%s", STR_ARG(queue->name),
+                    STR_ARG(queue->vhost), is_kept ? "yes" : "no");
+    if (is_kept) {
+        try_later(letters, queue, origin);
+        return;
+    }
+    note_drop(letters->session.broker, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
+    queue_settle(queue, origin->position, 1, QUEUE_SETTLE_DEAD, NULL);
+}
+
 void dead_letter_publish(struct queue *queue, struct message *message, uint64_t position,
                          enum queue_death reason)
 {
@@ -270,7 +295,9 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     uint32_t targets = write_letter(letters, queue, message, reason, &letter, &is_new, &headers);
     bool has_cycle = reason != DEATH_DUE && letters->form.has_cycle;
 
-    if (targets > 0) {
+    if (targets > 0 && reason != DEATH_DUE && UNLIKELY(has_outgrown(&letters->form, message))) {
+        refuse_outgrown(letters, queue, &origin);
+    } else if (targets > 0) {
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);

@@ -8,6 +8,7 @@
 #include "broker/exchange/delayed_entry.h"
 #include "broker/exchange/interceptors.h"
 #include "broker/limits/throttle.h"
+#include "core/image_limits.h"
 
 /* What happens to a message when publishing is paused, or a quota is used up. */
 enum throttling {
@@ -43,6 +44,11 @@ static int read_message(const struct session *session, struct intake *intake,
 
     if (UNLIKELY(rc == ERR_CORRUPT))
         return refuse(refusal, REFUSAL_SYNTAX_ERROR, "malformed content properties");
+    if (UNLIKELY(message->length > IMAGE_PUBLISHED_MAX))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "the properties of the message are too large: with a body of up to 256 KiB "
+                      "they may take %u bytes",
+                      IMAGE_PUBLISHED_MAX);
     publication->mandatory = intake->mandatory;
     if (UNLIKELY(is_stored)) {
         publication->has_copies = false;

@@ -7,6 +7,7 @@
 #include "broker/state/broker_shard.h"
 #include "core/death.h"
 #include "core/image.h"
+#include "core/image_limits.h"
 
 #include <stdlib.h>
 
@@ -22,6 +23,12 @@ static const struct str reasons[] = {
     [DEATH_DELIVERY_LIMIT] = {"delivery_limit", 14},
 };
 
+/* Each death repeats the CC header, which may be nearly all of the headers. */
+static bool has_room_for_copies(const struct message *message, const struct content_props *props)
+{
+    return message->length + props->headers.len <= IMAGE_PUBLISHED_MAX;
+}
+
 static void write_headers(struct writer *w, struct letter_form *form, const struct queue *queue,
                           const struct message *message, const struct content_props *props)
 {
@@ -33,11 +40,13 @@ static void write_headers(struct writer *w, struct letter_form *form, const stru
         .expiration = props->expiration,
         .time_s = form->time_s,
         .own_deaths = image_own_deaths(message),
+        .omits_copies = !has_room_for_copies(message, props),
         .forgets_others =
             !node_compatibility(broker_of(queue->host->shard)->node)->keeps_client_deaths,
     };
 
     form->old_own_deaths = death.own_deaths;
+    form->omits_copies = death.omits_copies;
     form->own_deaths = death_write_headers(w, props->headers, &death);
     form->headers = str_of(w->start, writer_len(w));
 }
@@ -149,6 +158,7 @@ static bool is_same_message(const struct letter_form *form, const struct message
 {
     return str_equals(form->names, names_of(message)) &&
            form->old_own_deaths == image_own_deaths(message) &&
+           form->omits_copies != has_room_for_copies(message, props) &&
            str_equals(form->old_headers, props->headers) &&
            str_equals(form->expiration, props->expiration);
 }

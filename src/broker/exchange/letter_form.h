@@ -20,6 +20,7 @@ struct letter_form {
     struct vhost *vhost; /* or NULL */
     uint32_t target_count;
     bool has_cycle;          /* a target was left out, because the letter would go round for ever */
+    bool omits_copies;       /* as in struct death */
     uint32_t old_own_deaths; /* image_own_deaths of the message */
     uint32_t own_deaths;     /* and of the letter */
     uint8_t *bytes;          /* heap, with all strings below */
