@@ -15,10 +15,17 @@
  * millisecond. */
 #define MATCH_LIMIT 100000U
 
+/* A pattern that is too large to count its steps pays so many for each text, and has this limit in place of MATCH_LIMIT. */
+#define UNCOUNTED_STEPS 25000U
+/* Compiling costs time, too, so a step is paid for so many bytes of the compiled pattern. */
+#define CODE_BYTES_PER_STEP 8U
+
 /* All of PCRE2's that a match needs. */
 struct pattern_match {
     pcre2_match_data *data;
     pcre2_match_context *context;
+    uint32_t fixed_steps; /* of each counted search */
+    uint32_t steps_left;  /* of the counted search under way */
 };
 
 static bool is_all(struct str source)
@@ -27,7 +34,8 @@ static bool is_all(struct str source)
            str_equals(source, STR(".*$")) || str_equals(source, STR("^.*$"));
 }
 
-int pattern_init(struct pattern *pattern, struct str source, char *error, size_t cap)
+static int compile(struct pattern *pattern, struct str source, uint32_t options, char *error,
+                   size_t cap)
 {
     struct pattern_match *match;
     size_t offset;
@@ -40,7 +48,7 @@ int pattern_init(struct pattern *pattern, struct str source, char *error, size_t
         pattern->kind = PATTERN_ALL;
         return 0;
     }
-    pattern->code = pcre2_compile((PCRE2_SPTR)source.data, source.len, 0, &rc, &offset, NULL);
+    pattern->code = pcre2_compile((PCRE2_SPTR)source.data, source.len, options, &rc, &offset, NULL);
     if (!pattern->code) {
         PCRE2_UCHAR text[128] = "";
         pcre2_get_error_message(rc, text, sizeof text);
@@ -56,6 +64,11 @@ int pattern_init(struct pattern *pattern, struct str source, char *error, size_t
     pattern->match = match;
     pattern->kind = PATTERN_REGEX;
     return 0;
+}
+
+int pattern_init(struct pattern *pattern, struct str source, char *error, size_t cap)
+{
+    return compile(pattern, source, 0, error, cap);
 }
 
 void pattern_fini(struct pattern *pattern)
@@ -79,6 +92,52 @@ bool pattern_matches(const struct pattern *pattern, struct str text)
         return pattern->kind == PATTERN_ALL || text.len == 0;
     return pcre2_match(pattern->code, (PCRE2_SPTR)(text.data ? text.data : ""), text.len, 0, 0,
                        match->data, match->context) >= 0;
+}
+
+/* ---- counted searches ---- */
+
+/* PCRE2's own limit begins anew at each place of the text, and PCRE2 does not say how much of it was used. So it calls
+ * this before each item of the pattern. */
+static int take_step(pcre2_callout_block *block, void *context)
+{
+    struct pattern_match *match = context;
+
+    (void)block;
+    if (match->steps_left == 0)
+        return PCRE2_ERROR_CALLOUT;
+    match->steps_left--;
+    return 0;
+}
+
+int pattern_init_counted(struct pattern *pattern, struct str source, char *error, size_t cap)
+{
+    bool is_counted = compile(pattern, source, PCRE2_AUTO_CALLOUT, error, cap) == 0;
+    int rc = is_counted ? 0 : compile(pattern, source, 0, error, cap);
+    struct pattern_match *match = pattern->match;
+    size_t code_bytes = 0;
+
+    if (!match)
+        return rc;
+    (void)pcre2_pattern_info(pattern->code, PCRE2_INFO_SIZE, &code_bytes);
+    match->fixed_steps = is_counted ? (uint32_t)code_bytes / CODE_BYTES_PER_STEP : UNCOUNTED_STEPS;
+    pcre2_set_callout(match->context, take_step, match);
+    if (!is_counted)
+        pcre2_set_match_limit(match->context, UNCOUNTED_STEPS);
+    return 0;
+}
+
+bool pattern_matches_counted(const struct pattern *pattern, struct str text, uint32_t *shared_steps)
+{
+    struct pattern_match *match = pattern->match;
+    uint32_t steps = PATTERN_OWN_STEPS + *shared_steps;
+    bool matches;
+
+    if (!match)
+        return pattern_matches(pattern, text);
+    match->steps_left = steps - MIN(steps, match->fixed_steps);
+    matches = match->steps_left > 0 && pattern_matches(pattern, text);
+    *shared_steps = MIN(*shared_steps, match->steps_left);
+    return matches;
 }
 
 /* ---- prefixes ---- */

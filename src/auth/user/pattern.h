@@ -20,6 +20,18 @@ void pattern_fini(struct pattern *pattern);
 /* A text for which the search takes too long does not match. */
 bool pattern_matches(const struct pattern *pattern, struct str text);
 
+/* Patterns that a tenant writes run on threads that serve others. A search through a list of them gives each
+ * PATTERN_OWN_STEPS, and all together PATTERN_SHARED_STEPS more. Steps are counted, not timed, so that all nodes agree. */
+#define PATTERN_OWN_STEPS 256U
+#define PATTERN_SHARED_STEPS 250000U
+
+/* As pattern_init, for pattern_matches_counted. */
+MUST_CHECK int pattern_init_counted(struct pattern *pattern, struct str source, char *error,
+                                    size_t cap);
+/* Takes the steps beyond the pattern's own from `*shared_steps`. If that reaches 0, the text does not match. */
+bool pattern_matches_counted(const struct pattern *pattern, struct str text,
+                             uint32_t *shared_steps);
+
 #define PATTERN_PREFIX_MAX 63U
 
 /* Every text that the pattern matches begins with these bytes. They may be fewer than could be known, or none. */

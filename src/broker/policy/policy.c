@@ -118,7 +118,7 @@ static void compile(struct policy *policy)
     char error[200];
 
     policy->is_compiled = true;
-    if (pattern_init(&policy->pattern, policy->source, error, sizeof error) == 0)
+    if (pattern_init_counted(&policy->pattern, policy->source, error, sizeof error) == 0)
         return;
     log_warn(
         "a policy's pattern is not a valid regular expression and matches nothing; set it again",
@@ -131,15 +131,18 @@ static struct str prefix_of(const struct policy *policy)
     return str_of(policy->prefix.bytes, policy->prefix.len);
 }
 
-static bool is_for(struct policy *policy, enum type_bit type, struct str name)
+static bool is_for(struct policy *policy, enum type_bit type, struct str name,
+                   uint32_t *shared_steps)
 {
     if (!(policy->types & type) || !str_starts_with(name, prefix_of(policy)))
         return false;
     if (policy->prefix.is_sufficient)
         return true;
+    if (*shared_steps == 0 && policy->source.len > PATTERN_OWN_STEPS)
+        return false; /* not even compiled */
     if (!policy->is_compiled)
         compile(policy);
-    return policy->types != 0 && pattern_matches(&policy->pattern, name);
+    return policy->types != 0 && pattern_matches_counted(&policy->pattern, name, shared_steps);
 }
 
 static void add_policy(struct policy_list *list, const struct setting *setting)
@@ -162,7 +165,7 @@ bool policy_matches(const struct setting *setting, enum type_bit type, struct st
     bool matches;
 
     policy_init(&policy, setting);
-    matches = is_for(&policy, type, name);
+    matches = is_for(&policy, type, name, &(uint32_t){PATTERN_SHARED_STEPS});
     pattern_fini(&policy.pattern);
     return matches;
 }
@@ -238,6 +241,7 @@ static const struct policy *find_first(struct policy_list *list, enum type_bit t
 {
     const struct policy *end = &list->all[list->count];
     const struct policy *first = end;
+    uint32_t shared_steps = PATTERN_SHARED_STEPS;
 
     for (size_t len = MIN(name.len, (size_t)PATTERN_PREFIX_MAX) + 1; len-- > 0;) {
         struct policy *policy;
@@ -245,9 +249,13 @@ static const struct policy *find_first(struct policy_list *list, enum type_bit t
             continue;
         policy = id_map_find(&list->by_prefix, str_hash(str_of(name.data, len), list->generation));
         for (; policy && policy < first; policy = policy->next)
-            if (is_for(policy, type, name))
+            if (is_for(policy, type, name, &shared_steps))
                 first = policy;
     }
+    if (shared_steps == 0)
+        log_warn_rarely("the patterns of policies take too many steps for a name, so the costly "
+                        "ones do not match it; simplify them",
+                        "name='%.*s'", STR_ARG(name));
     return first == end ? NULL : first;
 }
 

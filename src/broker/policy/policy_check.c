@@ -19,8 +19,16 @@ static const char *term_of(const struct table_value *value, char text[TERM_MAX])
 
 /* ---- the definition ---- */
 
-/* RabbitMQ's maps are in the order of their keys: the entry behind `*name`, or false. */
-static bool next_by_name(struct str table, struct str *name, struct table_value *value)
+static const struct argument_rule *find_rule(enum setting_kind kind, struct str key)
+{
+    const struct argument_rule *rule = rule_of_key(key);
+    return rule && (kind == SETTING_POLICY || rule->is_for_operators) ? rule : NULL;
+}
+
+/* RabbitMQ's maps are in the order of their keys: the known, or unknown, entry behind `*name`, or false. Each call reads
+ * the whole table, so no caller goes through all unknown keys. */
+static bool next_by_name(enum setting_kind kind, struct str table, bool is_known, struct str *name,
+                         struct table_value *value)
 {
     struct table_iter iter;
     struct table_value other;
@@ -30,18 +38,13 @@ static bool next_by_name(struct str table, struct str *name, struct table_value 
 
     table_iter_init(&iter, table);
     while (table_next(&iter, &key, &other))
-        if (str_compare(key, last) > 0 && (!found || str_compare(key, *name) < 0)) {
+        if (str_compare(key, last) > 0 && (!found || str_compare(key, *name) < 0) &&
+            (find_rule(kind, key) != NULL) == is_known) {
             *name = key;
             *value = other;
             found = true;
         }
     return found;
-}
-
-static const struct argument_rule *find_rule(enum setting_kind kind, struct str key)
-{
-    const struct argument_rule *rule = rule_of_key(key);
-    return rule && (kind == SETTING_POLICY || rule->is_for_operators) ? rule : NULL;
 }
 
 static void add_unknown(enum setting_kind kind, struct str definition, struct refusal *refusal)
@@ -54,13 +57,12 @@ static void add_unknown(enum setting_kind kind, struct str definition, struct re
     char list[REFUSAL_TEXT_MAX] = "";
     size_t len = 0;
 
-    while (next_by_name(definition, &key, &value) && len < sizeof list)
-        if (!find_rule(kind, key)) {
-            const struct table_value text = {.tag = 'S', .bytes = key};
-            len += (size_t)snprintf(list + len, sizeof list - len, "%s{%s,%s}", separator,
-                                    term_of(&text, name), term_of(&value, term));
-            separator = ",";
-        }
+    while (len < sizeof list && next_by_name(kind, definition, false, &key, &value)) {
+        const struct table_value text = {.tag = 'S', .bytes = key};
+        len += (size_t)snprintf(list + len, sizeof list - len, "%s{%s,%s}", separator,
+                                term_of(&text, name), term_of(&value, term));
+        separator = ",";
+    }
     validation_add(refusal, "%s] are not recognised policy settings", list);
 }
 
@@ -68,14 +70,13 @@ static void check_keys(enum setting_kind kind, struct str definition, struct ref
 {
     struct table_value value;
     struct str key = STR("");
-    bool is_known = true;
+    struct str unknown = STR("");
     char term[TERM_MAX];
     char wrong[300];
 
-    while (next_by_name(definition, &key, &value)) {
+    while (next_by_name(kind, definition, true, &key, &value)) {
         const struct argument_rule *rule = find_rule(kind, key);
-        is_known &= rule != NULL;
-        if (!rule || rule_check_policy(rule, &value))
+        if (rule_check_policy(rule, &value))
             continue;
         validation_add(refusal, "%s is not a valid %s", term_of(&value, term), rule->what);
         return;
@@ -83,7 +84,7 @@ static void check_keys(enum setting_kind kind, struct str definition, struct ref
     policy_check_together(definition, wrong, sizeof wrong);
     if (wrong[0] != '\0')
         validation_add(refusal, "%s", wrong);
-    else if (!is_known)
+    else if (next_by_name(kind, definition, false, &unknown, &value))
         add_unknown(kind, definition, refusal);
 }
 

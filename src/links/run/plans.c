@@ -91,13 +91,14 @@ static void want_matching(const struct federated *object, struct str expression)
     const struct setting *parameter;
     struct pattern pattern;
     struct hamt_iter iter;
+    uint32_t shared_steps = PATTERN_SHARED_STEPS;
     char error[100];
 
     settings_iter_init(&iter, object->view->settings, SETTING_PARAMETER);
-    if (pattern_init(&pattern, expression, error, sizeof error) == 0)
+    if (pattern_init_counted(&pattern, expression, error, sizeof error) == 0)
         while ((parameter = setting_next(&iter)))
             if (str_equals(parameter->name, STR(COMPONENT_UPSTREAM)) &&
-                pattern_matches(&pattern, parameter->second))
+                pattern_matches_counted(&pattern, parameter->second, &shared_steps))
                 want_link(object, parameter->second, STR(""));
     pattern_fini(&pattern);
 }
