@@ -180,6 +180,23 @@ static int check_keys(const struct session *session, const struct exchange *exch
     return rc;
 }
 
+#define ROUTE_STEPS_PER_WORK 4U
+
+/* The shard serves other tenants, too, so a message that would hold it for long is refused. */
+static int route_or_refuse(struct broker_shard *broker, const struct vhost_view *view,
+                           const struct exchange *exchange, const struct route_input *input,
+                           struct route_result *out, struct refusal *refusal)
+{
+    bool gave_up;
+
+    out->is_bounded = true;
+    route(view, exchange, input, out);
+    gave_up = route_gave_up(out);
+    out->is_bounded = false;
+    broker->work += out->steps / ROUTE_STEPS_PER_WORK;
+    return gave_up ? refuse(refusal, REFUSAL_PRECONDITION_FAILED, ROUTE_TOO_COSTLY) : 0;
+}
+
 static int find_queues(const struct session *session, const struct vhost_view *view,
                        const struct exchange *exchange, const struct publication *publication,
                        struct route_result *out, struct refusal *refusal)
@@ -190,7 +207,7 @@ static int find_queues(const struct session *session, const struct vhost_view *v
     if (rc == 0)
         rc = check_keys(session, exchange, &input, refusal);
     if (rc == 0)
-        route(view, exchange, &input, out);
+        rc = route_or_refuse(session->broker, view, exchange, &input, out, refusal);
     mem_free((void *)(uintptr_t)input.more_keys);
     return rc;
 }

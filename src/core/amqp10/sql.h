@@ -17,8 +17,9 @@ MUST_CHECK struct sql_program *sql_compile(struct str text, const char **error);
 /* Is the expression true? Unknown (a missing field, a division by zero) is not. `now_ms` is UTC(). */
 bool sql_matches(const struct sql_program *program, const struct amqp10_sections *message,
                  uint64_t now_ms);
-/* The same for a program that reads only application properties. They are the entries of the field table `headers`. */
-bool sql_matches_headers(const struct sql_program *program, struct str headers);
+/* The same for a program that reads only application properties. They are the entries of the field table `headers`.
+ * Adds the steps that the program took to `*steps`. */
+bool sql_matches_headers(const struct sql_program *program, struct str headers, uint64_t *steps);
 /* The operator "=": numbers of all types by their value; strings, symbols and binaries by their bytes. */
 bool sql_values_are_equal(struct amqp10_value a, struct amqp10_value b);
 

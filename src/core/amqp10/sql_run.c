@@ -258,7 +258,7 @@ static void add_keys(const struct sql_program *program, struct key_set *set)
 /* `found` has the application properties, in the order of `set`. */
 static bool run(const struct sql_program *program, const struct key_set *set,
                 const struct amqp10_value *found, const struct amqp10_sections *message,
-                uint64_t now_ms)
+                uint64_t now_ms, uint64_t *steps)
 {
     struct amqp10_value stack[SQL_TOKENS_MAX + 1];
     struct amqp10_value *top = stack;
@@ -281,6 +281,7 @@ static bool run(const struct sql_program *program, const struct key_set *set,
             *top = combine(step->kind, top, top + 1);
         }
     }
+    *steps += program->count + (LIKE_STEPS_MAX - like_steps);
     return is(top, true);
 }
 
@@ -293,7 +294,7 @@ bool sql_matches(const struct sql_program *program, const struct amqp10_sections
 
     add_keys(program, &set);
     key_set_find(&set, message->application_properties, found);
-    return run(program, &set, found, message, now_ms);
+    return run(program, &set, found, message, now_ms, &(uint64_t){0});
 }
 
 /* ---- headers of AMQP 0-9-1 ---- */
@@ -323,7 +324,7 @@ static struct amqp10_value value_of_header(const struct table_value *header)
     }
 }
 
-bool sql_matches_headers(const struct sql_program *program, struct str headers)
+bool sql_matches_headers(const struct sql_program *program, struct str headers, uint64_t *steps)
 {
     static const struct amqp10_sections no_sections;
     struct amqp10_value found[SQL_TOKENS_MAX];
@@ -341,5 +342,5 @@ bool sql_matches_headers(const struct sql_program *program, struct str headers)
         if (at < set.count && found[at].type == AMQP10_NULL && str_equals(keys[at], name))
             found[at] = value_of_header(&header);
     }
-    return run(program, &set, found, &no_sections, 0);
+    return run(program, &set, found, &no_sections, 0, steps);
 }

@@ -29,6 +29,11 @@ static void add_hop(struct explanation *e, const struct route_hop *hop)
     hops->all[hops->count++] = *hop;
 }
 
+static bool gave_up(const struct explanation *e)
+{
+    return route_gave_up(e->route) || route_gave_up(&e->alone);
+}
+
 static bool matches_alone(struct explanation *e, const struct exchange *exchange,
                           const struct binding *binding)
 {
@@ -52,7 +57,7 @@ static void explain_bindings(struct explanation *e, const struct exchange *excha
     struct hamt_iter iter;
 
     hamt_iter_init(&iter, &exchange->bindings_from);
-    while ((binding = view_next_binding(&iter)))
+    while (!gave_up(e) && (binding = view_next_binding(&iter)))
         if (route->marks[binding->target.mark] == route->round &&
             matches_alone(e, exchange, binding))
             add_hop(e, &(struct route_hop){exchange, binding, binding->kind, binding->destination,
@@ -87,7 +92,7 @@ static void explain_one(struct explanation *e, const struct exchange *exchange, 
         explain_bindings(e, exchange, before);
 }
 
-void route_explain(const struct vhost_view *view, const struct exchange *exchange,
+bool route_explain(const struct vhost_view *view, const struct exchange *exchange,
                    const struct route_input *input, struct route_result *route,
                    struct route_hops *hops)
 {
@@ -97,13 +102,16 @@ void route_explain(const struct vhost_view *view, const struct exchange *exchang
                             .hops = hops,
                             .entered = mem_alloc_zero(view->mark_limit + 1),
                             .edit = {.reclaim = reclaim_new(0)}};
+    bool is_complete;
 
     route_result_init(&e.alone);
     /* One that remembers (x-recent-history ...) is explained as the fanout that it is in the end. */
     e.alone.passes_memories = route->passes_memories = true;
+    e.alone.is_bounded = route->is_bounded = true;
+    route->steps = 0;
     hops->count = 0;
     explain_one(&e, exchange, HOP_NONE);
-    for (uint32_t i = 0; i < hops->count; i++) {
+    for (uint32_t i = 0; i < hops->count && !gave_up(&e); i++) {
         const struct route_hop hop = hops->all[i];
         const struct exchange *next;
         if (hop.kind != DESTINATION_EXCHANGE)
@@ -113,10 +121,12 @@ void route_explain(const struct vhost_view *view, const struct exchange *exchang
         if (!e.entered[next->mark])
             explain_one(&e, next, i);
     }
-    route->passes_memories = false;
+    is_complete = !gave_up(&e);
+    route->passes_memories = route->is_bounded = false;
     route_result_fini(&e.alone);
     reclaim_free(e.edit.reclaim);
     mem_free(e.entered);
+    return is_complete;
 }
 
 void route_hops_fini(struct route_hops *hops)

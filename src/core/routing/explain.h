@@ -26,8 +26,9 @@ struct route_hops {
 
 /* Fill `hops` with all that route() does with this message: those to queues end a way, and several may lead to one queue.
  * An exchange that is reached in several ways is entered by the first. `route` is the caller's, like that of route().
+ * Returns false if that takes more than ROUTE_STEPS_MAX; `hops` is incomplete then.
  * It takes time for each binding of the exchanges that take part. Thread: any reader of the view, a shard only if they are few. */
-void route_explain(const struct vhost_view *view, const struct exchange *exchange,
+bool route_explain(const struct vhost_view *view, const struct exchange *exchange,
                    const struct route_input *input, struct route_result *route,
                    struct route_hops *hops);
 void route_hops_fini(struct route_hops *hops);

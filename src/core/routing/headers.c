@@ -304,9 +304,11 @@ static void route_place(const struct exchange *exchange, uint64_t place, struct 
     struct hamt_iter iter;
     const struct binding *binding;
     hamt_iter_init(&iter, &bucket->bindings);
-    while ((binding = (const struct binding *)hamt_iter_next(&iter)))
+    while (!route_gave_up(out) && (binding = (const struct binding *)hamt_iter_next(&iter))) {
+        out->steps += 1 + binding->arguments.len / ROUTE_BYTES_PER_STEP;
         if (binding_matches(binding, &out->scratch->headers, exchange->hash_seed))
             route_add_inline(out, &binding->target);
+    }
 }
 
 static void headers_route(const struct vhost_view *view, const struct exchange *exchange,

@@ -85,9 +85,11 @@ static void jms_route(const struct vhost_view *view, const struct exchange *exch
 
     (void)view;
     hamt_iter_init(&iter, &exchange->state.selectors);
-    while ((selector = (const struct selector *)hamt_iter_next(&iter)))
-        if (sql_matches_headers(selector->program, input->headers))
+    while (!route_gave_up(out) && (selector = (const struct selector *)hamt_iter_next(&iter))) {
+        out->steps += input->headers.len / ROUTE_BYTES_PER_STEP;
+        if (sql_matches_headers(selector->program, input->headers, &out->steps))
             route_add_inline(out, &selector->binding->target);
+    }
 }
 
 static void jms_clear(struct exchange *exchange, const struct edit *edit)

@@ -102,11 +102,13 @@ static COLD void add_delay(struct route_result *out, const struct exchange *exch
 static COLD void route_more_keys(struct route_result *out, const struct exchange *exchange,
                                  const struct route_input *input)
 {
-    for (uint32_t i = 0; i < input->more_key_count; i++) {
+    for (uint32_t i = 0; i < input->more_key_count && !route_gave_up(out); i++) {
         const struct route_input one = {.routing_key = input->more_keys[i],
                                         .headers = input->headers,
                                         .properties = input->properties};
+        uint32_t before = out->matches;
         exchange->ops->route(out->view, exchange, &one, out);
+        out->steps += 1 + one.routing_key.len / ROUTE_BYTES_PER_STEP + (out->matches - before);
     }
 }
 
@@ -163,12 +165,17 @@ HOT void route(const struct vhost_view *view, const struct exchange *exchange,
     out->count = 0;
     out->depends_on_message = false;
     out->memories = 0;
+    out->steps = 0;
     out->reaches_exchanges = false;
     out->pending_count = 0;
     out->marks[exchange->mark] = out->round;
     route_one(out, exchange, input);
-    while (out->pending_count > 0)
-        route_one(out, out->pending[--out->pending_count], input);
+    while (out->pending_count > 0 && !route_gave_up(out)) {
+        const struct exchange *next = out->pending[--out->pending_count];
+        if (next->ops->depends_on_message)
+            out->steps += input->headers.len / ROUTE_BYTES_PER_STEP;
+        route_one(out, next, input);
+    }
     out->view = NULL;
 }
 
@@ -179,6 +186,8 @@ void route_step(const struct vhost_view *view, const struct exchange *exchange,
     out->view = view;
     out->count = 0;
     out->pending_count = 0;
+    if (exchange->ops->depends_on_message)
+        out->steps += input->headers.len / ROUTE_BYTES_PER_STEP;
     route_one(out, exchange, input);
     out->view = NULL;
 }

@@ -11,6 +11,12 @@ struct route_scratch;
  * (broker/exchange/delayed_entry.h). Such a target never leaves the publisher's shard, and no table is asked for it. */
 #define DELAY_SLOT (MEMORY_SLOT + 1)
 
+/* The time to route a message is the product of what a client controls: its keys and headers, and the bindings. A step
+ * takes about 10 ns. */
+#define ROUTE_STEPS_MAX 10000000U
+#define ROUTE_TOO_COSTLY                                                                           \
+    "routing the message takes too many steps; use fewer CC keys, headers or bindings"
+
 /* The answer of route(), reused from call to call: in the steady state nothing is allocated. One per
  * thread (or per whatever routes) is right; it costs 4 bytes per queue of the largest vhost.
  *
@@ -32,6 +38,11 @@ struct route_result {
      * without an argument for it; "" for none. NULL: there are no policies. */
     struct str (*find_alternate)(struct route_result *result, const struct vhost_view *view,
                                  const struct exchange *exchange);
+
+    /* What the answer has cost beyond a look at each matching binding. */
+    uint64_t steps;
+    /* The caller's: routing may give up (route_gave_up). Only a caller that can refuse the message sets it. */
+    bool is_bounded;
 
     /* The caller's, too: where random choices begin. Another number for each thread. */
     uint64_t chance;
@@ -62,6 +73,12 @@ void route_result_fini(struct route_result *result);
  * the view. */
 void route(const struct vhost_view *view, const struct exchange *exchange,
            const struct route_input *input, struct route_result *out);
+
+/* If so, the answer is incomplete and must not be used. */
+static inline bool route_gave_up(const struct route_result *out)
+{
+    return UNLIKELY(out->steps > ROUTE_STEPS_MAX) && out->is_bounded;
+}
 
 /* For exchange_ops.route(): the message goes to the memory of this exchange, as if that was a queue. */
 void route_add_memory(struct route_result *out, const struct exchange *exchange);

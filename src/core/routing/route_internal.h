@@ -41,6 +41,9 @@ struct header_scratch {
     uint32_t index_capacity;
 };
 
+/* Reading so many bytes of a key or a table counts as one step (ROUTE_STEPS_MAX). */
+#define ROUTE_BYTES_PER_STEP 8U
+
 struct route_scratch {
     struct topic_scratch topic;
     struct header_scratch headers;
@@ -50,7 +53,7 @@ void topic_scratch_fini(struct topic_scratch *scratch);
 void header_scratch_fini(struct header_scratch *scratch);
 
 /* Only the first step of route(): `out` has the queues that the exchange itself leads to, and in `pending` the exchanges
- * (the alternate one when `matches` is 0); all are marked. */
+ * (the alternate one when `matches` is 0); all are marked. `steps` goes on from its value. */
 void route_step(const struct vhost_view *view, const struct exchange *exchange,
                 const struct route_input *input, struct route_result *out);
 

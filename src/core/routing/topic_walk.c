@@ -139,6 +139,7 @@ static void advance_all(struct walk *walk, uint64_t hash, struct str key)
     scratch->next = scratch->now;
     scratch->next.count = 0;
     scratch->now = now;
+    walk->out->steps += now.count + sticky;
     /* Each place leads to two at most. */
     list_reserve(&scratch->next, 2 * (now.count + sticky));
     for (uint32_t i = 0; i < now.count; i++)
@@ -159,10 +160,13 @@ HOT void topic_route(const struct vhost_view *view, const struct exchange *excha
         return;
     scratch->sticky.count = 0;
     scratch->next.count = 0;
+    if (UNLIKELY(scratch->seen_count > 0))
+        out->steps += scratch->seen_capacity / ROUTE_BYTES_PER_STEP;
     seen_clear(scratch);
     list_reserve(&scratch->next, 1);
     enter(&walk, &exchange->state.topic->place);
-    while (scratch->next.count + scratch->sticky.count > 0 && topic_word_next(&walk.rest, &word))
+    while (scratch->next.count + scratch->sticky.count > 0 && !route_gave_up(out) &&
+           topic_word_next(&walk.rest, &word))
         advance_all(&walk, topic_word_hash(&word, exchange->hash_seed), topic_word_key(&word));
     if (!walk.rest.done)
         return; /* nothing could match any more */

@@ -28,7 +28,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     BUG_ON(malloc_usable_size(program) > program_bytes_max(selector),
            "the program of a selector is much larger than its text");
-    (void)sql_matches_headers(program, table_validate(headers) == 0 ? headers : STR(""));
+    (void)sql_matches_headers(program, table_validate(headers) == 0 ? headers : STR(""),
+                              &(uint64_t){0});
     mem_free(program);
     return 0;
 }
