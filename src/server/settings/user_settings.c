@@ -58,6 +58,11 @@ static int take_tags(struct settings *settings, struct lines *errors)
                             STR_ARG(item->value));
             return ERR_USAGE;
         }
+        if (w.failed) {
+            config_complain(errors, item->file, item->line,
+                            "the tags in 'default_user_tags' take more than %zu bytes", cap);
+            return ERR_USAGE;
+        }
     }
     if (is_set)
         settings->node.defaults.tags = str_of(w.start, writer_len(&w));
