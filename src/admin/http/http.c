@@ -3,6 +3,7 @@
 #include "admin/http/http.h"
 
 #include "admin/http/access_log.h"
+#include "admin/http/answer_budget.h"
 #include "admin/http/body_budget.h"
 #include "admin/http/client_slots.h"
 #include "admin/http/local_socket.h"
@@ -55,6 +56,7 @@ struct http_port {
     struct client_slots connections;
     struct client_slots scrapes;
     struct body_budget bodies;
+    struct answer_budget answers;
     struct silence_watch silences;
     struct keep_alive_rules keep_alive;
     struct keep_alive_rules tls_keep_alive;
@@ -78,6 +80,7 @@ struct arrival {
     bool has_unread_body; /* it was answered before its body came */
     struct client_slot scrape;
     struct body_claim claim;
+    struct answer_claim answer_claim;
     size_t received; /* all that came, also what was too much */
     size_t len;      /* of the body */
     size_t max;      /* of the body */
@@ -353,7 +356,7 @@ static void add_header(void *response, const char *name, const char *value)
 
 static bool has_header(const struct request *request, const char *name)
 {
-    for (size_t i = 0; i < REQUEST_HEADERS_MAX && request->headers[i].name; i++)
+    for (size_t i = 0; i < request->header_count; i++)
         if (strcmp(request->headers[i].name, name) == 0)
             return true;
     return false;
@@ -365,7 +368,7 @@ static void add_headers(const struct request *request, const struct http_port *p
     if (request->type || request->answer)
         MHD_add_response_header(response, "Content-Type",
                                 request->type ? request->type : "application/json");
-    for (size_t i = 0; i < REQUEST_HEADERS_MAX && request->headers[i].name; i++)
+    for (size_t i = 0; i < request->header_count; i++)
         MHD_add_response_header(response, request->headers[i].name, request->headers[i].value);
     if (!port->policy)
         return;
@@ -695,8 +698,11 @@ static void serve(struct http_port *port, struct arrival *arrival)
             request_refuse(request, REQUEST_BAD, "The body must be a JSON object");
     }
     request->body = body;
+    if (port->role != HTTP_METRICS)
+        answer_claim_begin(&port->answers, &arrival->answer_claim, operation, request);
     if (request->status == 0)
         port->events->serve(port->events->context, operation, request);
+    answer_claim_end(&arrival->answer_claim, request);
     request->body = NULL;
     json_decref(body);
 }
@@ -749,8 +755,10 @@ static void on_end(void *context, struct MHD_Connection *connection, void **stat
     if (arrival->request.ends_program)
         port->events->end(port->events->context);
     drop_body(port, arrival);
-    for (size_t i = 0; i < REQUEST_HEADERS_MAX; i++)
+    for (size_t i = 0; i < arrival->request.header_count; i++)
         mem_free(arrival->request.headers[i].value);
+    mem_free(arrival->request.headers);
+    answer_claim_release(&arrival->answer_claim);
     identity_fini(&arrival->request.caller.identity);
     json_decref(arrival->request.answer);
     mem_free(arrival->request.text);
@@ -798,8 +806,8 @@ static struct http_port *make_port(const struct http_events *events, enum http_r
 
     self->events = events;
     self->role = role;
-    self->bodies.watermark = events->watermark;
-    self->bodies.context = events->context;
+    self->bodies.watermark = self->answers.watermark = events->watermark;
+    self->bodies.context = self->answers.context = events->context;
     /* With half of the slots, one address cannot keep health checks out. */
     if (role == HTTP_TOOLS)
         client_slots_init(&self->connections, TOOLS_MAX, TOOLS_MAX);

@@ -2,6 +2,7 @@
 /* The types meet as in RabbitMQ's HTTP API: whole numbers become `long`, other numbers `double`. */
 #include "admin/json/json.h"
 
+#include "admin/json/json_meter.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/catalog/settings.h"
@@ -70,7 +71,7 @@ json_t *json_of_table(struct str table)
     struct table_value value;
 
     table_iter_init(&iter, table);
-    while (table_next(&iter, &name, &value)) {
+    while (!json_meter_is_spent() && table_next(&iter, &name, &value)) {
         json_t *key = json_of_text(name); /* a name, too, may be no UTF-8 */
         json_object_set_new(object, json_string_value(key), json_of_value(&value));
         json_decref(key);
@@ -85,7 +86,7 @@ json_t *json_of_array(struct str array)
     struct table_value value;
 
     table_iter_init(&iter, array);
-    while (array_next(&iter, &value))
+    while (!json_meter_is_spent() && array_next(&iter, &value))
         json_array_append_new(json, json_of_value(&value));
     return json;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/json/json_text.h"
 
+#include "admin/json/json_meter.h"
 #include "base/array.h"
 
 #include <stdarg.h>
@@ -28,9 +29,13 @@ void json_text_add(struct json_text *text, const json_t *value)
     size_t room;
     size_t len;
 
+    if (json_meter_is_spent())
+        return;
     reserve(text, ROOM);
     room = text->capacity - text->len;
     len = json_dumpb(value, text->text + text->len, room, JSON_ANSWER_FLAGS | JSON_ENCODE_ANY);
+    if (!json_meter_add(len))
+        return;
     if (len > room) { /* that is what it needs */
         reserve(text, len);
         len = json_dumpb(value, text->text + text->len, len, JSON_ANSWER_FLAGS | JSON_ENCODE_ANY);

@@ -2,6 +2,7 @@
 /* A row is described as JSON, filtered by its name, sorted by one value and cut down to its columns, in this order. */
 #include "admin/request/page.h"
 
+#include "admin/json/json_meter.h"
 #include "admin/json/json_text.h"
 #include "auth/user/pattern.h"
 #include "base/mem.h"
@@ -237,7 +238,7 @@ static struct sorted *choose(const struct wish *wish, const struct request *requ
     struct sorted *rows = mem_alloc((from->count + 1) * sizeof *rows);
 
     *wanted = *total = 0;
-    for (size_t i = 0; i < from->count; i++) {
+    for (size_t i = 0; i < from->count && !json_meter_is_spent(); i++) {
         struct sorted row = {.place = i, .is_reversed = wish->is_reversed};
         struct str name;
         if (!look_at(wish, request, from, i, &row, &name))
@@ -331,7 +332,7 @@ static void write_rows(struct request *request, const struct wish *wish,
     size_t written = 0;
 
     json_text_print(&out, wish->page ? "{\"items\":[" : "[");
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && !json_meter_is_spent(); i++) {
         json_t *row = describe_again ? from->describe(request, from->context, rows[i].place)
                                      : json_incref(rows[i].row);
         written += write_row(request, &out, row, written == 0);
@@ -382,7 +383,7 @@ static void answer_part(struct request *request, const struct page_rows *from)
         places[i] = i;
     if (!from->prepare || from->count == 0 ||
         from->prepare(request, from->context, places, from->count)) {
-        for (size_t i = 0; i < from->count; i++) {
+        for (size_t i = 0; i < from->count && !json_meter_is_spent(); i++) {
             json_t *row = from->describe(request, from->context, i);
             if (row)
                 json_array_append_new(rows, row);

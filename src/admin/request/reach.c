@@ -2,6 +2,7 @@
 /* Requests go on with the path and arguments that they came with. Nodes that do not answer are left out. */
 #include "admin/request/reach.h"
 
+#include "admin/json/json_meter.h"
 #include "admin/request/operations.h"
 #include "admin/request/relayed_user.h"
 #include "base/mem.h"
@@ -263,8 +264,12 @@ static void add_rows_of(const struct request *request, const char *node, const c
     const struct program_access *program = request->program;
     json_t *answers = program->send_on(program->program, node, "GET", path, NULL);
 
-    for (size_t i = 0; i < json_array_size(answers); i++) /* the body of an error is no array */
-        json_array_extend(rows, json_object_get(json_array_get(answers, i), "body"));
+    for (size_t i = 0; i < json_array_size(answers); i++) {
+        json_t *body = json_object_get(json_array_get(answers, i), "body");
+        if (str_equals(json_text(json_object_get(body, "error")), STR(REQUEST_TOO_LARGE)))
+            json_meter_spend();        /* without that node's rows the list would be wrong */
+        json_array_extend(rows, body); /* the body of an error is no array */
+    }
     json_decref(answers);
 }
 

@@ -45,15 +45,13 @@ void request_add_header(struct request *request, const char *name, const char *f
 {
     char *value;
     va_list args;
-    size_t i = 0;
 
     va_start(args, format);
     BUG_ON(vasprintf(&value, format, args) < 0, "out of memory for the header %s", name);
     va_end(args);
-    while (i < REQUEST_HEADERS_MAX && request->headers[i].name)
-        i++;
-    BUG_ON(i == REQUEST_HEADERS_MAX, "no room for the header %s", name);
-    request->headers[i] = (struct request_header){name, value};
+    request->headers =
+        mem_resize(request->headers, (request->header_count + 1) * sizeof *request->headers);
+    request->headers[request->header_count++] = (struct request_header){name, value};
 }
 
 void request_answer_check(struct request *request, const char *reason, const char *name,
@@ -306,9 +304,7 @@ static void add_settings(json_t *rows, const struct setting_query *query, struct
     struct hamt_iter iter;
 
     if (query->name && (query->second || !setting_kind_has_second(query->kind))) {
-        if (query->name->len <= UINT8_MAX && second.len <= UINT8_MAX)
-            add_setting(rows, query, vhost,
-                        settings_find(settings, query->kind, *query->name, second));
+        add_setting(rows, query, vhost, settings_find(settings, query->kind, *query->name, second));
         return;
     }
     settings_iter_init(&iter, settings, query->kind);

@@ -15,7 +15,6 @@
 #include <netinet/in.h>
 
 #define REQUEST_NAMES_MAX 4U
-#define REQUEST_HEADERS_MAX 4U
 
 struct MHD_Connection;
 struct http_policy;
@@ -85,7 +84,8 @@ struct request {
     struct request_header {
         const char *name;
         char *value; /* heap */
-    } headers[REQUEST_HEADERS_MAX];
+    } * headers;     /* heap */
+    size_t header_count;
 };
 
 /* What follows the '?' of the path: NULL when `name` is not there. Borrowed. */
@@ -139,6 +139,9 @@ PRINTF_LIKE(3, 4)
 void request_refuse(struct request *request, enum request_error error, const char *format, ...);
 /* Replace the reason of a refused request by a list of reasons, one on each line. */
 void request_list_reasons(struct request *request, struct lines *reasons);
+
+/* The word with which an answer is refused for its size. */
+#define REQUEST_TOO_LARGE "answer_too_large"
 
 /* 400, with a word that only this refusal has. */
 PRINTF_LIKE(3, 4)

@@ -133,6 +133,27 @@ static void check_user(struct node *node, const struct http_policy *policy,
         check_vhost(node, operation, request);
 }
 
+/* ---- can these be names? ---- */
+
+/* Nothing has a longer name, so there is nothing to read or to delete. A name that a PUT stores must survive an export
+ * to JSON; older objects with other names can still be read and deleted. */
+static void check_names(const struct admin_operation *operation, struct request *request)
+{
+    bool only_finds = str_has_word(STR("GET DELETE"), str_from_c(operation->method));
+    bool stores = strcmp(operation->method, "PUT") == 0;
+
+    for (size_t i = 0; i < REQUEST_NAMES_MAX && request->status == 0; i++) {
+        struct str name = request->names[i];
+        if (i + 1 == operation->any_text || name.len == 0)
+            continue;
+        if (name.len > UINT8_MAX)
+            request_refuse(request, only_finds ? REQUEST_NOT_FOUND : REQUEST_BAD,
+                           "A name must not be longer than 255 bytes");
+        else if (stores && (!str_is_utf8(name) || memchr(name.data, '\0', name.len)))
+            request_refuse(request, REQUEST_BAD, "A name must be valid UTF-8, without NUL");
+    }
+}
+
 void admission_check(struct node *node, enum http_role role,
                      const struct admin_operation *operation, const char *methods,
                      struct request *request)
@@ -152,6 +173,8 @@ void admission_check(struct node *node, enum http_role role,
     } else if (role == HTTP_MANAGEMENT) {
         check_user(node, request->policy, operation, request);
     }
+    if (operation)
+        check_names(operation, request);
 }
 
 void admission_check_monitor(struct node *node, struct request *request)

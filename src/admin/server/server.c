@@ -8,6 +8,7 @@
 #include "admin/jobs/jobs.h"
 #include "admin/jobs/sponsor.h"
 #include "admin/jobs/traces.h"
+#include "admin/json/json_meter.h"
 #include "admin/request/node_gate.h"
 #include "admin/request/page.h"
 #include "admin/request/reach.h"
@@ -248,6 +249,7 @@ int admin_server_start(const struct program_access *program, const char *data_di
                                           .watermark = watermark,
                                           .end = end};
     server->answers = shared_answers_new();
+    json_meter_install();
     node_gate_init(&server->gate);
     jobs_init(&server->jobs);
     server->backups = backups_new(&server->program, data_dir);

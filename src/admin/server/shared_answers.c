@@ -3,6 +3,7 @@
 #include "admin/server/shared_answers.h"
 
 #include "admin/http/statistics_switch.h"
+#include "admin/json/json_meter.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/state/node.h"
@@ -156,7 +157,7 @@ static void keep(struct shared_answers *self, const char *key, uint64_t version,
 static bool is_worth_it(const struct request *request, uint64_t cost_ns)
 {
     return cost_ns >= COSTLY_NS && request->status == 200 && request->text &&
-           strlen(request->text) < BYTES_MAX;
+           !json_meter_is_spent() && strlen(request->text) < BYTES_MAX;
 }
 
 void shared_answers_serve(struct shared_answers *self, struct request *request,

@@ -13,6 +13,9 @@
 #include <errno.h>
 #include "broker/events/biography.h"
 
+/* Headers can take about so many times their bytes once the answer has them as JSON values. */
+#define PROPERTIES_GROWTH 48U
+
 #define TIMEOUT_MS 60000U
 
 /* Owner: who asked, or when he has given up the call. Freed by: its owner. */
@@ -84,7 +87,8 @@ static void add_message(struct take_call *ask, const struct get *get)
     ask->message = get->message;
     ask->next_part = 0;
     ask->queue = get->queue;
-    ask->bytes += sizeof *copy + copy->properties.len + copy->body.len + copy->room;
+    ask->bytes +=
+        sizeof *copy + PROPERTIES_GROWTH * copy->properties.len + copy->body.len + copy->room;
     ask->is_over = taken->count == ask->taking.count || ask->bytes >= TAKEN_BYTES_MAX;
 }
 

@@ -26,7 +26,7 @@ const struct setting *settings_find(const struct setting_set *settings, enum set
 {
     uint8_t bytes[KEY_MAX];
     const struct hamt *entries = &settings->kinds[kind].entries;
-    if (entries->count == 0)
+    if (entries->count == 0 || name.len > UINT8_MAX || second.len > UINT8_MAX)
         return NULL;
     struct hamt_item key = key_of(settings->hash_seed, name, second, bytes);
     return (const struct setting *)hamt_find(entries, key.hash, key.key);

@@ -87,7 +87,7 @@ static const struct admin_operation login_operations[] = {
     ROUTE("POST", "/api/login", check_login, FOR_EVERYBODY, .restriction = RESTRICT_PASSWORDS,
           .help = "check a login; the body is a form with username and password",
           .is_parallel = true, .takes_any = true, .body_max = 4096),
-    ROUTE("GET", "/api/auth/hash_password/*", get_password_hash, FOR_ADMINISTRATORS,
+    ROUTE("GET", "/api/auth/hash_password/*", get_password_hash, FOR_ADMINISTRATORS, .any_text = 1,
           .help = "the hash of a password, for definitions"),
 };
 const struct route_table login_routes = ROUTE_TABLE(login_operations);

@@ -434,17 +434,17 @@ static const struct admin_operation binding_operations[] = {
           .help = "bind: {\"routing_key\": \"k\", \"arguments\": {}}", .vhost = 1,
           .is_parallel = true),
     ROUTE("GET", "/api/bindings/*/e/*/q/*/*", get_binding_exchange_queue, FOR_MANAGEMENT,
-          .help = "one binding, by its properties_key", .vhost = 1),
+          .any_text = 4, .help = "one binding, by its properties_key", .vhost = 1),
     ROUTE("DELETE", "/api/bindings/*/e/*/q/*/*", delete_binding_exchange_queue, FOR_MANAGEMENT,
-          .help = "unbind", .vhost = 1, .is_parallel = true),
+          .any_text = 4, .help = "unbind", .vhost = 1, .is_parallel = true),
     ROUTE("GET", "/api/bindings/*/e/*/e/*", get_bindings_exchange_exchange, FOR_MANAGEMENT,
           .order = BY_SOURCE, .help = "list the bindings between two exchanges", .vhost = 1),
     ROUTE("POST", "/api/bindings/*/e/*/e/*", add_binding_exchange_exchange, FOR_MANAGEMENT,
           .help = "bind", .vhost = 1, .is_parallel = true),
     ROUTE("GET", "/api/bindings/*/e/*/e/*/*", get_binding_exchange_exchange, FOR_MANAGEMENT,
-          .help = "one binding, by its properties_key", .vhost = 1),
+          .any_text = 4, .help = "one binding, by its properties_key", .vhost = 1),
     ROUTE("DELETE", "/api/bindings/*/e/*/e/*/*", delete_binding_exchange_exchange, FOR_MANAGEMENT,
-          .help = "unbind", .vhost = 1, .is_parallel = true),
+          .any_text = 4, .help = "unbind", .vhost = 1, .is_parallel = true),
 };
 const struct route_table binding_routes = ROUTE_TABLE(binding_operations);
 

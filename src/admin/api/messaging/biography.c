@@ -164,7 +164,7 @@ static const struct admin_operation message_trace_operations[] = {
     ROUTE("DELETE", "/api/message-traces/*/*/*", delete_message_trace, FOR_ADMINISTRATORS,
           .help = "stop a message trace", .vhost = 1),
     ROUTE(
-        "GET", "/api/biography/*/*", get_biography, FOR_ADMINISTRATORS,
+        "GET", "/api/biography/*/*", get_biography, FOR_ADMINISTRATORS, .any_text = 2,
         .help =
             "what happened to the messages with this id, correlation id, trace id or HEADER=VALUE",
         .vhost = 1, .reach = REACH_ROWS, .gathered = sort_biography),

@@ -30,7 +30,7 @@ static void declare(struct request *request, struct object_change *change, bool 
         !object_flag_read(request, "internal", &change->internal) ||
         !object_arguments_read(request, &change->arguments))
         return;
-    if (change->name.len == 0 || change->name.len > UINT8_MAX)
+    if (change->name.len == 0)
         request_refuse(request, REQUEST_BAD, "A name must be 1 to 255 bytes long");
     else if (was_there && request->must_be_new)
         request_end(request, ERR_EXISTS);

@@ -2,6 +2,7 @@
 /* Which queues a message would reach, and by which bindings. Nothing is published. */
 #include "admin/api/routes.h"
 #include "admin/json/binding_key.h"
+#include "admin/json/json_meter.h"
 #include "admin/request/object_answer.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -91,7 +92,7 @@ static json_t *describe_way(const struct vhost *vhost, const struct route_hops *
     way = mem_alloc(count * sizeof *way);
     for (uint32_t i = last, at = count; i != HOP_NONE; i = hops->all[i].before)
         way[--at] = i;
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count && !json_meter_is_spent(); i++) {
         json_array_append_new(path, describe_hop(&hops->all[way[i]]));
         tell_hop(out, &hops->all[way[i]]);
     }
@@ -107,7 +108,7 @@ static json_t *describe_ways(const struct vhost *vhost, const struct route_hops 
 {
     json_t *rows = json_array();
 
-    for (uint32_t i = 0; i < hops->count; i++)
+    for (uint32_t i = 0; i < hops->count && !json_meter_is_spent(); i++)
         if (hops->all[i].kind == DESTINATION_QUEUE)
             json_array_append_new(rows, describe_way(vhost, hops, i));
     return rows;
@@ -115,41 +116,41 @@ static json_t *describe_ways(const struct vhost *vhost, const struct route_hops 
 
 /* ---- the request ---- */
 
-/* NULL: there is no such exchange. Under a pin of the catalog. */
-static json_t *explain(const struct vhost *vhost, struct str name, const struct route_input *input)
+/* Answers or refuses the request. Under a pin of the catalog. */
+static void explain(struct request *request, const struct vhost *vhost,
+                    const struct route_input *input)
 {
     struct router router = {.policies = {0}};
     struct route_hops hops = {0};
     const struct vhost_view *view = catalog_view(vhost);
-    const struct exchange *exchange = view_find_exchange(view, name);
-    json_t *rows;
+    const struct exchange *exchange = view_find_exchange(view, exchange_of_path(request->names[1]));
 
-    if (!exchange)
-        return NULL;
+    if (!exchange) {
+        request_refuse(request, REQUEST_NOT_FOUND, "There is no such exchange");
+        return;
+    }
     route_result_init(&router.route);
     router.route.find_alternate = find_alternate;
-    route_explain(view, exchange, input, &router.route, &hops);
-    rows = describe_ways(vhost, &hops);
+    if (route_explain(view, exchange, input, &router.route, &hops))
+        request_answer(request, describe_ways(vhost, &hops));
+    else
+        request_refuse(request, REQUEST_BAD, ROUTE_TOO_COSTLY);
     route_hops_fini(&hops);
     route_result_fini(&router.route);
     policy_cache_fini(&router.policies);
-    return rows;
 }
 
 static void answer(struct request *request, const struct route_input *input)
 {
     const struct vhost *vhost;
     struct reclaim_pin pin;
-    json_t *rows = NULL;
 
     reclaim_pin(request->node->reclaim, &pin);
     vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
     if (vhost)
-        rows = explain(vhost, exchange_of_path(request->names[1]), input);
+        explain(request, vhost, input);
     reclaim_unpin(request->node->reclaim, &pin);
-    if (rows)
-        request_answer(request, rows);
-    else if (vhost || request_finds_vhost(request, request->names[0]))
+    if (!vhost && request_finds_vhost(request, request->names[0]))
         request_refuse(request, REQUEST_NOT_FOUND, "There is no such exchange");
 }
 
@@ -192,6 +193,6 @@ static const struct admin_operation routing_operations[] = {
     ROUTE("POST", "/api/exchanges/*/*/route", explain_route, FOR_MANAGEMENT,
           .help = "which queues a message would reach, and by which bindings: {\"routing_key\": "
                   "\"k\", \"headers\": {}}",
-          .vhost = 1, .is_parallel = true),
+          .vhost = 1, .is_parallel = true, .only_reads = true),
 };
 const struct route_table routing_routes = ROUTE_TABLE(routing_operations);

@@ -519,11 +519,12 @@ static const struct admin_operation health_check_operations[] = {
     ROUTE("GET", LEADERLESS "/all-vhosts", check_all_leaders, FOR_MANAGEMENT,
           .help = "fails if a quorum queue has no leader or no majority"),
     ROUTE("GET", LEADERLESS "/all-vhosts/pattern/*", check_all_leaders, FOR_MANAGEMENT,
-          .help = "check the leaders of quorum queues that match a pattern"),
+          .any_text = 1, .help = "check the leaders of quorum queues that match a pattern"),
     ROUTE("GET", LEADERLESS "/vhost/*", check_leaders_of_vhost, FOR_MANAGEMENT,
           .help = "check the leaders of quorum queues in a virtual host", .vhost = 1),
     ROUTE("GET", LEADERLESS "/vhost/*/pattern/*", check_leaders_of_vhost, FOR_MANAGEMENT,
-          .help = "check the leaders of matching quorum queues in a virtual host", .vhost = 1),
+          .any_text = 2, .help = "check the leaders of matching quorum queues in a virtual host",
+          .vhost = 1),
 };
 const struct route_table health_check_routes = ROUTE_TABLE(health_check_operations);
 
