@@ -97,6 +97,8 @@
  *                   One for each span of a lane, in their order, as they were at its first QUEUE_STATE
  *     RECEIPT_STATE incarnation:64 receipt
  *                   One for each receipt of a lane, like SPAN_STATE
+ *     PAGE_HEADS    incarnation:64 count:32 bytes:32 ...
+ *                   Behind a QUEUE_STATE with `count` pages, if a limit of bytes holds for the queue: the head_bytes of each
  *     PAST_STATE    incarnation:64 chunk:64 retired:128 reason:32 second:32
  *                   One for each stamp (core/queue/index/stamps.h)
  *     CATALOG_STATE captured:64 last incarnation:64 last transaction:64
@@ -139,6 +141,7 @@ enum record_kind {
     RECORD_APPLIED_ENTRY = 31,
     RECORD_STREAM = 32, /* core/stream/change.h draws these two */
     RECORD_STREAM_STATE = 33,
+    RECORD_PAGE_HEADS = 34,
 };
 
 /* The version in a record's header: the format of the data directory (storage/format/format.h) that
@@ -161,6 +164,7 @@ static const uint8_t record_versions[] = {
     [RECORD_ANNOTATIONS] = 7,   [RECORD_RECEIPT] = 8,
     [RECORD_RECEIPT_STATE] = 8, [RECORD_COPY_ROUNDS] = 8,
     [RECORD_COPY_GAPS] = 8,     [RECORD_APPLIED_ENTRY] = 8,
+    [RECORD_PAGE_HEADS] = 9,
 };
 
 #define RECORD_COMMAND_BYTES 32U

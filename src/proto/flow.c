@@ -126,7 +126,7 @@ static uint32_t alarms_for(struct flow *flow)
 {
     const struct node *node = flow_broker(flow)->node;
     const struct limits *limits = node_limits(node);
-    uint32_t alarms = node_alarms(node);
+    uint32_t alarms = flow_alarms(flow) & ~(uint32_t)flow->passes;
     uint64_t headroom = limits->alarm_headroom_bytes;
 
     if (UNLIKELY(headroom > 0) && recent_bytes(flow) < headroom / LIGHT_PART &&
@@ -136,12 +136,13 @@ static uint32_t alarms_for(struct flow *flow)
     return alarms;
 }
 
-bool flow_block_for_alarm(struct flow *flow)
+bool flow_block_for_alarm(struct flow *flow, uint32_t passes)
 {
     uint32_t alarms;
 
     if (flow->stops & STOP_ALARM)
         return true;
+    flow->passes = (uint8_t)passes;
     alarms = alarms_for(flow);
     if (alarms == 0)
         return false;
@@ -185,7 +186,7 @@ void flow_unblock(struct flow *flow)
 {
     struct broker_shard *broker = flow_broker(flow);
 
-    if ((flow->stops & STOP_ALARM) && node_alarms(broker->node) == 0) {
+    if ((flow->stops & STOP_ALARM) && (flow_alarms(flow) & ~(uint32_t)flow->passes) == 0) {
         tell_alarms(flow, 0);
         flow_go_on(flow, STOP_ALARM);
     }
@@ -219,7 +220,7 @@ void flow_describe(const struct flow *flow, struct connection_description *out)
     if (flow->stops & STOP_ALARM) {
         out->state = "blocked";
         out->blocked_ms = flow->blocked_ms;
-    } else if (node_alarms(flow_broker(flow)->node) != 0) {
+    } else if (flow_alarms(flow) != 0) {
         out->state = "blocking"; /* its next publish blocks it */
     } else {
         out->state = flow->stops & STOP_CONGESTION ? "flow" : "running";

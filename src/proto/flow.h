@@ -46,6 +46,7 @@ struct flow {
     uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
     uint64_t aged_ms;    /* ... as of then */
     uint8_t stops;       /* enum flow_stop */
+    uint8_t passes;      /* alarms that do not hold the frame at which STOP_ALARM was set */
     bool is_output_full; /* consumers wait */
     bool was_congested;  /* after its last read: read less at a time */
     bool is_resting;     /* `rest` is pending */
@@ -56,21 +57,33 @@ struct flow {
     bool is_overworked;    /* the parse ended at CONN_WORK_MAX */
 };
 
+static inline uint32_t flow_alarms(const struct flow *flow)
+{
+    return vhost_alarms(broker_of(flow->stream->shard)->node, flow->connection->vhost);
+}
+
 /* False: flow_holds_publish would let every frame pass, so a parser need not look at them. */
 static inline bool flow_may_hold(const struct flow *flow)
 {
-    return (flow->stops & STOP_ALARM) || node_alarms(broker_of(flow->stream->shard)->node) != 0;
+    return (flow->stops & STOP_ALARM) || flow_alarms(flow) != 0;
 }
 
 /* The slow part of flow_holds_publish. */
-bool flow_block_for_alarm(struct flow *flow);
+bool flow_block_for_alarm(struct flow *flow, uint32_t passes);
 
 /* Every protocol asks this before it handles a frame that brings a message or a part of one, also before it waits for
  * the rest of such a frame. True: an alarm blocks the connection, and the frame must stay in the input until
  * flow_ops.resume. */
 static inline bool flow_holds_publish(struct flow *flow)
 {
-    return UNLIKELY(flow_may_hold(flow)) && flow_block_for_alarm(flow);
+    return UNLIKELY(flow_may_hold(flow)) && flow_block_for_alarm(flow, 0);
+}
+
+/* The same for a commit, and for a further message of an open transaction. The vhost's max-bytes does not hold these,
+ * because only the end of the transaction frees its bytes (share_take_for_transaction). */
+static inline bool flow_holds_transaction(struct flow *flow)
+{
+    return UNLIKELY(flow_may_hold(flow)) && flow_block_for_alarm(flow, ALARMS_OF_VHOST);
 }
 
 /* The client of an open connection has closed its socket while an alarm holds its next frame. True: the connection stays

@@ -61,6 +61,15 @@ def during_an_alarm():
 
 
 @check
+def at_max_bytes():
+    cells = cells_of(site, ORIGINS, [alarm])
+    run(cells, Cell.declare, Cell.prepare)
+    broker.ctl("set_vhost_limits", '{"max-bytes": 0}')
+    site.all_tried = threading.Barrier(len(cells), lambda: broker.ctl("clear_vhost_limits"))
+    run(cells, Cell.finish, threads=len(cells))
+
+
+@check
 def after_a_restart_with_interceptors():
     """With interceptors no message takes the fast path, so this also compares that path with the whole way."""
     cells = cells_of(site, ORIGINS, [*EXCHANGE_TYPES, first_delay_of_an_exchange])

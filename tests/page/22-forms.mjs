@@ -124,6 +124,20 @@ check("saving a virtual host's limits keeps those that the form does not show", 
   assert.deepEqual((await api("GET", "vhost-limits/taken"))[0].value, { "max-publish-rate": 9, "max-queues": 5 });
 });
 
+check("a virtual host's byte limit is set, and its use is shown", async ({ open, api }) => {
+  await api("PUT", "vhosts/small", {});
+  await api("PUT", "queues/small/kept", { durable: true });
+  await api("POST", "exchanges/small/amq.default/publish", { routing_key: "kept", payload: "x".repeat(2000), payload_encoding: "string", properties: {} });
+  const page = await open();
+  await page.goto("/#/vhosts/small");
+  await field(page, "Bytes on each node").fill("1,000");
+  await button(page, "Save limits").click();
+  const row = page.getByRole("region", { name: "Use of the byte limit" }).getByRole("row", { name: /small/ });
+  await row.getByText("Publishers are blocked").waitFor();
+  await row.getByText(/^Queues 2/).waitFor();
+  await api("DELETE", "vhosts/small");
+});
+
 check("a whole queue, or all that a filter takes", async ({ open, api }) => {
   for (const name of ["source", "copies", "moved"]) await api("PUT", `queues/%2F/${name}`, { durable: true });
   for (let i = 0; i < 110; i++) await publish(api, "source", i % 2 ? "odd" : "even");

@@ -36,6 +36,7 @@
     X(vhost_routes) \
     X(permission_routes) \
     X(limit_routes) \
+    X(vhost_usage_routes) \
     X(definitions_routes) \
     X(backup_routes) \
     X(shovel_and_federation_routes) \

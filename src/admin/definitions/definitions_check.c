@@ -4,10 +4,13 @@
 
 #include "broker/limits/entry.h"
 #include "broker/limits/room.h"
+#include "broker/limits/share.h"
 #include "core/catalog/command_codec.h"
+#include "core/table.h"
 
 /* Names in sets are keys of objects. Owner: definitions_check. */
 struct check {
+    const struct node *node;       /* NULL: it does not exist yet */
     const struct catalog *catalog; /* It is NULL when there is no node yet. */
     struct lines *errors;
     json_t *vhosts; /* made so far by the import, or told to be missing */
@@ -68,6 +71,16 @@ static void count_queue(struct check *check, struct str vhost_name, struct str n
                          json_integer(json_integer_value(count) + 1));
 }
 
+static void check_vhost_limits(struct check *check, struct str limits)
+{
+    struct refusal refusal;
+    int64_t bytes;
+
+    if (check->node && table_find_integer(limits, STR(LIMIT_BYTES), &bytes) &&
+        share_check_limit(check->node, bytes, &refusal) != 0)
+        lines_add(check->errors, "%s", refusal.text);
+}
+
 static void check_command(struct check *check, const struct catalog_command *command)
 {
     if (command->kind == CATALOG_VHOST_ADD) {
@@ -75,6 +88,8 @@ static void check_command(struct check *check, const struct catalog_command *com
         add(check->vhosts, command->vhost);
     }
     check_vhost(check, command->vhost);
+    if (command->kind == CATALOG_SETTING_PUT && command->setting.kind == SETTING_VHOST_LIMITS)
+        check_vhost_limits(check, command->setting.value);
     if (command->kind == CATALOG_SETTING_PUT)
         check_setting(check, &command->setting);
     else if (command->kind == CATALOG_QUEUE_DECLARE)
@@ -117,9 +132,10 @@ static void check_room(const struct check *check, const struct node *node)
                   (unsigned long long)check->new_queues, (unsigned long long)limits->queues_max);
 }
 
-static struct check new_check(struct definitions *definitions, const struct catalog *catalog)
+static struct check new_check(struct definitions *definitions, const struct node *node)
 {
-    return (struct check){.catalog = catalog,
+    return (struct check){.node = node,
+                          .catalog = node ? node->catalog : NULL,
                           .errors = &definitions->errors,
                           .vhosts = json_object(),
                           .users = json_object(),
@@ -147,7 +163,7 @@ static void free_check(struct check *check)
 
 void definitions_check(struct definitions *definitions, const struct node *node)
 {
-    struct check check = new_check(definitions, node->catalog);
+    struct check check = new_check(definitions, node);
     struct reclaim_pin pin;
 
     reclaim_pin(node->reclaim, &pin);

@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/limits/share.h"
 #include "broker/policy/arguments.h"
 #include "broker/policy/policy.h"
 #include "links/run/component.h"
@@ -403,7 +404,8 @@ static void read_parameter(struct reader *reader)
 /* They come last: they may be lower than the number of queues that the same file has. */
 static void read_vhost_limits(struct reader *reader)
 {
-    static const char *const names[] = {"max-connections", "max-queues", LIMIT_PUBLISH_RATE, NULL};
+    static const char *const names[] = {"max-connections", "max-queues", LIMIT_PUBLISH_RATE,
+                                        LIMIT_BYTES, NULL};
     struct str vhost;
     struct str value;
 

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <time.h>
 #include "base/thread.h"
+#include "broker/limits/share.h"
 #include "broker/ops/undo.h"
 
 #define REMEMBERED_MAX 100U
@@ -237,7 +238,9 @@ static bool has_rights(struct job *job)
 
 static bool may_go_on(struct job *job)
 {
-    while (job->choice.action != JOB_DELETE && node_alarms(job->node) != 0)
+    struct str vhost = json_text(json_object_get(job->order, "vhost"));
+
+    while (job->choice.action != JOB_DELETE && vhost_alarms_by_name(job->node, vhost) != 0)
         if (!wait_until(job, clock_mono_ns() + ALARM_PAUSE_NS) || !has_rights(job))
             return false;
     return wait_until(job, job->rate > 0 ? job->due_ns : 0) && has_rights(job);

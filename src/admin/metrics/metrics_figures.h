@@ -34,6 +34,8 @@ enum metric_subject {
     OF_STATIC_SHOVELS,
     OF_FEDERATION_LINKS,
     OF_BRIDGE,
+    OF_SHARE,      /* a vhost with max-bytes */
+    OF_SHARE_KIND, /* the bytes of one kind in such a vhost */
     METRIC_SUBJECTS,
 };
 #define SUBJECT_BIT(subject) (1U << (subject))
@@ -97,6 +99,11 @@ struct bridge_figures {
     uint64_t running;
     uint64_t forwarded;
     uint64_t pending;
+};
+
+struct share_figures {
+    uint64_t limit_bytes;
+    uint64_t is_full;
 };
 
 struct kind_figures {

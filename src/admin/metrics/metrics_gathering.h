@@ -46,6 +46,9 @@ void gathering_add_named(struct listing *listing, enum metric_subject subject, c
 /* metrics_bridges.c, behind the listing: the rows of shovels and federation links. */
 void gathering_add_bridges(struct node *node, struct listing *listing);
 
+/* metrics_shares.c, likewise: the rows of vhosts with max-bytes. */
+void gathering_add_shares(struct node *node, struct listing *listing);
+
 /* Behind the listing: what counts for the node. Levels are of what is there now, counters of all that ever was. */
 void gathering_sum_up(struct gathering *all);
 

@@ -329,6 +329,13 @@ const struct metric metrics[] = {
            "Messages that its destination has not confirmed"),
 
     /* Ours. */
+    ROW("tokkimq_metrics", "vhost_bytes", "gauge", OF_SHARE_KIND, 0,
+        "Bytes that a virtual host with max-bytes keeps on this node", .flags = METRIC_OURS),
+    ROW("tokkimq_metrics", "vhost_max_bytes", "gauge", OF_SHARE, AT(share_figures, limit_bytes),
+        "The limit max-bytes of a virtual host", .flags = METRIC_OURS),
+    ROW("tokkimq_metrics", "vhost_max_bytes_reached", "gauge", OF_SHARE, AT(share_figures, is_full),
+        "1: the virtual host is at max-bytes on this node, and its publishers are blocked",
+        .flags = METRIC_OURS),
     OURS_BY_PROTOCOL("protocol_connections", "gauge", connections, "Open connections"),
     OURS_BY_PROTOCOL("protocol_messages_delivered_total", "counter", delivered,
                      "Messages sent to clients"),

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/limits/share.h"
 #include "broker/policy/policy.h"
 #include "broker/policy/queue_controls.h"
 #include "core/validation.h"
@@ -130,7 +131,7 @@ int policies_put(struct node *node, const struct identity *by, struct str vhost,
 
 /* ---- parameters ---- */
 
-static int check_limits(struct str limits, struct refusal *refusal)
+static int check_limits(const struct node *node, struct str limits, struct refusal *refusal)
 {
     struct table_value value;
     struct table_iter iter;
@@ -141,12 +142,15 @@ static int check_limits(struct str limits, struct refusal *refusal)
     while (table_next(&iter, &name, &value)) {
         table_term_text(&value, term, sizeof term);
         if (!str_equals(name, STR("max-connections")) && !str_equals(name, STR("max-queues")) &&
-            !str_equals(name, STR(LIMIT_PUBLISH_RATE)))
+            !str_equals(name, STR(LIMIT_PUBLISH_RATE)) && !str_equals(name, STR(LIMIT_BYTES)))
             return validation_refuse(refusal, "Unrecognised terms [{<<\"%.*s\">>,%s}] in limits",
                                      STR_ARG(name), term);
         if (!table_tag_is_integer(value.tag))
             return validation_refuse(refusal, "%.*s should be a number, actually was %s",
                                      STR_ARG(name), term);
+        if (str_equals(name, STR(LIMIT_BYTES)) &&
+            share_check_limit(node, value.integer, refusal) != 0)
+            return ERR_REFUSED;
     }
     return 0;
 }
@@ -166,7 +170,7 @@ int parameters_put(struct node *node, const struct identity *by, struct str vhos
     if (!str_equals(component, STR("vhost-limits")))
         return validation_refuse(refusal, "component %.*s not found", STR_ARG(component));
     if (parameters_check_room(node, vhost, SETTING_VHOST_LIMITS, STR(""), refusal) != 0 ||
-        check_limits(value, refusal) != 0)
+        check_limits(node, value, refusal) != 0)
         return ERR_REFUSED;
     return setting_put(node, by, vhost, &limits, was_there);
 }

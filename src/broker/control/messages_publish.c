@@ -5,6 +5,7 @@
 #include "broker/control/draft.h"
 #include "broker/control/stream_declaration.h"
 #include "broker/exchange/intake.h"
+#include "broker/limits/share.h"
 #include "io/call.h"
 
 #include <errno.h>
@@ -183,6 +184,9 @@ int messages_publish(struct node *node, const struct identity *by, struct str vh
 {
     if (node_alarms(node) != 0)
         return ERR_AGAIN;
+    if (vhost_alarms_by_name(node, vhost) & ALARMS_OF_VHOST)
+        return refuse(refusal, REFUSAL_RESOURCE_LOCKED,
+                      "max-bytes of vhost '%.*s' is reached: try again later", STR_ARG(vhost));
     if (draft->body.len > node_limits(node)->message_max_bytes)
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                       "message size %zu is larger than configured max size %llu", draft->body.len,

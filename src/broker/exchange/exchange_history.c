@@ -2,6 +2,7 @@
 /* x-recent-history exchanges: the last messages, for queues that are bound later. */
 #include "broker/exchange/exchange_memory_internal.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "core/table.h"
 
@@ -16,6 +17,7 @@ static struct past_message *past_at(const struct recent *recent, uint32_t i)
 
 static void drop_first(struct broker_shard *here, struct recent *recent)
 {
+    recent->bytes -= entry_bytes(&past_at(recent, 0)->message);
     message_unref(here->shard, &here->queues.descriptors, &past_at(recent, 0)->message);
     ring_pop(&recent->messages);
     recent->dropped++;
@@ -67,9 +69,10 @@ static bool is_to_be_kept(const struct message *message)
     return value.tag != 't' || !value.boolean;
 }
 
-void recent_add(struct broker_shard *here, struct recent *recent, const struct exchange *exchange,
-                struct message *message)
+void recent_add(struct broker_shard *here, struct exchange_memory *memory,
+                const struct exchange *exchange, struct message *message)
 {
+    struct recent *recent = &memory->recent;
     int64_t length = LENGTH_DEFAULT;
     uint64_t now = here->shard->now_ms;
 
@@ -82,6 +85,23 @@ void recent_add(struct broker_shard *here, struct recent *recent, const struct e
         .message = copy_message(here, message),
         .generation = exchange->generation,
         .ttl_ms = message->expires_ms ? MAX(message->expires_ms, now + 1) - now : 0};
+    recent->bytes += entry_bytes(&past_at(recent, recent->messages.count - 1)->message);
+    while (recent->messages.count > memory->most)
+        drop_first(here, recent);
+    memory_count_share(here, memory);
+}
+
+/* Each binding makes new copies, so a client that never publishes could grow its vhost without an end. The binding itself
+ * is made, since its consumer may be the one that frees the bytes. */
+static bool has_room_for_replay(const struct exchange_memory *memory)
+{
+    if (!(memory->vhost->alarms & ALARMS_OF_VHOST))
+        return true;
+    log_warn_rarely("a new binding does not get the recent history, because its vhost has reached "
+                    "max-bytes. Free some bytes, and bind again",
+                    "exchange='%.*s' vhost='%.*s'", STR_ARG(memory->name),
+                    STR_ARG(memory->vhost->name));
+    return false;
 }
 
 bool memory_replay(struct broker_shard *here, struct history_replay *replay,
@@ -98,7 +118,7 @@ bool memory_replay(struct broker_shard *here, struct history_replay *replay,
          replay->next < recent->dropped + recent->messages.count; replay->next++) {
         struct past_message *past = past_at(recent, (uint32_t)(replay->next - recent->dropped));
         struct message copy;
-        if (past->generation >= replay->generation)
+        if (past->generation >= replay->generation || !has_room_for_replay(memory))
             break;
         if (memory_turn_is_over(here))
             return false;

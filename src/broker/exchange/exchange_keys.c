@@ -67,6 +67,7 @@ void memory_count_keys(struct broker_shard *here, struct exchange_memory *memory
 
     here->queues.store.returns_bytes += bytes - memory->counted_bytes;
     memory->counted_bytes = bytes;
+    memory_count_share(here, memory);
 }
 
 bool memory_has_key(struct broker_shard *here, struct exchange_memory *memory,
@@ -83,7 +84,7 @@ bool memory_has_key(struct broker_shard *here, struct exchange_memory *memory,
         if (expires_ms == 0 || expires_ms > wall_ms(here))
             return true;
     }
-    make_room(memory, read_number(exchange->arguments, STR("x-cache-size")));
+    make_room(memory, MIN(read_number(exchange->arguments, STR("x-cache-size")), memory->most));
     key.expires_ms = expiry_of(here, exchange, message);
     *position = memory->next++;
     memory->keys = message_keys_set(memory->keys, *position, &key);

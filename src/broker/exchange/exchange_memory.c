@@ -8,6 +8,7 @@
 #include "broker/commit/durable.h"
 #include "broker/commit/late_publish.h"
 #include "broker/exchange/exchange_memory_internal.h"
+#include "broker/limits/share.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/session/overflow.h"
@@ -32,9 +33,35 @@ struct exchange_memory *memory_new(struct broker_shard *here, struct vhost *vhos
     memory->vhost = vhost;
     memory->name = str_dup(exchange->name);
     memory->is_durable = exchange->durable;
+    memory->most = UINT64_MAX;
     list_push_front(&memories_of(here)->all, &memory->link);
     id_map_add(&memories_here(here)->by_incarnation, memory->incarnation, memory);
     return memory;
+}
+
+void memory_count_share(struct broker_shard *here, struct exchange_memory *memory)
+{
+    uint64_t bytes = memory->counted_bytes + memory->recent.bytes;
+
+    if (bytes != memory->share_bytes)
+        share_recount_kind(share_of(here->node, memory->vhost), SHARE_EXCHANGES,
+                           memory->share_bytes, bytes);
+    memory->share_bytes = bytes;
+}
+
+static void follow_policies(struct broker_shard *here, struct exchange_memory *memory,
+                            const struct vhost_view *view, const struct exchange *exchange)
+{
+    uint64_t generations =
+        policy_generation(view) + settings_generation(view->settings, SETTING_OPERATOR_POLICY);
+    bool has_messages = exchange->type == EXCHANGE_RECENT_HISTORY;
+
+    if (LIKELY(generations == memory->policy_generations))
+        return;
+    memory->policy_generations = generations;
+    memory->most =
+        policy_exchange_limit(&here->policies, view, exchange->name,
+                              has_messages ? STR("recent-history-length") : STR("cache-size"));
 }
 
 static void memory_free(struct broker_shard *here, struct exchange_memory *memory)
@@ -43,8 +70,8 @@ static void memory_free(struct broker_shard *here, struct exchange_memory *memor
     (void)id_map_remove(&memories_here(here)->by_incarnation, memory->incarnation);
     message_keys_free(memory->keys);
     memory->keys = NULL;
-    memory_count_keys(here, memory);
     recent_free(here, &memory->recent);
+    memory_count_keys(here, memory);
     mem_free(memory->unanswered.publishes);
     mem_free((void *)(uintptr_t)memory->name.data);
     mem_free(memory);
@@ -181,6 +208,11 @@ static void on_overflowed(struct session *session, uint64_t tag, struct str queu
 
 static const struct session_events events = {.confirm = on_confirm, .overflowed = on_overflowed};
 
+static void on_catalog_changed(struct catalog_watch *watch)
+{
+    memories_forget_deleted(CONTAINER_OF(watch, struct exchange_memories, watch)->session.broker);
+}
+
 static struct exchange_memories *memories_of(struct broker_shard *here)
 {
     struct exchange_memories *memories = memories_here(here);
@@ -192,6 +224,7 @@ static struct exchange_memories *memories_of(struct broker_shard *here)
     session_open(&memories->session, here, NULL, NULL, NULL, &events);
     memories->session.is_confirming = true;
     memories->first = memories->session.confirms.next;
+    catalog_watch_start(here, &memories->watch, on_catalog_changed);
     here->services[SERVICE_EXCHANGE_MEMORIES] = memories;
     return memories;
 }
@@ -208,6 +241,7 @@ void memories_free(struct broker_shard *here)
             mem_free(one);
             one = next;
         }
+    catalog_watch_stop(&memories->watch);
     memory_turn_free(here);
     LIST_FOR_EACH_SAFE (link, &memories->all)
         memory_free(here, CONTAINER_OF(link, struct exchange_memory, link));
@@ -341,8 +375,9 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
         drop_late(here, &message, by);
         return;
     }
+    follow_policies(here, memory, view, exchange);
     if (exchange->type == EXCHANGE_RECENT_HISTORY) {
-        recent_add(here, &memory->recent, exchange, &message);
+        recent_add(here, memory, exchange, &message);
     } else if (memory_has_key(here, memory, exchange, &message, &position)) {
         drop(here, &message);
         await_queues(here, memory_find_publish(memories_here(here), memory, position), by);

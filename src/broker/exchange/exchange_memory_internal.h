@@ -7,6 +7,7 @@
 #include "base/seq_ring.h"
 #include "broker/exchange/exchange_memory.h"
 #include "broker/session/session.h"
+#include "broker/state/catalog_watch.h"
 #include "broker/state/service.h"
 
 #define NO_POSITION UINT64_MAX
@@ -22,6 +23,7 @@ struct past_message {
 struct recent {
     struct ring messages; /* of struct past_message */
     uint64_t dropped;     /* how many there were before these */
+    uint64_t bytes;       /* entry_bytes of these */
 };
 
 /* A ring: the publishes that keys came with, from the first position whose queues may not have answered. */
@@ -47,6 +49,10 @@ struct exchange_memory {
     uint64_t counted_bytes; /* of `keys`, in what queues take */
     struct unanswered unanswered;
     struct recent recent; /* x-recent-history */
+    uint64_t share_bytes; /* of both, in the vhost's share */
+    /* What policies allow of keys or messages, and the sum of their generations when that was looked up. */
+    uint64_t most;
+    uint64_t policy_generations;
 };
 
 /* Who waits for the answer. */
@@ -102,6 +108,7 @@ struct exchange_memories {
     uint32_t count;
     uint32_t capacity; /* power of two */
     struct memory_turn turn;
+    struct catalog_watch watch; /* a deleted exchange must not keep a part of its vhost's share */
 };
 
 /* NULL: the shard has had no memory so far. */
@@ -118,6 +125,8 @@ static inline struct relayed *relayed_at(const struct exchange_memories *memorie
 struct exchange_memory *memory_find(const struct broker_shard *here, uint64_t incarnation);
 struct exchange_memory *memory_new(struct broker_shard *here, struct vhost *vhost,
                                    const struct exchange *exchange);
+/* Its keys or messages have changed: tell the vhost's share. */
+void memory_count_share(struct broker_shard *here, struct exchange_memory *memory);
 void memories_forget_deleted(struct broker_shard *here);
 /* memory_take, at once. */
 void memory_take_now(struct broker_shard *here, uint64_t incarnation, const struct message *from,
@@ -160,8 +169,8 @@ lsn_t memory_log_key(struct broker_shard *here, const struct exchange_memory *me
 /* ---- messages (exchange_history.c) ---- */
 
 /* `message` is borrowed. */
-void recent_add(struct broker_shard *here, struct recent *recent, const struct exchange *exchange,
-                struct message *message);
+void recent_add(struct broker_shard *here, struct exchange_memory *memory,
+                const struct exchange *exchange, struct message *message);
 void recent_free(struct broker_shard *here, struct recent *recent);
 
 #endif

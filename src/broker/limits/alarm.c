@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "broker/events/event.h"
+#include "broker/limits/share.h"
 #include "broker/state/broker_shard.h"
 #include "broker/state/memory_use.h"
 #include "broker/state/service.h"
@@ -23,8 +24,11 @@ struct node_alarm_counts {
 struct shard_alarms {
     struct broker_shard *here;
     struct list blocked; /* connections that wait for an alarm to end */
+    /* Those of vhosts at their limit. Only the timer looks at them, so that they cost other vhosts' turns nothing. */
+    struct list over_share;
     struct timer block_timer;
     struct list watchers;
+    uint64_t share_changes; /* shares_changes when the watchers were last told */
 };
 
 static struct node_alarm_counts *counts_of(const struct node *node)
@@ -172,16 +176,33 @@ const char *alarm_reason(uint32_t alarms)
 
     if (alarms & (ALARM_MEMORY | ALARM_FAR_MEMORY))
         return is_disk ? "low on memory & disk" : "low on memory";
-    return is_disk ? "low on disk" : "";
+    if (is_disk)
+        return "low on disk";
+    return alarms & ALARMS_OF_VHOST ? "vhost limit max-bytes is reached" : "";
 }
 
 void broker_block(struct broker_shard *broker, struct connection *connection)
 {
+    bool is_over_share = vhost_alarms(broker->node, connection->vhost) & ALARMS_OF_VHOST;
+
     if (!list_is_linked(&connection->blocked))
-        list_push_back(&alarms_of(broker)->blocked, &connection->blocked);
+        list_push_back(is_over_share ? &alarms_of(broker)->over_share : &alarms_of(broker)->blocked,
+                       &connection->blocked);
     if (!timer_is_running(&alarms_of(broker)->block_timer))
         timer_start(&broker->shard->timers, &alarms_of(broker)->block_timer,
                     broker->shard->now_ms + BLOCK_LOOK_MS);
+}
+
+static void recheck(struct list *blocked)
+{
+    struct list waiting;
+    struct list *link;
+
+    list_take_all(&waiting, blocked);
+    while ((link = list_pop_front(&waiting))) {
+        struct connection *connection = CONTAINER_OF(link, struct connection, blocked);
+        connection->events->unblock(connection); /* it blocks again when it must */
+    }
 }
 
 static void on_timer(struct timer *timer)
@@ -189,19 +210,13 @@ static void on_timer(struct timer *timer)
     struct broker_shard *broker = CONTAINER_OF(timer, struct shard_alarms, block_timer)->here;
 
     alarm_measure(broker);
+    recheck(&alarms_of(broker)->over_share);
     alarm_recheck(broker);
 }
 
 void alarm_recheck(struct broker_shard *broker)
 {
-    struct list waiting;
-    struct list *link;
-
-    list_take_all(&waiting, &alarms_of(broker)->blocked);
-    while ((link = list_pop_front(&waiting))) {
-        struct connection *connection = CONTAINER_OF(link, struct connection, blocked);
-        connection->events->unblock(connection); /* it blocks again when it must */
-    }
+    recheck(&alarms_of(broker)->blocked);
 }
 
 void alarm_watch(struct broker_shard *broker, struct alarm_watcher *watcher)
@@ -224,9 +239,13 @@ static void tell_watchers(struct broker_shard *broker)
 
 void alarm_turn(struct broker_shard *broker)
 {
+    uint64_t share_changes = shares_changes(broker->node);
+
     alarm_measure(broker);
-    if (UNLIKELY(node_alarms(broker->node) != 0))
-        tell_watchers(broker);
+    if (LIKELY(node_alarms(broker->node) == 0 && share_changes == alarms_of(broker)->share_changes))
+        return;
+    alarms_of(broker)->share_changes = share_changes;
+    tell_watchers(broker);
 }
 
 /* A full mailbox empties within a turn or two; the timer is for alarms. */
@@ -247,6 +266,7 @@ void alarm_init(struct broker_shard *here)
 
     self->here = here;
     list_init(&self->blocked);
+    list_init(&self->over_share);
     list_init(&self->watchers);
     timer_init(&self->block_timer, on_timer);
 }

@@ -46,7 +46,7 @@ struct alarm_watcher {
     void (*on_alarm)(struct alarm_watcher *watcher);
 };
 
-/* Call the watcher once, at the end of the first turn in which an alarm is on. */
+/* Call the watcher once, at the end of the first turn in which an alarm of the node is on, or that of any vhost has changed. */
 void alarm_watch(struct broker_shard *broker, struct alarm_watcher *watcher);
 
 /* ---- for node/services.c ---- */

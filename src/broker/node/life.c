@@ -11,6 +11,7 @@
 #include "broker/events/biography.h"
 #include "broker/exchange/dead_letter.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/meter.h"
 #include "broker/node/checkpoint.h"
 #include "broker/node/replicas_handover.h"
 #include "broker/node/services.h"
@@ -125,6 +126,7 @@ static const struct queue_host_events host_events = {
     .confirmed = ticket_confirmed,
     .needs_rising_times = needs_rising_times,
     .undo_window_ms = undo_window_ms,
+    .configured = meter_follow,
     .traced = biography_in_queue,
 };
 

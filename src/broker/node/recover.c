@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "broker/exchange/exchange_memory.h"
+#include "broker/limits/share.h"
 #include "broker/metadata/agreed.h"
 #include "broker/policy/arguments.h"
 #include "broker/remote/replicas.h"
@@ -290,9 +291,20 @@ static void restore_catalog(struct recover *recover)
     peers_number(node); /* before links come up: locators and answers count on what these report */
 }
 
+static void follow_limits(struct node *node)
+{
+    const struct vhost *vhost;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, catalog_vhosts(node->catalog));
+    while ((vhost = catalog_next_vhost(&iter)))
+        share_follow_limit(node, vhost);
+}
+
 /* x-expires counts from the end of the recovery, however long that took. */
 static void attach_queues(struct node *node)
 {
+    follow_limits(node);
     for (uint16_t i = 0; i < node->shards->count; i++) {
         struct broker_shard *broker = node->brokers[i];
         uint32_t slots = atomic_load(&node->slots[i].used);

@@ -15,6 +15,8 @@
 #include "broker/limits/ack_timeout.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/lease.h"
+#include "broker/limits/meter.h"
+#include "broker/limits/share.h"
 #include "broker/limits/throttle.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
@@ -147,6 +149,14 @@ static const struct service services[] = {
     /* What was not delivered is compacted or paged out. */
     {.turn = relocate},
     {.turn = spill_page_out},
+
+    /* Vhosts' limits know of a message before its publisher gets the confirm. */
+    {.node_init = shares_init,
+     .init = meters_init,
+     .turn = meters_report,
+     .has_work = meters_are_due,
+     .stop = shares_stop,
+     .node_free = shares_free},
 
     /* Publishers on other shards get their confirms, then those here. */
     {.init = mail_init, .turn = mail_flush_confirms, .has_work = mail_has_confirms},

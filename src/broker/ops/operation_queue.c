@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/bug.h"
 #include "base/mem.h"
+#include "broker/limits/meter.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/ops/operation_audit.h"
@@ -100,6 +101,9 @@ static void declare_follow_policies(struct queue_declare *declare, struct broker
                       &match);
     declare->settings.effective = queue_effective_of(declare->settings.level, declare->arguments,
                                                      match.definition, match.operator_definition);
+    if (queue_name_is_hidden(declare->name))
+        policy_bound_hidden_queue(&here->policies, catalog_working_view(declare->vhost),
+                                  &declare->settings.effective);
     declare->settings.effective.is_traced =
         view_has_biographies(catalog_working_view(declare->vhost));
 }
@@ -163,7 +167,8 @@ static void declare_applied(struct operation *operation, struct broker_shard *he
     if (declare->awaits_copies && operation->done)
         operation_after_commit(operation, here, declare_await_copies);
     else if (is_here &&
-             (declare->exclusive || declare->settings.effective.expires_ms != QUEUE_NO_TTL))
+             (declare->exclusive || declare->settings.effective.expires_ms != QUEUE_NO_TTL ||
+              meter_is_needed(declare->vhost, &declare->settings.effective)))
         operation_send(operation, here, declare->placement, declare_attach);
     else
         operation_return(operation, here);

@@ -2,6 +2,7 @@
 /* Changes of settings; the end of a deleted user's connections; queues follow a changed policy. */
 #include "broker/ops/operation_setting.h"
 
+#include "broker/limits/share.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/limits/entry.h"
 #include "broker/ops/policy_walk.h"
@@ -84,10 +85,19 @@ static void follow_sessions(struct operation *operation, struct broker_shard *he
         operation_send(operation, here, 0, follow_all);
 }
 
+static void follow_limits(struct operation *operation, struct broker_shard *here)
+{
+    const struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
+    const struct vhost *vhost = catalog_find_vhost(here->node->catalog, change->vhost);
+
+    if (vhost)
+        share_follow_limit(here->node, vhost);
+    follow_sessions(operation, here);
+}
+
 static bool concerns_sessions(enum setting_kind kind)
 {
-    return kind == SETTING_QUEUE || kind == SETTING_BIOGRAPHY || kind == SETTING_USER_LIMITS ||
-           kind == SETTING_VHOST_LIMITS;
+    return kind == SETTING_QUEUE || kind == SETTING_BIOGRAPHY || kind == SETTING_USER_LIMITS;
 }
 
 /* ---- the change ---- */
@@ -110,6 +120,8 @@ static void change_applied(struct operation *operation, struct broker_shard *her
         operation_after_commit(operation, here, end_user);
     else if (is_policy && result->status == CATALOG_DONE)
         operation_after_commit(operation, here, follow_all);
+    else if (change->setting.kind == SETTING_VHOST_LIMITS && result->status == CATALOG_DONE)
+        operation_after_commit(operation, here, follow_limits);
     else if (concerns_sessions(change->setting.kind) && result->status == CATALOG_DONE)
         operation_after_commit(operation, here, follow_sessions);
     else

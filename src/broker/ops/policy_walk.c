@@ -6,6 +6,7 @@
 #include "base/id_map.h"
 #include "base/mem.h"
 #include "base/ring.h"
+#include "broker/limits/meter.h"
 #include "broker/remote/replicas.h"
 #include "broker/state/service.h"
 
@@ -47,6 +48,12 @@ static void visit(struct broker_shard *here, struct queue *queue)
     const struct queue_record *record = view ? view_find_queue(view, queue->name) : NULL;
     struct queue_effective effective;
 
+    meter_follow(queue);
+    if (view && queue->is_hidden && queue->state != QUEUE_DELETING) {
+        effective = queue->settings.effective;
+        policy_bound_hidden_queue(&here->policies, view, &effective);
+        queue_set_effective(queue, &effective);
+    }
     if (!record || record->ref.incarnation != queue->ref.incarnation ||
         queue->state == QUEUE_DELETING)
         return;

@@ -252,6 +252,11 @@ static int restore_one(struct node *node, const struct recovery *recovery,
     settings.level =
         (uint8_t)compatibility_from_number(table_number(model->description, STR("level")));
     arguments_apply(arguments, &settings);
+    settings.effective.undo_window_ms =
+        policy_queue_effective(&node->brokers[ref.shard]->policies,
+                               catalog_view(catalog_find_vhost(node->catalog, vhost)), name,
+                               arguments)
+            .undo_window_ms;
     queue = queue_new(&node->brokers[ref.shard]->queues, ref, vhost, name, &settings);
     queue_table_set(queue->host->table, ref.slot, queue);
     shard_current = queue->host->shard;

@@ -160,7 +160,7 @@ const struct argument_rule queue_rules[] = {
     /* docs/beyond.md. */
     {ARGUMENT("x-history", TYPE_BOTH),
      POLICY("history", TYPE_BOTH, "history: a time such as \"2h\" or a size such as \"500MB\""),
-     .value = VALUE_RETENTION, .policy_wins = true, FIELD(history),
+     OPERATOR, .value = VALUE_RETENTION, .policy_wins = true, FIELD(history),
      PAGE(.group = "Beyond RabbitMQ", .place = 1,
           .help = "How much acknowledged history to keep for rewinding: a time (2h) or a size "
                   "(500MB).")},
@@ -192,6 +192,19 @@ const struct argument_rule queue_rules[] = {
     /* Only in policies. */
     {POLICY("stream-skip-damaged", TYPE_STREAM, "stream-skip-damaged value"), OPERATOR,
      .value = VALUE_FLAG, FIELD(stream.skips_damage)},
+    {POLICY("undo-window", TYPE_ALL, "undo window"), OPERATOR, TIME(0), FIELD(undo_window_ms),
+     PAGE(.group = "Beyond RabbitMQ", .place = 8,
+          .help = "The longest time for which a purge or a deletion can be undone.")},
+    {POLICY("max-delayed-bytes", TYPE_ALL, "maximum size of delayed messages"), OPERATOR,
+     NUMBER(0, INT64_MAX), FIELD(max_delayed_bytes),
+     PAGE(.group = "Length", .place = 4, .kind = "size",
+          .help = "Maximum total size of the delayed messages in a queue or an exchange.")},
+    {POLICY("recent-history-length", TYPE_ALL, "history length"), OPERATOR, NUMBER(0, INT64_MAX),
+     PAGE(.group = "Exchanges", .place = 4,
+          .help = "x-recent-history: the maximum number of messages to keep.")},
+    {POLICY("cache-size", TYPE_ALL, "cache size"), OPERATOR, NUMBER(1, INT64_MAX),
+     PAGE(.group = "Exchanges", .place = 5,
+          .help = "x-message-deduplication: the maximum number of keys to keep.")},
     {POLICY("alternate-exchange", TYPE_ALL, "alternate exchange name"), TEXT,
      PAGE(.group = "Exchanges", .place = 1,
           .help = "Messages that reach no queue go to this exchange.")},
@@ -388,7 +401,7 @@ enum rule_source rule_find_value(const struct argument_rule *rule, const struct 
     enum rule_source source = SOURCE_NONE;
     struct table_value other;
 
-    if (read_key(rule, tables->operator_policy, value))
+    if (rule->value != VALUE_RETENTION && read_key(rule, tables->operator_policy, value))
         source = SOURCE_OPERATOR_POLICY;
     if (read_key(rule, tables->policy, &other) &&
         (source == SOURCE_NONE || rule_prefers(rule, &other, value)))
@@ -422,6 +435,27 @@ static void write_field(const struct argument_rule *rule, const struct table_val
         *(uint64_t *)field = (uint64_t)value->integer;
 }
 
+static uint64_t lower_limit(uint64_t a, uint64_t b)
+{
+    return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b);
+}
+
+/* An operator policy only bounds a history: it gives none to a queue that has none. A time and a size hold together. */
+static void bound_history(struct retention *history, struct str operator_policy)
+{
+    struct table_value value;
+    struct retention most;
+
+    if ((history->ms == 0 && history->bytes == 0) ||
+        !table_find(operator_policy, STR("history"), &value) || !read_retention(&value, &most))
+        return;
+    if (most.ms == 0 && most.bytes == 0)
+        *history = most;
+    else
+        *history = (struct retention){lower_limit(history->ms, most.ms),
+                                      lower_limit(history->bytes, most.bytes)};
+}
+
 struct queue_effective queue_effective_of(enum compatibility_level level, struct str arguments,
                                           struct str policy, struct str operator_policy)
 {
@@ -437,5 +471,6 @@ struct queue_effective queue_effective_of(enum compatibility_level level, struct
         if (rule->has_field && rule_find_value(rule, &tables, &value) != SOURCE_NONE)
             write_field(rule, &value, &effective);
     }
+    bound_history(&effective.history, operator_policy);
     return effective;
 }

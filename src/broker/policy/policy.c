@@ -337,6 +337,29 @@ void policy_write_effective(const struct policy_match *match, struct writer *tab
     write_winners(match->operator_definition, match->definition, true, table);
 }
 
+uint64_t policy_exchange_limit(struct policy_cache *cache, const struct vhost_view *view,
+                               struct str exchange, struct str key)
+{
+    struct policy_match match;
+    struct table_value value;
+
+    if (!policy_find(cache, view, TYPE_EXCHANGE, exchange, &match) ||
+        rule_find_value(rule_of_key(key),
+                        &(struct rule_tables){.type = TYPE_EXCHANGE,
+                                              .policy = match.definition,
+                                              .operator_policy = match.operator_definition},
+                        &value) == SOURCE_NONE)
+        return UINT64_MAX;
+    return (uint64_t)value.integer;
+}
+
+void policy_bound_hidden_queue(struct policy_cache *cache, const struct vhost_view *view,
+                               struct queue_effective *effective)
+{
+    effective->max_delayed_bytes = policy_exchange_limit(
+        cache, view, effective->dead_letter_exchange, STR("max-delayed-bytes"));
+}
+
 struct queue_effective policy_queue_effective(struct policy_cache *cache,
                                               const struct vhost_view *view, struct str name,
                                               struct str arguments)
@@ -349,6 +372,8 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
     (void)policy_find(cache, view, type, name, &match);
     effective = queue_effective_of(queue ? queue->level : COMPATIBILITY_3_13, arguments,
                                    match.definition, match.operator_definition);
+    if (queue_name_is_hidden(name))
+        policy_bound_hidden_queue(cache, view, &effective);
     effective.is_traced = view_has_biographies(view);
     effective.is_paused =
         queue && queue_controls_read(view, queue->ref.incarnation).is_delivery_paused;

@@ -78,7 +78,14 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
                                               const struct vhost_view *view, struct str name,
                                               struct str arguments);
 
-/* Another number whenever the policies in the vhost have changed. Operators' policies do not concern exchanges. */
+/* The lower of the numbers that the exchange's policy and operator policy have for `key`; UINT64_MAX: none. */
+uint64_t policy_exchange_limit(struct policy_cache *cache, const struct vhost_view *view,
+                               struct str exchange, struct str key);
+/* No policy matches the queue of a delayed exchange. It gets the max-delayed-bytes of that exchange. */
+void policy_bound_hidden_queue(struct policy_cache *cache, const struct vhost_view *view,
+                               struct queue_effective *effective);
+
+/* Another number whenever the policies in the vhost have changed. Operator policies do not count. */
 static inline uint64_t policy_generation(const struct vhost_view *view)
 {
     return settings_generation(view->settings, SETTING_POLICY);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The replicas of one shard: they are opened and founded, follow the catalog, and get their part of a turn. */
 #include "base/mem.h"
+#include "broker/limits/meter.h"
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
 #include "broker/remote/replicas_internal.h"
@@ -87,6 +88,7 @@ void replicas_update(struct broker_shard *here, struct queue *queue)
 
     if (!view || queue->state == QUEUE_DELETING || here->shard->stopping)
         return;
+    meter_follow(queue); /* a new follower is never attached */
     replicated = view_find_replicated(view, queue->ref.incarnation);
     if (replicated)
         follow_group(here, view, queue, &replicated->group);

@@ -29,7 +29,11 @@ enum alarm {
         1
         << 4, /* another node of the cluster has such an alarm, which stops publishers everywhere */
     ALARM_FAR_DISK = 1 << 5,
+    /* Only a vhost has these: it is at its max-bytes, here or on another node (limits/share.h). */
+    ALARM_SHARE = 1 << 6,
+    ALARM_FAR_SHARE = 1 << 7,
 };
+#define ALARMS_OF_VHOST ((uint32_t)(ALARM_SHARE | ALARM_FAR_SHARE))
 #define ALARM_COUNT 4U /* of this node's own */
 
 #define PEERS_MAX 255U
@@ -209,6 +213,13 @@ static inline bool node_has_failed(const struct node *node)
 static inline uint32_t node_alarms(const struct node *node)
 {
     return atomic_load_explicit(&node->alarms, memory_order_relaxed);
+}
+
+/* All that blocks the publishers of `vhost`, which may be NULL: the node's alarms and its own. Any thread. */
+static inline uint32_t vhost_alarms(const struct node *node, const struct vhost *vhost)
+{
+    return node_alarms(node) |
+           (vhost ? atomic_load_explicit(&vhost->alarms, memory_order_relaxed) : 0);
 }
 
 #endif

@@ -130,8 +130,8 @@ void session_trend_read(const struct session *session, struct session_trend *out
 
     *out = (struct session_trend){
         .obstacle = obstacle_of_gate(session->gate),
-        .is_blocked =
-            list_is_linked(&session->connection->blocked) && node_alarms(session->broker->node),
+        .is_blocked = list_is_linked(&session->connection->blocked) &&
+                      vhost_alarms(session->broker->node, session->vhost),
         .is_alone = session->places.count == 1 && session->counts.got == 0,
     };
     for (uint32_t i = 0; history && i < PACE_SPANS; i++)

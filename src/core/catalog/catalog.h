@@ -50,10 +50,12 @@ struct vhost {
     uint64_t incarnation;
     struct vhost_view *working; /* the writer's: equals `view` when nothing is staged */
     _Atomic bool is_traced;     /* the broker's (broker/events/trace.h) */
-    struct vhost_marks *marks;  /* the writer's */
-    struct vhost *next_dirty;   /* the writer's: staged changes wait for catalog_commit() */
-    struct vhost *next;         /* the writer's: all handles, deleted ones too */
-    bool dirty;                 /* the writer's */
+    _Atomic uint32_t alarms;    /* the broker's (broker/limits/share.h), like `share` */
+    struct share *_Atomic share;
+    struct vhost_marks *marks; /* the writer's */
+    struct vhost *next_dirty;  /* the writer's: staged changes wait for catalog_commit() */
+    struct vhost *next;        /* the writer's: all handles, deleted ones too */
+    bool dirty;                /* the writer's */
 };
 
 struct catalog;

@@ -27,6 +27,7 @@ sources += files(
   'features/turns.c',
   'features/turns_scan.c',
   'index/entries.c',
+  'index/entries_bytes.c',
   'index/expiry.c',
   'index/holds.c',
   'index/message_keys.c',

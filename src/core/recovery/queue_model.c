@@ -86,6 +86,7 @@ static bool restore_in_page(struct recovered_queue *queue, uint64_t position)
     page = &queue->pages[at].page;
     live = bits_count(&page->live);
     page->body_bytes += live ? page->body_bytes / live : 0;
+    page->head_bytes += live ? page->head_bytes / live : 0;
     bits_set(&page->live, (uint32_t)(position - queue->pages[at].first));
     return true;
 }

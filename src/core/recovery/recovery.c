@@ -659,6 +659,22 @@ static int queue_state(struct recovery *recovery, struct cursor *in)
     return 0;
 }
 
+static int page_heads(struct recovery *recovery, struct cursor *in)
+{
+    uint64_t incarnation = cursor_u64(in);
+    uint32_t count = cursor_u32(in);
+    struct recovered_queue *queue;
+
+    if (in->failed || !is_incarnation(incarnation) || cursor_left(in) != (size_t)count * 4)
+        return recovery_bad(recovery, "malformed sizes of pages");
+    queue = recovery_queue(recovery, incarnation);
+    if (count > queue->page_count)
+        return recovery_bad(recovery, "sizes of pages without their queue state");
+    for (size_t i = queue->page_count - count; i < queue->page_count; i++)
+        queue->pages[i].page.head_bytes = cursor_u32(in);
+    return 0;
+}
+
 static int return_state(struct recovery *recovery, struct cursor *in)
 {
     uint64_t incarnation = cursor_u64(in);
@@ -804,6 +820,8 @@ static int apply(struct recovery *recovery, uint64_t id, const struct record_hea
         return begin_span(recovery, &in, id);
     case RECORD_RECEIPT:
         return take_receipt(recovery, &in, id);
+    case RECORD_PAGE_HEADS:
+        return page_heads(recovery, &in);
     case RECORD_RECEIPT_STATE:
         return receipt_state(recovery, &in);
     case RECORD_COPY_ROUNDS:

@@ -376,6 +376,28 @@ static void write_receipts(struct log_gather *gather, const struct lane *lane)
     }
 }
 
+/* Only a limit of bytes needs these, so other queues do not raise the format of the directory. */
+static void write_page_heads(struct log_gather *gather, const struct lane *lane,
+                             const struct state_part *part)
+{
+    uint32_t bytes = 12 + part->pages * 4;
+    struct writer w;
+
+    if (!lane->entries.gauge || part->pages == 0)
+        return;
+    w = writer_of(
+        log_gather_record(gather, RECORD_PAGE_HEADS, record_versions[RECORD_PAGE_HEADS], bytes),
+        bytes);
+    writer_u64(&w, lane->incarnation);
+    writer_u32(&w, part->pages);
+    for (uint32_t i = 0; i < part->pages; i++) {
+        const struct entry_page *page = entries_page(&lane->entries, part->page_at[i]);
+        struct entry_bits kept = bits_and(&page->live, &page->kept);
+        writer_u32(&w, (uint32_t)((uint64_t)page->head_bytes * bits_count(&kept) /
+                                  bits_count(&page->live)));
+    }
+}
+
 /* From `walk` on. Returns how much it wrote; the walk is in the middle of the queue when there is more. */
 static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
                            const struct lane *lane, struct queue_walk *walk, uint64_t max_items)
@@ -399,6 +421,7 @@ static uint64_t write_lane(struct log_gather *gather, const struct stage *stage,
         for (uint32_t i = 0; i < part.pages; i++)
             write_page(gather, stage, lane, part.page_at[i], &w);
         BUG_ON(w.failed || w.pos != w.end, "queue state of %zu bytes", writer_len(&w));
+        write_page_heads(gather, lane, &part);
         past_write_states(gather, lane, from, part.next);
         written += part.looked + write_returns(gather, lane, from, &part);
         written += write_deliveries(gather, lane, from, &part) +

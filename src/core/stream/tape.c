@@ -165,6 +165,7 @@ void tape_append(struct tape *tape, struct fresh_chunk *chunk)
     *RING_PUSH(&tape->fresh, struct fresh_chunk *) = chunk;
     tape->totals->memory_bytes += memory_of(chunk);
     tracking_apply(&tape->tracking, chunk_trailer(chunk->data, &header));
+    gauge_note(tape->gauge, chunk->bytes);
 }
 
 void tape_commit(struct tape *tape, uint64_t position)
@@ -197,6 +198,7 @@ void tape_trim(struct tape *tape, uint64_t first_number)
         ring_pop(&tape->segments);
     while (tape->terms.count > 1 && tape_term(tape, 1)->position <= tape_start(tape))
         ring_pop(&tape->terms);
+    gauge_note(tape->gauge, 0);
 }
 
 static void apply_to(void *tracking, struct str trailer)
@@ -226,6 +228,7 @@ void tape_cut(struct tape *tape, uint64_t position)
     while (tape->terms.count > 0 && tape_term(tape, tape->terms.count - 1)->position >= position)
         tape->terms.count--;
     rebuild_tracking(tape);
+    gauge_note(tape->gauge, 0);
 }
 
 static void begin_at(struct tape *tape, uint64_t position)
@@ -241,6 +244,7 @@ void tape_reset(struct tape *tape, uint64_t first_number, uint64_t position)
     tape_fini(tape);
     tape->first_number = first_number;
     begin_at(tape, position);
+    gauge_note(tape->gauge, 0);
 }
 
 void tape_inherit(struct tape *tape, struct str trailer)

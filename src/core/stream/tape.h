@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_STREAM_TAPE_H
 #define TOKKI_CORE_STREAM_TAPE_H
 
+#include "core/queue/index/gauge.h"
 #include "core/stage.h"
 #include "core/stream/change.h"
 #include "core/stream/tracking.h"
@@ -66,7 +67,8 @@ struct tape {
     uint64_t incarnation;
     struct stage *stage; /* NULL during a replay */
     struct tape_totals *totals;
-    uint64_t sequence; /* of its last record */
+    struct gauge *gauge; /* its stream's; or NULL */
+    uint64_t sequence;   /* of its last record */
     struct tape_point stored;
     struct tape_point committed;
     struct tape_point end;

@@ -151,7 +151,7 @@ static void update_flow(struct connection *connection)
 
     if (self->end.is_closed)
         return;
-    self->end.is_blocked = node_alarms(broker->node) != 0;
+    self->end.is_blocked = vhost_alarms(broker->node, connection->vhost) != 0;
     end_set_full(&self->end, self->end.is_blocked || session_is_congested(&self->session) ||
                                  throttle_is_paused(&self->session));
     if (self->end.is_full)

@@ -170,9 +170,10 @@ void transaction_free(struct amqp_channel *channel);
 /* How many publishes and settles wait for the commit. */
 void transaction_count(const struct transaction *transaction, uint64_t *publishes,
                        uint64_t *settles);
-/* Keep a publish (takes the message's reference) or a settle until tx.commit. */
-void transaction_publish(struct amqp_channel *channel, const struct message *message,
-                         bool mandatory);
+bool transaction_has_publishes(const struct transaction *transaction);
+/* Keep a publish or a settle until tx.commit. This takes the message's reference, unless the message is refused. */
+MUST_CHECK int transaction_publish(struct amqp_channel *channel, const struct message *message,
+                                   bool mandatory, struct refusal *refusal);
 MUST_CHECK int transaction_settle(struct amqp_channel *channel, uint64_t tag, bool multiple,
                                   enum queue_settle_how how);
 

@@ -223,23 +223,25 @@ static inline bool may_go_on(const struct amqp_conn *conn, uint64_t work_limit)
            conn->broker->work < work_limit;
 }
 
-/* Does the frame at `p` bring a message, or commit some? It need not be complete. */
-static bool is_publishing(const struct amqp_conn *conn, const uint8_t *p, size_t n)
+/* Must the frame at `p` wait, because it brings a message or commits some? It need not be complete. */
+static bool is_held(struct amqp_conn *conn, const uint8_t *p, size_t n)
 {
     const struct amqp_channel *channel;
-    uint64_t publishes = 0;
-    uint64_t settles = 0;
-    uint32_t method;
+    bool has_publishes;
+    uint32_t method = 0;
 
-    if (conn->state != CONN_OPEN || conn->discards_input)
+    if (conn->state != CONN_OPEN || conn->discards_input || n < AMQP_FRAME_HEADER_SIZE)
         return false;
-    if (p[0] != AMQP_FRAME_METHOD || n < AMQP_FRAME_HEADER_SIZE + sizeof method)
-        return p[0] == AMQP_FRAME_HEADER || p[0] == AMQP_FRAME_BODY;
-    method = load_u32(p + AMQP_FRAME_HEADER_SIZE);
-    channel = method == AMQP_TX_COMMIT ? conn_channel(conn, load_u16(p + 1)) : NULL;
-    if (channel && channel->transaction)
-        transaction_count(channel->transaction, &publishes, &settles);
-    return method == AMQP_BASIC_PUBLISH || publishes > 0;
+    if (p[0] == AMQP_FRAME_METHOD && n >= AMQP_FRAME_HEADER_SIZE + sizeof method)
+        method = load_u32(p + AMQP_FRAME_HEADER_SIZE);
+    channel = conn_channel(conn, load_u16(p + 1));
+    has_publishes =
+        channel && channel->transaction && transaction_has_publishes(channel->transaction);
+    if (method == AMQP_TX_COMMIT)
+        return has_publishes && flow_holds_transaction(&conn->flow);
+    if (method != AMQP_BASIC_PUBLISH && p[0] != AMQP_FRAME_HEADER && p[0] != AMQP_FRAME_BODY)
+        return false;
+    return has_publishes ? flow_holds_transaction(&conn->flow) : flow_holds_publish(&conn->flow);
 }
 
 static HOT void parse(struct amqp_conn *conn)
@@ -253,7 +255,7 @@ static HOT void parse(struct amqp_conn *conn)
         const uint8_t *p = input->block->data + input->start;
         size_t n = input->end - input->start;
         size_t used;
-        if (UNLIKELY(may_be_held) && is_publishing(conn, p, n) && flow_holds_publish(&conn->flow))
+        if (UNLIKELY(may_be_held) && is_held(conn, p, n))
             break;
         used = parse_next(conn, p, n);
         if (used == 0)

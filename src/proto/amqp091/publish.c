@@ -154,7 +154,9 @@ bool publish_checked(struct amqp_channel *channel, struct message *message, bool
         session->broker->work += CONN_WORK_MAX; /* ends the parse */
     if (!is_deferred)
         return intake_is_repeatable(session, intake);
-    transaction_publish(channel, message, mandatory); /* the commit routes it again */
+    if (transaction_publish(channel, message, mandatory, &refusal) !=
+        0) /* the commit routes it again */
+        refuse_message(channel, message, intake, &refusal);
     return false;
 }
 

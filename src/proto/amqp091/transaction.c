@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/limits/share.h"
 #include "broker/ops/transaction.h"
 #include "proto/amqp091/channel.h"
 #include "proto/amqp091/publish.h"
@@ -25,6 +26,7 @@ struct transaction {
     struct kept_settle *settles; /* taken out of the ledger already */
     size_t settle_count;
     size_t settle_capacity;
+    struct share_claim claim;  /* of the publishes */
     enum queue_settle_how how; /* for the runs that keep_settle gets */
 };
 
@@ -60,14 +62,24 @@ void channel_tx_select(struct amqp_channel *channel, union amqp_args *args, uint
 
 /* ---- keeping ---- */
 
-void transaction_publish(struct amqp_channel *channel, const struct message *message,
-                         bool mandatory)
+int transaction_publish(struct amqp_channel *channel, const struct message *message, bool mandatory,
+                        struct refusal *refusal)
 {
     struct transaction *tx = channel->transaction;
+    int rc = share_take_for_transaction(&tx->claim, channel->session.vhost, entry_bytes(message),
+                                        refusal);
 
+    if (rc != 0)
+        return rc;
     ARRAY_RESERVE(tx->publishes, tx->publish_capacity, tx->publish_count + 1, 16);
     channel->conn->base.safety.held_back += tx->publish_count == 0;
     tx->publishes[tx->publish_count++] = (struct kept_publish){*message, mandatory};
+    return 0;
+}
+
+bool transaction_has_publishes(const struct transaction *transaction)
+{
+    return transaction->publish_count > 0;
 }
 
 /* The transaction gives up its publishes. Returns how many they were. */
@@ -77,6 +89,7 @@ static size_t take_publishes(struct amqp_channel *channel)
 
     channel->conn->base.safety.held_back -= count > 0;
     channel->transaction->publish_count = 0;
+    share_give_back(&channel->transaction->claim);
     return count;
 }
 

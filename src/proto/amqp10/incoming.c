@@ -276,7 +276,7 @@ static bool must_wait_for_alarm(struct amqp10_link *link)
         return false;
     if (link->in.is_settled)
         return flow_holds_publish(&client->flow);
-    if (UNLIKELY(node_alarms(client->broker->node) != 0)) {
+    if (UNLIKELY(flow_alarms(&client->flow) != 0)) {
         link->in.is_declined = true;
         incoming_drop_partial(link);
     }

@@ -54,7 +54,7 @@ static void poll_blockade(struct amqp10_conn *conn)
 /* Begins the blockade if there is an alarm. */
 static bool is_blocked(struct amqp10_conn *conn)
 {
-    if (conn->blockade.since_ms == 0 && node_alarms(conn->client.broker->node) != 0) {
+    if (conn->blockade.since_ms == 0 && flow_alarms(&conn->client.flow) != 0) {
         conn->blockade.since_ms = clock_wall_ms();
         for_each_publisher(conn, take_credit_back);
         poll_blockade(conn);
@@ -95,7 +95,7 @@ void incoming_on_blockade_timer(struct timer *timer)
 {
     struct amqp10_conn *conn = CONN_OF(timer, blockade.timer);
 
-    if (node_alarms(conn->client.broker->node) != 0) {
+    if (flow_alarms(&conn->client.flow) != 0) {
         poll_blockade(conn);
         return;
     }

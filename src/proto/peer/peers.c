@@ -12,6 +12,7 @@
 #include "io/tls.h"
 #include "proto/peer/client.h"
 #include "proto/peer/client_queues.h"
+#include "proto/peer/full_shares.h"
 #include "proto/peer/server.h"
 #include "proto/peer/transactions.h"
 #include "proto/peer/usage_reports.h"
@@ -137,6 +138,7 @@ static void take_turn(struct broker_shard *here)
     if (!list_is_empty(&links->waiting))
         questions_go_on(links);
     usage_reports_send(links, false);
+    full_shares_send(links, false);
     ephemeral_links_turn(links);
     replication_flush(links);
     clients_tell_seen(links);
@@ -151,6 +153,7 @@ static void on_timer(struct timer *timer)
     clients_look(links);
     ephemeral_copies_ask_again(links);
     usage_reports_send(links, true);
+    full_shares_send(links, true);
     LIST_FOR_EACH_SAFE (link, &links->servers)
         link_look(&CONTAINER_OF(link, struct peer_server, link)->wire);
     if (!timer_is_running(timer)) /* somebody may be dialled earlier */

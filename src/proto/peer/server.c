@@ -15,6 +15,7 @@
 #include "broker/state/usage.h"
 #include "io/tls.h"
 #include "proto/peer/client.h"
+#include "proto/peer/full_shares.h"
 #include "proto/peer/usage_reports.h"
 
 #include <unistd.h>
@@ -262,6 +263,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
         return on_reply(server, in);
     if (type == PEER_USAGE)
         return usage_report_take(link, in);
+    if (type == PEER_FULL_SHARE)
+        return full_shares_take(server, in);
     return on_note(server, type, in);
 }
 
@@ -301,6 +304,7 @@ static void on_lost(struct peer_link *link)
     server->is_ending = true;
     replication_clear_shelf(server);
     usage_forget(server->node->usage, link);
+    full_shares_forget(server);
     handshake_end(&server->handshake);
     if (link->is_greeted) /* a stranger must not pass for the node with home 0 */
         peer_has_seen(server->node, server->home, UINT64_MAX);

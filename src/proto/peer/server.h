@@ -4,6 +4,7 @@
 #define TOKKI_PROTO_PEER_SERVER_H
 
 #include "proto/peer/ephemeral_links.h"
+#include "base/id_map.h"
 #include "proto/peer/handshake.h"
 #include "proto/peer/links_internal.h"
 
@@ -33,6 +34,7 @@ struct peer_server {
     char name[PEER_NAME_MAX];
     struct deferred deferred;
     struct ephemeral_sender ephemeral;
+    struct id_map full_shares; /* struct share, by incarnation: the vhosts that are full there */
     /* replication.c: */
     uint64_t echoes[SHARDS_MAX]; /* the last beat that each shard has answered */
     struct message *shelf;       /* heap, or NULL */

@@ -131,6 +131,15 @@ static bool handle_frame(struct stomp_conn *conn, const struct stomp_frame *fram
     return true;
 }
 
+/* A long body must not grow during an alarm. Its frame is not complete, so it may belong to any open transaction. */
+static void hold_long_frame(struct client *client)
+{
+    if (client->base.safety.held_back > 0)
+        (void)flow_holds_transaction(&client->flow);
+    else
+        (void)flow_holds_publish(&client->flow);
+}
+
 static size_t parse(struct client *client, struct str input)
 {
     struct stomp_conn *conn = STOMP_OF(client, client);
@@ -149,7 +158,7 @@ static size_t parse(struct client *client, struct str input)
     if (status != STOMP_INCOMPLETE)
         stomp_fail(conn, "Invalid frame", stomp_status_text(status));
     else if (input.len > STOMP_HEAD_MAX)
-        (void)flow_holds_publish(&client->flow); /* a long body must not grow during an alarm */
+        hold_long_frame(client);
     return 0;
 }
 

@@ -193,6 +193,8 @@ void stomp_settle(struct stomp_conn *conn, const struct stomp_settlement *settle
 
 /* ---- transaction.c ---- */
 
+/* flow_holds_publish for a SEND, which may continue a transaction. */
+bool stomp_holds_send(struct stomp_conn *conn, const struct stomp_frame *frame);
 struct stomp_transaction;
 /* Fill `*out` with the transaction that the frame names, or with NULL when it names none. */
 enum stomp_result stomp_find_transaction(struct stomp_conn *conn, const struct stomp_frame *frame,

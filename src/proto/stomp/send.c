@@ -54,7 +54,7 @@ enum stomp_result stomp_on_send(struct stomp_conn *conn, const struct stomp_fram
     struct message message;
     enum stomp_result result;
 
-    if (flow_holds_publish(&conn->client.flow))
+    if (stomp_holds_send(conn, frame))
         return FRAME_AGAIN;
     if (stomp_header(frame, STR("message-id")).data)
         return stomp_reject(conn, "Invalid header", "'message-id' is not allowed on 'SEND'.\n");

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/limits/share.h"
 #include "broker/ops/transaction.h"
 
 /* They are searched one by one. */
@@ -26,7 +27,8 @@ struct stomp_transaction {
     struct list link;
     struct str id; /* heap */
     struct ring actions;
-    uint32_t checked; /* so many actions were found possible by COMMIT */
+    struct share_claim claim; /* of its messages */
+    uint32_t checked;         /* so many actions were found possible by COMMIT */
 };
 
 static struct action *action_at(const struct stomp_transaction *transaction, uint32_t i)
@@ -46,6 +48,7 @@ static void free_transaction(struct stomp_conn *conn, struct stomp_transaction *
         stomp_release(conn, sizeof *action + action->receipt.len);
         str_free(action->receipt);
     }
+    share_give_back(&transaction->claim);
     list_remove(&transaction->link);
     conn->transaction_count--;
     str_free(transaction->id);
@@ -137,6 +140,14 @@ static enum stomp_result add_action(struct stomp_conn *conn, struct stomp_transa
 enum stomp_result stomp_defer_send(struct stomp_conn *conn, struct stomp_transaction *transaction,
                                    const struct message *message)
 {
+    struct broker_shard *broker = conn->client.broker;
+    struct refusal refusal;
+
+    if (share_take_for_transaction(&transaction->claim, conn->session.vhost, entry_bytes(message),
+                                   &refusal) != 0) {
+        message_unref(broker->shard, &broker->queues.descriptors, message);
+        return stomp_fail(conn, "Bad transaction", refusal.text);
+    }
     conn->client.flow.has_published = true;
     conn->client.base.safety.held_back++;
     return add_action(conn, transaction, (struct action){.kind = ACTION_SEND, .message = *message});
@@ -212,19 +223,34 @@ void stomp_abort_named(struct stomp_conn *conn, const struct stomp_frame *frame)
         free_transaction(conn, transaction);
 }
 
+bool stomp_holds_send(struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    struct flow *flow = &conn->client.flow;
+    struct stomp_transaction *transaction;
+    struct str id;
+
+    if (LIKELY(!flow_may_hold(flow)))
+        return false;
+    id = stomp_header(frame, STR("transaction"));
+    transaction = id.data ? find(conn, id) : NULL;
+    return transaction && has_messages(transaction) ? flow_holds_transaction(flow)
+                                                    : flow_holds_publish(flow);
+}
+
 static enum stomp_result commit(struct stomp_conn *conn, struct stomp_transaction *transaction)
 {
     struct barrier barrier = {.session = &conn->session};
     struct refusal refusal;
     int rc;
 
-    if (has_messages(transaction) && flow_holds_publish(&conn->client.flow))
+    if (has_messages(transaction) && flow_holds_transaction(&conn->client.flow))
         return FRAME_AGAIN;
     rc = check(conn, transaction, &refusal);
     if (rc != 0)
         return rc == ERR_AGAIN ? FRAME_AGAIN : stomp_refuse(conn, &refusal);
     conn->progress.first_publish = conn->session.confirms.next;
     barrier.operation = stomp_operation(conn, STAGE_COMPLETE);
+    share_give_back(&transaction->claim);
     transaction_begin(&conn->session);
     for (uint32_t i = 0; i < transaction->actions.count && conn->client.state == CLIENT_OPEN; i++)
         apply(conn, action_at(transaction, i));

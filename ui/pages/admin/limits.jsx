@@ -11,9 +11,10 @@ import { readNumber } from "../../lib/units.js";
 import { Count } from "../../parts/basics.jsx";
 import { Entry } from "../../parts/request_form.jsx";
 import { EditableList } from "../../parts/editable_list.jsx";
+import { VhostUsage } from "../../parts/vhost_usage.jsx";
 
 const KINDS = {
-  vhost: { title: "Virtual host limits", whom: "Virtual host", limits: [["max-connections", "Connections"], ["max-queues", "Queues"], ["max-publish-rate", "Publishes per second"]],
+  vhost: { title: "Virtual host limits", whom: "Virtual host", limits: [["max-connections", "Connections"], ["max-queues", "Queues"], ["max-bytes", "Bytes on each node"], ["max-publish-rate", "Publishes per second"]],
     empty: "No virtual host has a limit.", add: "Limit a virtual host" },
   user: { title: "User limits", whom: "User", limits: [["max-connections", "Connections"], ["max-channels", "Channels"], ["max-publish-rate", "Publishes per second"]],
     empty: "No user has a limit.", add: "Limit a user" },
@@ -58,15 +59,17 @@ function LimitsOf({ kind, rows, names, refresh }) {
 
 const sources = () => ({
   ofVhosts: inVhost("vhost-limits"),
+  usage: inVhost("vhost-usage"),
   ofUsers: may.administer() ? "user-limits" : null,
   vhosts: "vhosts?columns=name&sort=name",
   users: may.administer() ? "users?columns=name&sort=name" : null,
 });
 
-export const Limits = live(sources, ({ ofVhosts, ofUsers, vhosts, users, refresh }) => (
+export const Limits = live(sources, ({ ofVhosts, usage, ofUsers, vhosts, users, refresh }) => (
   <div class="stack">
     <h1 class="sr">{t("Limits")}</h1>
     <LimitsOf kind="vhost" rows={ofVhosts} names={vhosts.map(({ name }) => name).filter((vhost) => isInVhost({ vhost }))} refresh={refresh} />
+    <VhostUsage rows={usage} />
     {users && <LimitsOf kind="user" rows={ofUsers} names={users.map(({ name }) => name)} refresh={refresh} />}
   </div>
 ));

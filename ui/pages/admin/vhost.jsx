@@ -14,10 +14,11 @@ import { Chart } from "../../parts/chart.jsx";
 import { Danger } from "../../parts/danger.jsx";
 import { Entry, RequestForm } from "../../parts/request_form.jsx";
 import { act } from "../../parts/tray.jsx";
+import { VhostUsage } from "../../parts/vhost_usage.jsx";
 import { Permissions, TopicPermissions } from "./permissions.jsx";
 import { fields } from "./vhosts.jsx";
 
-const LIMITS = ["max-connections", "max-queues"];
+const LIMITS = ["max-connections", "max-queues", "max-bytes"];
 const SPAN = spans["10m"];
 
 const Charts = ({ vhost }) => (
@@ -76,6 +77,7 @@ const Properties = ({ vhost, limits, refresh }) => (
         send={(values) => saveLimits(vhost.name, values)} done={() => t("Saved the limits for {name}", vhost)} button={t("Save limits")} onDone={refresh}>
         <Entry name="max-connections" width="h" title={t("Connections")} inputmode="numeric" placeholder={t("no limit")} />
         <Entry name="max-queues" width="h" title={t("Queues")} inputmode="numeric" placeholder={t("no limit")} />
+        <Entry name="max-bytes" width="h" title={t("Bytes on each node")} inputmode="numeric" placeholder={t("no limit")} />
       </RequestForm>
     </Section>
   </div>
@@ -85,6 +87,7 @@ const sources = ({ names: [name] }) => ({
   vhost: `${path`vhosts/${name}`}?${sampleQuery("lengths", SPAN)}&${sampleQuery("msg_rates", SPAN)}`,
   queues: `${path`queues/${name}`}?page=1&page_size=1&columns=name`,
   limits: path`vhost-limits/${name}`,
+  usage: path`vhost-usage/${name}`,
   permissions: may.administer() ? path`vhosts/${name}/permissions` : null,
   topics: may.administer() ? path`vhosts/${name}/topic-permissions` : null,
   users: may.administer() ? "users?columns=name&sort=name" : null,
@@ -92,7 +95,7 @@ const sources = ({ names: [name] }) => ({
 
 const Gone = ({ names: [name] }) => <Missing list="#/vhosts" title={t("Virtual hosts")} name={name}>{t("There is no virtual host {name}.", { name })}</Missing>;
 
-export const Vhost = live(sources, ({ vhost, queues, limits, permissions, topics, users, refresh }) => {
+export const Vhost = live(sources, ({ vhost, queues, limits, usage, permissions, topics, users, refresh }) => {
   const { name, description, message_stats: stats } = vhost; // no stats before the first message
   const rights = users && { other: "user", owner: { vhost: name }, names: users.map((user) => user.name), refresh };
   return (
@@ -113,6 +116,7 @@ export const Vhost = live(sources, ({ vhost, queues, limits, permissions, topics
         [t("Deliver / get"), rate(rateOf(stats, "deliver_get")), "/s"],
         [t("Ack"), rate(rateOf(stats, "ack")), "/s"],
       ]} />
+      <VhostUsage rows={usage} />
       <Charts vhost={vhost} />
       {rights && <Permissions {...rights} rows={permissions} />}
       {rights && <TopicPermissions {...rights} rows={topics} />}

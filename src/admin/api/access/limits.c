@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "broker/limits/share.h"
 #include "core/table.h"
 
 #include <stdio.h>
@@ -105,13 +106,16 @@ static void patch_user_limits(struct request *request)
 
 static void put_vhost_limits(struct request *request)
 {
-    static const char *const names[] = {"max-connections", "max-queues", LIMIT_PUBLISH_RATE, NULL};
+    static const char *const names[] = {"max-connections", "max-queues", LIMIT_PUBLISH_RATE,
+                                        LIMIT_BYTES, NULL};
+    const json_t *bytes = json_object_get(request->body, LIMIT_BYTES);
     struct str vhost = request->names[0];
     struct refusal refusal;
 
     if (!are_limits(request, names) || !request_finds_vhost(request, vhost))
         return;
-    if (parameters_check_room(request->node, vhost, SETTING_VHOST_LIMITS, STR(""), &refusal) != 0)
+    if (parameters_check_room(request->node, vhost, SETTING_VHOST_LIMITS, STR(""), &refusal) != 0 ||
+        (bytes && share_check_limit(request->node, json_integer_value(bytes), &refusal) != 0))
         request_refuse(request, REQUEST_BAD, "%s", refusal.text);
     else
         request_end(request, store(request, SETTING_VHOST_LIMITS, vhost, STR(""), request->body));
@@ -262,7 +266,7 @@ static const struct admin_operation limit_operations[] = {
     ROUTE("DELETE", "/api/vhost-limits/*", delete_vhost_limits, FOR_ADMINISTRATORS,
           .help = "clear all limits of a virtual host"),
     ROUTE("PUT", "/api/vhost-limits/*/*", put_vhost_limit, FOR_ADMINISTRATORS,
-          .help = "max-connections or max-queues: {\"value\": 10}"),
+          .help = "max-connections, max-queues or max-bytes: {\"value\": 10}"),
     ROUTE("DELETE", "/api/vhost-limits/*/*", delete_vhost_limit, FOR_ADMINISTRATORS,
           .help = "clear one limit of a virtual host"),
 };

@@ -18,6 +18,9 @@ static bool is_in_effect(const struct queue_tables *tables, const struct argumen
     json_t *operators;
     bool is_theirs;
 
+    /* An operator policy bounds a history that something else asks for. */
+    if (rule && rule->value == VALUE_RETENTION && source == SOURCE_OPERATOR_POLICY)
+        return rule_find_value(rule, &tables->all, &value) != SOURCE_NONE;
     if (rule && rule->argument.len > 0)
         return rule_find_value(rule, &tables->all, &value) == source;
     if (source == SOURCE_ARGUMENT) /* It is only stored, and has no rival. */

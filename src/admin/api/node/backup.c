@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "broker/control/messages.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/share.h"
 #include "core/stream/requests.h"
 
 #define PATH_BYTES_MAX 1000U
@@ -256,7 +257,7 @@ static void restore_messages(struct request *request)
 {
     const json_t *entries = json_object_get(request->body, "entries");
 
-    if (node_alarms(request->node) != 0)
+    if (vhost_alarms_by_name(request->node, request->names[0]) != 0)
         request_answer(request, json_pack("{s:b}", "is_blocked", true));
     else if (entries)
         add_entries(request, json_text(entries));
@@ -267,7 +268,7 @@ static void restore_messages(struct request *request)
 /* The same for a delayed exchange. Behind its four texts each message has the time when it is due, in Unix milliseconds. */
 static void restore_delayed(struct request *request)
 {
-    if (node_alarms(request->node) != 0)
+    if (vhost_alarms_by_name(request->node, request->names[0]) != 0)
         request_answer(request, json_pack("{s:b}", "is_blocked", true));
     else
         add_messages(request, json_object_get(request->body, "messages"), true);

@@ -402,7 +402,7 @@ static COLD struct enqueue_result enqueue_delayed(struct classic_queue *classic,
 
     message.flags &= (uint8_t)~MESSAGE_DELAYED;
     message.expires_ms = lane_expiry_after(lane, from, until_ms);
-    if (!classic_has_room(lane, &message))
+    if (!classic_has_room_to_delay(lane->queue, &message) || !classic_has_room(lane, &message))
         return refuse_message(lane, &message);
     observe_arrival(lane, &message);
     position = lane->entries.tail;

@@ -51,6 +51,8 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
 void classic_keep_length(struct classic_queue *classic, bool has_returns);
 /* May a message be added to this lane? If not, its publisher is told so. */
 bool classic_has_room(struct lane *lane, const struct message *message);
+/* Does max-delayed-bytes allow one more message that waits for its time? */
+bool classic_has_room_to_delay(const struct queue *queue, const struct message *message);
 
 /* classic_once.c: is there a message with this key? */
 bool classic_has_duplicate(struct classic_queue *classic, const struct message_key *key);

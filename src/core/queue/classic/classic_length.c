@@ -2,6 +2,7 @@
 /* The classic queue keeps its length: by dropping the oldest messages, or by refusing new ones. */
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/dead.h"
+#include "core/queue/lane/retired.h"
 
 /* A policy may cut a long queue short: so many messages at a time, and as many as were published since the last time:
  * else a queue would grow while messages come faster. */
@@ -136,4 +137,22 @@ bool classic_has_room(struct lane *lane, const struct message *message)
     dispatch_now(queue);
     return !is_over(queue, 1, message->body_bytes) ||
            (waits_for_copies(queue) && queue_serves(queue));
+}
+
+/* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits. */
+bool classic_has_room_to_delay(const struct queue *queue, const struct message *message)
+{
+    uint64_t bytes = entry_bytes(message);
+    const struct lane *lane;
+
+    if (queue->settings.effective.max_delayed_bytes == QUEUE_NO_LIMIT)
+        return true;
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+        uint64_t other_bytes = lane->ready_bytes;
+        for (uint32_t reason = 0; lane->past && reason < PAST_REASONS; reason++)
+            other_bytes += lane->past->of[reason].bytes;
+        if (lane->held > 0)
+            bytes += lane->entries.bytes - MIN(other_bytes, lane->entries.bytes);
+    }
+    return bytes <= queue->settings.effective.max_delayed_bytes;
 }

@@ -13,9 +13,9 @@ uint64_t queue_undo_window_ms(const struct queue *queue)
     const struct queue_host *host = queue->host;
 
     if (!queue->settings.durable || queue->is_hidden || !stage_keeps(host->stage) ||
-        !host->events->undo_window_ms)
+        !host->events->undo_window_ms || (queue->gauge && *queue->gauge->forbids_undo))
         return 0;
-    return host->events->undo_window_ms(host);
+    return MIN(host->events->undo_window_ms(host), queue->settings.effective.undo_window_ms);
 }
 
 /* ---- one chunk. The stamp comes with the candidates, and is left with those that were retired ---- */
@@ -72,6 +72,7 @@ static void shelve(struct lane *lane, enum past_reason reason, struct stamp *sta
     shelf->bytes += stamp->bytes;
     shelf->newest_s = MAX(shelf->newest_s, stamp->second);
     lane->retired += count;
+    gauge_note(lane->entries.gauge, 0);
 }
 
 static struct entry_bits retire_chunk(struct lane *lane, uint64_t number, struct entry_bits bits,

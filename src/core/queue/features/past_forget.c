@@ -76,20 +76,41 @@ static struct retention retention_of(const struct lane *lane, enum past_reason r
     return history;
 }
 
-static bool is_due(const struct lane *lane, const struct past_shelf *shelf,
-                   const struct stamp *stamp, struct retention kept)
+/* How many of the stamp's messages are due. One stamp can be far larger than the size that is kept, so the oldest one goes in
+ * parts. */
+static uint32_t count_due(const struct lane *lane, const struct past_shelf *shelf,
+                          const struct stamp *stamp, struct retention kept, bool is_oldest)
 {
     uint32_t now_s = past_now_s(lane->host);
     uint64_t age_s = now_s - MIN(stamp->second, now_s);
+    uint32_t all = bits_count(&stamp->bits);
 
     if (stamp->is_of_transaction && age_s < TRANSACTION_S)
-        return false;
+        return 0;
     if (kept.ms == 0 && kept.bytes == 0)
-        return true;
+        return all;
     if (lane->host->shard->now_ms < lane->past->pinned_until_ms)
-        return false;
+        return 0;
     /* A stamp's messages may be from the end of its second. */
-    return kept.ms > 0 ? age_s * 1000 >= kept.ms + 1000 : shelf->bytes - stamp->bytes >= kept.bytes;
+    if (kept.ms > 0 && age_s * 1000 >= kept.ms + 1000)
+        return all;
+    if (kept.bytes == 0 || shelf->bytes <= kept.bytes)
+        return 0;
+    if (shelf->bytes - kept.bytes >= stamp->bytes)
+        return all;
+    return is_oldest ? (uint32_t)((shelf->bytes - kept.bytes) * all / stamp->bytes) : 0;
+}
+
+static void forget_first(struct lane *lane, struct stamp stamp, uint32_t count)
+{
+    uint32_t end = 0;
+    struct entry_bits first;
+
+    while (count-- > 0)
+        end = bits_next(&stamp.bits, end) + 1;
+    first = bits_range(0, end);
+    stamp.bits = bits_and(&stamp.bits, &first);
+    forget_stamp(lane, stamp);
 }
 
 /* True: more may be due. */
@@ -99,10 +120,13 @@ static bool sweep_shelf(struct lane *lane, enum past_reason reason)
     struct retention kept = retention_of(lane, reason);
     uint32_t before = shelf->stamps.count;
     uint32_t count = MIN(before, SWEEP_STAMPS);
+    bool is_oldest = true;
 
-    for (uint32_t i = 0; i < count; i++)
-        if (is_due(lane, shelf, stamp_at(&shelf->stamps, i), kept))
-            forget_stamp(lane, *stamp_at(&shelf->stamps, i));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct stamp *stamp = stamp_at(&shelf->stamps, i);
+        forget_first(lane, *stamp, count_due(lane, shelf, stamp, kept, is_oldest));
+        is_oldest &= bits_count(&stamp_at(&shelf->stamps, i)->bits) == 0;
+    }
     stamps_compact(&shelf->stamps, count);
     return count < before && shelf->stamps.count < before;
 }

@@ -234,6 +234,7 @@ static struct entry_chunk *new_chunk(struct entries *entries, struct entry_store
     chunk->spilled_page = 0;
     chunk->out = 0;
     chunk->out_bytes = 0;
+    chunk->bytes = 0;
     chunk->expected = (struct entry_bits){0};
     chunk->live = 0;
     chunk->first = 0;
@@ -245,6 +246,7 @@ static struct entry_chunk *new_chunk(struct entries *entries, struct entry_store
 
 static void free_chunk(struct entry_store *store, struct entry_chunk *chunk)
 {
+    entries_recount(chunk->owner, chunk->bytes, 0);
     list_remove(&chunk->resident);
     timer_stop(store->timers, &chunk->expiry);
     holds_free(chunk->holds, store);
@@ -378,6 +380,7 @@ void entries_set_page(struct entries *entries, struct entry_store *store, uint64
         free_chunk(store, chunk);
     put_chunk(entries, number, NULL, copy);
     entries->page_count++;
+    entries_recount(entries, 0, page_bytes(copy));
 }
 
 void entries_push_page(struct entries *entries, struct entry_store *store, uint64_t first,
@@ -392,6 +395,7 @@ void entries_push_page(struct entries *entries, struct entry_store *store, uint6
 
 static void free_page(struct entries *entries, struct entry_store *store, struct entry_page *page)
 {
+    entries_recount(entries, page_bytes(page), 0);
     page_expiry_free(page->expiry, store);
     holds_free(page->holds, store);
     pool_give(&store->pages, page);
@@ -484,6 +488,6 @@ uint64_t entries_fini(struct entries *entries, struct entry_store *store)
     return_counts_free(entries->returns);
     store->returns_bytes -= message_keys_bytes(entries->keys);
     message_keys_free(entries->keys);
-    *entries = (struct entries){0};
+    *entries = (struct entries){.gauge = entries->gauge};
     return paged;
 }

@@ -7,6 +7,7 @@
 #include "base/bug.h"
 #include "base/list.h"
 #include "core/message.h"
+#include "core/queue/index/gauge.h"
 #include "core/queue/index/message_keys.h"
 #include "core/queue/index/holds.h"
 #include "core/queue/index/old_chunks.h"
@@ -23,6 +24,7 @@ struct entry_chunk {
     uint64_t page;              /* its PAGE record, if it was a page before; else 0 */
     uint64_t spilled_page;      /* the same of entry_page.spilled_id */
     uint64_t out_bytes;         /* memory that its entries without bytes will need, about */
+    uint64_t bytes;             /* its part of entries.bytes */
     uint32_t out;               /* live entries that are MESSAGE_OUT */
     struct entry_bits expected; /* entries whose bytes were requested (load.h) */
     uint32_t live;              /* entries that are not MESSAGE_GONE */
@@ -59,6 +61,8 @@ struct entries {
     struct old_chunks *old;        /* NULL: none */
     struct return_counts *returns; /* NULL: none */
     struct message_keys *keys;     /* NULL: none */
+    struct gauge *gauge;           /* the queue's; NULL: bytes are not counted */
+    uint64_t bytes;                /* entry_bytes of all live entries, also of those in pages */
 };
 
 /* Memory for the chunks and pages of all queues of a shard. Owner: the host. */
@@ -85,6 +89,22 @@ void entry_store_fini(struct entry_store *store);
 struct entry_chunk *entries_add_chunk(struct entries *entries, struct entry_store *store);
 /* For entries_drop: the chunk of `position` has no live entry left. */
 void entries_free_chunk(struct entries *entries, struct entry_store *store, uint64_t position);
+
+/* What a message counts for limits of bytes: its image, or its body when that is a chain. */
+static inline uint64_t entry_bytes(const struct message *message)
+{
+    return MAX(message->length, message->body_bytes);
+}
+
+/* Count the bytes from now on, and tell `gauge` of each change. This visits all entries in memory. NULL ends the counting. */
+void entries_set_gauge(struct entries *entries, struct gauge *gauge);
+/* For entries_push and entries_drop, when there is a gauge. */
+void entries_count_in(struct entry_chunk *chunk, const struct message *message);
+void entries_count_out(struct entry_chunk *chunk, const struct message *message);
+/* Sets the chunk's sum from its entries, and returns it. */
+uint64_t entries_sum_chunk(struct entry_chunk *chunk);
+/* Something that counted `old_bytes` counts `new_bytes` now. Without a gauge this does nothing. */
+void entries_recount(struct entries *entries, uint64_t old_bytes, uint64_t new_bytes);
 
 /* Where the ring has the chunk of `position`, which is in [head, tail]. */
 static inline struct entry_chunk **entries_slot(const struct entries *entries, uint64_t position)
@@ -129,6 +149,8 @@ static inline uint64_t entries_push(struct entries *entries, struct entry_store 
         chunk = entries_add_chunk(entries, store);
     chunk->messages[index] = *message;
     chunk->live++;
+    if (UNLIKELY(entries->gauge != NULL))
+        entries_count_in(chunk, message);
     return entries->tail++;
 }
 
@@ -152,6 +174,8 @@ static inline void entries_drop(struct entries *entries, struct entry_store *sto
 
     DEBUG_BUG_ON(chunk != entries_chunk(entries, position) || chunk->live == 0,
                  "entry %llu dropped twice", (unsigned long long)position);
+    if (UNLIKELY(entries->gauge != NULL))
+        entries_count_out(chunk, entry);
     chunk->messages[position % ENTRIES_PER_CHUNK].state = MESSAGE_GONE;
     if (UNLIKELY(--chunk->live == 0))
         entries_free_chunk(entries, store, position);

@@ -56,6 +56,7 @@ struct entry_page {
     struct page_expiry *expiry;  /* when entries expire (expiry.h); NULL: never */
     struct holds *holds;         /* until when entries are held back (holds.h); NULL: none is */
     bool is_loading;             /* the record is being read */
+    uint32_t head_bytes;         /* names and properties of the live entries, shared like bodies */
 };
 
 static inline bool bits_has(const struct entry_bits *bits, uint32_t i)
@@ -116,7 +117,13 @@ static inline uint64_t page_ready_bytes(const struct entry_page *page)
     return live ? page->body_bytes * ready / live : 0;
 }
 
-/* Remove the entries `gone`, all of which are live, and their share of `body_bytes`. */
+/* What its live entries count for limits of bytes. */
+static inline uint64_t page_bytes(const struct entry_page *page)
+{
+    return page->body_bytes + page->head_bytes;
+}
+
+/* Remove the entries `gone`, all of which are live, and their share of the bytes. */
 void page_take(struct entry_page *page, const struct entry_bits *gone);
 
 #endif

@@ -42,4 +42,5 @@ void page_take(struct entry_page *page, const struct entry_bits *gone)
     page->live = bits_without(&page->live, gone);
     page->unacked = bits_without(&page->unacked, gone);
     page->body_bytes -= share;
+    page->head_bytes -= live ? (uint32_t)((uint64_t)page->head_bytes * bits_count(gone) / live) : 0;
 }

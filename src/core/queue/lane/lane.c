@@ -13,6 +13,7 @@ void lane_init(struct lane *lane, struct queue *queue, struct queue_host *host,
     lane->host = host;
     lane->number = number;
     lane->incarnation = incarnation | (uint64_t)number << LANE_SHIFT;
+    lane->entries.gauge = queue->gauge;
     lane->deferred_from = NOTHING_DEFERRED;
     list_init(&lane->unmoved);
 }

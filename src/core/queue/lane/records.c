@@ -46,6 +46,7 @@ void remove_from_page(struct lane *lane, struct entry_page *page, uint64_t numbe
                       const struct entry_bits *gone, struct gone_run *run)
 {
     uint64_t ready_bytes = page_ready_bytes(page);
+    uint64_t bytes = page_bytes(page);
     struct entry_bits kept = bits_and(gone, &page->kept);
 
     for (uint32_t i = 0, end; bits_next_run(lane->queue->copy ? gone : &kept, &i, &end); i = end)
@@ -54,6 +55,7 @@ void remove_from_page(struct lane *lane, struct entry_page *page, uint64_t numbe
         log_settled(lane->host->spill->stream, bits_count(gone) - bits_count(&kept));
     lane->host->messages -= bits_count(gone);
     page_take(page, gone);
+    entries_recount(&lane->entries, bytes, page_bytes(page));
     lane->ready_bytes += page_ready_bytes(page) - ready_bytes;
     if (bits_count(&page->live) == 0)
         entries_free_page(&lane->entries, &lane->host->store, number);

@@ -80,6 +80,8 @@ struct queue_host_events {
     bool (*needs_rising_times)(const struct queue_host *host);
     /* How long purged messages and deleted queues are kept now. NULL: not at all. */
     uint64_t (*undo_window_ms)(const struct queue_host *host);
+    /* The shard starts to use the queue or replica, or has given it other settings. This function is optional. */
+    void (*configured)(struct queue *queue);
     /* Something has happened to a marked message (stories.h). */
     void (*traced)(struct queue *queue, const struct story_event *event);
 };

@@ -64,6 +64,12 @@ static void free_effective(const struct queue_effective *effective)
     str_free(effective->fair_header);
 }
 
+void queue_tell_configured(struct queue *queue)
+{
+    if (queue->host->events->configured)
+        queue->host->events->configured(queue);
+}
+
 void queue_set_effective(struct queue *queue, const struct queue_effective *effective)
 {
     struct queue_effective old = queue->settings.effective;
@@ -73,6 +79,7 @@ void queue_set_effective(struct queue *queue, const struct queue_effective *effe
     if (queue->type_ops->configure)
         queue->type_ops->configure(queue, &old);
     free_effective(&old);
+    queue_tell_configured(queue);
     queue_mark_dirty(queue); /* it may be too long now */
     if (old.expires_ms != effective->expires_ms) {
         timer_stop(&queue->host->shard->timers, &queue->idle_timer);
@@ -136,6 +143,7 @@ void queue_attach(struct queue *queue)
 {
     if (queue->type_ops->attach)
         queue->type_ops->attach(queue);
+    queue_tell_configured(queue);
     if (!queue->is_plain)
         queue_mark_dirty(queue); /* after a crash it may be too long */
     if (queue_count(queue).ready > 0)

@@ -44,7 +44,7 @@ struct stream_effective {
     bool skips_damage;       /* readers pass over damaged chunks */
 };
 
-/* How much of something is kept: a time or a size. Both 0: nothing. */
+/* How much of something is kept: a time, a size, or as much as both allow. Both 0: nothing. */
 struct retention {
     uint64_t ms;
     uint64_t bytes;
@@ -75,6 +75,9 @@ struct queue_effective {
     uint64_t
         ack_timeout_ms; /* of its deliveries; QUEUE_NO_LIMIT: that of the node (queue_table.ack_limits) */
 
+    uint64_t max_delayed_bytes; /* of messages with a delivery time; QUEUE_NO_LIMIT: any */
+    uint64_t undo_window_ms;    /* at most; QUEUE_NO_LIMIT: that of the node */
+
     /* docs/beyond.md. 0, or a string without data: the feature is off. */
     bool is_paused;           /* it delivers nothing */
     bool is_traced;           /* it reports what happens to marked messages */
@@ -94,6 +97,8 @@ struct queue_effective {
         .max_length = QUEUE_NO_LIMIT,                                                              \
         .max_bytes = QUEUE_NO_LIMIT,                                                               \
         .stream = {.max_age_ms = QUEUE_NO_TTL, .segment_bytes = 500000000, .filter_bytes = 16},    \
+        .max_delayed_bytes = QUEUE_NO_LIMIT,                                                       \
+        .undo_window_ms = QUEUE_NO_LIMIT,                                                          \
         .delivery_limit = QUEUE_NO_LIMIT,                                                          \
         .ack_timeout_ms = QUEUE_NO_LIMIT})
 
@@ -218,6 +223,7 @@ struct queue {
     struct queue_scheduler
         *scheduler; /* scheduler.h; NULL: it delivers in the order of positions */
     struct queue_extension *extensions; /* extension.h */
+    struct gauge *gauge;                /* NULL: its bytes are not counted */
 };
 
 /* A walk over all entries of a host's queues that takes several turns. Between two turns everything
@@ -370,6 +376,9 @@ static inline void queue_mark_dirty(struct queue *queue)
 
 /* A policy has changed: from now on this holds. Copied. */
 void queue_set_effective(struct queue *queue, const struct queue_effective *effective);
+
+/* Call host->events->configured. */
+void queue_tell_configured(struct queue *queue);
 
 /* The queue was used (get, declare, end of its last consumer): x-expires starts anew. */
 void queue_touch(struct queue *queue);

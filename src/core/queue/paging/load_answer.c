@@ -161,6 +161,8 @@ static void install_page(struct lane *lane, const struct load_request *load)
         chunk->out_bytes += queue_out_bytes(message);
         chunk->live++;
     }
+    if (lane->entries.gauge)
+        entries_recount(&lane->entries, 0, entries_sum_chunk(chunk));
     chunk->out = chunk->live;
     chunk->page = page.id;
     chunk->spilled_page = page.spilled_id;

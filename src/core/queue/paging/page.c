@@ -147,6 +147,8 @@ static void describe_chunk(const struct lane *lane, const struct entry_chunk *ch
         if (message->flags & MESSAGE_REDELIVERED)
             bits_set(&page->redelivered, i);
         page->body_bytes += message->body_bytes;
+        page->head_bytes += (uint32_t)MIN(entry_bytes(message) - message->body_bytes,
+                                          (uint64_t)UINT32_MAX / ENTRIES_PER_CHUNK);
         add_body_to_page(page, i, chunk->bodies[i], message->offset);
         if (message->expires_ms != 0 &&
             (page->expires_ms == 0 || message->expires_ms < page->expires_ms))

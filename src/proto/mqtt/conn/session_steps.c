@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "broker/events/client_audit.h"
 #include "broker/limits/alarm.h"
+#include "broker/limits/share.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/session/access.h"
 #include "broker/state/drops.h"
@@ -232,8 +233,8 @@ static bool must_will_wait(struct mqtt_session *session)
 {
     const struct broker_shard *broker = session->shard->broker;
 
-    if (node_alarms(broker->node) == 0 || broker->shard->stopping || session->next ||
-        !is_will_due(session))
+    if (vhost_alarms(broker->node, session->vhost) == 0 || broker->shard->stopping ||
+        session->next || !is_will_due(session))
         return false;
     mqtt_session_wake_in(session, ALARM_POLL_MS);
     return true;
@@ -245,8 +246,9 @@ static void limit_wills_in_alarm(struct mqtt_session *session)
     struct mqtt_usage *usage = mqtt_usage_of(session->shard->service, session->vhost);
     const struct node *node = session->shard->broker->node;
     size_t bytes = session->record.will.len;
-    bool has_alarm = node_alarms(node) != 0;
-    uint64_t period = alarm_periods(node);
+    const struct share *share = session->vhost->share;
+    bool has_alarm = vhost_alarms(node, session->vhost) != 0;
+    uint64_t period = alarm_periods(node) + (share ? share->periods : 0);
 
     if (atomic_exchange(&usage->alarm_period, period) != period || !has_alarm)
         usage->wills_in_alarm = 0;

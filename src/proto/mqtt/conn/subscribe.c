@@ -121,7 +121,7 @@ static size_t enqueue_one(struct mqtt_conn *conn, const struct wish *wish,
 /* Each SUBSCRIBE makes new copies, so a subscriber can fill memory and disk, too. */
 static bool may_copy(struct mqtt_conn *conn, struct mqtt_usage *usage)
 {
-    if (node_alarms(conn->client.broker->node) == 0) {
+    if (flow_alarms(&conn->client.flow) == 0) {
         conn->copied_in_alarm = 0;
         usage->copied_in_alarm = 0;
     }
@@ -133,7 +133,7 @@ static bool may_copy(struct mqtt_conn *conn, struct mqtt_usage *usage)
 static void count_copy(struct mqtt_conn *conn, struct mqtt_usage *usage, size_t bytes)
 {
     conn->client.flow.may_be_congested = true;
-    if (node_alarms(conn->client.broker->node) == 0)
+    if (flow_alarms(&conn->client.flow) == 0)
         return;
     conn->copied_in_alarm += bytes;
     if (conn->session->record.expiry_s > 0)

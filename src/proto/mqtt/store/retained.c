@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "broker/limits/share.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
 #include "core/table.h"
@@ -188,13 +189,15 @@ struct str retained_get(struct broker_shard *here, const struct vhost *vhost, st
 
 /* ---- the index ---- */
 
-static void count_change(struct retained_index *index, const struct vhost *vhost,
+static void count_change(struct retained_index *index, struct node *node, const struct vhost *vhost,
                          uint64_t bytes_before)
 {
     struct mqtt_service *service = CONTAINER_OF(index, struct mqtt_service, retained);
 
-    if (index->bytes != bytes_before)
-        mqtt_usage_of(service, vhost)->retained_bytes += index->bytes - bytes_before;
+    if (index->bytes == bytes_before)
+        return;
+    mqtt_usage_of(service, vhost)->retained_bytes += index->bytes - bytes_before;
+    share_recount_kind(share_of(node, vhost), SHARE_RETAINED, bytes_before, index->bytes);
 }
 
 void retained_follow(struct retained_index *index, struct broker_shard *here,
@@ -205,7 +208,7 @@ void retained_follow(struct retained_index *index, struct broker_shard *here,
     const struct retained_facts old = retained_index_set(index, vhost, key, &head.facts);
     char text[PIECE_NAME_MAX];
 
-    count_change(index, vhost, bytes_before);
+    count_change(index, here->node, vhost, bytes_before);
     if (here->follows_others || old.version == head.facts.version)
         return;
     for (uint64_t i = 1; i < piece_count(&old); i++)
@@ -261,7 +264,7 @@ static void search_slice(struct deferred *work, struct shard *shard)
     bool has_more = retained_index_continue(search->index, &search->cursor, SEARCH_STEPS, add_any,
                                             &search->found);
 
-    count_change(search->index, search->cursor.vhost,
+    count_change(search->index, broker_of(shard)->node, search->cursor.vhost,
                  bytes_before); /* it frees levels that it had pinned */
     if (has_more)
         shard_defer(shard, work, search_slice);
@@ -321,7 +324,7 @@ static bool sweep_some(struct sweep *sweep, struct broker_shard *here, const str
     sweep->cursor.vhost = vhost;
     has_more = retained_index_continue(sweep->index, &sweep->cursor, SWEEP_STEPS,
                                        is_deleted ? add_any : add_expiring, &keys);
-    count_change(sweep->index, vhost, bytes_before);
+    count_change(sweep->index, here->node, vhost, bytes_before);
     for (struct cursor in = cursor_of(keys.data, keys.len); cursor_left(&in) > 0;)
         if (is_deleted)
             retained_index_set(sweep->index, vhost, cursor_shortstr(&in),

@@ -254,8 +254,8 @@ static const struct command commands[] = {
      .method = "PUT",
      .path = "/api/vhost-limits/$p",
      .body = vhost_limits_body,
-     .help = "set the limits of a virtual host: {\"max-connections\": 100, \"max-queues\": 1000}; "
-             "negative means no limit"},
+     .help = "set the limits of a virtual host: {\"max-connections\": 100, \"max-queues\": 1000, "
+             "\"max-bytes\": 1000000000}; negative means no limit"},
     {.name = "clear_vhost_limits",
      .usage = "[-p <vhost>]",
      .banner = "Clearing vhost \"$p\" limits ...",

@@ -122,6 +122,19 @@ static const struct command commands[] = {
      .body = limits_body,
      .help = "limit a queue's publish rate per second: {\"max-publish-rate\": 100}; {} removes the "
              "limit"},
+    {.name = "list_vhost_usage",
+     .usage = "[<column> ...]",
+     .most = ARGUMENTS_MAX,
+     .banner = "Listing the use of max-bytes ...",
+     .method = "GET",
+     .path = "/api/vhost-usage",
+     .columns =
+         "vhost node bytes max_bytes limit_reached queues streams delayed retained histories "
+         "undo exchanges transactions",
+     .more_columns = "vhost node bytes max_bytes limit_reached queues streams delayed retained "
+                     "histories undo exchanges transactions",
+     .help =
+         "show what virtual hosts use of their max-bytes on each node, and what holds the bytes"},
     {.name = "extend_lease",
      .usage = "[-p <vhost>] <queue> <seconds>",
      .least = 2,

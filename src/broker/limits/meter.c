@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A queue counts in its own memory, and reports to the share once a turn. */
+#include "broker/limits/meter.h"
+
+#include "base/mem.h"
+#include "broker/limits/share.h"
+#include "broker/state/service.h"
+#include "core/queue/lane/retired.h"
+#include "core/queue/model/extension.h"
+#include "core/stream/stream.h"
+
+/* A queue that has taken so much reports at once. Else all connections that one turn reads would get past the limit. */
+#define REPORT_BYTES (64U * 1024U)
+
+/* Owner: its queue. Thread: the queue's shard. Freed by: meter_free. */
+struct meter {
+    struct queue_extension extension;
+    struct gauge gauge;
+    struct queue *queue;
+    struct share *share;
+    struct list changed; /* on meters.changed */
+    uint64_t added_bytes;
+    struct share_bytes reported;
+};
+
+/* Owner: the broker_shard. Thread: its shard. */
+struct meters {
+    struct list changed;
+};
+
+static struct meters *meters_of(const struct broker_shard *here)
+{
+    return here->services[SERVICE_SHARES];
+}
+
+/* ---- measuring ---- */
+
+/* The lane's sum is exact. Its past knows only bodies and a fixed overhead, so the split between the kinds is an estimate. */
+static void measure_lane(const struct lane *lane, struct share_bytes *out)
+{
+    uint64_t bytes = lane->entries.bytes;
+    uint64_t purged_bytes = lane->past ? lane->past->of[PAST_PURGED].bytes : 0;
+    uint64_t acked_bytes = lane->past ? lane->past->of[PAST_ACKED].bytes : 0;
+    uint64_t past_bytes = MIN(purged_bytes + acked_bytes, bytes);
+
+    if (lane->retired == lane->ready + lane->unacked && past_bytes > 0)
+        past_bytes = bytes;
+    purged_bytes = acked_bytes == 0 ? past_bytes : MIN(purged_bytes, past_bytes);
+    out->of[SHARE_UNDO] += purged_bytes;
+    out->of[SHARE_HISTORIES] += past_bytes - purged_bytes;
+    out->of[lane->queue->is_hidden ? SHARE_DELAYED : SHARE_QUEUES] += bytes - past_bytes;
+}
+
+static void report(struct meter *meter)
+{
+    const struct stream_queue *stream = stream_of(meter->queue);
+    struct share_bytes now = {0};
+    const struct lane *lane;
+
+    if (stream)
+        now.of[SHARE_STREAMS] = stream->tape.end.position - tape_start(&stream->tape);
+    for (uint32_t i = 0; (lane = queue_lane(meter->queue, i)); i++)
+        measure_lane(lane, &now);
+    share_recount(meter->share, &meter->reported, &now);
+    meter->reported = now;
+    meter->added_bytes = 0;
+}
+
+static void on_changed(struct gauge *gauge, uint64_t added_bytes)
+{
+    struct meter *meter = CONTAINER_OF(gauge, struct meter, gauge);
+
+    if (!list_is_linked(&meter->changed))
+        list_push_back(&meters_of(broker_of(meter->queue->host->shard))->changed, &meter->changed);
+    meter->added_bytes += added_bytes;
+    if (meter->added_bytes >= REPORT_BYTES)
+        report(meter);
+}
+
+void meters_report(struct broker_shard *here)
+{
+    struct list *link;
+
+    while ((link = list_pop_front(&meters_of(here)->changed)))
+        report(CONTAINER_OF(link, struct meter, changed));
+}
+
+bool meters_are_due(const struct broker_shard *here)
+{
+    return !list_is_empty(&meters_of(here)->changed);
+}
+
+/* ---- life ---- */
+
+void meters_init(struct broker_shard *here)
+{
+    struct meters *meters = shard_service_new(here, SERVICE_SHARES, sizeof *meters);
+
+    list_init(&meters->changed);
+}
+
+static void set_gauge(struct queue *queue, struct gauge *gauge)
+{
+    struct stream_queue *stream = stream_of(queue);
+    struct lane *lane;
+
+    queue->gauge = gauge;
+    if (stream)
+        stream->tape.gauge = gauge;
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        entries_set_gauge(&lane->entries, gauge);
+}
+
+static void meter_free(struct queue *queue)
+{
+    struct meter *meter = CONTAINER_OF(queue->gauge, struct meter, gauge);
+
+    set_gauge(queue, NULL);
+    share_recount(meter->share, &meter->reported, &(struct share_bytes){0});
+    list_remove(&meter->changed);
+    queue_remove_extension(queue, &meter->extension);
+    mem_free(meter);
+}
+
+static void meter_new(struct queue *queue, struct share *share)
+{
+    struct meter *meter = mem_alloc_zero(sizeof *meter);
+
+    meter->gauge = (struct gauge){.changed = on_changed, .forbids_undo = &share->forbids_undo};
+    meter->queue = queue;
+    meter->share = share;
+    list_init(&meter->changed);
+    queue_add_extension(queue, &meter->extension, meter_free);
+    set_gauge(queue, &meter->gauge);
+    report(meter);
+}
+
+bool meter_is_needed(const struct vhost *vhost, const struct queue_effective *effective)
+{
+    return share_if_limited(vhost) || effective->max_delayed_bytes != QUEUE_NO_LIMIT;
+}
+
+/* A queue that outlives its vhost for a moment does not count for a later vhost of that name. */
+void meter_follow(struct queue *queue)
+{
+    struct node *node = broker_of(queue->host->shard)->node;
+    const struct vhost *vhost = catalog_find_vhost(node->catalog, queue->vhost);
+    bool needs_meter = vhost && vhost->incarnation < (queue->ref.incarnation & LANE_REST) &&
+                       meter_is_needed(vhost, &queue->settings.effective);
+
+    if (needs_meter && !queue->gauge)
+        meter_new(queue, share_of(node, vhost));
+    else if (!needs_meter && queue->gauge)
+        meter_free(queue);
+}

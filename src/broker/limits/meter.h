@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A meter adds what one queue, replica or stream stores to the share of its vhost (share.h). */
+#ifndef TOKKI_BROKER_METER_H
+#define TOKKI_BROKER_METER_H
+
+#include "broker/state/broker_shard.h"
+
+/* Does a limit of bytes hold for a queue with these settings? Thread: any. */
+bool meter_is_needed(const struct vhost *vhost, const struct queue_effective *effective);
+/* Give the queue a meter if it needs one, and else take its meter away. This is
+ * queue_host_events.configured. */
+void meter_follow(struct queue *queue);
+
+/* ---- for node/services.c ---- */
+
+void meters_init(struct broker_shard *here);
+/* The queues that have changed in this turn report. Idle queues cost nothing. */
+void meters_report(struct broker_shard *here);
+bool meters_are_due(const struct broker_shard *here);
+
+#endif

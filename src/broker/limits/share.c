@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The sums of a vhost are atomics, so a shard that changes one never waits for another. */
+#include "broker/limits/share.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/limits/alarm.h"
+#include "broker/limits/entry.h"
+#include "broker/state/broker_shard.h"
+#include "broker/state/peers.h"
+#include "broker/state/service.h"
+
+/* Open transactions may exceed the limit while together they hold less than this part of it. So a publisher of small
+ * transactions is blocked between two of them, and is not refused in the middle of one. */
+#define TRANSACTIONS_PART 8U
+
+/* Owner: the node. Thread: any. */
+struct shares {
+    pthread_mutex_t mutex; /* of those who add a share */
+    struct share *_Atomic first;
+    _Atomic uint64_t changes;
+    _Atomic bool is_stopping; /* the node frees its queues, which does not unblock anybody */
+};
+
+static struct shares *shares_of(const struct node *node)
+{
+    return node->services[SERVICE_SHARES];
+}
+
+const char *share_kind_name(enum share_kind kind)
+{
+    static const char *const names[SHARE_KINDS] = {
+        [SHARE_QUEUES] = "queues",       [SHARE_STREAMS] = "streams",
+        [SHARE_DELAYED] = "delayed",     [SHARE_RETAINED] = "retained",
+        [SHARE_HISTORIES] = "histories", [SHARE_UNDO] = "undo",
+        [SHARE_EXCHANGES] = "exchanges", [SHARE_TRANSACTIONS] = "transactions"};
+
+    return names[kind];
+}
+
+/* ---- life ---- */
+
+void shares_init(struct node *node)
+{
+    struct shares *shares = node_service_new(node, SERVICE_SHARES, sizeof *shares);
+
+    pthread_mutex_init(&shares->mutex, NULL);
+}
+
+void shares_stop(struct broker_shard *here)
+{
+    shares_of(here->node)->is_stopping = true;
+}
+
+void shares_free(struct node *node)
+{
+    struct shares *shares = shares_of(node);
+    struct share *share;
+
+    while ((share = shares->first)) {
+        shares->first = share->next;
+        mem_free(share);
+    }
+    pthread_mutex_destroy(&shares->mutex);
+}
+
+struct share *share_of(struct node *node, const struct vhost *vhost)
+{
+    struct shares *shares = shares_of(node);
+
+    if (vhost->share)
+        return vhost->share;
+    pthread_mutex_lock(&shares->mutex);
+    if (!vhost->share) {
+        struct share *share = mem_alloc_zero(sizeof *share);
+        share->next = shares->first;
+        share->node = node;
+        share->vhost = (struct vhost *)(uintptr_t)vhost; /* only the broker's atomics change */
+        share->limit_bytes = SHARE_NO_LIMIT;
+        share->vhost->share = share;
+        shares->first = share;
+    }
+    pthread_mutex_unlock(&shares->mutex);
+    return vhost->share;
+}
+
+struct share *share_if_limited(const struct vhost *vhost)
+{
+    struct share *share = vhost->share;
+
+    return share && share->limit_bytes != SHARE_NO_LIMIT ? share : NULL;
+}
+
+struct share *shares_first(const struct node *node)
+{
+    return shares_of(node)->first;
+}
+
+/* ---- alarms ---- */
+
+/* False: it was so already. */
+static bool change_alarm(struct share *share, enum alarm alarm, bool on)
+{
+    uint32_t bit = (uint32_t)alarm;
+    uint32_t before = on ? atomic_fetch_or(&share->vhost->alarms, bit)
+                         : atomic_fetch_and(&share->vhost->alarms, ~bit);
+
+    if (((before & bit) != 0) == on)
+        return false;
+    share->periods += on;
+    shares_of(share->node)->changes++;
+    alarm_wake_shards(share->node);
+    return true;
+}
+
+/* Two threads may act on different sums at once. Each looks again after its change, so the last one leaves the truth. */
+static void compare_with_limit(struct share *share)
+{
+    while (!shares_of(share->node)->is_stopping) {
+        uint64_t limit_bytes = share->limit_bytes;
+        uint64_t firm_bytes = share->firm_bytes;
+        bool is_full = firm_bytes >= limit_bytes;
+        bool forbids_undo = firm_bytes + share->bytes[SHARE_UNDO] >= limit_bytes;
+
+        if (forbids_undo != share->forbids_undo)
+            share->forbids_undo = forbids_undo;
+        else if (is_full == ((share->vhost->alarms & ALARM_SHARE) != 0))
+            return;
+        else if (change_alarm(share, ALARM_SHARE, is_full) && is_full)
+            log_warn_rarely("a vhost has reached max-bytes, so its publishers are blocked. Consume "
+                            "or purge messages, or raise the limit; list_vhost_usage shows what "
+                            "holds the bytes",
+                            "vhost='%.*s' bytes=%llu limit=%llu", STR_ARG(share->vhost->name),
+                            (unsigned long long)firm_bytes, (unsigned long long)limit_bytes);
+    }
+}
+
+void share_count_peer(struct share *share, bool is_full)
+{
+    share->full_peers = is_full ? share->full_peers + 1 : share->full_peers - 1;
+    (void)change_alarm(share, ALARM_FAR_SHARE, share->full_peers > 0);
+}
+
+uint64_t shares_changes(const struct node *node)
+{
+    return shares_of(node)->changes;
+}
+
+uint32_t vhost_alarms_by_name(struct node *node, struct str vhost)
+{
+    struct reclaim_pin pin;
+    uint32_t alarms;
+
+    reclaim_pin(node->reclaim, &pin);
+    alarms = vhost_alarms(node, catalog_find_vhost(node->catalog, vhost));
+    reclaim_unpin(node->reclaim, &pin);
+    return alarms;
+}
+
+/* ---- counting ---- */
+
+/* The differences wrap around, and so subtract. */
+void share_recount(struct share *share, const struct share_bytes *old,
+                   const struct share_bytes *now)
+{
+    uint64_t more_firm_bytes = 0;
+
+    for (uint32_t kind = 0; kind < SHARE_KINDS; kind++) {
+        uint64_t more_bytes = now->of[kind] - old->of[kind];
+        if (more_bytes != 0)
+            share->bytes[kind] += more_bytes;
+        if (kind != SHARE_UNDO)
+            more_firm_bytes += more_bytes;
+    }
+    if (more_firm_bytes != 0)
+        share->firm_bytes += more_firm_bytes;
+    compare_with_limit(share);
+}
+
+void share_recount_kind(struct share *share, enum share_kind kind, uint64_t old_bytes,
+                        uint64_t new_bytes)
+{
+    struct share_bytes old = {0};
+    struct share_bytes now = {0};
+
+    old.of[kind] = old_bytes;
+    now.of[kind] = new_bytes;
+    share_recount(share, &old, &now);
+}
+
+/* ---- the limit ---- */
+
+void share_follow_limit(struct node *node, const struct vhost *vhost)
+{
+    uint64_t limit_bytes = vhost_limit(catalog_view(vhost), STR(LIMIT_BYTES));
+    struct share *share = limit_bytes == SHARE_NO_LIMIT ? vhost->share : share_of(node, vhost);
+
+    if (!share)
+        return;
+    share->limit_bytes = limit_bytes;
+    compare_with_limit(share);
+}
+
+int share_check_limit(const struct node *node, int64_t limit_bytes, struct refusal *refusal)
+{
+    if (limit_bytes >= 0 && peers_have_older(node, PEER_VERSION_0_12))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "max-bytes needs version 0.12.0 on all nodes: upgrade the cluster first");
+    return 0;
+}
+
+/* ---- open transactions ---- */
+
+/* Transactions alone never reach the limit, so consumers can always end a block that holds up a commit. */
+int share_take_for_transaction(struct share_claim *claim, const struct vhost *vhost, uint64_t bytes,
+                               struct refusal *refusal)
+{
+    struct share *share = share_if_limited(vhost);
+    uint64_t limit_bytes;
+    bool is_full;
+
+    if (LIKELY(!share))
+        return 0;
+    limit_bytes = share->limit_bytes;
+    is_full = share->firm_bytes + bytes >= limit_bytes || (vhost->alarms & ALARM_FAR_SHARE);
+    if (is_full && share->bytes[SHARE_TRANSACTIONS] + bytes > limit_bytes / TRANSACTIONS_PART)
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "the transaction does not fit into max-bytes (%llu) of vhost '%.*s'",
+                      (unsigned long long)limit_bytes, STR_ARG(vhost->name));
+    claim->share = share;
+    claim->bytes += bytes;
+    share_recount_kind(share, SHARE_TRANSACTIONS, 0, bytes);
+    return 0;
+}
+
+void share_give_back(struct share_claim *claim)
+{
+    if (claim->share)
+        share_recount_kind(claim->share, SHARE_TRANSACTIONS, claim->bytes, 0);
+    *claim = (struct share_claim){0};
+}

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A vhost's share of a node: the bytes that it makes the node keep, and their limit, max-bytes. */
+#ifndef TOKKI_BROKER_SHARE_H
+#define TOKKI_BROKER_SHARE_H
+
+#include "broker/state/node.h"
+#include "core/refusal.h"
+
+#define LIMIT_BYTES "max-bytes"
+#define SHARE_NO_LIMIT UINT64_MAX
+
+/* Whoever keeps messages for a vhost adds their bytes to its share, and takes them off again; meter.h does that for queues.
+ * Nothing is stored: a start counts what it has restored. Two things follow from the sum:
+ *
+ *     all bytes reach the limit                 purges and deleted queues are not kept for undo any more
+ *     all but those kept for undo reach it      the vhost has ALARM_SHARE, which blocks its publishers like any alarm
+ *
+ * The limit never drops a message, and never holds one that the broker has already: a replica, a dead letter, a due message.
+ * A publisher on any node may feed this node's queues, so the other nodes raise ALARM_FAR_SHARE (proto/peer/full_shares.h). */
+enum share_kind {
+    SHARE_QUEUES,
+    SHARE_STREAMS,
+    SHARE_DELAYED,  /* in delayed exchanges */
+    SHARE_RETAINED, /* by MQTT */
+    SHARE_HISTORIES,
+    SHARE_UNDO,
+    SHARE_EXCHANGES, /* recent messages, and keys for deduplication */
+    SHARE_TRANSACTIONS,
+    SHARE_KINDS,
+};
+
+struct share_bytes {
+    uint64_t of[SHARE_KINDS];
+};
+
+/* Owner: the node, in a list that only grows, like that of the vhosts' handles. Thread: any. Freed by: shares_free. */
+struct share {
+    struct share *next;
+    struct node *node;
+    struct vhost *vhost;
+    _Atomic uint64_t limit_bytes; /* written by the catalog's shard */
+    _Atomic uint64_t bytes[SHARE_KINDS];
+    _Atomic uint64_t firm_bytes; /* the sum of all kinds but SHARE_UNDO */
+    _Atomic uint64_t periods;    /* how often one of the vhost's alarms was set */
+    _Atomic bool forbids_undo;
+
+    /* The link shard's. */
+    uint32_t full_peers; /* other nodes on which the vhost is at its limit */
+    bool was_told_full;  /* what the other nodes have heard of this one */
+};
+
+/* "queues", as the API and the metrics name it. */
+const char *share_kind_name(enum share_kind kind);
+
+/* The vhost's share, which is made if it has none yet. */
+struct share *share_of(struct node *node, const struct vhost *vhost);
+/* The same for a vhost that has the limit. Else NULL. */
+struct share *share_if_limited(const struct vhost *vhost);
+/* The newest of all shares; `next` leads to the others. */
+struct share *shares_first(const struct node *node);
+
+/* Something that has counted `old` counts `now`. */
+void share_recount(struct share *share, const struct share_bytes *old,
+                   const struct share_bytes *now);
+/* The same for one kind. */
+void share_recount_kind(struct share *share, enum share_kind kind, uint64_t old_bytes,
+                        uint64_t new_bytes);
+
+/* The vhost's limits may have changed. Thread: the catalog's writer, after its commit. */
+void share_follow_limit(struct node *node, const struct vhost *vhost);
+/* May max-bytes get this value? ERR_REFUSED: the cluster has an older node, which would not keep to it. */
+MUST_CHECK int share_check_limit(const struct node *node, int64_t limit_bytes,
+                                 struct refusal *refusal);
+
+/* Another node has reached the limit, or is below it again. Thread: the link shard. */
+void share_count_peer(struct share *share, bool is_full);
+/* This number rises whenever an alarm of a vhost is set or cleared. */
+uint64_t shares_changes(const struct node *node);
+/* vhost_alarms for a thread that is no shard. */
+uint32_t vhost_alarms_by_name(struct node *node, struct str vhost);
+
+/* ---- open transactions ---- */
+
+/* What one transaction has taken. {0}: nothing. Owner: the transaction. */
+struct share_claim {
+    struct share *share;
+    uint64_t bytes;
+};
+
+/* The transaction is to keep a message of so many bytes. ERR_REFUSED: it does not fit, and the transaction must end. */
+MUST_CHECK int share_take_for_transaction(struct share_claim *claim, const struct vhost *vhost,
+                                          uint64_t bytes, struct refusal *refusal);
+/* The transaction has handed over or dropped its messages. */
+void share_give_back(struct share_claim *claim);
+
+/* ---- for node/services.c ---- */
+
+void shares_init(struct node *node);
+void shares_stop(struct broker_shard *here);
+void shares_free(struct node *node);
+
+#endif

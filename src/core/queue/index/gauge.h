@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A gauge tells its owner when the bytes that a queue stores have changed. */
+#ifndef TOKKI_CORE_QUEUE_INDEX_GAUGE_H
+#define TOKKI_CORE_QUEUE_INDEX_GAUGE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Only a queue that is under a limit of bytes has a gauge. Any other queue counts nothing, and pays a test for NULL.
+ *
+ * Owner: the broker (broker/limits/meter.c). Thread: the queue's shard. Freed by: queue_free, as an extension. */
+struct gauge {
+    /* This is called in the middle of an operation on the queue, so it must not change the queue. */
+    void (*changed)(struct gauge *gauge, uint64_t added_bytes);
+    const _Atomic bool *forbids_undo; /* while this is true, purged messages are not kept */
+};
+
+/* `gauge` may be NULL. */
+static inline void gauge_note(struct gauge *gauge, uint64_t added_bytes)
+{
+    if (gauge)
+        gauge->changed(gauge, added_bytes);
+}
+
+#endif

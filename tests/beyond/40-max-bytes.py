@@ -1,0 +1,264 @@
+# SPDX-License-Identifier: Apache-2.0
+# The vhost limit max-bytes counts all that a vhost keeps, and blocks its publishers and nobody else.
+import atexit
+import json
+import re
+
+import metrics
+import mqtt_wire
+import stomp_client
+from broker import free_port
+from configured import Configured
+from harness import check, eq, main, until
+from tenants import *
+
+MQTT, STOMP = free_port(), free_port()
+broker = Configured(
+    f"mqtt.listeners.tcp.1 = {MQTT}\nstomp.listeners.tcp.1 = {STOMP}\n",
+    options=["--queue-memory=1MiB", "--metrics-port=0"],
+    plugins="[rabbitmq_management,rabbitmq_prometheus,rabbitmq_mqtt,rabbitmq_stomp].",
+)
+atexit.register(broker.remove)
+DELAYED = "x-delayed-message", {"x-delayed-type": "fanout"}
+TOO_LARGE = re.compile(r"the transaction does not fit into max-bytes \(1048576\) of vhost")
+
+
+def is_held_by(tenant, kind):
+    row = tenant.usage()
+    assert row["limit_reached"] and MIB <= row[kind] == row["bytes"] < MIB + 64 * KIB, row
+
+
+@check
+def only_the_publishers_of_a_full_vhost_are_blocked():
+    tenant, other = Tenant(broker), Tenant(broker, None)
+    publisher, queue = tenant.channel(), tenant.queue()
+    eq(fill(publisher, "", queue), 32)
+    is_held_by(tenant, "queues")
+    eq(offer(other.channel(), "", other.queue(), bytes(2 * MIB)), "ack")
+    eq(broker.status()["alarms"], "none")
+    consumer = tenant.channel(None)
+    consumer.consume(queue)
+    consumer.deliveries(32)
+    is_held_by(tenant, "queues")
+    consumer.ack(32, multiple=True)
+    resume(publisher)
+    consumer.ack(consumer.delivery().delivery_tag)
+    tenant.await_usage(bytes=0, limit_reached=False)
+
+
+@check
+def headers_count():
+    tenant = Tenant(broker)
+    eq(fill(tenant.channel(), "", tenant.queue(), 0, {"large": "x" * 32 * KIB}), 32)
+
+
+@check
+def a_stream_counts_until_it_is_deleted():
+    tenant = Tenant(broker)
+    publisher, stream = tenant.channel(), tenant.queue({"x-queue-type": "stream"})
+    fill(publisher, "", stream)
+    is_held_by(tenant, "streams")
+    tenant.api.delete(f"/queues/{tenant.name}/{stream}")
+    resume(publisher)
+    tenant.await_usage(bytes=0)
+
+
+@check
+def a_delayed_exchange_counts():
+    tenant = Tenant(broker)
+    fill(tenant.channel(), tenant.exchange(*DELAYED), "", headers={"x-delay": 3_600_000})
+    is_held_by(tenant, "delayed")
+
+
+@check
+def a_history_counts():
+    tenant = Tenant(broker)
+    queue, consumer = tenant.queue({"x-history": "7d"}), tenant.channel(None)
+    fill(tenant.channel(), "", queue)
+    eq(len(consumer.drain(queue)), 32)
+    tenant.await_usage(queues=0)
+    is_held_by(tenant, "histories")
+
+
+@check
+def the_memory_of_an_exchange_counts_until_it_is_deleted():
+    tenant = Tenant(broker)
+    publisher, exchange = tenant.channel(), tenant.exchange("x-recent-history", {"x-recent-history-length": 1000})
+    fill(publisher, exchange, "")
+    binder, queue = tenant.channel(None), tenant.queue()
+    binder.bind(queue, exchange)
+    is_held_by(tenant, "exchanges")
+    binder.rpc("exchange.delete", exchange=exchange)
+    publisher.c.wait(0, "connection.unblocked")
+    exchange = tenant.exchange("x-message-deduplication", {"x-cache-size": 1000})
+    tenant.await_usage(bytes=0)
+    eq(offer(tenant.channel(), exchange, "", b"", {"x-deduplication-header": "key"}), "ack")
+    assert tenant.usage()["exchanges"] > 0
+
+
+def retain(tenant, count):
+    client = mqtt_wire.Client(MQTT).connect(login=(f"{tenant.name}:guest", "guest"))
+    for number in range(count):
+        client.publish(f"topic/{number}", bytes(32 * KIB), retain=True)
+    return client
+
+
+@check
+def retained_messages_count():
+    tenant = Tenant(broker, 2 * MIB)
+    client = retain(tenant, 32)
+    until(lambda: tenant.usage()["retained"] >= MIB)
+    tenant.set_limit(MIB)
+    eq(offer(tenant.channel(), "", "nowhere", b""), "blocked")
+    tenant.set_limit(2 * MIB)
+    client.publish("topic/0", b"", retain=True)
+    until(lambda: tenant.usage()["retained"] < MIB)
+
+
+@check
+def kept_purges_and_deleted_queues_go_first():
+    tenant = Tenant(broker)
+    publisher, (purged, deleted, queue) = tenant.channel(), (tenant.queue() for _ in range(3))
+    for name in purged, deleted:
+        eq(offer(publisher, "", name, bytes(300 * KIB)), "ack")
+    publisher.rpc("queue.purge", queue=purged)
+    publisher.rpc("queue.delete", queue=deleted)
+    until(lambda: tenant.usage()["undo"] >= 600 * KIB)
+    eq(len(tenant.api.get(f"/deleted-queues/{tenant.name}")), 2)
+    eq(fill(publisher, "", queue), 32)
+    tenant.await_usage(undo=0)
+    until(lambda: tenant.api.get(f"/deleted-queues/{tenant.name}") == [])
+    is_held_by(tenant, "queues")
+
+
+@check
+def dead_letters_and_due_messages_go_on():
+    tenant = Tenant(broker)
+    channel, target = tenant.channel(), tenant.queue()
+    source = tenant.queue({"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target})
+    channel.bind(target, exchange := tenant.exchange(*DELAYED))
+    eq([offer(channel, "", source, b"dead"), offer(channel, exchange, "", b"due", {"x-delay": 500})], ["ack"] * 2)
+    tenant.set_limit(0)
+    channel.send("basic.reject", delivery_tag=channel.get(source, no_ack=False).delivery_tag, requeue=False)
+    until(lambda: channel.count(target) == 2)
+
+
+@check
+def commits_and_rollbacks_pass():
+    tenant = Tenant(broker)
+    queue, (committed, rolled_back) = tenant.queue(), (tenant.channel("tx.select") for _ in range(2))
+    for channel in committed, rolled_back:
+        channel.publish("", queue, bytes(32 * KIB))
+    until(lambda: tenant.usage()["transactions"] > 64 * KIB)
+    eq(fill(tenant.channel(), "", queue), 30)
+    committed.publish("", queue, bytes(32 * KIB))
+    committed.rpc("tx.commit")
+    rolled_back.rpc("tx.rollback")
+    eq(committed.count(queue), 32)
+    tenant.await_usage(transactions=0, limit_reached=True)
+    committed.publish("", queue, b"the next transaction waits")
+    committed.c.wait(0, "connection.blocked")
+
+
+@check
+def a_transaction_that_cannot_fit_is_refused():
+    tenant = Tenant(broker)
+    channel, queue = tenant.channel("tx.select"), tenant.queue()
+    for _ in range(33):
+        channel.publish("", queue, bytes(32 * KIB))
+    channel.closed(406, TOO_LARGE, "basic.publish")
+    tenant.await_usage(bytes=0)
+
+
+@check
+def an_open_transaction_lets_no_other_channel_pass():
+    tenant = Tenant(broker)
+    channel, queue = tenant.channel("tx.select"), tenant.queue()
+    channel.publish("", queue, b"open")
+    second = channel.c.channel(2)
+    tenant.set_limit(0)
+    second.publish("", queue, b"blocked")
+    channel.c.wait(0, "connection.blocked")
+
+
+@check
+def transactions_of_stomp():
+    tenant = Tenant(broker)
+    queue, client = tenant.queue(), stomp_client.Client(stomp_client.dial(STOMP))
+    client.login(host=tenant.name)
+
+    def send(transaction, size):
+        client.send("SEND", b"x" * size, destination=f"/amq/queue/{queue}", transaction=transaction)
+
+    client.call("BEGIN", transaction="small")
+    send("small", KIB)
+    until(lambda: tenant.usage()["transactions"] > KIB)
+    fill(tenant.channel(), "", queue)
+    send("small", 100 * KIB)
+    client.call("COMMIT", transaction="small")
+    tenant.set_limit(2 * MIB)
+    client.call("BEGIN", transaction="large")
+    send("large", MIB)
+    assert b"does not fit into max-bytes" in client.wait("ERROR").body
+    tenant.await_usage(transactions=0)
+
+
+@check
+def the_limit_follows_the_operator_and_all_ways_show_it():
+    tenant = Tenant(broker, None)
+    publisher, queue = tenant.channel(), tenant.queue()
+    eq(offer(publisher, "", queue, bytes(2 * MIB)), "ack")
+    eq(tenant.api.get(f"/vhost-usage/{tenant.name}"), [])
+    broker.ctl("set_vhost_limits", "-p", tenant.name, '{"max-bytes": 1000}')
+    eq(offer(publisher, "", queue, b""), "blocked")
+    row = tenant.usage()
+    eq((row["max_bytes"], row["limit_reached"], row["queues"]), (1000, True, 2 * MIB))
+    assert row in json.loads(broker.ctl("list_vhost_usage", "--formatter", "json"))
+    values, label = metrics.read(port=broker.http_port("metrics")), f'vhost="{tenant.name}"'
+    eq([values[f'tokkimq_vhost_bytes{{{label},kind="{kind}"}}'] for kind in KINDS], [row[kind] for kind in KINDS])
+    eq([values[f"tokkimq_vhost_max_bytes{end}{{{label}}}"] for end in ("", "_reached")], [1000, 1])
+    tenant.api.put("/users/stranger", {"password": "p", "tags": "management"})
+    eq(tenant.api.as_user("stranger", "p").get("/vhost-usage"), [])
+    exported = [one for one in tenant.api.get("/definitions")["parameters"] if one["vhost"] == tenant.name]
+    broker.ctl("clear_vhost_limits", "-p", tenant.name)
+    resume(publisher)
+    tenant.api.post("/definitions", {"parameters": exported})
+    eq(offer(publisher, "", queue, b""), "blocked")
+
+
+@check
+def a_start_counts_the_same_bytes():
+    tenant = Tenant(broker, 100 * MIB)
+    publisher, paged = tenant.channel(), tenant.queue()
+    for _ in range(3000):
+        publisher.publish("", paged, bytes(500), {**PERSISTENT, "headers": {"large": "x" * 500}})
+    publisher.confirms(3000)
+    history, purged = tenant.queue({"x-history": "1h"}), tenant.queue()
+    for queue in history, purged, tenant.queue({"x-queue-type": "stream"}), tenant.queue({"x-queue-type": "quorum"}):
+        offer(publisher, "", queue, bytes(10 * KIB))
+    offer(publisher, tenant.exchange(*DELAYED), "", bytes(10 * KIB), {"x-delay": 3_600_000})
+    retain(tenant, 1).ping()
+    publisher.drain(history)
+    publisher.rpc("queue.purge", queue=purged)
+    before = until(lambda: (row := tenant.usage()) and all(row[kind] for kind in KINDS[:6]) and row)
+    assert before["queues"] > 3_000_000, before
+    tenant.set_limit(before["bytes"] + 1)
+    before = tenant.usage()
+    for stop in broker.kill, lambda: eq(broker.halt(), []):
+        stop()
+        broker.start()
+        eq(tenant.usage(), before)
+    publisher = tenant.channel()
+    eq(fill(publisher, "", paged), 1)
+    consumer = tenant.channel(None)
+    consumer.consume(paged, no_ack=True)
+    consumer.deliveries(3002)
+    until(lambda: 10 * KIB < tenant.usage()["queues"] < 11 * KIB, "only the quorum queue's message")
+
+
+@check
+def the_broker_stops():
+    eq(broker.stop(), [])
+
+
+main()

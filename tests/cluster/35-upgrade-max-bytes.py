@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+# max-bytes is refused, by every way, until the cluster has no node older than 0.12.0.
+import os
+import re
+import subprocess
+
+from cluster import Node
+from harness import check, eq, main, skip, until
+from management import Api
+
+OLD = os.environ.get("TOKKI_OLD_BIN") or skip("needs an earlier build: make test-upgrade")
+if not re.search(r"\b0\.1[01]\.", subprocess.run([OLD, "--version"], capture_output=True, text=True).stdout):
+    skip("needs a build of 0.10 or 0.11")
+new, old = (Node(name, binary=OLD) for name in "ab")
+PARAMETER = {"component": "vhost-limits", "vhost": "/", "name": "limits", "value": {"max-bytes": 1000}}
+WAYS = [
+    ("PUT", "/vhost-limits/%2F/max-bytes", {"value": 1000}),
+    ("PUT", "/parameters/vhost-limits/%2F/limits", PARAMETER),
+    ("POST", "/definitions", {"parameters": [PARAMETER]}),
+]
+
+
+def upgrade(node):
+    eq(node.halt(), [])
+    node.binary = os.environ["TOKKI_BIN"]
+    node.start()
+
+
+@check
+def refused_beside_an_old_node():
+    old.join(new)
+    upgrade(new)
+    for way in WAYS:
+        status, _, text = Api(new.http_port()).send(*way)
+        assert status == 400 and b"needs version 0.12.0 on all nodes" in text, (way, status, text)
+
+
+@check
+def accepted_after_the_upgrade():
+    upgrade(old)
+    for way in WAYS:
+        until(lambda: Api(new.http_port()).send(*way)[0] < 300, f"{way} to be accepted")
+
+
+main()
