@@ -126,7 +126,8 @@ static int follow_path(struct log_file *file)
         close(old);
     if (rc != 0) {
         file->fd = -1;
-        file->size = 0; /* without a new file there is nothing to rotate, and the archives must stay */
+        file->size =
+            0; /* without a new file there is nothing to rotate, and the archives must stay */
     }
     return rc;
 }

@@ -114,7 +114,8 @@ static void test_a_queue_without_a_beginning_must_not_be_there(void **state)
     recovery_finish(&f.recovery);
     assert_int_equal(recovery_check(&f.recovery, &id), ERR_CORRUPT);
     assert_true(id == first);
-    assert_string_equal(f.recovery.reason, "queue 20: its first commands are missing");
+    assert_string_equal(f.recovery.reason,
+                        "queue 'q' in vhost '/': its first commands are missing");
     assert_int_equal(recovery_check(&f.recovery, &id), 0);
     end(&f);
 }
@@ -155,7 +156,8 @@ static void test_a_lane_without_a_beginning_must_not_be_there(void **state)
     recovery_finish(&f.recovery);
     assert_int_equal(recovery_check(&f.recovery, &id), ERR_CORRUPT);
     assert_true(id == first);
-    assert_string_equal(f.recovery.reason, "queue 20: its first commands are missing");
+    assert_string_equal(f.recovery.reason,
+                        "queue 'q' in vhost '/': its first commands are missing");
     assert_int_equal(recovery_check(&f.recovery, &id), 0);
     end(&f);
 }

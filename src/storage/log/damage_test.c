@@ -394,15 +394,19 @@ static void test_a_newer_format_is_not_damage(void **state)
     struct log_settings settings;
     struct disk_file *file;
     char text[256] = {0};
+    unsigned long long id;
     size_t got;
     (void)state;
 
     make_log(&o, true);
     assert_int_equal(disk_open(o.f.disk, "tokkimq.format", 0, &file), 0);
     assert_int_equal(disk_read(file, text, sizeof text - 1, 0, &got), 0);
-    strstr(text, "format ")[7] = '9';
-    snprintf(strstr(text, "crc "), 32, "crc %08x\n",
-             format_crc(UINT32_MAX, text, (size_t)(strstr(text, "crc ") - text)));
+    id = strtoull(strstr(text, "\nid ") + 4, NULL, 16);
+    got = (size_t)snprintf(text, sizeof text,
+                           "TokkiMQ data directory\nformat %u\nid %016llx\nneeds %s\n",
+                           FORMAT_NEWEST + 1, id, "TokkiMQ 99.0.0");
+    got += (size_t)snprintf(text + got, sizeof text - got, "crc %08x\n",
+                            format_crc(UINT32_MAX, text, got));
     assert_int_equal(disk_write(file, text, got, 0), 0);
     disk_close(file);
     settings = fixture_settings(&o.f);

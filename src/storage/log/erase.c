@@ -48,8 +48,9 @@ int log_directory_lock(struct disk *disk)
 int log_directory_erase(struct disk *disk)
 {
     static const char *const first[] = {NEWEST_PREFIX, NULL};
-    static const char *const ours[] = {"segment-", "cold-",          "spare-",  "checkpoint-",
-                                       "damaged-", "recover-report", "stream-", "reserve-", NULL};
+    static const char *const ours[] = {"segment-",    "cold-",    "spare-",
+                                       "checkpoint-", "damaged-", "recover-report",
+                                       "stream-",     "reserve-", NULL};
     int rc = remove_all(disk, first);
 
     if (rc == 0)

@@ -161,6 +161,20 @@ static void test_names_are_sure_before_others_go(void **state)
     }
 }
 
+static void copy_header(struct disk *disk, const char *from, const char *to)
+{
+    uint8_t header[SEGMENT_HEADER_BYTES];
+    struct disk_file *file;
+    size_t got;
+
+    assert_int_equal(disk_open(disk, from, 0, &file), 0);
+    assert_int_equal(disk_read(file, header, sizeof header, 0, &got), 0);
+    disk_close(file);
+    assert_int_equal(disk_open(disk, to, DISK_CREATE, &file), 0);
+    assert_int_equal(disk_write(file, header, got, 0), 0);
+    disk_close(file);
+}
+
 /* R5: the header of the next segment was written into the file, its new name was not there yet. */
 static void test_a_file_that_was_being_recycled_goes(void **state)
 {
@@ -180,7 +194,7 @@ static void test_a_file_that_was_being_recycled_goes(void **state)
         name_segment(number, name);
         if (!file_exists(f.disk, name))
             continue;
-        assert_int_equal(disk_rename(f.disk, name, "segment-0000000000000001"), 0);
+        copy_header(f.disk, name, "segment-0000000000000001");
         break;
     }
     settings = fixture_settings(&f);
