@@ -186,18 +186,19 @@ def a_will_needs_its_permission_when_it_is_published():
 
 
 @check
-def a_persistent_session_ends_with_its_user():
-    tenant, other = Tenant(), Tenant()
-    for each in tenant, other:
-        will = "w", "gone", 1, False, {"delay": 500}
-        client = mqtt.lasting("c", login=(f"{each.vhost}:{each.user}", "secret"), will=will)
-        client.subscribe("t")
-        client.drop()
-    tenant.fill("wills")
-    tenant.ch.bind("wills", "amq.topic", "#")
+def a_persistent_session_keeps_its_messages_but_not_the_rights_of_its_user():
+    tenant = Tenant()
+    login = f"{tenant.vhost}:{tenant.user}", "secret"
+    client = mqtt.lasting("c", login=login)
+    client.subscribe("t")
+    client.publish("t", "kept", 1)
+    client.drop()
     tenant.replace_user()
-    until(lambda: [queue["name"] for queue in api.get(f"/queues/{tenant.vhost}")] == ["wills"], "the session's end")
-    eq((tenant.ch.count("wills"), len(api.get(f"/queues/{other.vhost}"))), (0, 1))
+    topics = f"/topic-permissions/{tenant.vhost}/{tenant.user}"
+    api.put(topics, {"exchange": "amq.topic", "write": "", "read": "^other$"})
+    mqtt.lasting("c", login=login, reason=0x87)
+    api.delete(topics)
+    eq(mqtt.lasting("c", login=login).receive().payload, b"kept")
 
 
 @check

@@ -230,7 +230,9 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
 void mqtt_session_revoke(struct mqtt_session *session)
 {
     mqtt_session_drop_will(session);
-    session->record.expiry_s = 0;
+    str_free(session->record.user);
+    session->record.user = str_of(NULL, 0);
+    session->record.has_internal_user = false;
 }
 
 void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user)

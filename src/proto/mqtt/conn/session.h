@@ -57,7 +57,7 @@ void mqtt_session_drop_will(struct mqtt_session *session);
 /* The catalog's record may be new to this node, or another node wants the session. */
 void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
                         bool is_wanted);
-/* Ends the sessions that this internal user had last, without their wills. */
+/* Revokes the sessions that this internal user had last. */
 void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user);
 /* No thread runs any more. */
 void mqtt_sessions_free(struct mqtt_shard *shard);
@@ -68,7 +68,8 @@ uint64_t mqtt_session_now_ms(const struct mqtt_session *session);
 
 /* ---- between session.c and session_steps.c ---- */
 
-/* The session loses its will, and ends as soon as it has no connection. */
+/* The session's user is deleted. It loses its will, and keeps its messages, as in RabbitMQ: the client may come back under
+ * another name. Whoever resumes it counts as another user, and needs the permission for its topics. */
 void mqtt_session_revoke(struct mqtt_session *session);
 /* Take the next steps. True: a request is under way, whose `done` calls mqtt_session_go_on. */
 MUST_CHECK bool mqtt_session_step(struct mqtt_session *session);
