@@ -58,6 +58,27 @@ def mqtt_times_are_the_same_on_a_node_that_is_ahead():
 
 
 @check
+def a_replica_whose_clock_was_set_while_it_was_down_gets_the_times_again():
+    def online():
+        return len(a.api.get("/queues/%2F/set").get("online", ()))
+
+    a.declare("set", {**QUORUM, "x-message-ttl": HOUR * 1000})
+    until(lambda: online() == 3, "three replicas")
+    fill(a, "set", numbers(0, 10))
+    eq(b.halt(), [])
+    fill(a, "set", numbers(10, 11))  # its confirm proves that b is out of sync
+    b.clock.set(2 * HOUR)
+    b.start()
+    until(lambda: online() == 3, "three replicas", 60)
+    for other in c, a:
+        remove = ("delete_member", "set", other.name)
+        until(lambda: b.tool(*remove, tool="rabbitmq-queues")[0] == 0, "the removal of a replica", 60)
+    eq(count(b, "set"), 11)
+    b.api.delete("/queues/%2F/set")
+    b.clock.step(0)
+
+
+@check
 def the_next_leader_has_the_times_that_were_left():
     use_times("before")
     b.clock.step(3 * HOUR)

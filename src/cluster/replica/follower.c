@@ -39,8 +39,29 @@ void follower_discard(struct replica *replica)
 
 /* ---- HELLO ---- */
 
+/* The run that holds the message at position `timed` is cut behind it, so that its note can tell that message's time. */
+static void describe_run(struct replica *replica, const struct lane *lane, struct sequence_run run,
+                         uint64_t timed)
+{
+    struct replica_note note = {
+        .kind = NOTE_HAS, .lane = (uint16_t)lane->number, .first = run.first, .end = run.end};
+    uint64_t sequence = spans_sequence_of(&lane->spans, timed);
+
+    if (timed < lane->entries.tail && sequence >= run.first && sequence < run.end) {
+        note.end = sequence + 1;
+        note.value = 1 + lane_copy_time_left_ms(lane, timed);
+        follower_answer(replica, note);
+        note.first = note.end;
+        note.end = run.end;
+        note.value = 0;
+    }
+    if (note.first < note.end)
+        follower_answer(replica, note);
+}
+
 static void describe_lane(struct replica *replica, const struct lane *lane)
 {
+    uint64_t timed = replica->is_newcomer ? lane_copy_newest_timed(lane) : lane->entries.tail;
     uint16_t number = (uint16_t)lane->number;
     struct sequence_run run;
     uint64_t position = 0;
@@ -54,9 +75,7 @@ static void describe_lane(struct replica *replica, const struct lane *lane)
                                                        .value = span->term});
     }
     while (lane_copy_next_run(lane, &position, &run))
-        follower_answer(replica,
-                        (struct replica_note){
-                            .kind = NOTE_HAS, .lane = number, .first = run.first, .end = run.end});
+        describe_run(replica, lane, run, timed);
 }
 
 /* A start loses transient messages, of which a quorum queue has none. */

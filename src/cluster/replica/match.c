@@ -13,6 +13,8 @@
 #include "core/queue/features/past.h"
 
 #define NO_HOLE UINT64_MAX
+/* A member may be so much ahead in the time of a message: notes are under way for a while, and clocks drift. */
+#define TIME_TOLERANCE_MS 10000U
 
 /* The notes [first, end) of the member's answer, which are about one lane: SPAN, then HAS. */
 struct comparison {
@@ -113,6 +115,20 @@ static void compare_runs(struct comparison *c)
         else if (theirs.first <= at && ours.first > at)
             on_surplus(c, at, end);
     }
+}
+
+/* A member stores dates by its own clock. If that was set forward while its node was down, the member would expire messages
+ * early when it leads. */
+static bool has_early_times(const struct comparison *c)
+{
+    for (uint32_t i = c->first; i < c->end; i++) {
+        const struct replica_note *note = note_at(c->feed, i);
+        if (note->kind == NOTE_HAS && note->value != 0 && note->end <= c->common &&
+            lane_copy_time_left_ms(c->lane, lane_copy_position(c->lane, note->end - 1)) >
+                note->value + TIME_TOLERANCE_MS)
+            return true;
+    }
+    return false;
 }
 
 /* It may have missed that some came back. */
@@ -273,6 +289,9 @@ void match_copies(struct feed *feed, const struct replica_note *state)
     for (uint32_t i = 0; next_lane(&c, i); i++) {
         c.first_hole = NO_HOLE;
         compare_runs(&c);
+        /* It gets all messages again, with their times. A member in sync is not cut, because a majority may need it. */
+        if (!feed->is_needed && has_early_times(&c))
+            c.first_hole = 0;
         /* It must leave the set before it is cut: the cut may take confirmed messages. */
         if (c.first_hole != NO_HOLE && feed->is_needed)
             return;

@@ -20,9 +20,9 @@ enum note_kind {
     NOTE_MARK,   /* messages before `first` may be delivered */
     NOTE_SEAL,   /* you have all of round `value`, and `first` bytes so far: sync and answer */
     /* From a follower. */
-    NOTE_ECHO,    /* the answer to BEAT, with its value */
-    NOTE_SPAN,    /* the answer to HELLO: [first, end) have the term `value` ... */
-    NOTE_HAS,     /* ... I have the messages [first, end) ... */
+    NOTE_ECHO, /* the answer to BEAT, with its value */
+    NOTE_SPAN, /* the answer to HELLO: [first, end) have the term `value` ... */
+    NOTE_HAS, /* ... I have the messages [first, end); value not 0: the last has `value` - 1 ms left ... */
     NOTE_STATE,   /* ... that was all. first: my copy's id, value: my run, flags */
     NOTE_ACK,     /* the answer to SEAL, with its numbers */
     NOTE_REFUSED, /* I follow `epoch`, which is newer than yours */

@@ -32,3 +32,35 @@ bool lane_copy_next_run(const struct lane *lane, uint64_t *position, struct sequ
     }
     return false;
 }
+
+uint64_t lane_copy_newest_timed(const struct lane *lane)
+{
+    const struct entries *entries = &lane->entries;
+    uint64_t newest = entries->tail;
+
+    for (uint64_t p = entries_next_resident(entries, 0); p < entries->tail;
+         p = entries_next_resident(entries, p + 1))
+        if ((entries_at(entries, p)->expires_ms != 0 || lane == lane->queue->delayed) &&
+            !lane_is_retired(lane, p))
+            newest = p;
+    return newest;
+}
+
+uint64_t lane_copy_time_left_ms(const struct lane *lane, uint64_t position)
+{
+    const struct entries *entries = &lane->entries;
+    uint32_t i = (uint32_t)(position % ENTRIES_PER_CHUNK);
+    uint64_t now_ms = lane->host->shard->now_ms;
+    const struct entry_page *page;
+    const struct holds *holds;
+    uint64_t due_ms;
+
+    if (position >= entries->tail || entries_next_live(entries, position) != position)
+        return 0;
+    page = entries_page(entries, position);
+    holds = entries_holds(entries, position);
+    due_ms = page ? page->expires_ms : entries_at(entries, position)->expires_ms;
+    if (due_ms == 0 && lane == lane->queue->delayed && holds && bits_has(&holds->held, i))
+        due_ms = holds_until(holds, i);
+    return due_ms - MIN(due_ms, now_ms);
+}
