@@ -58,10 +58,16 @@ static void delete_exclusive_queues(struct client *client)
     exclusive_queues_delete_start(client->broker, &request);
 }
 
+static uint64_t unfinished_bytes(struct client *client)
+{
+    return client->backlog.end - client->backlog.start +
+           (client->ops->unfinished_bytes ? client->ops->unfinished_bytes(client) : 0);
+}
+
 void client_depart(struct client *client)
 {
     if (!client->base.has_departed &&
-        (client->state != CLIENT_OPEN || !flow_depart(&client->flow))) {
+        (client->state != CLIENT_OPEN || !flow_depart(&client->flow, unfinished_bytes(client)))) {
         client_close_for(client, LOG_WARN, FLOW_INPUT_GIVEN_UP);
         return;
     }

@@ -74,6 +74,8 @@ struct client_ops {
     /* The client has departed (flow_depart) and waits for nothing. End its consumers and return its deliveries; this may
      * wait. Its publishes are parsed later, and its acknowledgements must then be ignored. */
     void (*stop_consuming)(struct client *client);
+    /* What the protocol holds of messages that come in several frames. May be NULL. */
+    uint64_t (*unfinished_bytes)(struct client *client);
     void (*end)(struct client *client);
     void (*ended)(struct client *client); /* may be NULL */
     void (*free)(struct client *client);

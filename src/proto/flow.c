@@ -152,7 +152,26 @@ bool flow_block_for_alarm(struct flow *flow, uint32_t passes)
     return true;
 }
 
-bool flow_depart(struct flow *flow)
+/* A departed client that holds more than this in memory is read in spite of a memory alarm. */
+#define DEPARTED_HOLDS_MAX (64U * 1024U)
+
+/* Unfinished messages and open transactions cannot be paged out, so they could keep a memory alarm on for ever. Reading on
+ * completes them or drops them, and takes in no more than the socket holds. */
+static void read_on_if_large(struct flow *flow, uint64_t unfinished_bytes)
+{
+    bool has_transaction = flow->connection->safety.held_back > 0;
+
+    if (MAX(unfinished_bytes, has_transaction ? flow->stream->received_total : 0) <=
+        DEPARTED_HOLDS_MAX)
+        return;
+    flow->outlasts_memory_alarm = true;
+    if (flow_alarms(flow) != 0)
+        return;
+    rest(flow); /* so that nothing is parsed within this call */
+    flow_go_on(flow, STOP_ALARM);
+}
+
+bool flow_depart(struct flow *flow, uint64_t unfinished_bytes)
 {
     if (!departed_add(flow_broker(flow), flow->connection))
         return false;
@@ -162,6 +181,7 @@ bool flow_depart(struct flow *flow)
              STR_ARG(flow->connection->vhost->name));
     flow_set_output_full(flow, true);
     stream_outlive_peer(flow->stream);
+    read_on_if_large(flow, unfinished_bytes);
     return true;
 }
 

@@ -47,9 +47,11 @@ struct flow {
     uint64_t aged_ms;    /* ... as of then */
     uint8_t stops;       /* enum flow_stop */
     uint8_t passes;      /* alarms that do not hold the frame at which STOP_ALARM was set */
-    bool is_output_full; /* consumers wait */
-    bool was_congested;  /* after its last read: read less at a time */
-    bool is_resting;     /* `rest` is pending */
+    bool
+        outlasts_memory_alarm; /* its client has departed, and only reading on frees what it holds */
+    bool is_output_full;       /* consumers wait */
+    bool was_congested;        /* after its last read: read less at a time */
+    bool is_resting;           /* `rest` is pending */
 
     /* The parser sets these for flow_check. */
     bool has_published;
@@ -59,7 +61,9 @@ struct flow {
 
 static inline uint32_t flow_alarms(const struct flow *flow)
 {
-    return vhost_alarms(broker_of(flow->stream->shard)->node, flow->connection->vhost);
+    uint32_t alarms = vhost_alarms(broker_of(flow->stream->shard)->node, flow->connection->vhost);
+
+    return flow->outlasts_memory_alarm ? alarms & ~(uint32_t)ALARM_MEMORY : alarms;
 }
 
 /* False: flow_holds_publish would let every frame pass, so a parser need not look at them. */
@@ -88,8 +92,9 @@ static inline bool flow_holds_transaction(struct flow *flow)
 
 /* The client of an open connection has closed its socket while an alarm holds its next frame. True: the connection stays
  * until its input can be read (broker/limits/departed.h). It gets no more deliveries, and the protocol must release its
- * consumers and exclusive queues. False: the node keeps too many such connections, and the protocol must close this one. */
-MUST_CHECK bool flow_depart(struct flow *flow);
+ * consumers and exclusive queues. False: the node keeps too many such connections, and the protocol must close this one.
+ * `unfinished_bytes` is what the connection holds of messages that are not complete. */
+MUST_CHECK bool flow_depart(struct flow *flow, uint64_t unfinished_bytes);
 /* For the log line of a connection that cannot stay. */
 #define FLOW_INPUT_GIVEN_UP                                                                        \
     "client closed its TCP connection while a resource alarm blocked it, and too many such "       \

@@ -43,6 +43,11 @@ void publish_assembly_free(struct amqp_channel *channel)
     channel->assembly = NULL;
 }
 
+uint64_t publish_assembly_bytes(const struct amqp_channel *channel)
+{
+    return channel->assembly ? channel->assembly->received : 0;
+}
+
 void publish_begin(struct amqp_channel *channel, const struct amqp_basic_publish *args)
 {
     struct assembly *assembly = mem_alloc_zero(sizeof *assembly);

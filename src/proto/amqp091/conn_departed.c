@@ -5,6 +5,7 @@
 #include "proto/amqp091/channel.h"
 #include "proto/amqp091/conn_internal.h"
 #include "proto/amqp091/conn_log.h"
+#include "proto/amqp091/publish.h"
 
 /* Each channel stops consuming as soon as no operation of it is under way. When all have, the exclusive queues are deleted.
  * conn->consuming_channels counts the channels that have not. */
@@ -68,11 +69,20 @@ void channel_stop_consuming(struct amqp_channel *channel)
     session_stop_consuming(&channel->session, on_stopped, channel);
 }
 
+static uint64_t unfinished_bytes(const struct amqp_conn *conn)
+{
+    uint64_t bytes = 0;
+
+    LIST_FOR_EACH (link, &conn->channels)
+        bytes += publish_assembly_bytes(conn_channel_at(link));
+    return bytes;
+}
+
 void conn_depart(struct amqp_conn *conn)
 {
     if (conn->base.has_departed)
         return;
-    if (!flow_depart(&conn->flow)) {
+    if (!flow_depart(&conn->flow, unfinished_bytes(conn))) {
         conn_log_closing(conn, LOG_WARN, FLOW_INPUT_GIVEN_UP);
         conn_drop(conn);
         return;

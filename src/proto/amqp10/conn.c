@@ -198,6 +198,17 @@ static void stop_consuming(struct client *client)
                                  "the client has closed its connection");
 }
 
+static uint64_t unfinished_bytes(struct client *client)
+{
+    uint64_t bytes = 0;
+
+    LIST_FOR_EACH (at, &CONN_OF(client, client)->sessions)
+        LIST_FOR_EACH (each, &SESSION_OF(at, in_conn)->links)
+            if (!LINK_OF(each, in_session)->is_outgoing)
+                bytes += writer_len(&LINK_OF(each, in_session)->in.partial.bytes);
+    return bytes;
+}
+
 static void on_end(struct client *client)
 {
     LIST_FOR_EACH (at, &CONN_OF(client, client)->sessions)
@@ -239,6 +250,7 @@ static const struct client_ops ops = {
     .is_congested = incoming_is_congested,
     .describe = amqp10_describe,
     .stop_consuming = stop_consuming,
+    .unfinished_bytes = unfinished_bytes,
     .end = on_end,
     .ended = on_ended,
     .free = on_free,
