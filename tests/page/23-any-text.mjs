@@ -174,7 +174,7 @@ check("users, policies and parameters", async ({ open, api }) => {
   await visit(page, `vhosts/${NAME}`);
   await fillIn(page, { name: "vhost's properties", within: "Description" });
   await until(async () => (await api("GET", `vhosts/${NAME}`)).description === TEXT, "the description");
-  await fillIn(page, { name: "vhost's limits", within: /^Queues$/, strict: { Connections: "", Queues: "" } });
+  await fillIn(page, { name: "vhost's limits", within: /^Queues$/, strict: cleared("Connections", "Queues", "Bytes on each node") });
   await page.getByText(`Saved the limits for ${TEXT}`).waitFor();
 
   await visit(page, "policies");
@@ -183,7 +183,7 @@ check("users, policies and parameters", async ({ open, api }) => {
   await fillIn(page, { opener: "Add operator policy", within: /^Pattern/, choices: inVhost, strict: { Pattern: PATTERN, Priority: "1", "max-length": "99" } });
   await exists(api, `operator-policies/${NAME}/${NAME}`);
   await visit(page, "limits");
-  await fillIn(page, { opener: "Limit a virtual host", within: "Queues", choices: inVhost, strict: { Connections: "", Queues: "99", Publishes: "" } });
+  await fillIn(page, { opener: "Limit a virtual host", within: "Queues", choices: inVhost, strict: { Connections: "", Queues: "99", Bytes: "", Publishes: "" } });
   await until(async () => (await api("GET", `vhost-limits/${NAME}`)).length, "the limit");
   await fillIn(page, { opener: "Limit a user", within: "Channels", choices: { User: "guest" }, strict: { Connections: "", Channels: "99", Publishes: "" } });
   await until(async () => (await api("GET", "users/guest")).limits["max-channels"] === 99, "the limit of guest");

@@ -5,7 +5,6 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "core/queue/replica/copy.h"
 #include "core/queue/replica/copy_history.h"
 #include "core/recovery/mend.h"
 #include "core/recovery/queue_model.h"
@@ -307,14 +306,32 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
     return rc;
 }
 
+/* The other entries are retired or wait for their time, and restore_holds knows which of those were delivered. */
+static void flag_ready(struct lane *lane)
+{
+    struct entries *entries = &lane->entries;
+    uint64_t p = entries_next_live(entries, 0);
+
+    while (p < entries->tail) {
+        struct entry_page *page = entries_page(entries, p);
+        struct message *message = page ? NULL : entries_at(entries, p);
+
+        if (page) {
+            struct entry_bits ready = bits_without(&page->live, &page->unacked);
+            page->redelivered = bits_or(&page->redelivered, &ready);
+        } else if (message->state == MESSAGE_READY) {
+            message->flags |= MESSAGE_REDELIVERED;
+        }
+        p = entries_next_live(entries, page ? chunk_end(p) : p + 1);
+    }
+    lane->marked = MAX(lane->marked, entries->tail);
+}
+
 void restore_flag_deliveries(struct queue *queue, const struct log *log)
 {
     struct lane *lane;
 
-    for (uint32_t i = 0; !log_was_clean(log) && (lane = queue_lane(queue, i)); i++) {
-        if (queue->copy && lane->spans.count > 0)
-            continue;
-        lane->marked = MAX(lane->marked, lane->entries.tail); /* so that nothing is staged */
-        lane_copy_flag(lane, lane->entries.tail);
-    }
+    for (uint32_t i = 0; !log_was_clean(log) && (lane = queue_lane(queue, i)); i++)
+        if (!queue->copy || lane->spans.count == 0)
+            flag_ready(lane);
 }

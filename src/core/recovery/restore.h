@@ -14,7 +14,7 @@ MUST_CHECK int restore_queue(struct queue *queue, const struct recovery *recover
                              struct log_error *error);
 
 /* After a crash, once it is known whether the queue is replicated. No delivery of a queue without replicas waits for the
- * disk, so any of its messages may have been delivered, and all get the redelivered flag. Replicas know better: they
+ * disk, so any of its ready messages may have been delivered, and all get the redelivered flag. Replicas know better: they
  * deliver only below a mark that is durable. */
 void restore_flag_deliveries(struct queue *queue, const struct log *log);
 
