@@ -222,6 +222,18 @@ def links_lead_somewhere():
 
 
 @check
+def both_readmes_repeat_the_measured_rates():
+    measured = (ROOT / "docs/performance.md").read_text()
+    wanted = []
+    for name in "pipelined", "no-consumer", "one-at-a-time", "64k", "1m":
+        cells = re.search(rf"^\| `{name}` \|.*", measured, re.M)[0].split("|")
+        wanted += [round(float(re.search(r"([\d.]+) k/s", cells[column])[1]) * 1000) for column in (3, 5)]
+    for readme in READMES:
+        rates = re.findall(r"([\d,]+)(?:/s|건) \|", readme.read_text())
+        eq([int(rate.replace(",", "")) for rate in rates if "," in rate], wanted, readme.name)
+
+
+@check
 def every_page_is_listed():
     for index in *READMES, ROOT / "docs/README.md":
         eq(set(MANUAL) - {path for path, _ in links(index)}, set(), str(index))
