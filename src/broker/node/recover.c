@@ -359,6 +359,26 @@ static void report_queues(const struct node *node)
         }
 }
 
+static bool has_users(const struct node *node)
+{
+    return catalog_working_settings(node->catalog)->kinds[SETTING_USER].entries.count > 0;
+}
+
+/* An operator who had deleted the default user must learn that damage has brought it back. */
+static void add_defaults(struct node *node)
+{
+    bool lacked_users = !has_users(node);
+
+    node_add_defaults(node, log_recovers(node->log));
+    if (!lacked_users || !has_users(node) || !log_has_dropped(node->log))
+        return;
+    log_report_line(node->log, "%s",
+                    "No user was left, so the default user was added again, as an administrator.");
+    log_warn("recovery found no user, and added the default user again, as an administrator. "
+             "Import your definitions, then delete that user or change its password",
+             "%s", "");
+}
+
 int node_recover_checked(struct node *node, const struct metadata_check *check,
                          struct log_error *error)
 {
@@ -390,7 +410,7 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
             log_start_of_node(&recover);
         node_begin_journal(node);
         if (!node->agreed)
-            node_add_defaults(node, log_recovers(node->log));
+            add_defaults(node);
     }
     if (rc == 0 && node->agreed) {
         agreed_attach(node->agreed, node);
