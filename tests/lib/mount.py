@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """File systems of a chosen kind and size that only this test and its brokers see: mounts in a private namespace."""
+import errno
 import os
 import subprocess
 import tempfile
@@ -34,10 +35,14 @@ class Mount:
         return info.f_bavail * info.f_frsize
 
     def fill(self, leave):
-        """Leaves so many bytes free."""
+        """Leaves at most so many bytes free, also if a broker takes or frees some room meanwhile."""
         with open(os.path.join(self.outside, "ballast"), "ab") as file:
-            if (more := self.free_bytes() - leave) > 0:
-                os.posix_fallocate(file.fileno(), file.tell(), more)
+            while (more := self.free_bytes() - leave) > 0:
+                try:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, more)
+                except OSError as error:
+                    if error.errno != errno.ENOSPC:
+                        raise
 
     def give_back(self):
         os.unlink(os.path.join(self.outside, "ballast"))
