@@ -59,9 +59,13 @@ class Site(stomp_client.Server):
         until(lambda: self.take_all_room() and self.has_alarm(), "the alarm on a full disk")
 
     def take_all_room(self):
-        with contextlib.suppress(OSError):
-            self.mount.fill(0)
+        self.mount.fill(0)
         return self.mount.free_bytes() == 0
+
+    def take_all_inodes(self):
+        with contextlib.suppress(OSError):
+            for number in range(os.statvfs(self.mount.outside).f_files):
+                Path(self.mount.outside, f"other-{number}").touch()
 
     def flood(self, *queues, props=PERSISTENT):
         """Publishes to the queues in turn, as fast as the node takes it, until the alarm."""
@@ -138,16 +142,39 @@ def a_purge_frees_a_part_of_each_segment_on_a_full_disk():
 
 
 @check
+def an_alarm_rewrites_no_backlog_of_which_nothing_has_gone():
+    """Four of these messages leave a fifth of a segment unwritten."""
+    with Mount("tmpfs", "size=256m") as mount, Site(mount) as site:
+        data = Path(mount.outside, "data")
+
+        def checkpoints_after_a_change():
+            site.ch.queue("brief", exclusive=False, durable=True)
+            site.ch.rpc("queue.delete", queue="brief")
+            return max((int(file.name.split("-")[1], 16) for file in data.glob("checkpoint-*")), default=0)
+
+        for _ in range(20):
+            site.put("work", [os.urandom(850_000)])
+        backlog = set(sorted(data.glob("segment-*"))[1:])  # the first has dead records
+        site.ctl("set_disk_free_limit", "1GB")
+        until(site.has_alarm, "the alarm")
+        first = checkpoints_after_a_change()
+        until(lambda: checkpoints_after_a_change() >= first + 4, "four checkpoints", 2 * PATIENCE)
+        assert backlog <= set(data.iterdir())
+        site.ch.c.end()
+
+
+@check
 def a_node_starts_on_a_full_disk_and_is_drained():
-    with small_volume() as site:
-        site.put("work", [body(number) for number in range(400)])
-        site.broker.kill()
-        site.mount.fill(0)
-        site.start()
-        site.open()
-        assert site.has_alarm()
-        eq(consume(site.ch, "work", 400), list(range(400)))
-        site.is_served_again()
+    for stop in TokkiMQ.kill, TokkiMQ.halt:
+        with small_volume() as site:
+            site.put("work", [body(number) for number in range(400)])
+            assert not stop(site.broker)
+            site.mount.fill(0)
+            site.start()
+            site.open()
+            assert site.has_alarm()
+            eq(consume(site.ch, "work", 400), list(range(400)))
+            site.is_served_again()
 
 
 @check
@@ -231,12 +258,26 @@ def each_protocol_and_a_backup_while_the_disk_is_full():
 def no_inodes():
     with small_volume(options="size=256m,nr_inodes=200") as site:
         site.put("work", [body(0)] * 500)
-        with contextlib.suppress(OSError):
-            for number in range(200):
-                Path(site.mount.outside, f"other-{number}").touch()
+        site.take_all_inodes()
         until(lambda: b"out of inodes" in site.broker.log(), "the cause in the log")
         assert site.has_alarm()
         site.restart()
+        site.ch.rpc("queue.purge", queue="work")
+        site.is_served_again()
+
+
+@check
+def no_inodes_and_no_reserve():
+    """Releases before 0.12.0 left no reserve, and the notes of the newest files may get the last inodes."""
+    with small_volume("tokkimq.log_segment_size = 1MiB", options="size=256m,nr_inodes=200") as site:
+        site.put("work", [body(0)] * 300)
+        eq(site.broker.halt(), [])
+        data = Path(site.mount.outside, "data")
+        for file in *data.rglob("reserve-*"), *data.rglob("spare*"):
+            file.unlink()
+        site.take_all_inodes()
+        site.start()
+        site.open()
         site.ch.rpc("queue.purge", queue="work")
         site.is_served_again()
 

@@ -16,6 +16,9 @@
 #define ROUND_SEGMENTS 2U
 /* Records in a round: 8 bytes of memory for each identity, twice that while they are collected. */
 #define ROUND_RECORDS 2000000U
+/* A segment that is fuller than this stays: usually, and on a disk that is short of room. */
+#define USUAL_LIVE_OF_24 16U
+#define TIGHT_LIVE_OF_24 22U
 /* How long to wait for records of the spill that are still being written. */
 #define WAIT_NS 10000000ULL
 #define WAITS_MAX 300U
@@ -305,7 +308,18 @@ static int compare_segments(const void *left, const void *right)
     return (a_share > b_share) - (a_share < b_share);
 }
 
-/* Those that are still there, emptiest first. `*bytes`: of them, and of those that are stuck. */
+/* A segment ends early when the next batch does not fit. To win that tail, a disk alarm would rewrite a backlog of which
+ * nothing has gone, and would end and begin again with each few segments. Thread: under log->mutex. */
+static bool has_only_a_tail_to_give(const struct segment *segment, uint64_t live)
+{
+    const struct segment *next = segment->next;
+
+    return !segment_is_cold(segment) && next && next->header.number == segment->header.number + 1 &&
+           live > segment->header.bytes * USUAL_LIVE_OF_24 / 24 &&
+           live > next->header.previous_end * TIGHT_LIVE_OF_24 / 24;
+}
+
+/* Those that are worth a look, emptiest first. `*bytes`: of all that are still there. */
 static struct marked_segment **sorted_segments(struct log *log, uint32_t *count, uint64_t *bytes)
 {
     struct log_marker *marker = &log->cleaner->marker;
@@ -319,7 +333,7 @@ static struct marked_segment **sorted_segments(struct log *log, uint32_t *count,
         if (!segment)
             continue;
         *bytes += segment->bytes;
-        if (!log->slots[i]->is_stuck)
+        if (!log->slots[i]->is_stuck && !has_only_a_tail_to_give(log->slots[i], segment->live))
             sorted[(*count)++] = segment;
     }
     pthread_mutex_unlock(&log->mutex);
@@ -341,9 +355,9 @@ static struct round_limits limits_of_round(const struct log *log)
     uint64_t each = log->settings.segment_bytes;
 
     if (log->cleaner->is_tight)
-        return (struct round_limits){live + live / 32, each / 8 * 7, 22};
+        return (struct round_limits){live + live / 32, each / 8 * 7, TIGHT_LIVE_OF_24};
     return (struct round_limits){live + live / 4 + log->settings.slack_bytes / 2,
-                                 ROUND_SEGMENTS * each, 16};
+                                 ROUND_SEGMENTS * each, USUAL_LIVE_OF_24};
 }
 
 /* Choose segments within these limits, and all without anything live. The first one to move may exceed the bytes of a

@@ -332,6 +332,16 @@ static int write_file(const struct log_checkpoint *checkpoint, uint64_t number, 
     return rc;
 }
 
+/* The error does not tell a lack of inodes from a lack of blocks, but the first leaves no file behind. */
+static bool lacks_inode(struct log *log)
+{
+    struct disk_file *file = NULL;
+    int rc = disk_open(log->disk, CHECKPOINT_NEW, 0, &file);
+
+    disk_close(file);
+    return rc == -ENOENT;
+}
+
 /* A checkpoint that has outgrown its reserve file gets the blocks of reserved segments, but the writer keeps one. */
 static int write_somewhere(const struct log_checkpoint *checkpoint, uint64_t number)
 {
@@ -342,6 +352,8 @@ static int write_somewhere(const struct log_checkpoint *checkpoint, uint64_t num
 
     if (is_of_reserve)
         rc = write_file(checkpoint, number, true);
+    else if (is_out_of_room(rc) && lacks_inode(log) && newest_lend_file(log, CHECKPOINT_NEW))
+        rc = write_file(checkpoint, number, false);
     while (is_out_of_room(rc) && reserve_release(&log->reserve, 1))
         rc = write_file(checkpoint, number, is_of_reserve);
     /* The file may be what fills the disk. */

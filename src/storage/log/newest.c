@@ -101,3 +101,14 @@ void newest_note_checkpoint(struct log *log, uint64_t number)
     if (number != log->noted_checkpoint)
         note(log, OF_CHECKPOINT, &log->noted_checkpoint, number);
 }
+
+bool newest_lend_file(struct log *log, const char *name)
+{
+    char from[DISK_NAME_MAX];
+
+    name_of(log, OF_CHECKPOINT, log->noted_checkpoint, from);
+    if (log->noted_checkpoint == 0 || disk_rename(log->disk, from, name) != 0)
+        return false;
+    log->noted_checkpoint = 0;
+    return true;
+}
