@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-cluster torture-tsan asan tsan test-clients differ differ-amqp differ-api differ-cli bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-boundaries torture-cluster torture-tsan asan tsan test-clients differ differ-amqp differ-api differ-cli bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -92,7 +92,11 @@ torture: ## 10,000 seeded histories of replicated queues, then 30 minutes on a d
 	$(if $(ARGS),,$(BUILD)/release/replication --histories $(or $(HISTORIES),10000))
 	$(if $(ARGS),,$(BUILD)/release/replication --pairs)
 	$(BUILD)/release/torture $(or $(ARGS),$(if $(HISTORIES),--histories $(HISTORIES),--seconds $(TORTURE_SECONDS)))
-	$(if $(ARGS)$(HISTORIES),,@$(MAKE) --no-print-directory torture-tsan torture-cluster)
+	$(if $(ARGS)$(HISTORIES),,@$(MAKE) --no-print-directory torture-boundaries torture-tsan torture-cluster)
+
+torture-boundaries: ## a part of torture: all boundary values for every route, protocol, command and key, under ASan
+	@tools/install-deps build test
+	@TOKKI_ALL_BOUNDARIES=1 $(TEST_ALL) asan-hostile:boundaries
 
 torture-tsan: ## a part of torture: the suites of the protocols, streams, links and clusters under ThreadSanitizer
 	@tools/install-deps build test

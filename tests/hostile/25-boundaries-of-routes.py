@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 240
+# timeout: 600
 # No boundary value in the path, query, headers or body of any route harms the node. The routes, and the names that
 # their handlers read, come from the broker's sources, so a new route is covered.
 import itertools
@@ -7,13 +7,16 @@ import json
 import random
 import re
 
-from boundaries import EVERYTHING, TEXTS, VALUES, WORDS, Target, confined, literals, quoted, sources, variants
+from boundaries import EVERYTHING, IS_FULL, VALUES, VHOST_LIMITS, WORDS, Target
+from boundaries import confined, in_full, literals, quoted, sources, variants
 from harness import TOKKI, check, connect, eq, main, skip, until
 
 if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 CONDITIONS = "", "If-None-Match: *\r\nIf-Match: *\r\n"
+# A request's head cannot hold 65,536 bytes, so a handler sees a long word only if it is this one.
+IN_HEADS = list(dict.fromkeys([*WORDS, "x" * 8000]))
 COMPONENTS = "policy operator_policy vhost-limits shovel federation-upstream federation-upstream-set".split()
 LIMITS = "".join(f"runtime_parameters.limits.{name} = 9\n" for name in COMPONENTS)
 LIMITS += "vhost_max = 9\ncluster_queue_limit = 9\ncluster_exchange_limit = 99\nmanagement.http.max_body_size = 99999\n"
@@ -41,8 +44,8 @@ BODIES = {
     r"^/api/users/\*$": {"password": "n", "tags": ["management"]},
     r"permissions": {"exchange": "n", **EVERYTHING},
     r"policies": POLICY,
-    r"/parameters/": {"value": {"uri": "amqp://"}},
-    r"-limits/\*$": {"max-connections": 1000, "max-queues": 10**6, "max-channels": 1000, "max-publish-rate": 10**6},
+    r"user-limits/\*$": {"max-connections": 1000, "max-channels": 1000, "max-publish-rate": 10**6},
+    r"vhost-limits/\*$": VHOST_LIMITS,
     r"-limits/|global-parameters": {"value": 1000},
     r"/publish$": {"routing_key": "n", "payload": "n", "payload_encoding": "string", "properties": PROPERTIES},
     r"^/api/vhosts/\*$": {"description": "", "tags": ["n"], "default_queue_type": "classic", "tracing": False},
@@ -53,7 +56,9 @@ BODIES = {
         "destination": {"queue": "s", "exchange": "n", "routing_key": "n"},
         "positions": ["0"],
     },
-    r"/api/cluster/": {"node": "other@localhost", "type": "disc"},
+    r"/api/cluster/|/leader$|/replicas/(add|delete)$": {"node": "other", "type": "disc"},
+    r"/api/backup$": {"path": "backup", "rate": 0, "local": False},
+    r"/source-ranges$": {"source_ranges": ["127.0.0.0/8"]},
     r"/api/login": {"username": "n", "password": "n"},
 }
 
@@ -71,24 +76,33 @@ class Route:
         self.is_for_scrapers = "FOR_SCRAPERS" in rest
         self.names = next(names for where, names in NAMES.items() if re.search(where, path))[: path.count("*")]
         self.arguments, self.members = sorted(set(re.findall(ARGUMENT, text))), sorted(set(re.findall(MEMBER, text)))
-        self.body = next((body for where, body in BODIES.items() if re.search(where, path)), example_in(rest))
-        if method in ("GET", "DELETE") and "/replicas/" not in path:
-            self.body = None
+        self.body = None
+        if method not in ("GET", "DELETE") or "/replicas/" in path:
+            self.body = next((body for where, body in BODIES.items() if re.search(where, path)), None) or example_in(
+                rest
+            )
+
+    def valid_body(self, target):
+        if self.path.startswith("/api/parameters/") and self.method == "PUT":
+            return {"value": {"uri": target.uri}}
+        return self.body and {key: confined(target, key, value) for key, value in self.body.items()}
 
     def send(self, target, names=None, query="", body=None, headers=""):
         names = [target.node if name == "NODE" else name for name in names or self.names]
         path = self.path.replace("*", "{}").format(*map(quoted, names)) + query
         client = target.local if self.is_for_tools else target.metrics if self.is_for_scrapers else target.tcp
-        body = self.body if body is None else body
+        body = self.valid_body(target) if body is None else body
         return attempt(target, client, self.method, path, body, headers)
 
 
 def example_in(row):
     text = "".join(json.loads(part) for part in re.findall(r'"(?:[^"\\]|\\.)*"', row.partition(".help")[2]))
     try:
-        return json.JSONDecoder().raw_decode(text[text.index("{") :])[0]
+        example = json.JSONDecoder().raw_decode(text[text.index("{") :])[0]
     except ValueError:
         return {}
+    assert not re.search("[/@]", json.dumps(example)), f"{example} may name a host or a file; add its route to BODIES"
+    return example
 
 
 def read_routes():
@@ -104,9 +118,11 @@ def read_routes():
                 yield Route(method, path, rest, readers)
 
 
-def each_route(target):
+def each_route(target, is_wanted=None):
     """Routes that change the node itself come last. The others find their objects, and a client that uses them."""
-    for route in sorted(ROUTES, key=lambda route: (route.method != "GET", route.path.startswith("/api/node/"))):
+    for route in sorted(
+        filter(is_wanted, ROUTES), key=lambda route: (route.method != "GET", route.path.startswith("/api/node/"))
+    ):
         if route.method != "GET":
             target.furnish()
         yield route
@@ -140,7 +156,7 @@ def a_name_is_refused_with_the_reason():
                     status, said = target.tcp.send("PUT", f"/api/{path}/{quoted(name)}", POLICY, headers)
                     assert status == 400 and reason in said["reason"], (path, status, said)
         eq(target.tcp.send("GET", f"/api/users/{'x' * 256}/permissions")[0], 404)
-        for number, word in enumerate(TEXTS[:-3]):
+        for number, word in enumerate(["", "x" * 256, "\1" * 255, "x" * 8000]):
             eq(target.api.as_user(f"{word}{number}", word).send("GET", "/whoami")[0], 401)
         assert "255 bytes" in target.ctl("add_user", "x" * 256, "p", code=69)
         eq(target.tcp.send("PUT", "/api/policies/n/" + "x" * 255, POLICY)[0], 201)
@@ -150,18 +166,15 @@ def a_name_is_refused_with_the_reason():
         target.api.delete("/bindings/n/e/n/q/" + location)
 
 
-def sweep_paths(target):
-    for route in each_route(target):
-        for i, word, headers in itertools.product(range(len(route.names)), [*TEXTS, "-1", str(2**64)], CONDITIONS):
-            if len(word) < 1000 or not headers:
-                route.send(target, [*route.names[:i], word, *route.names[i + 1 :]], headers=headers)
-
-
 @check
 def paths():
-    for conf in "", LIMITS:
+    everything = list(itertools.product(IN_HEADS, CONDITIONS))
+    plain, at_the_bound = [(word, "") for word in IN_HEADS], itertools.product(["x" * 255, "x" * 256], CONDITIONS)
+    for conf, inputs in ("", plain), (LIMITS, list(at_the_bound)):
         with Target(conf) as target:
-            sweep_paths(target)
+            for route in each_route(target, lambda route: route.names):
+                for i, (word, headers) in itertools.product(range(len(route.names)), everything if IS_FULL else inputs):
+                    route.send(target, [*route.names[:i], word, *route.names[i + 1 :]], headers=headers)
             restart(target)
             target.assert_unharmed()
 
@@ -169,23 +182,25 @@ def paths():
 @check
 def queries_and_headers():
     """A route gets all values for the arguments of its own. The arguments and headers that shared code reads get all
-    values on three routes; each other route gets the next eight of them, with one value."""
+    values on /api/queues, and in the full sweep on two more routes; each other route gets the next few of them."""
     shared = literals(ARGUMENT, "admin/http/*.c", "admin/request/*.c", "admin/views/*.c")
     shared += literals(r'"(\w+_(?:age|incr))"', "admin/request/*.c")
-    headers = literals(r'request_header\(\s*request,\s*"([\w-]+)"', "admin/**/*.c") + ["Cookie"]
-    headers.remove("Authorization")  # a wrong login is answered late
+    headers = literals(r'request_header\(\s*request,\s*"([\w-]+)"', "admin/**/*.c") + ("Cookie",)
+    headers = [name for name in headers if name != "Authorization"]  # a wrong login is answered late
     beside = "&page=1&use_regex=true&values=true&lengths_age=9&lengths_incr=1&msg_rates_age=9&msg_rates_incr=1"
-    common = [{"query": f"?{key}={quoted(word)}{more}"} for more in ("", beside) for word in WORDS for key in shared]
-    common += [{"headers": f"{name}: {word.replace(chr(0), '')}\r\n"} for word in WORDS for name in headers]
+    common = [{"query": f"?{key}={quoted(word)}{more}"} for more in ("", beside) for word in IN_HEADS for key in shared]
+    common += [{"headers": f"{name}: {word.replace(chr(0), '')}\r\n"} for word in IN_HEADS for name in headers]
     random.Random(1).shuffle(common)
     in_turn = itertools.cycle(common)
     with Target() as target:
         connect(port=target.port, vhost="n").channel().consume("n")
         for route in each_route(target):
-            gets_all = route.path in ("/api/queues", "/api/overview", "/api/definitions") and route.method == "GET"
-            for each in common if gets_all else itertools.islice(in_turn, 8):
+            gets_all = (
+                route.path in ["/api/queues", *in_full("/api/overview", "/api/definitions")] and route.method == "GET"
+            )
+            for each in common if gets_all else itertools.islice(in_turn, 8 if IS_FULL else 2):
                 route.send(target, **each)
-            for key, word in itertools.product(sorted(set(route.arguments) - set(shared)), WORDS):
+            for key, word in itertools.product(sorted(set(route.arguments) - set(shared)), IN_HEADS):
                 route.send(target, query=f"?{key}={quoted(word)}")
         restart(target)
         target.assert_unharmed()
@@ -199,14 +214,12 @@ def values_for(target):
 def bodies():
     fresh = (f"f{number}" for number in itertools.count())
     with Target() as target:
-        for route in each_route(target):
-            if route.body is None:
-                continue
+        for route in each_route(target, lambda route: route.body is not None):
             declares = re.search(r"^/api/(queues|exchanges|stream/super-streams)/\*/\*$", route.path)
             for body in b"", b"[]", b"\xff", b"[" * 9999:
                 route.send(target, body=body)
             members = ["password_hash", "hashing_algorithm"] if route.path == "/api/users/*" else []
-            for key, body in variants(route.body, values_for(target), route.members + members):
+            for key, body in variants(route.valid_body(target), values_for(target), route.members + members):
                 if key == "password" and route.path == "/api/login":
                     body["username"] = next(fresh)  # the sixth wrong password of a user is answered late
                 names = ["n", next(fresh)] if declares else None
@@ -220,15 +233,16 @@ def bodies():
 def definitions_and_policies():
     keys = literals(r'POLICY\(\s*"([\w-]+)"', "broker/policy/argument_rules.c")
     with Target(LIMITS.replace("99999", "999999")) as target:
-        for kind, rows in target.definitions().items():
+        limits = {"vhost": "n", "name": "limits", "component": "vhost-limits", "value": VHOST_LIMITS}
+        for kind, rows in [*target.definitions().items(), ("parameters", [limits])]:
             for _, body in variants({kind: rows[:1]}, values_for(target)):
-                for path in "/api/definitions", "/api/definitions/n":
+                for path in ["/api/definitions", *in_full("/api/definitions/n")]:
                     attempt(target, target.local, "POST", path, body)
             target.local.send("DELETE", "/api/vhosts/n")
             target.furnish()
         for key, value in itertools.product(keys, VALUES):
-            path = "/api/" + ("operator-policies" if target.count % 4 == 0 else "policies") + "/n/all"
-            attempt(target, target.tcp, "PUT", path, {"pattern": "", "priority": 1, "definition": {key: value}})
+            for path in "/api/policies/n/all", "/api/operator-policies/n/all":
+                attempt(target, target.tcp, "PUT", path, {"pattern": "", "priority": 1, "definition": {key: value}})
         target.assert_unharmed()
 
 
@@ -249,7 +263,7 @@ def links():
         more = ["dest-application-properties", "dest-message-annotations"]
         links += [("shovel", value) for key, value in variants(new, values_for(target), more) if key[:3] != "src"]
         links += [("federation-upstream", v) for _, v in variants({"uri": uri}, values_for(target), upstream_keys)]
-        for word, base in itertools.product(map(quoted, [*TEXTS, "-1", str(2**64)]), (old, new)):
+        for word, base in itertools.product(map(quoted, WORDS), [old, *in_full(new)]):
             uris = [f"amqp://{word}:guest@{place}", f"amqp://nobody{len(links)}:{word}@{place}"]
             uris += [f"{uri}?{option}={word}" for option in options]
             links += [("shovel", {**base, "dest-uri": each}) for each in uris]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# timeout: 240
+# timeout: 600
 # No boundary value in a name, number, argument or header of any protocol harms the node, also not when the message
 # goes on to consumers of the other protocols, to a stream, a trace and a dead letter exchange.
 import contextlib
@@ -15,7 +15,7 @@ import mqtt_wire
 import stomp_client
 import stream_client
 from amqp10_codec import Fields, Raw, Typed, sized, symbols
-from boundaries import TEXTS, WORDS, Target, literals, quoted, raw, variants
+from boundaries import NUMBERS, TEXTS, WORDS, Target, in_full, literals, quoted, raw, variants
 from harness import TOKKI, Closed, Tagged, check, connect, main, skip
 from stream_client import pack
 
@@ -25,7 +25,7 @@ if not TOKKI:
 BYTES = [raw(text) for text in TEXTS]
 SHORT = [text for text in BYTES if len(text) < 256]
 # Every name of an argument, header or annotation that the broker knows.
-X_NAMES = literals(r'"(x-[a-z-]+[a-z])"', "broker/**/*.c", "core/**/*.[ch]", "proto/**/*.c") + ["CC", "BCC"]
+X_NAMES = literals(r'"(x-[a-z-]+[a-z])"', "broker/**/*.c", "core/**/*.[ch]", "proto/**/*.c") + ("CC", "BCC")
 # The broker has refused the input by closing a link, the channel or the connection. A timeout is not among these.
 REFUSED = AssertionError, Closed, ConnectionError, EOFError
 
@@ -104,10 +104,9 @@ def logins():
 
 # ---- AMQP 0-9-1 ----
 
-FIELD_VALUES = [Tagged("S", text) for text in BYTES] + [
-    Tagged("l", n) for n in (0, -1, 2**32, 2**63 - 1, -(2**63))
-]
-FIELD_VALUES += [Tagged("d", float("nan")), Tagged("T", 2**64 - 1), True, None, [b"x" * 256, None], {"": {}}]
+FIELD_VALUES = [Tagged("S", text) for text in BYTES] + [[b"x" * 256, None]]
+FIELD_VALUES += [Tagged("l", number) for number in NUMBERS if number < 2**63]
+FIELD_VALUES += in_full(Tagged("d", float("nan")), Tagged("T", 2**64 - 1), True, None, {"": {}})
 TABLES = [{name: 1} for name in SHORT] + [{"k": value} for value in FIELD_VALUES]
 OF_KIND = {"s": SHORT, "S": BYTES, "T": TABLES, "b": [True]}
 OF_KIND |= {kind: [0, 2**bits - 1] for kind, bits in zip("ohlL", (8, 16, 32, 64))}
@@ -193,9 +192,12 @@ def arguments_and_headers():
 # ---- AMQP 1.0 ----
 
 STRINGS = [Raw(sized(0xB1, text)) for text in BYTES]
-TYPED = STRINGS + [Raw(sized(code, b"x" * size)) for code in (0xB0, 0xB3) for size in (256, 65536)]
-TYPED += [0, 2**32 - 1, Typed("ubyte", 255), Typed("ulong", 2**64 - 1), Typed("long", -(2**63)), True, [], {}]
-TYPED += [Typed("timestamp", -1), Typed("timestamp", 2**63 - 1), float("nan")]
+# A field takes one type only, so binaries and symbols have their own long values, and the two usual integers.
+TYPED = STRINGS + [Raw(sized(code, b"x" * size)) for code in (0xB0, 0xB3) for size in [256, *in_full(65536)]]
+TYPED += [2**32 - 1, Typed("ulong", 2**64 - 1), Typed("long", -(2**63))]
+TYPED += in_full(
+    0, Typed("ubyte", 255), True, [], {}, Typed("timestamp", -1), Typed("timestamp", 2**63 - 1), float("nan")
+)
 
 
 def fields_of(kind, **valid):
@@ -259,7 +261,7 @@ def amqp_1_0():
         for kind in "header", "properties":
             for fields in fields_of(kind):
                 attempt(put, amqp10_codec.message(b"n", **{kind: fields}))
-        for value, name in zip(itertools.cycle(TYPED), X_NAMES * 2 + ["x-routing-key", "x-cc", "x" * 256] * len(TYPED)):
+        for value, name in zip(itertools.cycle(TYPED), X_NAMES * 2 + ("x-routing-key", "x-cc", "x" * 256) * len(TYPED)):
             attempt(put, amqp10_codec.message(b"n", annotations={name: value}, application={name: value}))
         binding = {"source": "n", "destination_queue": "n", "binding_key": "n", "arguments": {"k": 1}}
         declaration = {"durable": True, "type": "topic", "arguments": {"x-dead-letter-exchange": "n"}}
@@ -329,8 +331,8 @@ def stomp_frame(command, headers):
 @check
 def stomp_frames():
     names = literals(r'STR\("([a-z][a-z-]+)"\)', "proto/stomp/*.c")
-    words = [word for word in WORDS if word not in ("0", str(2**31), str(-(2**63)))] + [":" * 255, "x" * 253]
-    prefixes = literals(r'"(/[a-z/-]+/)"', "proto/stomp/*.[ch]") + ["/exchange/amq.topic/", ""]
+    words = WORDS + in_full(":" * 255, "x" * 253)
+    prefixes = literals(r'"(/[a-z/-]+/)"', "proto/stomp/*.[ch]") + ("/exchange/amq.topic/", "")
     subscription = {"destination": "/topic/n", "id": "n", "ack": "client", "durable": "true", "auto-delete": "false"}
     frames = []
     for name, word in itertools.product(names, words):

@@ -4,6 +4,7 @@
 No value names another machine or a file outside the broker's directory: none has a slash, a dot or an at sign, the
 broker and its tools run in that directory, and `confined` puts a value that stands for a place behind a harmless
 prefix."""
+import functools
 import glob
 import json
 import os
@@ -16,14 +17,25 @@ from configured import Configured
 from harness import PATIENCE, eq
 from management import Api
 
+# Without this, a parameter gets the lengths 255, 256 and 65,536, and one value of each other kind.
+IS_FULL = os.environ.get("TOKKI_ALL_BOUNDARIES") == "1"
+
+
+def in_full(*values):
+    """Values that only the full sweep adds."""
+    return list(values) if IS_FULL else []
+
+
 # "\udcff" is the byte 0xFF, which UTF-8 does not have. "\1" grows in every kind of quoting, and "é" in some.
-TEXTS = ["", "x" * 255, "\1" * 255, "é" * 127 + "%", "x" * 256, "x" * 8000, "x" * 65536, "a\0b", "\udcff" * 255]
-NUMBERS = [0, -1, 2**31, 2**32, 2**63 - 1, -(2**63), 2**64]
+TEXTS = ["", "x" * 255, "x" * 256, "x" * 65536, "a\0b", "\udcff" * 255]
+TEXTS += in_full("\1" * 255, "é" * 127 + "%", "x" * 8000)
+NUMBERS = [-1, 2**63 - 1] + in_full(0, 2**31, 2**32, -(2**63), 2**64)
 WORDS = TEXTS + [str(number) for number in NUMBERS]
-VALUES = TEXTS + NUMBERS + [1e308, True, None, [], {}, ["x" * 256, None], {"x" * 256: 1}, {"k": "x" * 65536}]
+VALUES = TEXTS + NUMBERS + [["x" * 256, None]] + in_full(1e308, True, None, [], {}, {"x" * 256: 1}, {"k": "x" * 65536})
 PLUGINS = "management prometheus shovel_management federation_management tracing stream_management mqtt stomp".split()
 PLUGINS += "event_exchange consistent_hash_exchange jms_topic_exchange recent_history_exchange".split()
 PLUGINS += ["delayed_message_exchange", "message_deduplication", "sharding"]
+VHOST_LIMITS = {"max-connections": 1000, "max-queues": 10**6, "max-publish-rate": 10**6, "max-bytes": 10**9}
 EVERYTHING = dict.fromkeys(["configure", "write", "read"], ".*")
 
 
@@ -31,6 +43,7 @@ def raw(text):
     return text.encode(errors="surrogateescape")
 
 
+@functools.cache
 def quoted(text):
     return quote(raw(text), safe="")
 
@@ -48,11 +61,12 @@ def sources(*patterns):
     return found
 
 
+@functools.cache
 def literals(expression, *patterns):
     """All that the expression's group finds in these sources."""
     found = sorted({word for text in sources(*patterns).values() for word in re.findall(expression, text)})
     assert found, (expression, patterns)
-    return found
+    return tuple(found)
 
 
 def variants(document, values, more=()):
@@ -155,8 +169,10 @@ class Target(Configured):
         conf += "event_exchange.vhost = n\n"
         plugins = "[" + ",".join("rabbitmq_" + name for name in PLUGINS) + "]."
         self.node, self.last, self.count, self.accepted = f"sweep{os.getpid()}@localhost", "", 0, 0
-        super().__init__(conf, plugins=plugins, options=["--node-name", self.node], starts=False)
+        super().__init__(conf, plugins=plugins, options=["--node-name", self.node, "--spin", "0"], starts=False)
         self.binary = os.path.abspath(self.binary)
+        # The name of another node leads to a port that this test holds and then to this broker, not to the usual ports.
+        self.environment |= {"ERL_EPMD_PORT": str(free_port()), "RABBITMQ_DIST_PORT": str(self.port + 20000)}
         self.uri = f"amqp://guest:guest@127.0.0.1:{self.port}/n"
         self.start()
         self.furnish()
