@@ -82,6 +82,16 @@ static const struct setting_key *find_row(struct str name)
     return key;
 }
 
+/* A term begins with an Erlang application. Settings are looked up by the hundred, each among all
+ * items, so other names must not cost a walk through the rows. */
+static bool may_be_term(struct str name)
+{
+    struct str first = text_cut(&name, '.');
+
+    return str_starts_with(first, STR("rabbit")) ||
+           str_has_word(STR("aten kernel lager mnesia osiris ra sasl ssl syslog"), first);
+}
+
 /* Of several terms that fit, the one with the longest fixed beginning counts, so the order of the rows does not matter. */
 static const struct setting_key *find_term(struct str name)
 {
@@ -113,7 +123,7 @@ struct str setting_name(struct str name, char text[SETTING_NAME_MAX])
 {
     struct str rabbit = STR("rabbit.");
     struct str plugin = STR("rabbitmq_");
-    const struct setting_key *row = find_term(name);
+    const struct setting_key *row = may_be_term(name) ? find_term(name) : NULL;
 
     if (row)
         return carry_over(row->term, row->name, name, text);

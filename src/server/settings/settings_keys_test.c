@@ -42,11 +42,14 @@ static void each_term_is_declared_once_and_leads_to_its_key(void **state)
 {
     const struct setting_key *rows[ROWS_MAX];
     size_t count = collect(rows);
+    char text[SETTING_NAME_MAX];
 
     for (size_t i = 0; i < count; i++) {
         const struct setting_key *row = rows[i];
         if (!row->term)
             continue;
+        if (setting_name(str_from_c(row->term), text).data == row->term)
+            fail_msg("may_be_term lacks the application of the term %s", row->term);
         for (size_t k = 0; k < i; k++)
             if (rows[k]->term && strcmp(rows[k]->term, row->term) == 0)
                 fail_msg("two rows have the term %s", row->term);
