@@ -49,7 +49,7 @@ def words_of(usage):
 
 
 def command_lines(target, usages):
-    """The command lines for each usage. Each needed argument gets all values. An optional one does, too, but outside the
+    """The command lines for each usage. A needed argument gets all values. An optional one does, too, but outside the
     full sweep the commands that spell it alike take turns."""
 
     def lines(words, place):

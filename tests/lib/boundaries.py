@@ -10,6 +10,7 @@ import json
 import os
 import re
 import socket
+import time
 from urllib.parse import quote
 
 from broker import TESTS, free_port
@@ -105,7 +106,7 @@ class KeptAlive:
     """An HTTP client that keeps its connection, and sends any bytes."""
 
     def __init__(self, address, login=True):
-        self.address, self.file = address, None
+        self.address, self.file, self.used_at = address, None, 0
         self.head = b"Host: localhost\r\n" + (b"Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n" if login else b"")
 
     def connect(self):
@@ -143,8 +144,11 @@ class KeptAlive:
             body if isinstance(body, bytes) else b"" if body is None else raw(json.dumps(body, ensure_ascii=False))
         )
         head = raw(f"{method} {path} HTTP/1.1\r\nContent-Length: {len(content)}\r\n{headers}") + self.head + b"\r\n"
+        if time.monotonic() - self.used_at > 2:  # the server ends a connection that stays idle
+            self.close()
         if not self.file:
             self.connect()
+        self.used_at = time.monotonic()
         try:
             self.socket.sendall(head + content)
             status, head, text = self.read_answer()
