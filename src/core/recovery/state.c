@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "core/catalog/command_codec.h"
 #include "core/queue/features/remains.h"
+#include "core/queue/index/expiry.h"
 #include "core/queue/lane/delivery_count.h"
 #include "core/queue/lane/ready.h"
 #include "core/queue/lane/records.h"
@@ -132,6 +133,16 @@ static void write_entry(struct log_gather *gather, const struct stage *stage,
     log_gather_weight(gather, 1, BODY_OVERHEAD + MAX(message->length, message->body_bytes));
 }
 
+/* A start takes the dates from the page's record, which may be from before a forward step of the clock. The state must not
+ * name a later date than that record. */
+static uint64_t earliest_stored_date(const struct stage *stage, const struct entry_page *page)
+{
+    uint64_t date_ms = stage_wall_ms(stage, page->expires_ms);
+    int64_t lag_ms = date_ms != 0 && page->expiry ? page->expiry->lag_ms : 0;
+
+    return lag_ms > 0 ? (uint64_t)MAX((int64_t)date_ms - lag_ms, 1) : date_ms;
+}
+
 static void write_page(struct log_gather *gather, const struct stage *stage,
                        const struct lane *lane, uint64_t first, struct writer *w)
 {
@@ -148,7 +159,7 @@ static void write_page(struct log_gather *gather, const struct stage *stage,
     writer_u64(w, redelivered.word[0]);
     writer_u64(w, redelivered.word[1]);
     writer_u64(w, page->body_bytes * bits_count(&kept) / bits_count(&page->live));
-    writer_u64(w, stage_wall_ms(stage, page->expires_ms));
+    writer_u64(w, earliest_stored_date(stage, page));
     writer_u64(w, page->kept_in.first);
     writer_u64(w, page->kept_in.last);
     log_gather_read(gather, record_id_part(page->id));
