@@ -117,6 +117,8 @@ static inline void fixture_open(struct queue_fixture *f, struct queue_settings s
         settings.effective.ttl_ms = QUEUE_NO_TTL;
     if (settings.effective.expires_ms == 0)
         settings.effective.expires_ms = QUEUE_NO_TTL;
+    if (settings.effective.max_delayed_bytes == 0)
+        settings.effective.max_delayed_bytes = QUEUE_NO_LIMIT;
     if (settings.effective.delivery_limit == 0)
         settings.effective.delivery_limit = QUEUE_NO_LIMIT;
     f->queue = queue_new(&f->host, ref, STR("/"), STR("q"), &settings);
