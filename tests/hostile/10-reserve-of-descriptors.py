@@ -260,13 +260,13 @@ def threads_that_cannot_be_made_are_tried_again():
         subprocess.run(["chown", "-R", f"{user}:{user}", broker.directory, authority.directory], check=True)
 
     @contextlib.contextmanager
-    def few_threads(most, complaint):
-        """Ends when the broker has logged `complaint`."""
+    def few_threads(most, complaint, needs_none=lambda: False):
+        """Ends when the broker has logged `complaint`, or has done its work without a new thread."""
         limit = [*as_user, "prlimit", f"--pid={node.broker.pid}"]
         usual = subprocess.check_output([*limit, "--nproc", "--output=SOFT", "--noheadings"], text=True).strip()
         subprocess.run([*limit, f"--nproc={most}:"], check=True)
         yield
-        until(lambda: complaint in node.broker.log(), complaint)
+        until(lambda: complaint in node.broker.log() or needs_none(), complaint)
         subprocess.run([*limit, f"--nproc={usual}:"], check=True)
 
     with start(as_user, ["--queue-memory", "6MiB"], hand_over) as node:
@@ -282,7 +282,13 @@ def threads_that_cannot_be_made_are_tried_again():
         eq(consume(p.ch, "transient", 6 * len(BODIES)), 6 * BODIES)
         fill_and_restart(node)
         reader = node.channel()
-        with few_threads(1, b"cannot start a thread for the files of streams"):
+
+        def has_deliveries():
+            """Chunks that the stop had not copied to the stream's files yet are served from memory."""
+            reader.rpc("channel.flow", active=True)
+            return any(method.channel == reader.number for method in reader.c.methods)
+
+        with few_threads(1, b"cannot start a thread for the files of streams", has_deliveries):
             streams.subscribe(reader, "past", "first")
         eq([body for _, body in streams.receive(reader, len(BODIES))], BODIES)
 
