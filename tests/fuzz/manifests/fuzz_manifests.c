@@ -26,17 +26,20 @@ static void check_manifest(const struct manifest *manifest)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = mem_alloc(size + TAIL_BYTES + 1);
+    char *object = mem_alloc(size + 1);
     struct backup_failure failure;
     struct manifest manifest;
+    struct str text;
 
     if (size > 0)
-        memcpy(text, data, size);
-    write_tail(str_of(text, size), text + size);
-    if (manifest_read(str_of(text, size + TAIL_BYTES), &manifest, &failure) == 0) {
+        memcpy(object, data, size);
+    object[size] = '}';
+    text = summed_json_write(str_of(object, size + 1));
+    if (manifest_read(text, &manifest, &failure) == 0) {
         check_manifest(&manifest);
         manifest_fini(&manifest);
     }
-    mem_free(text);
+    str_free(text);
+    mem_free(object);
     return 0;
 }
