@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Clocks differ by hours, and step: a time means the same on the next leader and after a restart. timeout: 180
 import os
+import subprocess
 
 import codec
 from fake_clock import HOUR, start_with_clock
@@ -8,7 +9,9 @@ from harness import check, eq, until
 from mqtt_brokers import MqttNode, run
 from replicated import QUORUM, fill, numbers
 
-OLD = os.environ.get("TOKKI_OLD_BIN")  # with it, c is a node of the last release
+OLD = os.environ.get("TOKKI_OLD_BIN")  # If it is 0.11, c runs it. Much older releases cannot join.
+if OLD and "0.11." not in subprocess.run([OLD, "--version"], capture_output=True, text=True).stdout:
+    OLD = None
 
 
 def node_at(name, seconds, **more):
