@@ -142,6 +142,7 @@ void bits_flip_each_kind(struct sim *sim)
     uint64_t first = roll(sim, FLIP_PAGE);
     struct log_error place;
 
+    sim->is_only_bits = true;
     for (uint64_t i = 0; i < FLIP_PAGE; i++) {
         enum flip_kind kind = (enum flip_kind)((first + i) % FLIP_PAGE);
 

@@ -80,6 +80,8 @@ static void open_spill(struct sim *sim)
         spill->stages[i].stream = log_stream(spill->log, i);
     }
     spill->is_sweep_written = true;
+    if (sim->is_only_bits)
+        return;
     if (hits(sim, 1, 16))
         plan_fault(sim);
     else if (hits(sim, 1, 16))

@@ -345,6 +345,7 @@ struct sim {
     bool is_alive;        /* recovered, and not ended yet */
     bool has_failed_call; /* a fault was planned in this life */
     bool has_flipped_bit; /* this start has --recover, and may tell of damage */
+    bool is_only_bits;    /* the last lives: a flipped bit is their only fault */
     bool is_unreadable;   /* the disk did not give something back: the life ends */
 
     /* Of the present life. */
