@@ -10,7 +10,7 @@ import stomp_client
 from broker import free_port
 from configured import Configured
 from harness import check, eq, main, until
-from tenants import *
+from tenants import KIB, KINDS, MIB, PERSISTENT, Tenant, fill, offer, resume
 
 MQTT, STOMP = free_port(), free_port()
 broker = Configured(

@@ -2,7 +2,7 @@
 # max-bytes holds on each node. A vhost that is full on one node is blocked on all, and its replicas go on.
 from cluster import Node
 from harness import check, eq, main, until
-from tenants import *
+from tenants import KIB, Tenant, fill, offer, resume
 
 home, other = (Node(letter, options=["--shards=2"]) for letter in "ab")
 other.join(home)

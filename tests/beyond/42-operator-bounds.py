@@ -5,7 +5,7 @@ import time
 
 from configured import Configured
 from harness import check, eq, main, until
-from tenants import *
+from tenants import KIB, MIB, Tenant, fill, offer
 
 broker = Configured()
 atexit.register(broker.remove)

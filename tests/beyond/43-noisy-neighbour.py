@@ -11,7 +11,7 @@ import stomp_client
 from broker import free_port
 from configured import Configured
 from harness import SANITIZED, check, eq, main, until
-from tenants import *
+from tenants import KIB, MIB, PERSISTENT, Tenant, offer
 
 MQTT, STOMP = free_port(), free_port()
 LIMIT, BODY = 2 * MIB, bytes(64 * KIB)

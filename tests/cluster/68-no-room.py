@@ -25,12 +25,14 @@ def ask_etcd(node, files, call, **request):
     endpoint = re.findall(rb"etcd is ready.*(https://[\d.:]+)", node.log())[-1].decode()
     context = ssl.create_default_context(cafile=f"{files}/authority.pem")
     context.load_cert_chain(f"{files}/node.pem", f"{files}/node-key.pem")
-    with urllib.request.urlopen(f"{endpoint}/v3/{call}", json.dumps(request).encode(), PATIENCE, context=context) as answer:
+    body = json.dumps(request).encode()
+    with urllib.request.urlopen(f"{endpoint}/v3/{call}", body, PATIENCE, context=context) as answer:
         return json.load(answer)
 
 
 def etcd_of(node):
-    children = [pid for task in Path(f"/proc/{node.pid}/task").iterdir() for pid in (task / "children").read_text().split()]
+    tasks = Path(f"/proc/{node.pid}/task").iterdir()
+    children = [pid for task in tasks for pid in (task / "children").read_text().split()]
     eq(len(children), 1)
     return int(children[0])
 

@@ -107,7 +107,8 @@ def greater_damage_is_reported_by_queue():
         assert f"{len(gone)} messages is truncated" in refusal(node)
         second.unlink()
         said = refusal(node)
-        assert second.name in said and f"stream 'events' in vhost '/': this file with {len(gone)} messages is missing" in said
+        assert second.name in said
+        assert f"stream 'events' in vhost '/': this file with {len(gone)} messages is missing" in said
         report = recover(node)
         for loss in "queue 'logs' in vhost '/': 1", *(f"stream 'events' in vhost '/': {n}" for n in (1, len(gone))):
             assert f"{loss} messages are lost" in report, report
