@@ -145,7 +145,7 @@ def what_a_client_wrote_before_it_left_is_taken_when_the_alarm_ends():
     """Each socket holds more than the broker reads at once."""
     with Site() as site:
         site.set_alarm()
-        ways = lambda sock: sock.shutdown(socket.SHUT_WR), close, reset
+        ways = (lambda sock: sock.shutdown(socket.SHUT_WR), close, reset)
         made = [(way, *each) for way in ways for each in publishers(site, bytes(3000))]
         for _, _, publish in made:
             for _ in range(5):
