@@ -15,7 +15,8 @@
 
 /* The JSON form of one text is cut at this size. Any name of 255 printable bytes fits. */
 #define TEXT_MAX_BYTES 520U
-/* The members that describe an action. Time, sequence number and count take the rest of an entry. */
+/* The room for the JSON fields that describe an audited action. The other 128 bytes of an audit entry
+ * hold its time, sequence number and repeat count. */
 #define MEMBERS_MAX_BYTES (LOG_TEXT_MAX - 128U)
 #define RECENT_MAX_BYTES (1U << 20)
 #define REPEAT_WINDOW_MS 5000U

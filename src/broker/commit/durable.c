@@ -15,7 +15,8 @@
 /* Bytes of one shard on their way to the disk; beyond it publishers are not read. At 1 GB/s this is 16 ms
  * of work; a disk that stalls longer shows in the clients and not in our memory. */
 #define BEHIND_BYTES (16U * 1024U * 1024U)
-/* On a small volume the limit is this part of it: when the disk fills, what is under way must fit the store's reserve. */
+/* On a small volume a shard may be behind by only 1/128 of the volume's size, so that its pending
+ * writes fit into the store's reserve files when the disk fills. */
 #define BEHIND_VOLUME_PART 128U
 #define BEHIND_MIN_BYTES (1024U * 1024U)
 /* Settles alone are handed over within this. */

@@ -211,7 +211,8 @@ int share_check_limit(const struct node *node, int64_t limit_bytes, struct refus
 
 /* ---- open transactions ---- */
 
-/* Transactions alone never reach the limit, so consumers can always end a block that holds up a commit. */
+/* Uncommitted messages alone never fill max-bytes of a vhost. Otherwise the vhost would block the
+ * tx.commit that frees them, and no consumer could make room. */
 int share_take_for_transaction(struct share_claim *claim, const struct vhost *vhost, uint64_t bytes,
                                struct refusal *refusal)
 {

@@ -341,7 +341,8 @@ static int restore_damaged(const struct invocation *invocation, struct backup *b
     return rc;
 }
 
-/* A whole backup is read only once. */
+/* The plain restore is tried first, so that an undamaged backup is read only once. The restore that
+ * repairs runs only for damage or --recover. */
 static int restore_directory(const struct invocation *invocation, struct backup *backup,
                              const struct backup_part *part)
 {
