@@ -119,8 +119,9 @@ def group_with_deaths(workers, broker):
     counts = executions_by_pid()
     if not counts.get(first.process.pid):
         raise Failure(f"the killed worker had done nothing: {counts}")
-    broker.wait("the queue is empty",
-                lambda: broker.messages(QUEUE) == 0)
+    # The killed process may have stored its result, and its pool notices the death only after some seconds. Until then
+    # the task is unacknowledged, and a pool that is stopped leaves it in the queue.
+    broker.wait_acknowledged(QUEUE)
 
 
 def whole_application():
@@ -128,7 +129,7 @@ def whole_application():
     workers = Workers()
     for step in (ping, retries, chord, lambda: group_with_deaths(workers, broker)):
         step()
-    for worker in workers.all[1:]:  # the warm shutdown: they acknowledge what they have done
+    for worker in workers.all[1:]:
         worker.process.terminate()
     for worker in workers.all[1:]:
         worker.finish()
@@ -147,9 +148,10 @@ def results_over_amqp():
     results = [caller.send_task("tasks.square", (i,), queue=queue) for i in range(20)]
     for i, result in enumerate(results):
         equal(f"square of {i}", result_of("rpc", result), i * i)
+    broker = harness.Broker()
+    broker.wait_acknowledged(queue)
     worker.process.terminate()
     worker.finish()
-    broker = harness.Broker()
     broker.delete_queue(queue)
     broker.delete_exchange(queue)
 
@@ -166,6 +168,7 @@ def priorities():
     broker.wait("six tasks are done",
                 lambda: signed.exists() and len(signed.read_text(encoding="ascii").split()) == 6)
     equal("priorities of the tasks", signed.read_text(encoding="ascii").split(), list("995300"))
+    broker.wait_acknowledged(queue)
     worker.process.terminate()
     worker.finish()
     broker.delete_queue(queue)

@@ -279,12 +279,14 @@ class Broker:
         self.wait(f"queue {name} has {count} consumer(s)", lambda: self.consumers(name) == count)
 
     def wait_acknowledged(self, name):
-        """Only the management API tells this, so without the runner's MANAGEMENT_PORT nothing is waited for."""
+        """Waits until the queue has no message, ready or unacknowledged. Only the management API tells of the
+        unacknowledged ones, so without the runner's MANAGEMENT_PORT they are not waited for."""
+        self.wait(f"queue {name} is empty", lambda: self.messages(name) == 0)
         if os.environ.get("MANAGEMENT_PORT", "0") == "0":
             return
         from management import Api  # The runner puts tests/lib on the path.
         self.wait(f"all deliveries of queue {name} are acknowledged",
-                  lambda: not Api().get(f"/queues/%2F/{name}").get("messages_unacknowledged"))
+                  lambda: not Api().get(f"/queues/%2F/{name}").get("messages"))
 
     def _probe(self, exchange, key):
         self.probe_count += 1
