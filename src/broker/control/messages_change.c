@@ -9,6 +9,7 @@
 #include "io/call.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
+#include "broker/session/commit_waits.h"
 #include "broker/session/deliver.h"
 #include "broker/state/queue_names.h"
 
@@ -244,7 +245,7 @@ static void share_next(struct change_call *ask, const struct queue *source, stru
     ask->next++;
     ask->waiting++;
     chosen->publish = confirms_add(&ask->session.confirms, 1);
-    confirm_when_safe(here, fork, lsn, ask->session.ref, chosen->publish);
+    durable_confirm(fork->commits, lsn, ask->session.ref, chosen->publish);
 }
 
 /* ---- one after the other ---- */

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/ring.h"
 #include "broker/remote/replicas.h"
-#include "broker/session/deliver.h"
+#include "broker/session/publish_part.h"
 #include "broker/state/delayed_queue.h"
 #include "broker/state/service.h"
 #include "core/queue/paging/load.h"
@@ -18,8 +18,7 @@
 
 struct held_message {
     struct message message;
-    struct session_ref session;
-    uint64_t seq;
+    struct publish_part part;
 };
 
 /* Owner: delayed_entry.exchanges. Freed by: let_go. */
@@ -86,7 +85,7 @@ static void send_to(struct broker_shard *here, const struct queue_record *queue,
 {
     if (queue->ref.type != QUEUE_CLASSIC)
         held->message.flags |= MESSAGE_PERSISTENT;
-    session_publish_part(here, held->session, queue->ref, &held->message, held->seq);
+    publish_part_send(here, &held->part, &queue->ref, &held->message);
 }
 
 /* Without a queue the messages are dropped, and their publishers get `is_refused` as the answer. */
@@ -99,7 +98,7 @@ static void let_go(struct delayed_entry *entry, struct waiting_exchange *waiting
         if (queue)
             send_to(entry->here, queue, held);
         else
-            session_drop_part(entry->here, held->session, &held->message, held->seq, is_refused);
+            publish_part_drop(entry->here, &held->part, &held->message, is_refused);
     }
     list_remove(&waiting->link);
     mem_free(waiting->messages.items);
@@ -189,8 +188,8 @@ static void hold(struct delayed_entry *entry, struct waiting_exchange *waiting,
 {
     struct broker_shard *here = entry->here;
 
-    if (here->stage.transaction != 0 && held->seq == 0)
-        held->seq = replicas_await_publish(here, &held->session);
+    if (here->stage.transaction != 0 && held->part.seq == 0)
+        held->part.seq = replicas_await_publish(here, &held->part.session);
     /* Another queue may log the chunks of a large body, and the log may free them while this message waits. */
     message_separate(here->shard, &here->queues.descriptors, &held->message);
     entry->held_bytes += queue_out_bytes(&held->message);
@@ -206,7 +205,7 @@ void delayed_take(struct session *session, uint64_t incarnation, struct message 
     const struct vhost *vhost = session->route->vhost;
     const struct queue_record *queue = delayed_queue_of(catalog_view(vhost), incarnation);
     struct waiting_exchange *waiting = find_waiting(entry, incarnation);
-    struct held_message held = {*message, session->ref, seq};
+    struct held_message held = {*message, {.session = session->ref, .seq = seq}};
 
     held.message.flags |= MESSAGE_DELAYED;
     held.message.expires_ms = here->shard->now_ms + 1 + delay_ms;
@@ -215,7 +214,7 @@ void delayed_take(struct session *session, uint64_t incarnation, struct message 
         return;
     }
     if (here->shard->stopping) {
-        session_drop_part(here, held.session, &held.message, seq, true);
+        publish_part_drop(here, &held.part, &held.message, true);
         return;
     }
     if (!waiting) {

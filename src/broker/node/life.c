@@ -21,7 +21,7 @@
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/streams.h"
 #include "broker/ops/undo.h"
-#include "broker/session/ticket.h"
+#include "broker/session/publish_part.h"
 #include "broker/state/drops.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"

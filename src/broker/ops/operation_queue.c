@@ -624,7 +624,7 @@ static void purge_drop(struct operation *operation, struct broker_shard *here)
 
     if (failover_defers(here, queue, &errand))
         return;
-    if (queue && queue->state == QUEUE_LIVE) {
+    if (queue_is_live(queue)) {
         purged = queue_purge(queue, &lsn);
         purge->message_count = (uint32_t)MIN(purged, (uint64_t)UINT32_MAX);
         durable_change(here, queue, lsn, operation);

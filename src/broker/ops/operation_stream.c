@@ -68,7 +68,7 @@ static void query_look(struct operation *operation, struct broker_shard *here)
 
     if (failover_defers(here, queue, &errand))
         return;
-    if (queue && queue->state == QUEUE_LIVE)
+    if (queue_is_live(queue))
         answer(query, here, stream_of(queue));
     else if (!queue && far_is_here(here))
         far_ask(operation, here, &question, answered_far);

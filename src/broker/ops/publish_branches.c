@@ -52,18 +52,31 @@ bool publish_is_numbered(const struct session *session)
            senders_are_in_use(session->broker);
 }
 
-/* The target answers for itself. Takes the reference of `message`. */
-static void publish_apart(struct session *session, const struct queue_ref *target,
-                          const struct message *message, uint64_t seq, enum ticket_offer offer)
+bool publish_by_sender(struct broker_shard *here, const struct publish_part *part,
+                       const struct queue_ref *target, struct message *message)
 {
-    struct broker_shard *broker = session->broker;
+    return target->slot < LEADERLESS_SLOT && senders_are_in_use(here) &&
+           senders_publish(here, part->resend_in, target->incarnation, message, part->session,
+                           part->seq);
+}
+
+/* Counts a publish for which each target of the session's route answers by itself. */
+static struct publish_part count_parts(struct session *session, enum ticket_offer offer)
+{
+    struct publish_part part = part_of(session, count_confirm(session, session->route->count));
+
+    part.offer = offer;
+    part.resend_in = publish_is_numbered(session) ? session->route->replicated_in : NULL;
+    return part;
+}
+
+/* Takes the reference of `message`. */
+static void publish_apart(struct broker_shard *here, const struct publish_part *part,
+                          const struct queue_ref *target, const struct message *message)
+{
     struct message copy = message_for(target, message);
 
-    if (target->slot < LEADERLESS_SLOT && publish_is_numbered(session) &&
-        senders_publish(broker, session->route->replicated_in, target->incarnation, &copy,
-                        session->ref, seq))
-        return;
-    publish_to_target(session, target, &copy, seq, offer);
+    publish_part_send(here, part, target, &copy);
 }
 
 /* Each target answers for itself. The far ones come first, as in publish_many. */
@@ -71,9 +84,8 @@ void publish_each(struct session *session, const struct route_cache *cache, stru
                   bool shares_body, enum ticket_offer offer)
 {
     struct broker_shard *broker = session->broker;
-    uint64_t seq;
+    const struct publish_part part = count_parts(session, offer);
 
-    count_confirm(session, cache->count, &seq);
     if (cache->count > 1) {
         message_share(message, &broker->queues.descriptors);
         if (shares_body)
@@ -82,19 +94,18 @@ void publish_each(struct session *session, const struct route_cache *cache, stru
     }
     for (uint32_t i = 0; i < cache->count; i++)
         if (cache->targets[i].shard != broker->shard->id)
-            publish_apart(session, &cache->targets[i], message, seq, offer);
+            publish_apart(broker, &part, &cache->targets[i], message);
     for (uint32_t i = 0; i < cache->count; i++)
         if (cache->targets[i].shard == broker->shard->id)
-            publish_apart(session, &cache->targets[i], message, seq, offer);
+            publish_apart(broker, &part, &cache->targets[i], message);
 }
 
 void publish_each_with(struct session *session, struct message *message, struct unrouted *unrouted)
 {
     struct broker_shard *broker = session->broker;
     const struct route_cache *cache = session->route;
-    uint64_t seq;
+    const struct publish_part part = count_parts(session, TICKET_NONE);
 
-    count_confirm(session, cache->count, &seq);
     for (uint32_t i = 0; i < cache->count; i++) {
         const struct queue_ref *target = &cache->targets[i];
         struct message copy = message_reference(
@@ -102,9 +113,9 @@ void publish_each_with(struct session *session, struct message *message, struct 
         /* An earlier target may log the chunks of a large body, and another shard must not refer to this shard's records. */
         message_separate(broker->shard, &broker->queues.descriptors, &copy);
         if (target->slot == DELAY_SLOT)
-            delayed_take(session, target->incarnation, &copy, unrouted->delay_ms, seq);
+            delayed_take(session, target->incarnation, &copy, unrouted->delay_ms, part.seq);
         else
-            publish_apart(session, target, &copy, seq, TICKET_NONE);
+            publish_apart(broker, &part, target, &copy);
     }
     message_unref(broker->shard, &broker->queues.descriptors, &unrouted->message);
     message_unref(broker->shard, &broker->queues.descriptors, message);
@@ -119,7 +130,7 @@ void publish_nowhere(struct session *session, struct message *message)
     uint64_t seq;
 
     message_unref(broker->shard, &broker->queues.descriptors, message);
-    count_confirm(session, waits, &seq);
+    seq = count_confirm(session, waits);
     if (waits && seq != 0)
         late_publish_confirm(broker, session->ref, seq, 1);
 }

@@ -3,9 +3,9 @@
 #ifndef TOKKI_BROKER_PUBLISH_BRANCHES_H
 #define TOKKI_BROKER_PUBLISH_BRANCHES_H
 
-#include "broker/session/ticket.h"
+#include "broker/session/publish_part.h"
 
-/* session/publish.c and session/session_route.c include this header although it stands above them. Some of these
+/* The publish path in session/ includes this header although it stands above them. Some of these
  * branches are taken for each message, so they are direct calls and not a table of functions. A publish by a cached
  * route to classic queues of this node takes none of them. Each function that gets a message takes its reference. */
 
@@ -21,6 +21,9 @@ void route_leave_exchange(struct session *session);
 
 /* Does the session's next publish get a number, so that it can be sent again after a failover (senders.h)? */
 bool publish_is_numbered(const struct session *session);
+/* Hand the part to the sender of its queue. False: the queue needs none, and nothing was done. */
+MUST_CHECK bool publish_by_sender(struct broker_shard *here, const struct publish_part *part,
+                                  const struct queue_ref *target, struct message *message);
 /* Publish to the targets one by one. `shares_body`: the log gets the body once for all of them. */
 void publish_each(struct session *session, const struct route_cache *cache, struct message *message,
                   bool shares_body, enum ticket_offer offer);

@@ -4,7 +4,7 @@
 #include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
-#include "broker/session/deliver.h"
+#include "broker/session/publish_part.h"
 #include "core/queue/paging/load.h"
 
 /* When a shard holds more, it stops reading from clients that publish to a leaderless queue. */
@@ -14,8 +14,7 @@
 struct held_publish {
     struct message message;
     uint64_t queue;
-    struct session_ref session;
-    uint64_t seq;
+    struct publish_part part;
 };
 
 /* The held publishes of one vhost. Each pass uses one view, so publishes to a queue keep their order.
@@ -36,18 +35,15 @@ static uint64_t bytes_of(const struct held_publish *publish)
 
 static void drop(struct broker_shard *here, const struct held_publish *publish, bool is_refused)
 {
-    session_drop_part(here, publish->session, &publish->message, publish->seq, is_refused);
+    publish_part_drop(here, &publish->part, &publish->message, is_refused);
 }
 
 static void send_to(struct broker_shard *here, const struct vhost *vhost,
                     struct held_publish *publish, struct queue_ref leader)
 {
     senders_catch_up(here, publish->queue);
-    if (publish->seq != 0 && senders_are_in_use(here) &&
-        senders_publish(here, vhost, publish->queue, &publish->message, publish->session,
-                        publish->seq))
-        return;
-    session_publish_part(here, publish->session, leader, &publish->message, publish->seq);
+    publish->part.resend_in = publish->part.seq != 0 ? vhost : NULL;
+    publish_part_send(here, &publish->part, &leader, &publish->message);
 }
 
 /* False: it must go on waiting. A queue that is gone counts as confirmed. */
@@ -148,7 +144,7 @@ static bool goes_at_once(struct broker_shard *here, struct held_vhost *held,
 void failover_hold(struct broker_shard *here, uint64_t queue, struct message *message,
                    struct session_ref session, uint64_t seq)
 {
-    struct held_publish publish = {*message, queue, session, seq};
+    struct held_publish publish = {*message, queue, {.session = session, .seq = seq}};
     struct held_vhost *held = find_held(here, queue);
 
     if (!held) {
@@ -158,7 +154,7 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
     if (here->stage.transaction == 0 && goes_at_once(here, held, &publish))
         return;
     if (here->stage.transaction != 0 && seq == 0)
-        publish.seq = replicas_await_publish(here, &publish.session);
+        publish.part.seq = replicas_await_publish(here, &publish.part.session);
     /* Another queue may log the chunks of a large body, and the log may free them while this publish waits. */
     message_separate(here->shard, &here->queues.descriptors, &publish.message);
     failover_of(here)->held_bytes += bytes_of(&publish);

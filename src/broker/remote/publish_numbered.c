@@ -4,45 +4,22 @@
 
 #include "base/mem.h"
 #include "broker/remote/replicas.h"
-#include "broker/session/deliver.h"
+#include "broker/session/commit_waits.h"
+#include "broker/session/far.h"
 #include "broker/session/mail.h"
 #include "broker/session/overflow.h"
 #include "cluster/replica/numbered.h"
 
-static void answer(struct broker_shard *here, const struct numbered_publish *publish,
-                   bool is_refused)
+static HOT void enqueue(struct broker_shard *here, struct numbered_publish *publish)
 {
-    struct session *session;
-
-    if (publish->session.shard != here->shard->id) {
-        mail_confirm_later(here, publish->session, publish->seq, is_refused);
-        return;
-    }
-    session = session_find(here, publish->session.slot, publish->session.generation);
-    if (session)
-        session_answered(session, publish->seq, 1, is_refused);
-}
-
-/* The queue is gone or on its way out, so the message is dropped like any that comes too late. */
-static COLD void drop_late(struct broker_shard *here, struct queue *queue,
-                           const struct numbered_publish *publish)
-{
-    struct enqueue_result result = enqueue_here(here, queue, &publish->message);
-
-    if (result.lsn != 0)
-        confirm_when_safe(here, queue, result.lsn, publish->session, publish->seq);
-    else
-        answer(here, publish, result.is_refused);
-}
-
-static HOT void enqueue(struct broker_shard *here, const struct numbered_publish *publish)
-{
+    const struct publish_part part = {.session = publish->session, .seq = publish->seq};
     struct queue *queue = queue_find(&here->queues, publish->leader);
     enum numbered_outcome outcome = NUMBERED_SEND_AGAIN;
     lsn_t round = 0;
 
+    /* A queue that is gone or on its way out drops the message, like any that comes too late. */
     if (UNLIKELY(!queue || queue->state == QUEUE_DELETING)) {
-        drop_late(here, queue, publish);
+        publish_part_arrive(here, &part, &publish->leader, &publish->message);
         return;
     }
     /* The sender may have seen the group before this shard has. */
@@ -53,13 +30,13 @@ static HOT void enqueue(struct broker_shard *here, const struct numbered_publish
     else
         message_unref(here->shard, &here->queues.descriptors, &publish->message);
     if (LIKELY(outcome == NUMBERED_TAKEN || outcome == NUMBERED_DUPLICATE)) {
-        confirm_when_safe(here, queue, round, publish->session, publish->seq);
+        durable_confirm(queue->commits, round, publish->session, publish->seq);
         return;
     }
     if (outcome != NUMBERED_SEND_AGAIN)
         overflow_tell(here, publish->session, publish->seq,
                       outcome == NUMBERED_FULL ? queue->name : STR(""));
-    answer(here, publish, true);
+    publish_part_answer(here, &part, true);
 }
 
 static void arrive(struct broker_shard *here, void *moving)

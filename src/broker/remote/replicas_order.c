@@ -95,7 +95,7 @@ static void give_order(struct call *call, struct shard *shard)
     struct queue_call *ask = CONTAINER_OF(call, struct queue_call, call);
     struct queue *queue = queue_find(&broker_of(shard)->queues, ask->queue);
 
-    if (queue && queue->state == QUEUE_LIVE && !shard->stopping)
+    if (queue_is_live(queue) && !shard->stopping)
         ask->answer = begin(broker_of(shard), queue, ask->order);
     call_end(call, 0);
 }

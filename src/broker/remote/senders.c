@@ -17,6 +17,7 @@
 #include "broker/remote/replicas_internal.h"
 #include "broker/session/deliver.h"
 #include "broker/session/overflow.h"
+#include "broker/session/publish_part.h"
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
 #include "core/queue/paging/load.h"
@@ -122,10 +123,7 @@ static uint64_t bytes_of(const struct message *message)
 
 static void tell(struct broker_shard *here, struct session_ref ref, uint64_t seq, bool is_refused)
 {
-    struct session *session = seq != 0 ? session_find(here, ref.slot, ref.generation) : NULL;
-
-    if (session)
-        session_answered(session, seq, 1, is_refused);
+    publish_part_answer(here, &(struct publish_part){.session = ref, .seq = seq}, is_refused);
 }
 
 /* A refusal fails the transaction only if its client has no confirm that says so. */

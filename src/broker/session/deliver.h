@@ -22,23 +22,6 @@ void receive_activity(struct subscription *subscription, bool is_active);
 /* A direct reply; takes the message's reference, also when nobody waits for it. */
 void deliver_reply(struct broker_shard *here, const struct reply_address *to,
                    struct message *message);
-/* Nothing here is called so: perhaps it is the memory of an exchange, or a queue of another node. True: that takes the
- * message's reference, and answers publish `seq` (0: nobody waits) of the session in time. */
-MUST_CHECK bool take_otherwise(struct broker_shard *here, const struct queue_ref *target,
-                               struct message *message, const struct session_ref *session,
-                               uint64_t seq);
-/* Give a message (takes its reference) to a queue of this shard; dropped when that is going or (NULL) gone. */
-struct enqueue_result enqueue_here(struct broker_shard *here, struct queue *queue,
-                                   const struct message *message);
-/* The queue has answered with `lsn` (not 0) to publish `seq` of a session on any shard: confirm it in time. */
-void confirm_when_safe(struct broker_shard *here, struct queue *queue, lsn_t lsn,
-                       struct session_ref session, uint64_t seq);
-/* One target's part of publish `seq` (0: nobody waits) goes to this queue / goes nowhere. The session is of this shard, and may
- * have ended. Both take the message's reference. */
-void session_publish_part(struct broker_shard *here, struct session_ref session,
-                          struct queue_ref target, struct message *message, uint64_t seq);
-void session_drop_part(struct broker_shard *here, struct session_ref session,
-                       const struct message *message, uint64_t seq, bool is_refused);
 /* Settle deliveries of a queue of this shard. */
 void settle_here(struct broker_shard *here, const struct ledger_run *run,
                  enum queue_settle_how how);

@@ -207,32 +207,34 @@ static void transaction_leave(struct broker_shard *here)
 
 /* ---- publishes and confirms ---- */
 
-void mail_publish(struct broker_shard *broker, const struct session_ref *from,
-                  struct queue_ref queue, struct message *message, uint64_t seq,
-                  enum ticket_offer offer)
+void mail_publish(struct broker_shard *broker, const struct publish_part *part,
+                  const struct queue_ref *queue, struct message *message)
 {
     struct publish_mail *mail;
 
     message_export(broker->shard, &broker->queues.descriptors, message);
-    transaction_reaches(broker, queue.shard);
-    mail = put(broker, queue.shard, (enum mail_kind)(MAIL_PUBLISH + offer));
-    mail->queue_slot = queue.slot;
-    mail->incarnation = queue.incarnation;
+    transaction_reaches(broker, queue->shard);
+    mail = put(broker, queue->shard, (enum mail_kind)(MAIL_PUBLISH + part->offer));
+    mail->queue_slot = queue->slot;
+    mail->incarnation = queue->incarnation;
     mail->message = *message;
-    mail->session_slot = from->slot;
-    mail->session_generation = from->generation;
-    mail->seq = seq;
+    mail->session_slot = part->session.slot;
+    mail->session_generation = part->session.generation;
+    mail->seq = part->seq;
 }
 
 static void on_publish(struct broker_shard *broker, uint16_t from, const struct publish_mail *mail)
 {
-    struct queue_ref ref = {.incarnation = mail->incarnation, .slot = mail->queue_slot};
-    struct session_ref session = {from, mail->session_slot, mail->session_generation};
+    const struct queue_ref ref = {.incarnation = mail->incarnation, .slot = mail->queue_slot};
+    const struct publish_part part = {
+        .session = {from, mail->session_slot, mail->session_generation},
+        .offer = (enum ticket_offer)(mail->header.kind - MAIL_PUBLISH),
+        .seq = mail->seq,
+    };
     struct message message = mail->message;
 
     message_import(&broker->queues.descriptors, &message);
-    enqueue_and_answer(broker, ref, &message, session, mail->seq,
-                       (enum ticket_offer)(mail->header.kind - MAIL_PUBLISH));
+    publish_part_arrive(broker, &part, &ref, &message);
 }
 
 void mail_confirm(struct broker_shard *from, const struct confirm_run *run)

@@ -5,7 +5,7 @@
 
 #include "broker/session/client_ack.h"
 #include "broker/session/far.h"
-#include "broker/session/ticket.h"
+#include "broker/session/publish_part.h"
 
 /* Senders. Each fills one mailbox entry; none fails or blocks. */
 
@@ -13,9 +13,8 @@
 void broker_move(struct broker_shard *from, uint16_t to, void *moving,
                  void (*run)(struct broker_shard *there, void *moving));
 /* A message for a queue of another shard; takes its reference. `seq` 0: no confirm asked. */
-void mail_publish(struct broker_shard *broker, const struct session_ref *from,
-                  struct queue_ref queue, struct message *message, uint64_t seq,
-                  enum ticket_offer offer);
+void mail_publish(struct broker_shard *broker, const struct publish_part *part,
+                  const struct queue_ref *queue, struct message *message);
 /* A delivery to a consumer of another shard. */
 void mail_deliver(struct broker_shard *from, const struct consumer_owner *owner,
                   struct message *message, uint64_t position);

@@ -3,11 +3,9 @@
 #include "broker/ops/publish_branches.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/commit_waits.h"
-#include "broker/session/far.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/session/message_sizes.h"
-#include "broker/session/overflow.h"
 #include "broker/session/publish_internal.h"
 #include "broker/state/drops.h"
 
@@ -47,27 +45,8 @@ void session_reply(struct session *session, const struct reply_address *to, stru
 
 void session_publish_done(struct session *session, struct message *message)
 {
-    uint64_t seq;
-
     message_unref(session->broker->shard, &session->broker->queues.descriptors, message);
-    count_confirm(session, 0, &seq);
-}
-
-struct enqueue_result enqueue_here(struct broker_shard *broker, struct queue *queue,
-                                   const struct message *message)
-{
-    if (LIKELY(queue && queue->state == QUEUE_LIVE))
-        return queue_enqueue(queue, message);
-    return enqueue_not_live(broker, queue, message);
-}
-
-HOT void confirm_when_safe(struct broker_shard *broker, struct queue *queue, lsn_t lsn,
-                           struct session_ref session, uint64_t seq)
-{
-    if (LIKELY(queue))
-        durable_confirm(queue->commits, lsn, session, seq);
-    else
-        confirm_after_deletion(broker, session, seq);
+    (void)count_confirm(session, 0);
 }
 
 /* Does the message stay in this queue over a restart? */
@@ -77,70 +56,38 @@ static inline bool keeps(const struct queue_ref *target, const struct message *m
                                                  : target->type != QUEUE_CLASSIC;
 }
 
-/* There is no such queue here, but something else that takes messages. */
-static COLD bool publish_otherwise(struct session *session, const struct queue_ref *target,
-                                   struct message *message)
-{
-    struct broker_shard *broker = session->broker;
-    uint64_t seq;
-
-    if (target->slot < LEADERLESS_SLOT && !far_is_here(broker))
-        return false;
-    count_confirm(session, 1, &seq);
-    return take_otherwise(broker, target, message, &session->ref, seq);
-}
-
-bool take_otherwise(struct broker_shard *here, const struct queue_ref *target,
-                    struct message *message, const struct session_ref *session, uint64_t seq)
-{
-    if (target->slot == MEMORY_SLOT || target->slot == LEADERLESS_SLOT)
-        publish_to_stand_in(here, target, message, *session, seq);
-    else if (far_is_here(here))
-        here->far->ops->publish(here, target, message, session, seq);
-    else
-        return false;
-    return true;
-}
-
-static HOT void publish_one(struct session *session, struct queue_ref target,
+static HOT void publish_one(struct session *session, const struct queue_ref *target,
                             struct message *message)
 {
     struct broker_shard *broker = session->broker;
-    uint64_t seq;
+    struct queue *queue =
+        LIKELY(target->shard == broker->shard->id) ? queue_find(&broker->queues, *target) : NULL;
+    struct publish_part part;
 
-    message->flags |= target.type != QUEUE_CLASSIC ? MESSAGE_PERSISTENT : 0;
-    if (LIKELY(target.shard == broker->shard->id)) {
-        struct queue *queue = queue_find(&broker->queues, target);
-        struct enqueue_result result;
-        if (UNLIKELY(!queue) && publish_otherwise(session, &target, message))
+    message->flags |= target->type != QUEUE_CLASSIC ? MESSAGE_PERSISTENT : 0;
+    if (LIKELY(queue_is_live(queue))) {
+        struct enqueue_result result = queue_enqueue(queue, message);
+        if (LIKELY(result.lsn == 0 && !result.is_refused)) {
+            (void)count_confirm(session, 0);
             return;
-        result = enqueue_here(broker, queue, message);
-        count_confirm(session, result.lsn != 0 || result.is_refused, &seq);
-        if (LIKELY(seq == 0))
-            return;
-        if (UNLIKELY(result.is_full))
-            overflow_tell(broker, session->ref, seq, queue->name);
-        if (UNLIKELY(result.is_refused))
-            session_answered(session, seq, 1, true);
-        else if (result.lsn != 0)
-            confirm_when_safe(broker, queue, result.lsn, session->ref, seq);
+        }
+        part = part_of(session, count_confirm(session, 1));
+        publish_part_enqueued(broker, &part, queue, result);
         return;
     }
-    count_confirm(session, 1, &seq);
-    session->touched |= 1ULL << target.shard;
-    mail_publish(session->broker, &session->ref, target, message, seq, TICKET_NONE);
+    part = part_of(session, count_confirm(session, 1));
+    publish_part_send(broker, &part, target, message);
 }
 
 /* A client publishes to one queue, which stores the message. */
 static HOT void publish_kept(struct session *session, const struct queue_ref *target,
                              struct message *message)
 {
-    uint64_t seq;
+    struct publish_part part = part_of(session, count_confirm(session, 1));
 
     message->flags |= MESSAGE_PERSISTENT;
-    count_confirm(session, 1, &seq);
-    publish_to_target(session, target, message, seq,
-                      session->connection->safety.consumes ? TICKET_OFFERED : TICKET_DEFERRABLE);
+    part.offer = session->connection->safety.consumes ? TICKET_OFFERED : TICKET_DEFERRABLE;
+    publish_part_send(session->broker, &part, target, message);
 }
 
 /* The targets of a route that lie here, and those that keep the message. */
@@ -165,51 +112,50 @@ static struct target_counts count_targets(const struct route_cache *cache, uint1
 }
 
 static void publish_far(struct session *session, const struct route_cache *cache,
-                        const struct message *message, uint64_t seq)
+                        const struct message *message, const struct publish_part *part)
 {
     for (uint32_t i = 0; i < cache->count; i++) {
         struct message copy = message_for(&cache->targets[i], message);
-        if (cache->targets[i].shard == session->broker->shard->id)
-            continue;
-        session->touched |= 1ULL << cache->targets[i].shard;
-        mail_publish(session->broker, &session->ref, cache->targets[i], &copy, seq, TICKET_NONE);
+        if (cache->targets[i].shard != session->broker->shard->id)
+            publish_part_send(session->broker, part, &cache->targets[i], &copy);
     }
 }
 
-/* Its answer does not come with the log. */
-static COLD void wait_for_queue(struct session *session, struct queue *queue, lsn_t lsn,
-                                uint64_t seq)
+/* The queues of this shard are counted as one, and this one answers for itself. */
+static void count_apart(struct session *session, const struct publish_part *part)
 {
-    if (seq == 0)
-        return;
-    confirms_add_queue(&session->confirms, seq);
-    confirm_when_safe(session->broker, queue, lsn, session->ref, seq);
+    if (part->seq != 0)
+        confirms_add_queue(&session->confirms, part->seq);
 }
 
-/* One answer for all queues here that wait for the log: refused by any of them, or durable with the last of them. */
-static struct enqueue_result publish_near(struct session *session, const struct route_cache *cache,
-                                          const struct message *message, uint64_t seq)
+/* Returns one result for all queues here that wait for the shard's log: the number at which the last of them is durable. */
+static lsn_t publish_near(struct session *session, const struct route_cache *cache,
+                          const struct message *message, const struct publish_part *part)
 {
     struct broker_shard *broker = session->broker;
-    struct enqueue_result all = {0};
+    lsn_t last = 0;
 
     for (uint32_t i = 0; i < cache->count; i++) {
         struct message copy = message_for(&cache->targets[i], message);
-        struct enqueue_result one;
+        struct enqueue_result result;
         struct queue *queue;
         if (cache->targets[i].shard != broker->shard->id)
             continue;
         queue = queue_find(&broker->queues, cache->targets[i]);
-        one = enqueue_here(broker, queue, &copy);
-        if (UNLIKELY(one.is_full))
-            overflow_tell(broker, session->ref, seq, queue->name);
-        all.is_refused |= one.is_refused;
-        if (LIKELY(one.lsn == 0 || (queue && queue->commits == &broker->commits)))
-            all.lsn = MAX(all.lsn, one.lsn);
-        else
-            wait_for_queue(session, queue, one.lsn, seq);
+        if (UNLIKELY(!queue_is_live(queue))) {
+            count_apart(session, part);
+            publish_part_send(broker, part, &cache->targets[i], &copy);
+            continue;
+        }
+        result = queue_enqueue(queue, &copy);
+        if (LIKELY(!result.is_refused && (result.lsn == 0 || queue->commits == &broker->commits))) {
+            last = MAX(last, result.lsn);
+            continue;
+        }
+        count_apart(session, part);
+        publish_part_enqueued(broker, part, queue, result);
     }
-    return all;
+    return last;
 }
 
 /* To several queues: those here share one descriptor, every other gets references of its own; the log gets
@@ -220,8 +166,8 @@ static void publish_many(struct session *session, const struct route_cache *cach
     struct broker_shard *broker = session->broker;
     struct target_counts counts = count_targets(cache, broker->shard->id, message);
     bool is_kept = counts.keeping > 0 && stage_keeps(&broker->stage);
-    struct enqueue_result result;
-    uint64_t seq;
+    struct publish_part part;
+    lsn_t lsn;
 
     if (UNLIKELY(counts.memories > 0 || cache->is_leaderless)) {
         publish_each(session, cache, message, false, TICKET_NONE);
@@ -233,21 +179,21 @@ static void publish_many(struct session *session, const struct route_cache *cach
                      offers_tickets(session) ? TICKET_OFFERED : TICKET_NONE);
         return;
     }
-    count_confirm(session, cache->count - counts.here + (counts.here > 0), &seq);
+    part = part_of(session, count_confirm(session, cache->count - counts.here + (counts.here > 0)));
     if (counts.here > 1 || (is_kept && counts.keeping > 1))
         message_share(message, &broker->queues.descriptors);
     if (is_kept && counts.keeping > 1)
         stage_body(&broker->stage, message);
     message_ref(message, cache->count - 1);
     /* The far ones first: an export must find the descriptor whole. */
-    publish_far(session, cache, message, seq);
-    result = publish_near(session, cache, message, seq);
-    if (seq == 0 || counts.here == 0)
+    publish_far(session, cache, message, &part);
+    lsn = publish_near(session, cache, message, &part);
+    if (part.seq == 0 || counts.here == 0)
         return;
-    if (result.lsn != 0 && !result.is_refused)
-        durable_confirm(&broker->commits, result.lsn, session->ref, seq);
+    if (lsn != 0)
+        durable_confirm(&broker->commits, lsn, part.session, part.seq);
     else
-        session_answered(session, seq, 1, result.is_refused);
+        session_answered(session, part.seq, 1, false);
 }
 
 /* True: it is a client's message, and some queue stores it. */
@@ -279,7 +225,7 @@ HOT void session_publish(struct session *session, struct message *message)
         else if (is_kept && !session->needs_disk && keeps(cache->targets, message))
             publish_kept(session, cache->targets, message);
         else
-            publish_one(session, cache->targets[0], message);
+            publish_one(session, cache->targets, message);
         return;
     }
     if (cache->count > 1) {
@@ -294,47 +240,6 @@ void session_publish_with(struct session *session, struct message *message,
 {
     (void)count_publish(session, session->route, message);
     publish_each_with(session, message, unrouted);
-}
-
-/* ---- parts of a publish that have waited ---- */
-
-static void answer_part(struct broker_shard *here, struct session_ref session, uint64_t seq,
-                        bool is_refused)
-{
-    struct session *found = session_find(here, session.slot, session.generation);
-
-    if (found && seq != 0)
-        session_answered(found, seq, 1, is_refused);
-}
-
-void session_drop_part(struct broker_shard *here, struct session_ref session,
-                       const struct message *message, uint64_t seq, bool is_refused)
-{
-    message_unref(here->shard, &here->queues.descriptors, message);
-    answer_part(here, session, seq, is_refused);
-}
-
-void session_publish_part(struct broker_shard *here, struct session_ref session,
-                          struct queue_ref target, struct message *message, uint64_t seq)
-{
-    struct session *found = session_find(here, session.slot, session.generation);
-    struct enqueue_result result;
-    struct queue *queue;
-
-    if (target.shard != here->shard->id) {
-        if (found)
-            found->touched |= 1ULL << target.shard;
-        mail_publish(here, &session, target, message, seq, TICKET_NONE);
-        return;
-    }
-    queue = queue_find(&here->queues, target);
-    result = enqueue_here(here, queue, message);
-    if (UNLIKELY(result.is_full))
-        overflow_tell(here, session, seq, queue->name);
-    if (result.lsn != 0 && seq != 0)
-        confirm_when_safe(here, queue, result.lsn, session, seq);
-    else
-        answer_part(here, session, seq, result.is_refused);
 }
 
 bool session_fills_rings(const struct session *session)

@@ -3,16 +3,24 @@
 #ifndef TOKKI_BROKER_PUBLISH_INTERNAL_H
 #define TOKKI_BROKER_PUBLISH_INTERNAL_H
 
-#include "broker/session/session.h"
+#include "broker/session/publish_part.h"
 
-static inline void count_confirm(struct session *session, uint32_t remote, uint64_t *seq)
+/* Counts a publish for which `queues` queues must still answer. Returns its number, or 0 if the session has no confirms. */
+static inline uint64_t count_confirm(struct session *session, uint32_t queues)
 {
-    *seq = 0;
+    uint64_t seq;
+
     if (!session->is_confirming)
-        return;
-    *seq = confirms_add(&session->confirms, remote);
+        return 0;
+    seq = confirms_add(&session->confirms, queues);
     if (!list_is_linked(&session->confirming) && confirms_pending(&session->confirms))
         list_push_back(&session->broker->confirming, &session->confirming);
+    return seq;
+}
+
+static inline struct publish_part part_of(const struct session *session, uint64_t seq)
+{
+    return (struct publish_part){.session = session->ref, .seq = seq};
 }
 
 static inline struct message message_for(const struct queue_ref *target,

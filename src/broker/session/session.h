@@ -178,7 +178,7 @@ struct session {
     struct connection *connection;
     uint8_t gate; /* enum consumer_gate bits */
     bool is_confirming;
-    bool needs_disk; /* no acknowledgement confirms what it publishes now (ticket.h) */
+    bool needs_disk; /* no acknowledgement confirms what it publishes now (publish_part.h) */
     bool is_closing;
     bool is_throttled; /* a pause or a quota may concern its publishes (throttle.h) */
     uint32_t next_subscription;

@@ -308,6 +308,12 @@ static inline struct queue *queue_find(const struct queue_host *host, struct que
     return queue && queue->ref.incarnation == ref.incarnation ? queue : NULL;
 }
 
+/* `queue` may be NULL. */
+static inline bool queue_is_live(const struct queue *queue)
+{
+    return queue && queue->state == QUEUE_LIVE;
+}
+
 static inline struct queue_counts queue_count(const struct queue *queue)
 {
     return queue->ops->count(queue);
