@@ -125,6 +125,41 @@ def what_a_dead_leader_never_got_goes_to_the_next():
     a.start()
 
 
+@check
+def publishes_without_confirms_go_to_the_next_leader_too():
+    quorum = ("plain-amqp", "plain-mqtt", "plain-stomp", "plain-amqp10", "plain-fan1", "plain-fan2")
+    for name in quorum:
+        a.declare(name, QUORUM)
+    a.declare("plain-stream", {"x-queue-type": "stream"})
+    a.declare("ha.plain")
+    with a.visit() as channel:
+        channel.bind("plain-mqtt", "amq.topic", "qos0")
+        channel.bind("plain-fan1", "amq.direct", "both")
+        channel.bind("plain-fan2", "amq.direct", "both")
+    shows(b, "ha.plain", synchronised_slave_nodes="bc")
+    channel, mqtt = b.connect().channel(), mqtt_client(4)
+    stomp = stomp_client.Client(stomp_client.dial(PORTS["stomp"])).login()
+    amqp10 = amqp10_client.session_at(b).sender("/queues/plain-amqp10")
+
+    stop_threads(a)
+    for body in numbers(0, COUNT):
+        for name in ("plain-amqp", "plain-stream", "ha.plain"):
+            channel.publish("", name, body)
+        channel.publish("amq.direct", "both", body, PERSISTENT)
+        mqtt.write(mqtt.publish_packet("qos0", body))
+        stomp.send("SEND", body, destination="/amq/queue/plain-stomp")
+        amqp10.transfer(body, settled=True)
+    channel.rpc("basic.qos")  # Its answer shows that b has sent the publishes of this channel to a.
+    a.kill()
+
+    for name in (*quorum, "ha.plain", "plain-stream"):
+        shows(c, name, messages=COUNT)
+    for name in (*quorum, "ha.plain"):
+        eq(bodies(empty(c, name)), numbers(0, COUNT), name)
+    eq(read_stream("plain-stream", COUNT), numbers(0, COUNT))
+    a.start()
+
+
 def publish_until(channel, queue, is_done, outcome):
     """Keeps a window of publishes under way. `outcome` gets their number, or the exception."""
     try:

@@ -47,16 +47,14 @@ void route_leave_exchange(struct session *session)
 
 bool publish_is_numbered(const struct session *session)
 {
-    return session->route->replicated_in &&
-           (session->is_confirming || session->broker->stage.transaction != 0) &&
-           senders_are_in_use(session->broker);
+    return session->route->replicated_in && senders_are_in_use(session->broker);
 }
 
 bool publish_by_sender(struct broker_shard *here, const struct publish_part *part,
                        const struct queue_ref *target, struct message *message)
 {
     return target->slot < LEADERLESS_SLOT && senders_are_in_use(here) &&
-           senders_publish(here, part->resend_in, target->incarnation, message, part->session,
+           senders_publish(here, part->replicated_in, target->incarnation, message, part->session,
                            part->seq);
 }
 
@@ -66,7 +64,7 @@ static struct publish_part count_parts(struct session *session, enum ticket_offe
     struct publish_part part = part_of(session, count_confirm(session, session->route->count));
 
     part.offer = offer;
-    part.resend_in = publish_is_numbered(session) ? session->route->replicated_in : NULL;
+    part.replicated_in = session->route->replicated_in;
     return part;
 }
 

@@ -42,7 +42,7 @@ static void send_to(struct broker_shard *here, const struct vhost *vhost,
                     struct held_publish *publish, struct queue_ref leader)
 {
     senders_catch_up(here, publish->queue);
-    publish->part.resend_in = publish->part.seq != 0 ? vhost : NULL;
+    publish->part.replicated_in = vhost;
     publish_part_send(here, &publish->part, &leader, &publish->message);
 }
 

@@ -50,7 +50,7 @@ struct kept_publish {
     struct message message;
     struct session_ref session;
     enum kept_state state;
-    uint64_t seq; /* 0: only its transaction waits for it */
+    uint64_t seq; /* 0: its publisher has no confirms */
     uint64_t number;
     struct session_ref commit; /* of its transaction (replicas_await_publish) ... */
     uint64_t commit_seq;       /* ... or 0 */

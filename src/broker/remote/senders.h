@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Senders keep the publishes to replicated queues until they are confirmed, and send them again after a failover. */
+/* Senders keep the publishes to replicated queues until the queue has committed them, and send them again after a failover. */
 #ifndef TOKKI_BROKER_SENDERS_H
 #define TOKKI_BROKER_SENDERS_H
 
 #include "broker/session/session.h"
 
-/* A shard has one sender for each replicated queue that its sessions publish to with confirms or in transactions. The sender numbers the
+/* A shard has one sender for each replicated queue that its sessions publish to, with confirms or without. The sender numbers the
  * publishes, and the queue keeps a receipt for each number (cluster/replica/numbered.h). So the next leader takes just
  * those that it lacks, in their order, and the publisher sees nothing but a late confirm.
  *
@@ -25,7 +25,7 @@ void senders_free(struct broker_shard *here);
 bool senders_are_in_use(const struct broker_shard *here);
 
 /* Send a publish of a session of this shard, and answer its `seq` in the end. Takes the message's reference.
- * `seq` may be 0 in a transaction. False: the queue has no other replicas, and nothing was done. */
+ * `seq` is 0 if the session has no confirms. False: the queue has no other replicas, and nothing was done. */
 MUST_CHECK bool senders_publish(struct broker_shard *here, const struct vhost *vhost,
                                 uint64_t queue, struct message *message, struct session_ref session,
                                 uint64_t seq);

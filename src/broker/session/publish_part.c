@@ -99,7 +99,7 @@ HOT void publish_part_send(struct broker_shard *here, const struct publish_part 
 {
     struct session *session;
 
-    if (UNLIKELY(part->resend_in) && publish_by_sender(here, part, target, message))
+    if (UNLIKELY(part->replicated_in) && publish_by_sender(here, part, target, message))
         return;
     if (target->shard == here->shard->id) {
         publish_part_arrive(here, part, target, message);

@@ -31,8 +31,8 @@ struct publish_part {
     struct session_ref session; /* it may have ended */
     enum ticket_offer offer;
     uint64_t seq; /* of the publish in the session's confirms; 0 if nobody waits for the answer */
-    /* The queue's vhost if the part must be sent again after a failover, and otherwise NULL. */
-    const struct vhost *resend_in;
+    /* The queue's vhost if the queue may be replicated, and otherwise NULL. */
+    const struct vhost *replicated_in;
 };
 
 /* These two run on the session's shard. The second drops the message, and answers in the queue's place. */
