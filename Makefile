@@ -98,7 +98,7 @@ torture-boundaries: ## a part of torture: all boundary values for every route, p
 	@tools/install-deps build test
 	@TOKKI_ALL_BOUNDARIES=1 $(TEST_ALL) asan-hostile:boundaries
 
-torture-tsan: ## a part of torture: the suites of the protocols, streams, links and clusters under ThreadSanitizer
+torture-tsan: ## a part of torture: the suites of the protocols, streams, links and clusters under ThreadSanitizer, and the long files under ASan
 	@tools/install-deps build test
 	@$(TEST_ALL) torture
 

@@ -4,8 +4,10 @@
 import os
 from dataclasses import dataclass
 
-# The commit of the last release. Tests of upgrades run a node of it beside the new ones.
-LAST_RELEASE = "6fe990ff"
+# The commits of the last release and of the oldest one that can be upgraded node by node. Tests of upgrades run nodes
+# of them beside the new ones.
+LAST_RELEASE = "5cb9180e"
+OLDEST_RELEASE = "6fe990ff"
 CORES = len(os.sched_getaffinity(0))
 JOBS = os.environ.get("JOBS") or str(CORES)
 
@@ -15,6 +17,8 @@ SUITES = {"hostile": 1, "durable": 2, "streams": 3, "operate": 3, "amqp091": 3, 
           "beyond": 3, "crash": 2, "management": 3, "page": 3, "clients": 3, "stomp": 3, "cluster": 3}
 # These suites mostly wait, so two of them run together even under a sanitizer.
 LIGHT_SUITES = ("hostile", "amqp091", "mqtt", "management", "clients", "stomp")
+# The long files of these suites take ten minutes under ASan, so they run there only in `make torture`.
+SLOW_SUITES = ("page", "cluster")
 TSAN_SUITES = ("amqp091", "amqp10", "mqtt", "stomp", "streams", "links", "cluster")
 # These unit tests cross threads. The other tests of storage have one thread, and take a minute under TSan.
 TSAN_UNITS = "(base|io|core)-[^:.]*|storage-(fetch|fetch-threads|log)|broker-agreed|peer-nodes|cluster-door"
@@ -65,7 +69,7 @@ def wire(kind: str, suite: str, group: str, jobs: int, slow: int = 4, is_alone: 
     """The factor `slow` makes the tests patient on a busy machine. It does not loosen a bound on memory."""
     command = f"tests/run --bin $BUILD/{kind}/tokkimq --suite {suite} --slow {slow} --jobs {jobs}"
     needs = [f"build-{kind}"]
-    if group == "test":
+    if group == "test" or (group == "test-full" and suite in SLOW_SUITES):
         command += " --short"
     elif suite.startswith("cluster"):  # The tests of upgrades are long ones.
         needs.append("build-old")
@@ -77,6 +81,13 @@ def release_suite(suite: str, jobs: int) -> Step:
     if suite == "cluster":
         return wire("release", suite, "test", jobs)
     return wire("release", suite, "test", min(jobs, CORES), is_alone=False)
+
+
+def upgrade_from_oldest() -> Step:
+    """A copy of the sources without that commit has no such build, and the tests skip without the variable."""
+    command = ("TOKKI_OLD_BIN=$(ls $BUILD/oldest/tokkimq 2>/dev/null) tests/run --bin $BUILD/release/tokkimq "
+               "--suite cluster --slow 4 --jobs 2 35-upgrade.py 35-upgrade-versions")
+    return Step("oldest-upgrade", "test-full", command, ("build-release", "build-oldest"))
 
 
 def tsan_units(prefix: str) -> str:
@@ -97,6 +108,7 @@ STEPS = [
                ninja("asan", "meson-test-prereq torture promise replication cluster-simulator fuzzers benches"),
                "build-asan"),
     background("lint", "test-full", "tools/lint --quick"),
+    background("build-oldest", "", f"tools/build-commit {OLDEST_RELEASE} $BUILD/oldest"),
     background("build-tsan", "", programs("tsan")),
     background("build-tsan-tests", "", ninja("tsan", tsan_units("test-")), "build-tsan"),
     background("build-simulator", "", ninja("release", "cluster-simulator benches"), "build-release",
@@ -113,11 +125,13 @@ STEPS = [
     wire("release", "long", "test-full", 2, is_alone=False),
     *(release_suite(suite, jobs) for suite, jobs in SUITES.items()),
     wire("release", "cluster-long", "test-full", SUITES["cluster"]),
+    upgrade_from_oldest(),
     Step("release-unit", "test", unit_tests("release"), ("build-release-tests",)),
     Step("asan-unit", "test-full", unit_tests("asan"), ("build-asan-tests",)),
     *(wire("asan", suite, "test-full", SUITES[suite], is_alone=False) for suite in LIGHT_SUITES),
     *(wire("asan", suite, "test-full", jobs) for suite, jobs in SUITES.items() if suite not in LIGHT_SUITES),
     Step("tsan-unit", "test-full", unit_tests("tsan", tsan_units("")), ("build-tsan-tests",)),
     wire("tsan", "stress", "test-full", 1, slow=5),
+    *(wire("asan", suite, "torture", 2) for suite in ("long", "cluster-long")),
     *(wire("tsan", suite, "torture", 2, slow=6) for suite in TSAN_SUITES),
 ]
