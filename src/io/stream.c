@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -114,6 +115,13 @@ void stream_outlive_peer(struct stream *stream)
 {
     stream->peer_has_left = true;
     update_watch(stream, stream->watched & ~(uint32_t)EPOLLRDHUP);
+}
+
+uint64_t stream_unread_bytes(const struct stream *stream)
+{
+    int bytes = 0;
+
+    return ioctl(stream->fd, FIONREAD, &bytes) == 0 ? (uint64_t)bytes : 0;
 }
 
 /* Epoll reports a reset whatever it is asked for. With EPOLLONESHOT it does so only once more, until stream_resume. */

@@ -110,6 +110,8 @@ void stream_resume(struct stream *stream);
 /* The peer has closed or reset its socket, and what it sent before is still to be read. From now on the stream does not
  * fail: output that cannot be sent is dropped, and the end shows only as the end of the input. */
 void stream_outlive_peer(struct stream *stream);
+/* How many bytes wait in the socket. It is 0 if the kernel does not tell. */
+uint64_t stream_unread_bytes(const struct stream *stream);
 
 /* The rare parts of the two below. */
 void stream_new_chunk(struct stream *stream);

@@ -32,8 +32,9 @@ ALARMS = {
 class Site(stomp_client.Server):
     """A broker on which the messages of all protocols reach the queue "q", but for those of the stream "s"."""
 
-    def __init__(self, alarm="disk"):
+    def __init__(self, alarm="disk", *settings):
         super().__init__(
+            *settings,
             f"mqtt.listeners.tcp.1 = {MQTT_PORT}",
             f"stream.listeners.tcp.1 = {STREAM_PORT}",
             plugins="rabbitmq_management,rabbitmq_stomp,rabbitmq_mqtt,rabbitmq_stream,rabbitmq_shovel_management",
@@ -159,6 +160,29 @@ def what_a_client_wrote_before_it_left_is_taken_when_the_alarm_ends():
         until(lambda: site.taken() == 5 * len(made), "all messages")
         until(lambda: len(site.api.get("/connections")) == 1, "the end of their connections")
         assert GIVEN_UP not in site.broker.log()
+
+
+@check
+def megabytes_are_kept_only_for_a_client_without_confirms():
+    """The other one has no confirm for them, so it sends them again."""
+    with open("/proc/sys/net/core/rmem_max") as limit:
+        if int(limit.read()) < 4 << 20:
+            skip("net.core.rmem_max does not let a socket hold megabytes")
+    with Site("disk", f"tcp_listen_options.recbuf = {4 << 20}") as site:
+        plain, confirming, small = site.amqp(), site.amqp(), site.amqp()
+        for ch in confirming, small:
+            ch.rpc("confirm.select")
+        site.set_alarm()
+        for ch, body in (plain, b"p" * (2 << 20)), (confirming, b"c" * (2 << 20)), (small, b"s"):
+            ch.publish("", "q", body)
+        site.await_blocked(3)
+        for ch in plain, confirming, small:
+            ch.c.sock.shutdown(socket.SHUT_WR)
+        await_departed(site, 2)
+        until(lambda: b"for which it awaited confirms were not accepted" in site.broker.log(), "the warning")
+        site.clear_alarm()
+        until(lambda: len(site.api.get("/connections")) == 1, "the end of their connections")
+        eq(sorted(site.watcher.get("q").body[:1] for _ in range(site.taken())), [b"p", b"s"])
 
 
 @check

@@ -78,10 +78,31 @@ static uint64_t unfinished_bytes(const struct amqp_conn *conn)
     return bytes;
 }
 
+/* A publisher with confirms has got none for what is unread, so it still has those messages and sends them again. A few
+ * duplicates do no harm, and a script may not wait for its confirms. But megabytes of them would take the room that has
+ * just ended the alarm. RabbitMQ, too, accepts only the little that it had read ahead. */
+#define UNCONFIRMED_KEPT_MAX ((uint64_t)1 << 20)
+
+static bool has_left_much_unconfirmed(const struct amqp_conn *conn)
+{
+    LIST_FOR_EACH (link, &conn->channels)
+        if (!conn_channel_at(link)->session.is_confirming)
+            return false;
+    return stream_unread_bytes(&conn->stream) > UNCONFIRMED_KEPT_MAX;
+}
+
 void conn_depart(struct amqp_conn *conn)
 {
     if (conn->base.has_departed)
         return;
+    if (has_left_much_unconfirmed(conn)) {
+        conn_log_closing(
+            conn, LOG_WARN,
+            "client closed its TCP connection while a resource alarm blocked it; the "
+            "more than 1 MiB of messages for which it awaited confirms were not accepted");
+        conn_drop(conn);
+        return;
+    }
     if (!flow_depart(&conn->flow, unfinished_bytes(conn))) {
         conn_log_closing(conn, LOG_WARN, FLOW_INPUT_GIVEN_UP);
         conn_drop(conn);
