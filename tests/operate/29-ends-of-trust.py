@@ -13,7 +13,9 @@ if not TOKKI:
     skip("starts TokkiMQ brokers")
 
 mqtt = Listener(free_port())
-PLUGINS = "[rabbitmq_management, rabbitmq_mqtt, rabbitmq_shovel_management, rabbitmq_tracing]."
+PLUGINS = (
+    "[rabbitmq_management,rabbitmq_mqtt,rabbitmq_shovel_management,rabbitmq_federation_management,rabbitmq_tracing]."
+)
 broker = Configured(f"mqtt.listeners.tcp.default = {mqtt.mqtt_port}\n", plugins=PLUGINS)
 api = Api(broker.http_port())
 ALL = {"configure": ".*", "write": ".*", "read": ".*"}
@@ -152,6 +154,95 @@ def a_link_ends_with_the_user_in_its_uri():
         take_away(tenant)
         until(lambda: tenant.consumers("from") == 0, "its end")
         api.delete(f"/vhosts/{tenant.vhost}")
+
+
+@check
+def a_link_outlives_its_author_only_in_its_own_vhost():
+    tenant, other = Tenant("policymaker"), Tenant()
+    grant, links = f"/permissions/{other.vhost}/{tenant.user}", {"own": tenant, "foreign": other}
+    api.put(grant, ALL)
+    tenant.fill("to")
+    for name, source in links.items():
+        source.fill("from")
+        value = {"src-uri": f"amqp:///{source.vhost}", "src-queue": "from", "reconnect-delay": 1}
+        value |= {"dest-uri": f"amqp:///{tenant.vhost}", "dest-queue": "to"}
+        tenant.api.put(f"/parameters/shovel/{tenant.vhost}/{name}", {"value": value})
+        eq(tenant.api.get(f"/parameters/shovel/{tenant.vhost}/{name}")["value"], value)
+    other.fill("federated")
+    tenant.fill("federated")
+    tenant.ch.rpc("basic.consume", queue="federated")
+    upstream = {"uri": value["src-uri"], "reconnect-delay": 1}
+    tenant.api.put(f"/parameters/federation-upstream/{tenant.vhost}/up", {"value": upstream})
+    tenant.api.put(f"/policies/{tenant.vhost}/p", {"pattern": "^fed", "definition": {"federation-upstream": "up"}})
+
+    def await_consumers(count):
+        until(lambda: (other.consumers("from"), other.consumers("federated")) == (count, count), f"{count} consumers")
+
+    await_consumers(1)
+    api.post(f"/definitions/{tenant.vhost}", api.get(f"/definitions/{tenant.vhost}"))
+    api.delete(grant)
+    await_consumers(0)
+    api.put(grant, ALL)
+    await_consumers(1)
+    api.delete(f"/users/{tenant.user}")
+    await_consumers(0)
+    for source in links.values():
+        source.ch.publish("", "from", source.vhost)
+    until(lambda: tenant.ch.count("to"), "the message of the link's own vhost")
+    eq(tenant.ch.drain("to"), [tenant.vhost])
+    api.put(f"/parameters/shovel/{tenant.vhost}/foreign", {"value": value})  # An administrator takes it over.
+    until(lambda: tenant.ch.count("to"), "the message of the other vhost")
+    api.delete(f"/vhosts/{tenant.vhost}")
+
+
+@check
+def a_hidden_password_serves_only_who_entered_it():
+    tenant, uri = Tenant("policymaker"), f"amqp://u:sesame@127.0.0.1:{free_port()}"
+    shovel = {"src-uri": uri, "src-queue": "public", "dest-uri": f"amqp:///{tenant.vhost}", "dest-queue": "to"}
+    for component, value, changes in (
+        ("shovel", shovel, [{"src-queue": "private"}, {"dest-queue": "other"}, {"src-queue-args": {"x-expires": 1}}]),
+        ("federation-upstream", {"uri": uri, "queue": "public"}, [{"queue": "private"}, {"exchange": "private"}]),
+        ("federation-upstream-set", [{"upstream": "up", "uri": uri}], [{"queue": "private"}]),
+    ):
+        path = f"/parameters/{component}/{tenant.vhost}/link"
+
+        def edit(editor, change):
+            shown = editor.get(f"{path}?hide_secrets=true")["value"]
+            (shown[0] if isinstance(shown, list) else shown).update(change)
+            status, _, text = editor.send("PUT", path, {"value": shown})
+            assert status == 204 or b"Enter the password" in text, text
+            assert uri in str(api.get(path))
+            return status
+
+        api.put(path, {"value": value})
+        eq(edit(tenant.api, {"reconnect-delay": 77}), 204)
+        eq({edit(tenant.api, change) for change in changes}, {400})
+        eq(edit(api, changes[0]), 204)
+        tenant.api.put(path, {"value": value})
+        eq(edit(tenant.api, changes[0]), 204)
+        tenant.api.put(path, {"value": value})
+        tenant.replace_user()
+        eq(edit(tenant.api, changes[0]), 400)
+    api.delete(f"/vhosts/{tenant.vhost}")
+
+
+@check
+def a_set_does_not_turn_the_upstream_of_another_user_to_another_queue():
+    tenant, other = Tenant("policymaker"), Tenant()
+    other.fill("private", 1)
+    tenant.fill("q")
+    tenant.ch.rpc("basic.consume", queue="q")
+    path = f"/parameters/federation-upstream-set/{tenant.vhost}/set"
+    members = {"value": [{"upstream": "up", "queue": "private"}]}
+    tenant.api.put(path, members)
+    tenant.api.put(f"/policies/{tenant.vhost}/p", {"pattern": "^q$", "definition": {"federation-upstream-set": "set"}})
+    upstream = {"uri": f"amqp:///{other.vhost}", "queue": "public"}
+    api.put(f"/parameters/federation-upstream/{tenant.vhost}/up", {"value": upstream})
+    until(lambda: "needs its own 'uri'" in str(api.get(f"/federation-links/{tenant.vhost}")), "the link's error")
+    eq(other.ch.count("private"), 1)
+    api.put(path, members)
+    until(lambda: other.ch.count("private") == 0, "the link of the administrator's set")
+    api.delete(f"/vhosts/{tenant.vhost}")
 
 
 @check

@@ -8,6 +8,7 @@
 #include "auth/user/user.h"
 #include "base/mem.h"
 #include "core/table.h"
+#include "links/run/component.h"
 
 #include <stdlib.h>
 
@@ -178,13 +179,16 @@ static json_t *describe_operator_policy(const struct setting *setting)
     return new_parameter(STR("operator_policy"), setting->name, json_of_table(setting->value));
 }
 
-/* Its table has one entry: the value may be of any type. */
+/* The author is exported too, or an import would free a link from its author's permissions. */
 static json_t *describe_parameter(const struct setting *setting)
 {
     json_t *table = json_of_table(setting->value);
     json_t *row =
         new_parameter(setting->name, setting->second, json_incref(json_object_get(table, "value")));
+    json_t *author = json_object_get(table, COMPONENT_AUTHOR);
 
+    if (author)
+        json_object_set(row, COMPONENT_AUTHOR, author);
     json_decref(table);
     return row;
 }

@@ -361,13 +361,15 @@ static json_t *value_of_component(const struct component *component, json_t *val
 static void put_component_parameter(struct reader *reader, const struct component *component)
 {
     json_t *value = value_of_component(component, json_object_get(reader->entry, "value"));
-    json_t *whole = json_pack("{s:o*}", "value", value);
+    json_t *author = json_object_get(reader->entry, COMPONENT_AUTHOR);
+    json_t *whole = json_pack("{s:o*, s:O*}", "value", value, COMPONENT_AUTHOR, author);
     struct refusal refusal;
     struct str vhost;
     struct str name;
     struct str setting;
 
     if (reader_take_text(reader, "name", 1, &name) && reader_take_vhost(reader, &vhost) &&
+        (!author || reader_take_text(reader, COMPONENT_AUTHOR, 1, &(struct str){0})) &&
         reader_write_table(reader, whole, &setting)) {
         if (component_check(component, name, setting, &refusal) == 0)
             reader_put(reader, vhost, SETTING_PARAMETER, str_from_c(component->name), name,

@@ -97,3 +97,31 @@ bool parameter_secrets_restore(json_t *value, json_t *stored)
     json_decref(restoring.originals);
     return restoring.is_complete;
 }
+
+/* ---- what a secret is used for ---- */
+
+/* Returns a copy, which is the caller's. The value of an upstream set is a list of definitions. */
+static json_t *without_tuning(const json_t *value)
+{
+    static const char *const keys[] = {"ack-mode", "reconnect-delay", "prefetch-count",
+                                       "src-prefetch-count"};
+    json_t *copy = json_deep_copy(value);
+
+    for (size_t k = 0; k < ARRAY_LEN(keys); k++) {
+        json_object_del(copy, keys[k]);
+        for (size_t i = 0; i < json_array_size(copy); i++)
+            json_object_del(json_array_get(copy, i), keys[k]);
+    }
+    return copy;
+}
+
+bool parameter_has_same_reach(const json_t *value, const json_t *other)
+{
+    json_t *a = without_tuning(value);
+    json_t *b = without_tuning(other);
+    bool is_same = json_equal(a, b);
+
+    json_decref(a);
+    json_decref(b);
+    return is_same;
+}

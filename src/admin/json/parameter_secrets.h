@@ -11,5 +11,7 @@ void parameter_secrets_hide(json_t *value);
 /* Put back what was hidden of `stored` (NULL: nothing). False: *** is left, in a text that `stored` does not have. A
  * changed URI never gets the old password, since it may name another server. */
 bool parameter_secrets_restore(json_t *value, json_t *stored);
+/* Do the two values differ at most in how a link works, and not in which messages it takes or where it brings them? */
+bool parameter_has_same_reach(const json_t *value, const json_t *other);
 
 #endif

@@ -350,7 +350,7 @@ static void on_catalog_change(struct catalog_watch *watch)
         (void)on_forced_close(&self->connection, refusal.text);
 }
 
-/* A link that acts as a user may set another user's user-id only if that user may. */
+/* A link whose URI names a user may set another user's user-id only if that user may. */
 static unsigned tags_of(const struct node *node, const struct uri *uri)
 {
     const struct setting *setting;
@@ -367,19 +367,21 @@ static unsigned tags_of(const struct node *node, const struct uri *uri)
 }
 
 /* A user in the URI only narrows what the end may do, so it needs no password. */
-static int enter(struct connection *connection, struct broker_shard *broker, const struct uri *uri,
-                 struct refusal *refusal)
+static int enter(struct connection *connection, struct broker_shard *broker,
+                 const struct address *address, struct refusal *refusal)
 {
     static const struct connection_events events = {.stop = on_stop,
                                                     .close = on_forced_close,
                                                     .unblock = update_flow,
                                                     .describe = describe_connection};
+    const struct uri *uri = &address->uri;
+    bool is_user = uri->has_user || address->acts_for_author;
 
     connection_init(connection);
     connection->events = &events;
     connection->identity.tags = tags_of(broker->node, uri);
-    connection->identity.is_broker = !uri->has_user;
-    identity_set_name(&connection->identity, str_from_c(uri->has_user ? uri->user : "none"));
+    connection->identity.is_broker = !is_user;
+    identity_set_name(&connection->identity, str_from_c(is_user ? uri->user : "none"));
     broker_add_connection(broker, connection);
     return connection_enter(broker, connection, str_from_c(uri->vhost), refusal);
 }
@@ -413,14 +415,14 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
     list_init(&self->permissions.link);
     self->watcher.on_alarm = on_alarm;
     self->properties = properties_new(title);
-    if (enter(connection, broker, &address->uri, &refusal) != 0) {
+    if (enter(connection, broker, address, &refusal) != 0) {
         snprintf(why, END_ERROR_MAX, "NOT_ALLOWED - %.380s", refusal.text);
         free_end(self, broker);
         return NULL;
     }
     session_open(&self->session, broker, connection, connection->vhost, &connection->identity,
                  &events);
-    if (address->uri.has_user)
+    if (!connection->identity.is_broker)
         catalog_watch_start(broker, &self->permissions, on_catalog_change);
     memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
     snprintf(self->end.cluster_name, sizeof self->end.cluster_name, "%.*s",

@@ -262,6 +262,18 @@ static struct str uri_of(const struct bridge *bridge, bool is_source)
     return key ? definition_uri(plan->definition, key, bridge->turns[is_source]) : STR("amqp://");
 }
 
+/* Only the author's permissions have let a URI without credentials into another vhost, so the end must keep to them. */
+static void act_for_author(const struct bridge_plan *plan, struct address *address)
+{
+    struct uri *uri = &address->uri;
+
+    if (plan->author.len == 0 || uri->has_user ||
+        str_equals(str_from_c(uri->vhost), plan->vhost->name))
+        return;
+    snprintf(uri->user, sizeof uri->user, "%.*s", STR_ARG(plan->author));
+    address->acts_for_author = true;
+}
+
 static struct end *open_address(const struct bridge *bridge, const struct end_owner *owner,
                                 struct address *address, bool is_source, char why[END_ERROR_MAX])
 {
@@ -279,8 +291,10 @@ static struct end *open_address(const struct bridge *bridge, const struct end_ow
     }
     if (!is_source && !plan->kind->destination_key)
         snprintf(address->uri.vhost, sizeof address->uri.vhost, "%.*s", STR_ARG(plan->vhost->name));
-    if (address_is_local(address))
+    if (address_is_local(address)) {
+        act_for_author(plan, address);
         return end_open_local(owner, address, title, why);
+    }
     address_add_defaults(address, &owner->site->settings->amqp091_tls);
     address->has_command_channel = plan->kind == &exchange_link_kind &&
                                    !definition_says(plan->definition, "channel-use-mode", "single");
@@ -317,6 +331,8 @@ static bool check_definition(struct bridge *bridge)
     struct mistakes mistakes = {.name = bridge->plan.name};
 
     bridge->plan.kind->check(bridge->plan.definition, &mistakes);
+    if (bridge->plan.objection)
+        definition_complain(&mistakes, "%s", bridge->plan.objection);
     if (mistakes.refusal.code == 0)
         return true;
     snprintf(bridge->error, sizeof bridge->error, "%s", mistakes.refusal.text);
@@ -431,7 +447,7 @@ struct bridge *bridge_new(struct bridge_host *host, const struct bridge_plan *pl
                           uint32_t delay_ms)
 {
     struct bridge *bridge = mem_alloc_zero(plan->kind->size + plan->name.len + plan->upstream.len +
-                                           plan->definition.len);
+                                           plan->definition.len + plan->author.len);
     char *texts = (char *)bridge + plan->kind->size;
 
     bridge->host = host;
@@ -440,6 +456,7 @@ struct bridge *bridge_new(struct bridge_host *host, const struct bridge_plan *pl
     bridge->plan.name = str_place(plan->name, &texts);
     bridge->plan.upstream = str_place(plan->upstream, &texts);
     bridge->plan.definition = str_place(plan->definition, &texts);
+    bridge->plan.author = str_place(plan->author, &texts);
     bridge->mover.mode = ack_mode_of(plan->definition);
     bridge->turns[0] = bridge->turns[1] = (uint32_t)token_generate();
     bridge->since_s = clock_wall_s();

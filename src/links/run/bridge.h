@@ -54,7 +54,9 @@ struct bridge_plan {
     struct str name;     /* of the shovel, the exchange or the queue */
     struct str upstream; /* its name; "" for a shovel */
     struct str definition;
-    uint64_t incarnation; /* of the exchange or queue; of a shovel's vhost */
+    struct str author;     /* of the parameter that has its URIs (component.h); "": none */
+    const char *objection; /* a constant text that says why it must not run; NULL: it may */
+    uint64_t incarnation;  /* of the exchange or queue; of a shovel's vhost */
 };
 
 /*          timer           destination is set up          probe is confirmed           bridge_run          bridge_stop

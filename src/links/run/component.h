@@ -10,6 +10,15 @@
 #define COMPONENT_UPSTREAM "federation-upstream"
 #define COMPONENT_UPSTREAM_SET "federation-upstream-set"
 
+/* The author of a link is the user who wrote its parameter, unless that was an administrator. A link belongs to its vhost and
+ * outlives its author, except where the author's permissions are its only credentials (bridge.c).
+ *
+ * These entries stand beside "value" in the table of the parameter. Releases before 0.12.0 neither write nor read them, so
+ * the links that they stored have no author. */
+#define COMPONENT_AUTHOR "declared_by"
+/* A number that tells the author from a later user of the same name. It is not exported. */
+#define COMPONENT_AUTHOR_MARK "declared_by_mark"
+
 struct component {
     const char *name;
     char tag; /* of the value: 'F', or 'A' for a list of tables */
@@ -19,7 +28,7 @@ struct component {
 /* NULL: there is none with this name. */
 const struct component *component_find(struct str name);
 
-/* May a parameter of this name have the value? The value stands in a table with one entry, "value", as in the catalog
+/* May a parameter of this name have the value? The value stands in a table, as its entry "value", as in the catalog
  * (SETTING_PARAMETER). ERR_REFUSED: `refusal` says why not. */
 MUST_CHECK int component_check(const struct component *component, struct str name,
                                struct str setting, struct refusal *refusal);

@@ -27,6 +27,8 @@ void host_forget(struct bridge_host *host, struct bridge *bridge)
 static bool follows_plan(const struct bridge *bridge, const struct bridge_plan *plan)
 {
     return bridge->plan.incarnation == plan->incarnation &&
+           bridge->plan.objection == plan->objection &&
+           str_equals(bridge->plan.author, plan->author) &&
            str_equals(bridge->plan.definition, plan->definition);
 }
 

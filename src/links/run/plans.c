@@ -52,6 +52,11 @@ static struct str value_of(const struct setting *parameter)
                : STR("");
 }
 
+static struct str author_of(const struct setting *parameter)
+{
+    return parameter ? definition_text(parameter->value, COMPONENT_AUTHOR, STR("")) : STR("");
+}
+
 /* ---- federation ---- */
 
 /* An exchange or a queue with a policy. */
@@ -61,16 +66,37 @@ struct federated {
     struct bridge_plan plan; /* without the upstream */
 };
 
-/* `overrides` stand first in the definition, where a search finds them first. */
-static void want_link(const struct federated *object, struct str upstream, struct str overrides)
+/* A member of an upstream set. Its texts are empty for a link that is of no set. */
+struct set_member {
+    struct str overrides;
+    struct str author; /* of the set */
+};
+#define NO_MEMBER ((struct set_member){STR(""), STR("")})
+
+/* An upstream that names its queue or exchange lends its login to other users for that one only. */
+static bool misuses_login(const struct set_member *member, const struct setting *upstream,
+                          const char *key)
+{
+    struct str named = definition_bytes(value_of(upstream), key);
+
+    return member->author.len > 0 && !str_equals(member->author, author_of(upstream)) &&
+           named.data && !str_equals(definition_text(member->overrides, key, named), named);
+}
+
+/* The member's overrides stand first in the definition, where a search finds them first. */
+static void want_link(const struct federated *object, struct str upstream, struct set_member member)
 {
     struct bridge_plan plan = object->plan;
     bool is_queue = plan.kind == &queue_link_kind;
     uint64_t id = str_hash(upstream, id_of(plan.kind, plan.vhost->name, plan.name));
-    struct str own = upstream.len > UINT8_MAX
-                         ? STR("")
-                         : value_of(settings_find(object->view->settings, SETTING_PARAMETER,
-                                                  STR(COMPONENT_UPSTREAM), upstream));
+    const struct setting *parameter = upstream.len > UINT8_MAX
+                                          ? NULL
+                                          : settings_find(object->view->settings, SETTING_PARAMETER,
+                                                          STR(COMPONENT_UPSTREAM), upstream);
+    const char *key = is_queue ? "queue" : "exchange";
+    bool has_own_uri = definition_uri_count(member.overrides, "uri") > 0;
+    struct str overrides = member.overrides;
+    struct str own = value_of(parameter);
     struct writer w;
 
     if (own.len == 0)
@@ -80,7 +106,11 @@ static void want_link(const struct federated *object, struct str upstream, struc
     writer_str(&w, own);
     plan.upstream = upstream;
     plan.definition = writer_text(&w);
-    id = str_hash(definition_text(plan.definition, is_queue ? "queue" : "exchange", plan.name), id);
+    plan.author = has_own_uri ? member.author : author_of(parameter);
+    if (!has_own_uri && misuses_login(&member, parameter, key))
+        plan.objection = "A policymaker's upstream set needs its own 'uri' to override the queue "
+                         "or exchange of another user's upstream";
+    id = str_hash(definition_text(plan.definition, key, plan.name), id);
     host_want(object->host, &plan, id,
               is_queue || is_of_this_node(object->host->site.broker->node, id));
     mem_free(w.start);
@@ -99,12 +129,13 @@ static void want_matching(const struct federated *object, struct str expression)
         while ((parameter = setting_next(&iter)))
             if (str_equals(parameter->name, STR(COMPONENT_UPSTREAM)) &&
                 pattern_matches_counted(&pattern, parameter->second, &shared_steps))
-                want_link(object, parameter->second, STR(""));
+                want_link(object, parameter->second, NO_MEMBER);
     pattern_fini(&pattern);
 }
 
 static void want_set(const struct federated *object, struct str name)
 {
+    const struct setting *set;
     struct table_value member;
     struct table_iter iter;
 
@@ -112,11 +143,13 @@ static void want_set(const struct federated *object, struct str name)
         want_matching(object, STR(".*"));
         return;
     }
-    table_iter_init(&iter, value_of(settings_find(object->view->settings, SETTING_PARAMETER,
-                                                  STR(COMPONENT_UPSTREAM_SET), name)));
+    set =
+        settings_find(object->view->settings, SETTING_PARAMETER, STR(COMPONENT_UPSTREAM_SET), name);
+    table_iter_init(&iter, value_of(set));
     while (array_next(&iter, &member))
         if (member.tag == 'F')
-            want_link(object, definition_text(member.bytes, "upstream", STR("")), member.bytes);
+            want_link(object, definition_text(member.bytes, "upstream", STR("")),
+                      (struct set_member){member.bytes, author_of(set)});
 }
 
 static void follow_policy(const struct federated *object, enum type_bit type)
@@ -128,7 +161,7 @@ static void follow_policy(const struct federated *object, enum type_bit type)
                      &policy))
         return;
     if (table_find_longstr(policy.definition, STR("federation-upstream"), &text))
-        want_link(object, text, STR(""));
+        want_link(object, text, NO_MEMBER);
     else if (table_find_longstr(policy.definition, STR("federation-upstream-set"), &text) &&
              text.len <= UINT8_MAX)
         want_set(object, text);
@@ -193,13 +226,14 @@ static unsigned federated_types(const struct vhost_view *view)
 /* ---- shovels ---- */
 
 static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct str name,
-                        struct str definition)
+                        struct str definition, struct str author)
 {
     const struct bridge_plan plan = {
         .kind = &shovel_kind,
         .vhost = vhost,
         .name = name,
         .definition = definition,
+        .author = author,
         .incarnation = vhost ? vhost->incarnation : 0,
     };
     uint64_t id = shovel_id(vhost ? vhost->name : STR(""), name);
@@ -222,7 +256,7 @@ static void walk_vhost(struct bridge_host *host, struct vhost *vhost)
     while ((parameter = setting_next(&iter))) {
         has_upstreams |= str_equals(parameter->name, STR(COMPONENT_UPSTREAM));
         if (str_equals(parameter->name, STR(COMPONENT_SHOVEL)))
-            want_shovel(host, vhost, parameter->second, value_of(parameter));
+            want_shovel(host, vhost, parameter->second, value_of(parameter), author_of(parameter));
     }
     types = has_upstreams ? federated_types(object.view) : 0;
     if (types & TYPE_EXCHANGE)
@@ -243,7 +277,7 @@ void plans_walk(struct bridge_host *host)
         return;
     table_iter_init(&shovels, host->site.settings->static_shovels);
     while (table_next(&shovels, &name, &definition))
-        want_shovel(host, NULL, name, definition.bytes);
+        want_shovel(host, NULL, name, definition.bytes, STR(""));
     hamt_iter_init(&vhosts, catalog_vhosts(host->site.broker->node->catalog));
     while ((vhost = catalog_next_vhost(&vhosts)))
         walk_vhost(host, vhost);

@@ -2,6 +2,7 @@
 /* Runtime parameters, of a component in a vhost or global. Limits and policies are such, too. */
 #include "admin/api/routes.h"
 #include "admin/json/parameter_secrets.h"
+#include "auth/user/user.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/catalog/catalog.h"
@@ -44,7 +45,7 @@ static const struct own_component {
     {{"policy", 6}, SETTING_POLICY, describe_policy, true},
 };
 
-/* Any value, so its table has one entry. */
+/* It may be of any type, so it is an entry of the setting's table. */
 static json_t *value_of(const struct setting *setting)
 {
     json_t *table = json_of_table(setting->value);
@@ -226,14 +227,12 @@ static int put_of_component(struct request *request, const struct component *com
                        was_there);
 }
 
-/* Limits and policies are tables themselves; other values may be of any type. */
-static int put(struct request *request, const struct component *component, bool *was_there,
-               struct refusal *refusal)
+/* `whole` becomes the table of the setting. */
+static int put(struct request *request, const struct component *component, json_t *whole,
+               bool *was_there, struct refusal *refusal)
 {
     const struct str *names = request->names;
-    json_t *value = json_object_get(request->body, "value");
     struct writer table = writer_of(mem_alloc(SETTING_VALUE_MAX), SETTING_VALUE_MAX);
-    json_t *whole = component ? json_pack("{s:O}", "value", value) : json_incref(value);
     int rc = json_is_object(whole) ? json_write_table(whole, &table) : 0;
     struct str setting = str_of(table.start, writer_len(&table));
 
@@ -242,7 +241,6 @@ static int put(struct request *request, const struct component *component, bool 
     else if (rc == 0)
         rc = parameters_put(request->node, caller_identity(&request->caller), names[1], names[0],
                             names[2], setting, was_there, refusal);
-    json_decref(whole);
     mem_free(table.start);
     return rc;
 }
@@ -258,28 +256,121 @@ static bool may_change(struct request *request)
     return false;
 }
 
-/* Tools read a parameter, change a part and write it back. False: the request is refused. */
-static bool restore_secrets(struct request *request)
+/* The salt of a password's hash is new for each user, so no later user of the name has this mark. */
+static json_int_t mark_of_caller(const struct request *request)
 {
-    json_t *stored = json_array();
-    bool is_complete;
+    const struct setting *setting;
+    struct user user = {.password_hash = STR("")};
+    struct reclaim_pin pin;
+    uint64_t mark;
 
-    add_others(request, &request->names[0], &request->names[1], &request->names[2], stored);
-    is_complete = parameter_secrets_restore(json_object_get(request->body, "value"), stored);
-    json_decref(stored);
+    reclaim_pin(request->node->reclaim, &pin);
+    setting = settings_find(catalog_settings(request->node->catalog), SETTING_USER,
+                            identity_name(&request->caller.identity), STR(""));
+    if (setting)
+        user_read(setting->value, &user);
+    mark = str_hash(user.password_hash, 0);
+    reclaim_unpin(request->node->reclaim, &pin);
+    return (json_int_t)(mark >> 1);
+}
+
+static json_t *describe_whole(struct str vhost, const struct setting *setting)
+{
+    (void)vhost;
+    return json_pack("{s:o, s:o}", "name", json_of_text(setting->second), "table",
+                     json_of_table(setting->value));
+}
+
+/* Returns the table of the parameter that the request replaces, which is the caller's, or NULL. */
+static json_t *find_stored(const struct request *request)
+{
+    const struct str *names = request->names;
+    json_t *rows =
+        request_list_parameters(request, &names[1], &names[0], &names[2], describe_whole);
+    json_t *found = NULL;
+    json_t *row;
+    size_t i;
+
+    json_array_foreach(rows, i, row)
+    {
+        json_t *table = json_object_get(row, "table");
+        if (str_equals(json_text(json_object_get(row, "name")), names[2]) &&
+            may_read(request, table))
+            found = table;
+    }
+    json_incref(found);
+    json_decref(rows);
+    return found;
+}
+
+static bool has_same(const json_t *a, const json_t *b, const char *key)
+{
+    return json_equal(json_object_get(a, key), json_object_get(b, key));
+}
+
+/* Tools read a parameter, change a part and write it back. A password that the caller cannot see and did not enter must
+ * not serve for other messages, so such a link can only be tuned, and keeps its author. False: the request is refused. */
+static bool restore_secrets(struct request *request, json_t *whole)
+{
+    json_t *value = json_object_get(whole, "value");
+    json_t *given = json_deep_copy(value);
+    json_t *stored = find_stored(request);
+    bool is_complete = parameter_secrets_restore(value, stored);
+    bool is_borrowed = !is_by_administrator(request) && !json_equal(given, value) &&
+                       !(has_same(whole, stored, COMPONENT_AUTHOR) &&
+                         has_same(whole, stored, COMPONENT_AUTHOR_MARK));
+    bool is_misused =
+        is_borrowed && !parameter_has_same_reach(value, json_object_get(stored, "value"));
+
+    if (is_borrowed) {
+        json_object_del(whole, COMPONENT_AUTHOR);
+        json_object_del(whole, COMPONENT_AUTHOR_MARK);
+        json_object_update_missing(whole, stored);
+    }
     if (!is_complete)
         request_refuse(request, REQUEST_BAD,
                        "A new or changed URI needs its password in place of ***");
-    return is_complete;
+    else if (is_misused)
+        request_refuse(request, REQUEST_BAD,
+                       "Enter the password in place of ***. Without it, you can change only the "
+                       "ack mode, the prefetch count and the reconnect delay of this link");
+    json_decref(given);
+    json_decref(stored);
+    return is_complete && !is_misused;
+}
+
+/* Limits and policies are tables themselves. Other values may be of any type, and have their author beside them. */
+static json_t *table_to_store(const struct request *request, const struct component *component)
+{
+    json_t *value = json_object_get(request->body, "value");
+
+    if (!component)
+        return json_incref(value);
+    if (is_by_administrator(request))
+        return json_pack("{s:O}", "value", value);
+    return json_pack("{s:O, s:o, s:I}", "value", value, COMPONENT_AUTHOR,
+                     json_of_text(identity_name(&request->caller.identity)), COMPONENT_AUTHOR_MARK,
+                     mark_of_caller(request));
+}
+
+static void put_and_answer(struct request *request, const struct component *component,
+                           json_t *whole)
+{
+    struct refusal refusal;
+    bool was_there = false;
+    int rc = put(request, component, whole, &was_there, &refusal);
+
+    if (rc == ERR_REFUSED)
+        request_refuse(request, REQUEST_BAD, "%s", refusal.text);
+    else
+        request_end_put(request, rc, was_there);
 }
 
 /* Names are component, vhost and parameter. */
 static void put_parameter(struct request *request)
 {
     const struct component *component = component_find(request->names[0]);
-    struct refusal refusal;
-    bool was_there = false;
-    int rc;
+    json_t *whole;
 
     if (!may_change(request))
         return;
@@ -289,14 +380,12 @@ static void put_parameter(struct request *request)
     }
     if (!request_finds_vhost(request, request->names[1]) ||
         !request_may_put(request, SETTING_PARAMETER, &request->names[1], request->names[0],
-                         request->names[2]) ||
-        (component && !restore_secrets(request)))
+                         request->names[2]))
         return;
-    rc = put(request, component, &was_there, &refusal);
-    if (rc == ERR_REFUSED)
-        request_refuse(request, REQUEST_BAD, "%s", refusal.text);
-    else
-        request_end_put(request, rc, was_there);
+    whole = table_to_store(request, component);
+    if (!component || restore_secrets(request, whole))
+        put_and_answer(request, component, whole);
+    json_decref(whole);
 }
 
 static void delete_parameter(struct request *request)
