@@ -179,6 +179,12 @@ static inline bool client_only_publishes(const struct client *client)
     return client->holdings == HOLDS_NOTHING && !client_is_waiting(client);
 }
 
+/* Can the client still send something? */
+static inline bool client_may_send_more(const struct client *client)
+{
+    return !client->has_input_end && !client->stream.peer_has_left;
+}
+
 /* Must the frame at hand stay in the input until flow control resumes the connection? */
 static inline bool client_awaits_flow(const struct client *client)
 {

@@ -71,6 +71,7 @@ void flow_forget(struct flow *flow)
     if (flow->stops != 0 && flow->stream->fd != -1)
         stream_resume(flow->stream);
     flow->stops = 0;
+    flow->may_read_on = false;
     list_remove(&flow->connection->blocked);
 }
 
@@ -146,10 +147,43 @@ bool flow_block_for_alarm(struct flow *flow, uint32_t passes)
     alarms = alarms_for(flow);
     if (alarms == 0)
         return false;
-    flow->blocked_ms = clock_wall_ms();
+    if (!flow->may_read_on)
+        flow->blocked_ms = clock_wall_ms();
     flow_stop(flow, STOP_ALARM);
     tell_alarms(flow, alarms);
     return true;
+}
+
+static bool is_held_by_vhost_alone(struct flow *flow)
+{
+    uint32_t alarms = alarms_for(flow);
+
+    return alarms != 0 && !(alarms & ~ALARMS_OF_VHOST);
+}
+
+bool flow_read_on(struct flow *flow, bool is_wanted)
+{
+    flow->may_read_on = is_wanted;
+    if (!is_wanted || !is_held_by_vhost_alone(flow))
+        return false;
+    flow->stops &= (uint8_t) ~(unsigned)STOP_ALARM;
+    if (flow->stops == 0)
+        stream_resume(flow->stream);
+    return true;
+}
+
+/* When the alarms have changed so that the connection must stop or read on, or its frame may pass, a parse decides anew. */
+static void review_reading_on(struct flow *flow)
+{
+    bool reads_on = !(flow->stops & STOP_ALARM);
+
+    if (reads_on == is_held_by_vhost_alone(flow)) {
+        broker_block(flow_broker(flow), flow->connection);
+        return;
+    }
+    flow->may_read_on = false;
+    flow->stops |= STOP_ALARM;
+    flow_go_on(flow, STOP_ALARM);
 }
 
 /* A departed client that holds more than this in memory is read in spite of a memory alarm. */
@@ -212,6 +246,8 @@ void flow_unblock(struct flow *flow)
     }
     if ((flow->stops & STOP_CONGESTION) && !is_congested(flow))
         flow_go_on(flow, STOP_CONGESTION);
+    if (flow->may_read_on)
+        review_reading_on(flow);
     if (flow->stops & (STOP_ALARM | STOP_CONGESTION))
         broker_block(broker, flow->connection);
 }
@@ -237,7 +273,7 @@ uint32_t flow_read_limit(const struct flow *flow)
 
 void flow_describe(const struct flow *flow, struct connection_description *out)
 {
-    if (flow->stops & STOP_ALARM) {
+    if ((flow->stops & STOP_ALARM) || flow->may_read_on) {
         out->state = "blocked";
         out->blocked_ms = flow->blocked_ms;
     } else if (flow_alarms(flow) != 0) {

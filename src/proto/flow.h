@@ -51,6 +51,7 @@ struct flow {
         outlasts_memory_alarm; /* its client has departed, and only reading on frees what it holds */
     bool is_output_full;       /* consumers wait */
     bool was_congested;        /* after its last read: read less at a time */
+    bool may_read_on;          /* past the frame that an alarm holds (flow_read_on) */
     bool is_resting;           /* `rest` is pending */
 
     /* The parser sets these for flow_check. */
@@ -89,6 +90,11 @@ static inline bool flow_holds_transaction(struct flow *flow)
 {
     return UNLIKELY(flow_may_hold(flow)) && flow_block_for_alarm(flow, ALARMS_OF_VHOST);
 }
+
+/* Only consumers free what max-bytes counts, so a protocol may read past a held frame to find their acknowledgements. Call
+ * this when an alarm has just held a frame. True: only the vhost's limit holds it, and the socket is read again. The frame
+ * stays in the input, and is parsed again with more bytes or after flow_ops.resume. */
+bool flow_read_on(struct flow *flow, bool is_wanted);
 
 /* The client of an open connection has closed its socket while an alarm holds its next frame. True: the connection stays
  * until its input can be read (broker/limits/departed.h). It gets no more deliveries, and the protocol must release its

@@ -3,6 +3,7 @@
 import atexit
 import json
 import re
+import threading
 
 import metrics
 import mqtt_wire
@@ -113,6 +114,55 @@ def retained_messages_count():
     tenant.set_limit(2 * MIB)
     client.publish("topic/0", b"", retain=True)
     until(lambda: tenant.usage()["retained"] < MIB)
+
+
+@check
+def an_mqtt_subscriber_that_publishes_still_empties_its_queue():
+    for qos in 1, 2:
+        tenant = Tenant(broker)
+        options = {"login": (f"{tenant.name}:guest", "guest"), "clean": False, "session_expiry": 1000}
+        mqtt_wire.Client(MQTT).connect("device", **options).subscribe("in", qos).disconnect()
+        publisher, answers = tenant.channel(), tenant.queue()
+        publisher.bind(answers, "amq.topic", "out")
+        sender = mqtt_wire.Client(MQTT).connect(login=options["login"])
+        tenant.set_limit(8 * MIB)
+        for number in range(40):
+            sender.publish("in", bytes([number]) * 50 * KIB, qos)
+        tenant.set_limit(MIB)
+        tenant.await_usage(limit_reached=True)
+        eq(offer(tenant.channel(), "", "nowhere", b""), "blocked")
+        client = mqtt_wire.Client(MQTT).connect("device", receive_max=2, **options)
+        for number in range(40):
+            client.publish("out", str(number), 0)
+            client.ping()
+            eq(client.receive().payload[0], number)
+            if number == 5:
+                eq(publisher.count(answers), 0, "publishes at the limit")
+        until(lambda: publisher.count(answers) == 40, "the publishes that waited")
+        eq(publisher.drain(answers), [str(number) for number in range(40)])
+
+
+@check
+def what_an_mqtt_subscriber_publishes_at_the_limit_waits_for_room():
+    for count, size, leaves in (3, 10, False), (3, 10, True), (20, 16 * KIB, False):
+        tenant = Tenant(broker)
+        channel, full, answers = tenant.channel(None), tenant.queue(), tenant.queue()
+        channel.bind(answers, "amq.topic", "out")
+        client = mqtt_wire.Client(MQTT).connect(login=(f"{tenant.name}:guest", "guest")).subscribe("in")
+        fill(tenant.channel(), "", full)
+        bodies = [chr(ord("a") + number) * size for number in range(count)]
+        packets = b"".join(client.publish_packet("out", body) + mqtt_wire.packet(mqtt_wire.PINGREQ) for body in bodies)
+        writer = threading.Thread(target=client.write, args=[packets])
+        writer.start()
+        client.wait(mqtt_wire.PINGRESP)
+        if leaves:
+            writer.join()
+            client.drop()
+        eq(channel.count(answers), 0)
+        tenant.set_limit(8 * MIB)
+        until(lambda: channel.count(answers) == count, "the publishes that waited")
+        eq(channel.drain(answers), bodies)
+        writer.join()
 
 
 @check

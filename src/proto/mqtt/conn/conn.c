@@ -13,6 +13,8 @@
 /* Of packets other than PUBLISH. An alarm blocks an unfinished one only when it is large: consumers must go on. */
 #define CONTROL_MAX_BYTES (1024U * 1024U)
 #define CONTROL_ALARM_BYTES (64U * 1024U)
+/* So much of a subscriber's input may wait for max-bytes while its acknowledgements are still read. */
+#define HELD_MAX_BYTES (256U * 1024U)
 
 /* ---- packets ---- */
 
@@ -95,6 +97,43 @@ static int handle(struct mqtt_conn *conn, const struct mqtt_packet *packet)
     return handlers[packet->type](conn, packet);
 }
 
+static bool may_overtake(const struct mqtt_packet *packet)
+{
+    return packet->type == MQTT_PUBACK || packet->type == MQTT_PUBREC ||
+           packet->type == MQTT_PUBCOMP || packet->type == MQTT_PINGREQ;
+}
+
+/* An alarm holds the first packet of `input`. A session has only this connection, so if max-bytes is the reason, the
+ * acknowledgements behind that packet must still be handled: nothing else empties the session's queue. The packets that wait
+ * are moved to the end of `input`, in their order. Returns the number of bytes before them. */
+static COLD size_t overtake_held(struct mqtt_conn *conn, struct str input)
+{
+    struct client *client = &conn->client;
+    char *bytes = (char *)(uintptr_t)input.data; /* nobody else points at unparsed input */
+    bool is_subscriber = conn->is_connected && conn->channel.subscription_count > 0;
+    size_t at = conn->held_bytes;
+    struct mqtt_packet packet;
+    size_t handled;
+
+    if (!flow_read_on(&client->flow,
+                      is_subscriber && input.len <= HELD_MAX_BYTES && client_may_send_more(client)))
+        return 0;
+    while (client->state == CLIENT_OPEN &&
+           mqtt_read_packet(str_of(bytes + at, input.len - at), &packet) == 0) {
+        if (!may_overtake(&packet)) {
+            memmove(bytes + conn->held_bytes, bytes + at, packet.size);
+            conn->held_bytes += packet.size;
+        } else if (handle(conn, &packet) != 0) {
+            break;
+        }
+        at += packet.size;
+    }
+    handled = at - conn->held_bytes;
+    if (handled > 0)
+        memmove(bytes + handled, bytes, conn->held_bytes);
+    return handled;
+}
+
 static HOT size_t on_parse(struct client *client, struct str input)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
@@ -116,7 +155,8 @@ static HOT size_t on_parse(struct client *client, struct str input)
     /* An unfinished packet takes memory, too. */
     if (packet.type == MQTT_PUBLISH || (rc != 0 && input.len > CONTROL_ALARM_BYTES)) {
         if (client->state <= CLIENT_OPEN && flow_holds_publish(&client->flow))
-            return 0;
+            return overtake_held(conn, input);
+        conn->held_bytes = 0;
         client->flow.has_published = true;
     }
     return rc == 0 && handle(conn, &packet) == 0 ? packet.size : 0;
