@@ -59,6 +59,23 @@ def each_name_of_an_action_belongs_to_a_route():
 
 
 @check
+def a_route_that_shows_a_stored_secret_has_a_record():
+    node.api.put("/users/n", {"password": SECRET, "tags": ""})
+    node.api.put("/vhosts/n")
+    node.api.put("/parameters/federation-upstream/n/n", {"value": {"uri": f"amqp://u:{SECRET}@127.0.0.1:1"}})
+    secrets, showing = (SECRET, node.api.get("/users/n")["password_hash"]), 0
+    for path in (path for method, path in ROUTES if method == "GET" and path.startswith("/api/")):
+        named = path.removeprefix("/api").replace("/parameters/*", "/parameters/federation-upstream").replace("*", "n")
+        shown = node.api.send("GET", named)[2]
+        if any(secret.encode() in shown for secret in secrets):
+            node.news()
+            node.api.send("GET", named)
+            eq([record["outcome"] for record in node.news()], ["done"], path)
+            showing += 1
+    assert showing >= 10, showing
+
+
+@check
 def each_route_has_one_record_or_a_reason():
     body = dict.fromkeys(("password", "password_hash", "payload", "pem", "definition"), SECRET)
     recorded = 0

@@ -92,6 +92,17 @@ def reading_messages_and_secrets_is_recorded_without_them():
 
 
 @check
+def reading_the_hash_of_a_password_is_recorded():
+    for path in "/users", "/users?page=1", "/users/ann", "/users/without-permissions", "/users?columns=password_hash":
+        node.api.get(path)
+        eq(node.actions("user"), [("user.read", "guest")], path)
+    eq(node.api.get("/users/ann?hide_secrets=true")["password_hash"], "***")
+    node.api.get("/users?columns=name")
+    node.ctl("list_users")
+    eq(node.news(), [])
+
+
+@check
 def amqp_0_9_1_records_what_is_durable_and_new():
     with node.visit() as channel:
         for _ in range(2):
@@ -229,7 +240,11 @@ def a_guess_is_recorded_although_its_client_leaves():
 
 
 @check
-def a_burst_is_not_thinned_out_and_hides_no_administrator():
+def a_burst_is_not_thinned_out_and_hides_nothing_else():
+    with node.visit() as channel:
+        channel.rpc("exchange.delete", exchange=channel.exchange("own-earlier", durable=True))
+    node.connect(user="tenant", password="tenant").channel().exchange("of-a-neighbour", durable=True)
+    node.news()
     node.ctl("set_log_level", "none")
     with node.visit() as channel:
         for i in range(5000):
@@ -244,7 +259,8 @@ def a_burst_is_not_thinned_out_and_hides_no_administrator():
         [record["object"] for record in node.api.get("/audit?search=burst&limit=2")["records"]],
         ["burst-4999", "burst-4998"],
     )
-    eq(len(node.api.get("/audit?search=definitions.export")["records"]), 1)
+    for search, count in ("definitions.export", 1), ("of-a-neighbour", 1), ("own-earlier+delete", 1), ("burst-0", 0):
+        eq(len(node.api.get(f"/audit?search={search}")["records"]), count, search)
 
 
 @check

@@ -20,6 +20,22 @@ check("records are searched", async ({ open, api, url }) => {
   await page.getByText("No recent record matches.").waitFor();
 });
 
+check("a hash is read only for the undo of a deletion", async ({ open, api }) => {
+  await api("PUT", "users/bea", { password: "p", tags: "" });
+  const reads = async () => (await api("GET", "audit?search=user.read")).records.length;
+  const page = await open();
+  page.mayLog = /404/; // a refresh may meet the deleted user
+  await page.goto("/#/users");
+  await page.getByRole("link", { name: "bea", exact: true }).click();
+  await page.getByRole("button", { name: "Change password" }).waitFor();
+  assert.equal(await reads(), 0);
+  const { password_hash: hash } = await api("GET", "users/bea");
+  await page.getByRole("button", { name: "Delete", exact: true }).click();
+  await page.getByRole("button", { name: "Undo" }).click();
+  await page.getByText("Restored bea").waitFor();
+  assert.equal((await api("GET", "users/bea")).password_hash, hash);
+});
+
 check("missing nodes are named, in Korean too", async ({ open, api }) => {
   const page = await open({ locale: "ko-KR", size: [390, 844], theme: "dark" });
   const json = { ...await api("GET", "audit"), missing_nodes: [{ node: "rabbit@b", reason: "down" }, { node: "rabbit@c", reason: "too_old" }] };

@@ -229,7 +229,7 @@ function question({ where, usual, samples, views, query }) {
   if (name) search.set("name", name);
   if (name && regex) search.set("use_regex", "true");
   if (views) search.set("view", view);
-  return `${where()}?${search}${samples ? "&" + samples : ""}`;
+  return `${where()}${where().includes("?") ? "&" : "?"}${search}${samples ? "&" + samples : ""}`;
 }
 
 const sources = (props) => ({

@@ -47,6 +47,18 @@ void parameter_secrets_hide(json_t *value)
     walk(value, "", hide, NULL);
 }
 
+void user_secrets_hide(json_t *value)
+{
+    json_t *hash = json_object_get(value, "password_hash");
+
+    if (json_string_length(hash) > 0)
+        json_string_setn(hash, STARS.data, STARS.len);
+    for (size_t i = 0; i < json_array_size(value); i++)
+        user_secrets_hide(json_array_get(value, i));
+    for (void *at = json_object_iter(value); at; at = json_object_iter_next(value, at))
+        user_secrets_hide(json_object_iter_value(at));
+}
+
 /* ---- restoring ---- */
 
 struct restoring {

@@ -14,7 +14,7 @@ struct audit_action {
     const char *name; /* NULL: the route is not recorded */
     const char
         *members; /* of the body, between spaces, that become details; none may hold a secret */
-    bool needs_secrets; /* it is recorded only if its answer shows a password */
+    bool needs_secrets; /* it is recorded only if its answer shows a password or the hash of one */
 };
 
 /* Returns NULL if the route has no row. */

@@ -97,6 +97,7 @@ static bool shows_secrets(const struct request *request)
 
     if (hidden) {
         parameter_secrets_hide(hidden);
+        user_secrets_hide(hidden);
         differs = !json_equal(hidden, answer);
     }
     json_decref(answer);

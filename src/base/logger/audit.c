@@ -6,6 +6,7 @@
 #include "base/cursor.h"
 #include "base/escape.h"
 #include "base/log.h"
+#include "base/logger/audit_memory.h"
 #include "base/logger/queue.h"
 #include "base/mem.h"
 
@@ -18,7 +19,6 @@
 /* The room for the JSON fields that describe an audited action. The other 128 bytes of an audit entry
  * hold its time, sequence number and repeat count. */
 #define MEMBERS_MAX_BYTES (LOG_TEXT_MAX - 128U)
-#define RECENT_MAX_BYTES (1U << 20)
 #define REPEAT_WINDOW_MS 5000U
 #define REPEATS_MAX 256U
 /* Strangers choose names freely, so beyond this many refused logins of one address the names no longer tell them apart. */
@@ -27,21 +27,17 @@
 /* Each kind has its own memory, so that neither strangers nor clients can push out what administrators did. */
 enum recent_kind { RECENT_ADMINISTRATION, RECENT_CLIENTS, RECENT_REFUSALS, RECENT_KINDS };
 
-struct recent_line {
-    struct recent_line *newer;
-    size_t len;
-    char text[];
-};
-
-struct recent {
-    struct recent_line *oldest;
-    struct recent_line *newest;
-    size_t bytes;
+/* Where a record is kept (audit_memory.h). */
+struct place {
+    enum recent_kind kind;
+    uint64_t owner;
+    uint64_t action;
 };
 
 /* A refusal that was written lately, and how often it has come since. */
 struct repeat {
     struct str members; /* heap; NULL: the slot is free */
+    struct place place;
     uint64_t source;
     uint64_t due_ms;
     uint64_t count;
@@ -51,7 +47,7 @@ struct repeat {
 static struct {
     pthread_mutex_t mutex;
     uint64_t sequence;
-    struct recent recent[RECENT_KINDS];
+    struct audit_memory recent[RECENT_KINDS];
     struct repeat repeats[REPEATS_MAX];
     uint32_t repeat_count;
 } audit = {.mutex = PTHREAD_MUTEX_INITIALIZER};
@@ -127,27 +123,23 @@ static struct str format_members(const struct audit_record *record, char room[ME
 
 /* ---- writing, under the mutex ---- */
 
-static void keep(struct recent *recent, struct str text)
+/* A client must not be able to choose its owner. Strangers choose names, and a request that fails may name any vhost. Links
+ * and the broker itself have one name in all vhosts. */
+static struct place place_of(const struct audit_record *record)
 {
-    struct recent_line *line = mem_alloc(sizeof *line + text.len);
+    uint64_t action = str_hash(str_from_c(record->action), 0);
+    uint64_t user = str_hash(record->user, 0);
 
-    *line = (struct recent_line){.len = text.len};
-    memcpy(line->text, text.data, text.len);
-    if (recent->oldest)
-        recent->newest->newer = line;
-    else
-        recent->oldest = line;
-    recent->newest = line;
-    recent->bytes += text.len + 1;
-    while (recent->bytes > RECENT_MAX_BYTES && recent->oldest != line) {
-        struct recent_line *oldest = recent->oldest;
-        recent->oldest = oldest->newer;
-        recent->bytes -= oldest->len + 1;
-        mem_free(oldest);
-    }
+    if (strcmp(record->action, "login") == 0)
+        return (struct place){RECENT_REFUSALS, str_hash(str_from_c(record->address), 1), action};
+    if (record->outcome == AUDIT_REFUSED || record->outcome == AUDIT_FAILED)
+        return (struct place){RECENT_REFUSALS, user, action};
+    if (!record->is_of_client)
+        return (struct place){RECENT_ADMINISTRATION, user, action};
+    return (struct place){RECENT_CLIENTS, str_hash(record->vhost, user), action};
 }
 
-static void emit(struct str members, uint64_t count, enum recent_kind kind)
+static void emit(struct str members, uint64_t count, struct place place)
 {
     uint64_t now_us = clock_read_ns(CLOCK_REALTIME) / 1000U;
     time_t seconds = (time_t)(now_us / 1000000U);
@@ -159,8 +151,8 @@ static void emit(struct str members, uint64_t count, enum recent_kind kind)
     (void)snprintf(line, sizeof line, "{\"time\":\"%s.%06uZ\",\"seq\":%llu,%.*s,\"count\":%llu}",
                    date, (unsigned)(now_us % 1000000U), (unsigned long long)++audit.sequence,
                    STR_ARG(members), (unsigned long long)count);
-    keep(&audit.recent[kind], str_from_c(line));
-    log_to(LOG_AUDIT, kind == RECENT_REFUSALS ? LOG_WARN : LOG_INFO, "%s", line);
+    audit_memory_add(&audit.recent[place.kind], place.owner, place.action, str_from_c(line));
+    log_to(LOG_AUDIT, place.kind == RECENT_REFUSALS ? LOG_WARN : LOG_INFO, "%s", line);
 }
 
 /* ---- repeats, under the mutex ---- */
@@ -188,7 +180,7 @@ static bool count_repeat(struct str members, uint64_t source, uint32_t *similar)
 }
 
 /* Without a free slot, each repeat is written. */
-static void watch_for_repeats(struct str members, uint64_t source)
+static void watch_for_repeats(struct str members, struct place place, uint64_t source)
 {
     size_t i = 0;
 
@@ -197,12 +189,12 @@ static void watch_for_repeats(struct str members, uint64_t source)
     if (i == REPEATS_MAX)
         return;
     audit.repeats[i] =
-        (struct repeat){str_dup(members), source, clock_mono_ms() + REPEAT_WINDOW_MS, 0};
+        (struct repeat){str_dup(members), place, source, clock_mono_ms() + REPEAT_WINDOW_MS, 0};
     if (audit.repeat_count++ == 0)
         log_queue_wake();
 }
 
-static void write_refusal(const struct audit_record *record, struct str members)
+static void write_refusal(const struct audit_record *record, struct str members, struct place place)
 {
     uint64_t source = source_of(record);
     char room[MEMBERS_MAX_BYTES];
@@ -221,8 +213,8 @@ static void write_refusal(const struct audit_record *record, struct str members)
         if (count_repeat(members, source, &similar))
             return;
     }
-    watch_for_repeats(members, source);
-    emit(members, 1, RECENT_REFUSALS);
+    watch_for_repeats(members, place, source);
+    emit(members, 1, place);
 }
 
 /* ---- for others ---- */
@@ -231,12 +223,13 @@ void audit_write(const struct audit_record *record)
 {
     char room[MEMBERS_MAX_BYTES];
     struct str members = format_members(record, room);
+    struct place place = place_of(record);
 
     pthread_mutex_lock(&audit.mutex);
-    if (record->outcome == AUDIT_REFUSED || record->outcome == AUDIT_FAILED)
-        write_refusal(record, members);
+    if (place.kind == RECENT_REFUSALS)
+        write_refusal(record, members, place);
     else
-        emit(members, 1, record->is_of_client ? RECENT_CLIENTS : RECENT_ADMINISTRATION);
+        emit(members, 1, place);
     pthread_mutex_unlock(&audit.mutex);
 }
 
@@ -250,7 +243,7 @@ bool audit_write_counts(uint64_t now_ms)
         if (!repeat->members.data || repeat->due_ms > now_ms)
             continue;
         if (repeat->count > 0)
-            emit(repeat->members, repeat->count, RECENT_REFUSALS);
+            emit(repeat->members, repeat->count, repeat->place);
         str_free(repeat->members);
         *repeat = (struct repeat){0};
         audit.repeat_count--;
@@ -270,12 +263,8 @@ struct str audit_copy_recent(void)
     for (size_t kind = 0; kind < RECENT_KINDS; kind++)
         bytes += audit.recent[kind].bytes;
     text = at = mem_alloc(bytes + 1);
-    for (size_t kind = 0; kind < RECENT_KINDS; kind++) {
-        for (const struct recent_line *line = audit.recent[kind].oldest; line; line = line->newer) {
-            (void)str_place(str_of(line->text, line->len), &at);
-            *at++ = '\n';
-        }
-    }
+    for (size_t kind = 0; kind < RECENT_KINDS; kind++)
+        audit_memory_copy(&audit.recent[kind], &at);
     pthread_mutex_unlock(&audit.mutex);
     return str_of(text, bytes);
 }

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Files of base/logger/: where the log goes; the lists are explained in the root meson.build.
 
-sources += files('audit.c', 'date.c', 'file.c', 'format.c', 'levels.c', 'log.c', 'logger.c', 'output.c', 'queue.c',
-                 'repeats.c', 'journal.c', 'syslog.c')
+sources += files('audit.c', 'audit_memory.c', 'date.c', 'file.c', 'format.c', 'levels.c', 'log.c', 'logger.c',
+                 'output.c', 'queue.c', 'repeats.c', 'journal.c', 'syslog.c')
 
 unit_tests += {
   'base-logger-date': files('date_test.c'),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One user.
 import { h } from "preact";
-import { create, patch, path, put, remove } from "../../lib/api.js";
+import { create, get, patch, path, put, remove } from "../../lib/api.js";
 import { live } from "../../lib/live.jsx";
 import { go, link } from "../../lib/route.js";
 import { state } from "../../lib/store.js";
@@ -25,10 +25,15 @@ async function restore({ name, password_hash, hashing_algorithm, tags, limits, s
   if (source_ranges) await put(path`users/${name}/source-ranges`, { source_ranges });
 }
 
-async function deleteUser(user, permissions, topics) {
-  const { name } = user;
+// Only the undo needs the password's hash. The audit log records each time that it is read, so the page does not poll it.
+async function deleteUser({ name }, permissions, topics) {
+  let user;
+  const readAndRemove = async () => {
+    user = await get(path`users/${name}`);
+    await remove(path`users/${name}`);
+  };
   const undo = () => act(() => restore(user, permissions, topics), t("Restored {name}", { name })).then(() => go(link("users", name)));
-  if (await act(() => remove(path`users/${name}`), t("Deleted {name}. Its connections are closed.", { name }), undo)) go("#/users");
+  if (await act(readAndRemove, t("Deleted {name}. Its connections are closed.", { name }), undo)) go("#/users");
 }
 
 const removePassword = (name) => act(() => patch(path`users/${name}`, { password_hash: "" }), t("Removed the password for {name}", { name }));
@@ -72,7 +77,7 @@ const Bounds = ({ user, refresh }) => (
 );
 
 const sources = ({ names: [name] }) => ({
-  user: path`users/${name}`,
+  user: path`users/${name}` + "?hide_secrets=true",
   permissions: path`users/${name}/permissions`,
   topics: path`users/${name}/topic-permissions`,
   vhosts: "vhosts?columns=name&sort=name",

@@ -59,7 +59,7 @@ export const Users = live(sources, ({ query, permissions, vhosts }) => (
   <div class={query.add ? "beside" : ""}>
     <section>
       <h1 class="sr">{t("Users")}</h1>
-      <List name="users" where={() => "users"} columns={columns(permissions)} query={query} keyOf={(user) => user.name} usual={{ sort: "name", up: "1" }}
+      <List name="users" where={() => "users?hide_secrets=true"} columns={columns(permissions)} query={query} keyOf={(user) => user.name} usual={{ sort: "name", up: "1" }}
         end={() => !query.add && <button class="btn" onClick={() => changeQuery({ add: 1 })}>{t("Add user")}</button>} />
     </section>
     {query.add && <AddUser vhosts={vhosts} />}

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Users: name, password, tags. */
 #include "admin/api/routes.h"
+#include "admin/json/parameter_secrets.h"
 #include "admin/json/source_ranges.h"
 #include "admin/json/user_draft.h"
 #include "base/err.h"
@@ -71,6 +72,8 @@ static json_t *list_users(const struct request *request, const struct str *name)
     if (request_wants(request, "source_ranges"))
         add_column(request, users, "source_ranges", SETTING_USER_ADDRESSES, describe_ranges,
                    request->columns.text ? json_array() : NULL);
+    if (request_has_flag(request, "hide_secrets"))
+        user_secrets_hide(users);
     return users;
 }
 
