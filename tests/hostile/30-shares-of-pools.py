@@ -44,10 +44,11 @@ def jobs_are_shared():
             eq(channel.count("from"), 1000)
         eq(start_jobs(one, "a", 20), 16)
         eq((start_jobs(one, "b", 1), start_jobs(mate, "a", 1)), (0, 0), "the shares of the user and of the vhost")
-        eq((start_jobs(two, "b", 16), start_jobs(three, "c", 16), start_jobs(four, "d", 1)), (16, 16, 0))
+        eq((start_jobs(two, "b", 16), start_jobs(three, "c", 16), start_jobs(four, "d", 2)), (16, 16, 1))
         eq(start_jobs(admin, "a", 17), 16)
-        one.delete(f"/jobs/{next(job['id'] for job in one.get('/jobs') if job['started_by'] == 'one')}")
-        until(lambda: start_jobs(one, "a", 1), "the room of a stopped job")
+        for job in [job for job in one.get("/jobs") if job["started_by"] == "one"][:2]:
+            one.delete(f"/jobs/{job['id']}")
+        until(lambda: start_jobs(one, "a", 1), "the room of stopped jobs")
 
 
 @check
@@ -70,7 +71,7 @@ def http_connections_are_shared():
         admin = Api(broker.http_port())
         tenants = [add_tenant(admin, name) for name in "abcd"]
         with contextlib.ExitStack() as held:
-            eq([hold(name, 12) for name in "abcd"], [10, 10, 10, 0])
+            eq([hold(name, 12) for name in "abcd"], [10, 10, 5, 1])
             eq(hold("guest", 2), 2)
         until(lambda: tenants[0].send("GET", "/whoami")[0] == 200, "the room of closed connections")
 

@@ -57,9 +57,13 @@ unsigned client_slots_share(const struct client_slots *slots)
     return MAX(slots->max / 4, SHARE_MIN);
 }
 
-static unsigned without_reserve(unsigned max)
+/* Of `max` slots, how many may tenants hold before a user who has `of_user` gets no more? The last quarter is kept for
+ * administrators. The eighth before it is kept for users who have only a few, so no few users can shut out the others. */
+static unsigned room_for(unsigned max, unsigned of_user)
 {
-    return max - max / 4;
+    bool has_few = of_user < MIN(MAX(max / 64, 1U), SHARE_MIN);
+
+    return max - max / 4 - (has_few ? 0 : max / 8);
 }
 
 bool client_slot_assign(struct client_slots *slots, struct client_slot *slot, struct str user)
@@ -81,8 +85,8 @@ bool client_slot_assign(struct client_slots *slots, struct client_slot *slot, st
         of_user += other->user_hash == user_hash;
     }
     slot->user_hash = user_hash;
-    slot->is_of_tenant = count < without_reserve(slots->max) &&
-                         of_address < without_reserve(slots->max_per_address) &&
+    slot->is_of_tenant = count < room_for(slots->max, of_user) &&
+                         of_address < room_for(slots->max_per_address, of_user) &&
                          of_user < client_slots_share(slots);
     pthread_mutex_unlock(&slots->mutex);
     return slot->is_of_tenant;

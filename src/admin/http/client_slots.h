@@ -33,7 +33,8 @@ void client_slots_fini(struct client_slots *slots);
 bool client_slot_take(struct client_slots *slots, struct client_slot *slot,
                       const struct sockaddr_storage *peer);
 /* Counts a taken slot against the share of `user`, who is no administrator. Returns false when that share is used up, or
- * when the remaining slots, of the port or of this address, are those that are kept for administrators. */
+ * when the remaining slots, of the port or of this address, are those that are kept for administrators and
+ * for users who have fewer. */
 bool client_slot_assign(struct client_slots *slots, struct client_slot *slot, struct str user);
 /* How many slots one such user may have. */
 unsigned client_slots_share(const struct client_slots *slots);

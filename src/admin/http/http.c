@@ -536,7 +536,7 @@ static void take_share(struct http_port *port, struct arrival *arrival)
         return;
     request_refuse(request, REQUEST_UNAVAILABLE,
                    "This port has too many connections: the limit is %u for one user, and a "
-                   "quarter of all is kept for administrators",
+                   "part of all is kept for administrators and other users",
                    client_slots_share(&port->connections));
     request_add_header(request, "Retry-After", "1");
     request_add_header(request, "Connection", "close");

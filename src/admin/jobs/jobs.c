@@ -476,13 +476,17 @@ static bool has_room(const struct jobs *jobs, const struct job *wanted)
     uint32_t of_vhost = 0;
     uint32_t of_user = 0;
 
-    for (const struct job *job = jobs->newest; job && wanted->share.is_of_tenant; job = job->next) {
+    for (const struct job *job = jobs->newest; job; job = job->next) {
         if (job->state != JOB_RUNS || !job->share.is_of_tenant)
             continue;
         of_tenants++;
         of_vhost += json_equal(json_object_get(job->order, "vhost"), vhost) != 0;
         of_user += job->share.user_hash == wanted->share.user_hash;
     }
+    if (!wanted->share.is_of_tenant)
+        return jobs->running - of_tenants + MIN(of_tenants, JOBS_OF_TENANTS_MAX) < JOBS_MAX;
+    if (of_vhost == 0 && of_user == 0)
+        return of_tenants < JOBS_WITH_FIRST_MAX;
     return jobs->running < JOBS_MAX && of_tenants < JOBS_OF_TENANTS_MAX &&
            MAX(of_vhost, of_user) < JOBS_SHARE_MAX;
 }

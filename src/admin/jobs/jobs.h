@@ -13,6 +13,9 @@
 #define JOBS_MAX 64U
 #define JOBS_OF_TENANTS_MAX 48U
 #define JOBS_SHARE_MAX 16U
+/* So that no few tenants can shut out the others, the first job of a user and vhost may exceed the first two limits, until
+ * tenants have this many. Administrators lose no room by that. */
+#define JOBS_WITH_FIRST_MAX 256U
 
 /* A job has a thread, which browses the queue (broker/control/browse.h), chooses, and has the shard change what it chose
  * (broker/control/messages.h), some at a time. It looks at what was there when it began, once. A moved message leaves its queue when its
