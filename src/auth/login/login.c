@@ -4,6 +4,7 @@
 
 #include "auth/backend/added_keys.h"
 #include "auth/login/login_check.h"
+#include "auth/login/login_queue.h"
 #include "auth/user/pace.h"
 #include "base/bug.h"
 #include "base/clock.h"
@@ -24,6 +25,7 @@
 struct login {
     struct call call;
     struct login *next;
+    struct list turn; /* in the service's queue */
     struct login_service *service;
     struct shard *shard;
     login_done *done;     /* the shard's; NULL: nobody waits */
@@ -70,6 +72,7 @@ struct login_service {
 
     /* The thread's. */
     struct lane lanes[PACE_STEPS]; /* by the step of their wait; none in the first */
+    struct login_queue queue;
     struct pace pace;
 
     struct attempts attempts;     /* any thread's */
@@ -335,6 +338,29 @@ static void look_at(struct login_service *service, struct login *login)
     }
 }
 
+static void wait_for_turn(struct login_service *service, struct login *login)
+{
+    const uint64_t keys[LOGIN_LEVELS] = {
+        [LOGIN_BY_WAY] = login->is_over_http,
+        [LOGIN_BY_ADDRESS] = pace_key(&service->pace, STR(""), &login->peer),
+        [LOGIN_BY_NAME] = login->pace_key,
+    };
+
+    login_queue_push(&service->queue, keys, &login->turn);
+}
+
+/* One login, so that those who come meanwhile get their turns; all of them when the service ends. */
+static void serve_turns(struct login_service *service, bool goes_on)
+{
+    struct list *turn;
+
+    do {
+        turn = login_queue_pop(&service->queue);
+        if (turn)
+            look_at(service, CONTAINER_OF(turn, struct login, turn));
+    } while (turn && !goes_on);
+}
+
 static void take_one(struct login_service *service, struct login *login)
 {
     if (login->has_answer) {
@@ -343,7 +369,7 @@ static void take_one(struct login_service *service, struct login *login)
     }
     login->pace_key = pace_key(&service->pace, login->name, &login->peer);
     login->came_ms = clock_mono_ms();
-    look_at(service, login);
+    wait_for_turn(service, login);
 }
 
 /* In the order in which they came. */
@@ -385,7 +411,8 @@ static bool sleep_until_work(struct login_service *service, struct login **newes
     bool goes_on;
 
     pthread_mutex_lock(&service->mutex);
-    while (!service->stops && !service->incoming && (!next || clock_mono_ms() < due_ms)) {
+    while (!service->stops && !service->incoming && login_queue_is_empty(&service->queue) &&
+           (!next || clock_mono_ms() < due_ms)) {
         if (next)
             thread_wait_until(&service->changed, &service->mutex, due_ms * 1000000U);
         else
@@ -408,7 +435,7 @@ static void end_waits(struct login_service *service, bool goes_on)
         struct login *login = lane->first;
         lane->first = login->next;
         if (goes_on && !login->is_refused) {
-            look_at(service, login);
+            wait_for_turn(service, login);
             continue;
         }
         if (!login->reason)
@@ -423,11 +450,14 @@ static void *run(void *arg)
     struct login *newest;
     bool goes_on;
 
+    login_queue_init(&service->queue);
     do {
         goes_on = sleep_until_work(service, &newest);
         take_all(service, newest);
+        serve_turns(service, goes_on);
         end_waits(service, goes_on);
     } while (goes_on || newest); /* at the end, until no answer of another backend is left */
+    login_queue_fini(&service->queue);
     return NULL;
 }
 
