@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# max-bytes is refused, by every way, until the cluster has no node older than 0.12.0.
+# max-bytes and the new keys of policies are refused, by every way, until the cluster has no node older than 0.12.0.
 import os
 import re
 import subprocess
@@ -18,6 +18,20 @@ WAYS = [
     ("PUT", "/parameters/vhost-limits/%2F/limits", PARAMETER),
     ("POST", "/definitions", {"parameters": [PARAMETER]}),
 ]
+BOUNDS = {"undo-window": 1, "max-delayed-bytes": 1, "recent-history-length": 1, "cache-size": 1, "history": "1h"}
+for key, bound in BOUNDS.items():
+    policy = {"pattern": "", "definition": {key: bound}}
+    parameter = {"component": "operator_policy", "vhost": "/", "name": "p", "value": policy}
+    WAYS += [
+        ("PUT", "/operator-policies/%2F/p", policy),
+        ("PUT", "/parameters/operator_policy/%2F/p", parameter),
+        ("POST", "/definitions", {"parameters": [parameter]}),
+    ]
+    if key != "history":
+        WAYS += [
+            ("PUT", "/policies/%2F/p", policy),
+            ("POST", "/definitions/%2F", {"policies": [policy | {"name": "p"}]}),
+        ]
 
 
 def upgrade(node):
@@ -33,6 +47,8 @@ def refused_beside_an_old_node():
     for way in WAYS:
         status, _, text = Api(new.http_port()).send(*way)
         assert status == 400 and b"needs version 0.12.0 on all nodes" in text, (way, status, text)
+    Api(new.http_port()).put("/policies/%2F/old", {"pattern": "", "definition": {"history": "1h"}})
+    Api(new.http_port()).put("/operator-policies/%2F/old", {"pattern": "", "definition": {"max-length": 1}})
 
 
 @check

@@ -2,6 +2,7 @@
 /* One look at every command of an import beside what the node has. */
 #include "admin/definitions/definitions.h"
 
+#include "broker/control/administration.h"
 #include "broker/limits/entry.h"
 #include "broker/limits/room.h"
 #include "broker/limits/share.h"
@@ -81,6 +82,16 @@ static void check_vhost_limits(struct check *check, struct str limits)
         lines_add(check->errors, "%s", refusal.text);
 }
 
+static void check_policy(struct check *check, const struct catalog_setting *setting)
+{
+    struct refusal refusal;
+
+    if (check->node &&
+        (setting->kind == SETTING_POLICY || setting->kind == SETTING_OPERATOR_POLICY) &&
+        policies_check_cluster(check->node, setting->kind, setting->value, &refusal) != 0)
+        lines_add(check->errors, "%s", refusal.text);
+}
+
 static void check_command(struct check *check, const struct catalog_command *command)
 {
     if (command->kind == CATALOG_VHOST_ADD) {
@@ -90,10 +101,12 @@ static void check_command(struct check *check, const struct catalog_command *com
     check_vhost(check, command->vhost);
     if (command->kind == CATALOG_SETTING_PUT && command->setting.kind == SETTING_VHOST_LIMITS)
         check_vhost_limits(check, command->setting.value);
-    if (command->kind == CATALOG_SETTING_PUT)
+    if (command->kind == CATALOG_SETTING_PUT) {
+        check_policy(check, &command->setting);
         check_setting(check, &command->setting);
-    else if (command->kind == CATALOG_QUEUE_DECLARE)
+    } else if (command->kind == CATALOG_QUEUE_DECLARE) {
         count_queue(check, command->vhost, command->queue_declare.name);
+    }
 }
 
 static void check_queue_counts(const struct check *check)

@@ -46,6 +46,9 @@ MUST_CHECK int topic_permissions_put(struct node *node, const struct identity *b
 MUST_CHECK int policies_put(struct node *node, const struct identity *by, struct str vhost,
                             enum setting_kind kind, struct str name, struct str value,
                             bool *was_there, struct refusal *refusal);
+/* Would every node of the cluster follow this checked policy? ERR_REFUSED: it has a key that an older node ignores. */
+MUST_CHECK int policies_check_cluster(const struct node *node, enum setting_kind kind,
+                                      struct str setting, struct refusal *refusal);
 
 /* Does the node's limit let another one of this kind in, or is this one there already? ERR_REFUSED: `refusal` says so.
  * Policies are looked at by policies_put. */

@@ -8,6 +8,7 @@
 #include "broker/limits/share.h"
 #include "broker/policy/policy.h"
 #include "broker/policy/queue_controls.h"
+#include "broker/state/peers.h"
 #include "core/validation.h"
 
 /* ---- how many ---- */
@@ -107,6 +108,31 @@ static void log_put(enum setting_kind kind, struct str vhost, struct str name, s
              STR_ARG(name), STR_ARG(value.apply_to), STR_ARG(vhost), STR_ARG(value.pattern));
 }
 
+/* Before 0.12.0 no policy had these keys, and no operator policy had "history". */
+#define KEYS_OF_0_12 "undo-window max-delayed-bytes recent-history-length cache-size"
+
+int policies_check_cluster(const struct node *node, enum setting_kind kind, struct str setting,
+                           struct refusal *refusal)
+{
+    struct str new_keys =
+        kind == SETTING_OPERATOR_POLICY ? STR("history " KEYS_OF_0_12) : STR(KEYS_OF_0_12);
+    struct policy_value policy;
+    struct table_value value;
+    struct table_iter iter;
+    struct str key;
+
+    if (!peers_have_older(node, PEER_VERSION_0_12))
+        return 0;
+    policy_read(setting, &policy);
+    table_iter_init(&iter, policy.definition);
+    while (table_next(&iter, &key, &value))
+        if (str_has_word(new_keys, key))
+            return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                          "%.*s in %s needs version 0.12.0 on all nodes: upgrade the cluster first",
+                          STR_ARG(key), kind == SETTING_POLICY ? "a policy" : "an operator policy");
+    return 0;
+}
+
 int policies_put(struct node *node, const struct identity *by, struct str vhost,
                  enum setting_kind kind, struct str name, struct str value, bool *was_there,
                  struct refusal *refusal)
@@ -117,7 +143,8 @@ int policies_put(struct node *node, const struct identity *by, struct str vhost,
     int rc;
 
     if (parameters_check_room(node, vhost, kind, name, refusal) != 0 ||
-        policy_check(kind, name, value, refusal) != 0)
+        policy_check(kind, name, value, refusal) != 0 ||
+        policies_check_cluster(node, kind, value, refusal) != 0)
         return ERR_REFUSED;
     w = writer_of(mem_alloc(size), size);
     write_policy(value, &w);
