@@ -75,8 +75,8 @@ def ended(job):
 @check
 def a_job_ends_with_its_ground():
     for take_away, reasons in [
-        (lambda t: api.delete(f"/users/{t.user}"), ["was deleted", "access to vhost"]),
-        (Tenant.replace_user, ["was deleted", "access to vhost"]),
+        (lambda t: api.delete(f"/users/{t.user}"), ["was deleted", "refused for user"]),
+        (Tenant.replace_user, ["was deleted", "refused for user"]),
         (lambda t: api.delete(f"/permissions/{t.vhost}/{t.user}"), ["refused for user"]),
         (lambda t: t.permit(read="^other$"), ["read access to queue 'from'"]),
         (lambda t: t.permit(write="^other$"), ["write access to exchange 'amq.default'"]),
