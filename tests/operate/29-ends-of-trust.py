@@ -102,6 +102,20 @@ def a_new_password_ends_no_job():
 
 
 @check
+def a_consumer_outlives_its_permission_until_its_connection_is_closed():
+    """RabbitMQ 4.2 goes on delivering too."""
+    tenant = Tenant()
+    tenant.fill("q")
+    consumer = connect(port=broker.port, vhost=tenant.vhost, user=tenant.user, password="secret").channel()
+    consumer.rpc("basic.consume", queue="q", no_ack=True)
+    api.delete(f"/permissions/{tenant.vhost}/{tenant.user}")
+    tenant.ch.publish("", "q", "later")
+    eq(consumer.c.wait(consumer.number, "basic.deliver").body, b"later")
+    api.delete(f"/connections/username/{tenant.user}")
+    until(lambda: tenant.consumers("q") == 0, "the consumer's end")
+
+
+@check
 def a_later_user_or_vhost_of_the_name_sees_nothing():
     for replace in Tenant.replace_user, Tenant.replace_vhost:
         tenant = Tenant()
