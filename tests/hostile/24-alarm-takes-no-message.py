@@ -2,6 +2,7 @@
 # During an alarm no protocol takes a message: not the first of a connection, nor one from a socket that closes.
 # All of them are taken when the alarm ends.
 # timeout: 120
+import contextlib
 import os
 import resource
 import socket
@@ -169,17 +170,25 @@ def megabytes_are_kept_only_for_a_client_without_confirms():
         if int(limit.read()) < 4 << 20:
             skip("net.core.rmem_max does not let a socket hold megabytes")
     with Site("disk", f"tcp_listen_options.recbuf = {4 << 20}") as site:
-        plain, confirming, small = site.amqp(), site.amqp(), site.amqp()
-        for ch in confirming, small:
+        plain, confirming, small, stuck = (site.amqp() for _ in range(4))
+        for ch in confirming, small, stuck:
             ch.rpc("confirm.select")
         site.set_alarm()
         for ch, body in (plain, b"p" * (2 << 20)), (confirming, b"c" * (2 << 20)), (small, b"s"):
             ch.publish("", "q", body)
-        site.await_blocked(3)
+        stuck.publish("", "q")
+        stuck.c.sock.settimeout(0.5)  # This one writes until its socket is full, so the node does not see its end.
+        with contextlib.suppress(TimeoutError):
+            while True:
+                stuck.c.sock.sendall(bytes(1 << 20))
+        site.await_blocked(4)
         for ch in plain, confirming, small:
             ch.c.sock.shutdown(socket.SHUT_WR)
+        with contextlib.suppress(TimeoutError):
+            stuck.c.sock.recv(4096)  # With unread bytes, the close would be a reset.
+        close(stuck.c.sock)
         await_departed(site, 2)
-        until(lambda: b"for which it awaited confirms were not accepted" in site.broker.log(), "the warning")
+        until(lambda: site.broker.log().count(b"it awaited confirms were not accepted") == 2, "two warnings")
         site.clear_alarm()
         until(lambda: len(site.api.get("/connections")) == 1, "the end of their connections")
         eq(sorted(site.watcher.get("q").body[:1] for _ in range(site.taken())), [b"p", b"s"])

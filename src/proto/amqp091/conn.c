@@ -275,7 +275,7 @@ bool conn_was_closed(const struct amqp_conn *conn, uint16_t number)
 
 /* ---- timers ---- */
 
-static void send_heartbeat(struct amqp_conn *conn)
+void conn_send_heartbeat(struct amqp_conn *conn)
 {
     struct writer w =
         writer_of(stream_reserve(&conn->stream, AMQP_FRAME_OVERHEAD), AMQP_FRAME_OVERHEAD);
@@ -302,7 +302,7 @@ static void check_heartbeat(struct amqp_conn *conn)
         return;
     }
     if (now - stream->last_sent_ms >= period / 2 && stream->out_bytes == 0)
-        send_heartbeat(conn);
+        conn_send_heartbeat(conn);
     timer_start(&stream->shard->timers, &conn->timer, now + period / 2);
 }
 

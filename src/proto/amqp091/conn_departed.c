@@ -83,7 +83,7 @@ static uint64_t unfinished_bytes(const struct amqp_conn *conn)
  * just ended the alarm. RabbitMQ, too, accepts only the little that it had read ahead. */
 #define UNCONFIRMED_KEPT_MAX ((uint64_t)1 << 20)
 
-static bool has_left_much_unconfirmed(const struct amqp_conn *conn)
+static bool has_much_unconfirmed(const struct amqp_conn *conn)
 {
     LIST_FOR_EACH (link, &conn->channels)
         if (!conn_channel_at(link)->session.is_confirming)
@@ -91,11 +91,24 @@ static bool has_left_much_unconfirmed(const struct amqp_conn *conn)
     return stream_unread_bytes(&conn->stream) > UNCONFIRMED_KEPT_MAX;
 }
 
+/* The end of a client that has filled the socket is stuck behind its unsent bytes, but its host answers a heartbeat with a reset.
+ * That reset also discards those bytes, so only a client whose messages would not be kept anyway is asked. */
+void conn_probe_blocked(struct amqp_conn *conn)
+{
+    uint8_t second = (uint8_t)(conn->stream.shard->now_ms / 1000);
+
+    if (second == conn->probed_second || conn->base.has_departed || conn->state != CONN_OPEN)
+        return;
+    conn->probed_second = second;
+    if (conn->stream.out_bytes == 0 && has_much_unconfirmed(conn))
+        conn_send_heartbeat(conn);
+}
+
 void conn_depart(struct amqp_conn *conn)
 {
     if (conn->base.has_departed)
         return;
-    if (has_left_much_unconfirmed(conn)) {
+    if (has_much_unconfirmed(conn)) {
         conn_log_closing(
             conn, LOG_WARN,
             "client closed its TCP connection while a resource alarm blocked it; the "

@@ -44,7 +44,11 @@ const struct flow_ops amqp_flow_ops = {
 
 void conn_flow_unblock(struct connection *base)
 {
-    flow_unblock(&CONTAINER_OF(base, struct amqp_conn, base)->flow);
+    struct amqp_conn *conn = CONTAINER_OF(base, struct amqp_conn, base);
+
+    if (conn->flow.stops & STOP_ALARM)
+        conn_probe_blocked(conn);
+    flow_unblock(&conn->flow);
 }
 
 void conn_flow_sent(struct stream *stream)

@@ -32,6 +32,9 @@ void conn_flow_sent(struct stream *stream);
 
 /* conn_departed.c: the client has closed its socket, and an alarm holds its next frame. The connection may be dropped. */
 void conn_depart(struct amqp_conn *conn);
+/* An alarm still blocks the connection. Now and then this finds out whether a client that has filled its socket is still there. */
+void conn_probe_blocked(struct amqp_conn *conn);
+void conn_send_heartbeat(struct amqp_conn *conn);
 /* Has the client departed, and is a channel still at work on its frames? To end the connection would drop them. */
 bool conn_must_finish_frames(const struct amqp_conn *conn);
 
