@@ -43,6 +43,14 @@ user = b.connect().channel()
 with a.visit() as ch:
     for name in ("ha.auto", "ha.unused", "ha.orphan"):
         ch.queue(name, exclusive=False, auto_delete=True)
+holder = a.connect().channel()
+for name, returns in ("held.first", 0), ("held.second", 1):
+    a.declare(name, {**QUORUM, "x-delivery-limit": 5})
+    fill(a, name, [b"held"])
+    for _ in range(returns):
+        reject(a, name, True)
+    assert holder.get(name, no_ack=False)
+    fill(a, name, [b"behind"])  # with its confirm the replicas have what the delivery has written
 a.declare("expiring", QUORUM)
 user.consume("ha.auto")
 doomed = a.connect().channel()
@@ -102,6 +110,15 @@ def the_delivery_limit_counts_on():
     reject(b, "poison", True)
     shows(b, "dead", messages=1)
     eq(empty(b, "dead")[0].props["headers"]["x-first-death-reason"], "delivery_limit")
+
+
+@check
+def the_loss_of_the_leader_counts_from_the_second_delivery_on():
+    for name, count in ("held.first", 0), ("held.second", 2):
+        shows(b, name, state="running", messages_ready=2)
+        held = empty(b, name)[0]
+        eq((held.body, held.redelivered), (b"held", True))
+        eq(held.props.get("headers", {}).get("x-delivery-count", 0), count, name)
 
 
 @check
