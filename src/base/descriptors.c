@@ -20,6 +20,8 @@
 #define SHARE_MAX 128
 /* The reserve has six shares, so clients keep a quarter even of a tiny limit. */
 #define SHARES_IN_TINY_LIMIT 8
+/* An HTTPS client has its socket, and a pair that leads to the HTTP library. */
+#define CLIENT_DESCRIPTORS_MAX 3
 
 /* These are the shares at each end of the numbers that a user must leave to others. */
 static const struct {
@@ -93,6 +95,31 @@ bool descriptor_is_available(enum descriptor_user user)
     return fd >= 0;
 }
 
+bool descriptor_suffices_for_client(void)
+{
+    int original = eventfd(0, EFD_CLOEXEC);
+    int held[CLIENT_DESCRIPTORS_MAX];
+    size_t count = 0;
+
+    if (original == -1)
+        return false;
+    /* The original may have one of the clients' numbers, so it must not stay. */
+    held[0] = descriptor_assign(original, DESCRIPTOR_CLIENT);
+    while (held[count] >= 0 && ++count < ARRAY_LEN(held))
+        held[count] = duplicate_for(held[0], DESCRIPTOR_CLIENT);
+    for (size_t i = 0; i < count; i++)
+        close(held[i]);
+    return count == ARRAY_LEN(held);
+}
+
+void descriptor_log_alarm(enum descriptor_user user, int rc)
+{
+    log_warn_rarely("file descriptor limit alarm set. *** New connections will not be accepted "
+                    "until this alarm clears ***",
+                    "reason='%s' limit=%d reserved_for_the_node=%u", err_text(rc), current_limit(),
+                    descriptor_reserve(user));
+}
+
 /* Takes `held`. */
 static int accept_at(int held, int listener, int flags, struct sockaddr_storage *peer)
 {
@@ -120,9 +147,6 @@ int descriptor_accept(int listener, enum descriptor_user user, int flags,
     if (fd == -EAGAIN)
         return ERR_AGAIN;
     if (err_is_shortage(fd))
-        log_warn_rarely("file descriptor limit alarm set. *** New connections will not be accepted "
-                        "until this alarm clears ***",
-                        "reason='%s' limit=%d reserved_for_the_node=%u", err_text(fd),
-                        current_limit(), descriptor_reserve(user));
+        descriptor_log_alarm(user, fd);
     return fd;
 }

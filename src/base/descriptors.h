@@ -40,6 +40,12 @@ MUST_CHECK int descriptor_assign(int fd, enum descriptor_user user);
 /* Could `user` have one more descriptor now? */
 bool descriptor_is_available(enum descriptor_user user);
 
+/* Could a client of any port be served now? One of HTTPS needs three descriptors. */
+bool descriptor_suffices_for_client(void);
+
+/* `user` was refused a descriptor with the error `rc`: log the alarm, in RabbitMQ's words. */
+void descriptor_log_alarm(enum descriptor_user user, int rc);
+
 /* Works like accept4, and returns the socket or -errno. When `user` may have no descriptor, the caller stays in the kernel's
  * backlog, the log says why, and the error is one of err_is_shortage. `listener` must not block: ERR_AGAIN
  * means that nobody waits. */

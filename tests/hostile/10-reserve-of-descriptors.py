@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # A lack of descriptors or threads refuses new clients and nothing else, and is over with its cause. timeout: 180
 import contextlib
+import http.client
 import http.server
 import json
 import os
 import re
 import socket
+import ssl
 import subprocess
 import threading
 
@@ -15,6 +17,7 @@ import mqtt_wire
 import stomp_client
 import stream_client
 import streams
+import wire
 from amqp10_codec import message
 from broker import free_port, open_files
 from certificates import Authority
@@ -107,6 +110,27 @@ def no_listener_takes_the_reserve():
             until(lambda: sockets_of(node.broker.pid) <= idle, f"the crowd of {name} has gone")
         assert b"file descriptor limit alarm set" in node.broker.log() and WAITS not in node.broker.log()
         assert_unharmed(node)
+
+
+@check
+def a_refused_https_client_raises_the_alarm():
+    """It is accepted while clients have two descriptors left, and then needs two more."""
+    with start() as node, contextlib.ExitStack() as clients:
+        context = ssl._create_unverified_context()
+
+        def is_answered():
+            client = http.client.HTTPSConnection("127.0.0.1", node.ports["https"], context=context, timeout=PATIENCE)
+            clients.callback(client.close)
+            with contextlib.suppress(ConnectionError, ssl.SSLError):
+                client.request("GET", "/api/overview")
+                return bool(client.getresponse().read())
+
+        while "descriptors" not in status(node)["alarms"]:
+            clients.callback(wire.connect(port=node.broker.port).close)
+        until(lambda: not is_answered(), "a refusal")
+        until(lambda: b"file descriptor limit alarm set" in node.broker.log(), "the alarm in the log")
+        clients.close()
+        until(lambda: "descriptors" not in status(node)["alarms"], "the end of the alarm")
 
 
 def publishers_of_each_protocol(node, ch):

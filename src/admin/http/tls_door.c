@@ -217,8 +217,10 @@ static void carry(struct visitor *self)
 
 static bool open_pair(const struct tls_door *door, int ends[2])
 {
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+        descriptor_log_alarm(door->user, -errno);
         return false;
+    }
     for (int i = 0; i < 2; i++)
         ends[i] = descriptor_assign(ends[i], door->user);
     if (ends[0] >= 0 && ends[1] >= 0)
@@ -226,6 +228,7 @@ static bool open_pair(const struct tls_door *door, int ends[2])
     for (int i = 0; i < 2; i++)
         if (ends[i] >= 0)
             close(ends[i]);
+    descriptor_log_alarm(door->user, MIN(ends[0], ends[1]));
     log_warn_rarely(door->refusal, "reason='%s'", "too many open files");
     return false;
 }

@@ -64,8 +64,7 @@ static void read_node(const struct node *node, struct node_figures *out)
     out->uptime_s = node_uptime_s(node);
     out->memory_alarm = (alarms & ALARM_MEMORY) != 0;
     out->disk_alarm = (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
-    for (uint32_t i = 0; i < node->port_count; i++)
-        out->files_alarm |= listener_is_starved(node->ports[i].listener);
+    out->files_alarm = alarm_lacks_descriptors(node);
     out->set_aside = atomic_load(&node->set_aside_messages);
     out->unavailable_queues = trouble.unavailable;
     out->degraded_queues = trouble.degraded;

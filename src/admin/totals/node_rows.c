@@ -103,11 +103,8 @@ json_t *node_alarm_rows(const struct request *request)
         add_alarm(request->program->node_name, rows, "disk_io");
     if (alarms & ALARM_MEMORY)
         add_alarm(request->program->node_name, rows, "memory");
-    for (uint32_t i = 0; i < request->node->port_count; i++)
-        if (listener_is_starved(request->node->ports[i].listener)) {
-            add_alarm(request->program->node_name, rows, "file_descriptors");
-            break;
-        }
+    if (alarm_lacks_descriptors(request->node))
+        add_alarm(request->program->node_name, rows, "file_descriptors");
     return rows;
 }
 

@@ -2,13 +2,16 @@
 /* The memory watermark, and the connections it holds back. memory_use.h says what counts. */
 #include "broker/limits/alarm.h"
 
+#include "base/descriptors.h"
 #include "base/log.h"
 #include "broker/events/event.h"
 #include "broker/limits/share.h"
 #include "broker/state/broker_shard.h"
 #include "broker/state/memory_use.h"
+#include "broker/state/port.h"
 #include "broker/state/service.h"
 #include "core/stream/host.h"
+#include "io/listener.h"
 
 /* How often blocked connections look whether they may go on. */
 #define BLOCK_LOOK_MS 20
@@ -138,6 +141,14 @@ uint64_t alarm_count(const struct node *node, uint32_t bit)
 uint64_t alarm_periods(const struct node *node)
 {
     return atomic_load(&counts_of(node)->periods);
+}
+
+bool alarm_lacks_descriptors(const struct node *node)
+{
+    for (uint32_t i = 0; i < node->port_count; i++)
+        if (listener_is_starved(node->ports[i].listener))
+            return true;
+    return !descriptor_suffices_for_client();
 }
 
 static void set_alarm(struct node *node, bool on, uint64_t used)

@@ -17,6 +17,9 @@ uint64_t alarm_count(const struct node *node, uint32_t bit);
 /* How often one of them was set while the node had no alarm at all. Any thread. */
 uint64_t alarm_periods(const struct node *node);
 
+/* Do new clients wait, or are they refused, for want of file descriptors? Any thread. */
+bool alarm_lacks_descriptors(const struct node *node);
+
 /* Say in the log that `node` has set or cleared one, in RabbitMQ's words, for searches and for alerts on them. */
 void alarm_log(struct str node, enum alarm alarm, bool on);
 

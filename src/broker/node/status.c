@@ -47,14 +47,12 @@ static void add_alarms(struct line *line, struct node *node)
 {
     static const char *const names[ALARM_COUNT] = {"memory", "disk", "spill", "disk_free"};
     uint32_t alarms = node_alarms(node);
-    bool is_starved = false;
+    bool is_starved = alarm_lacks_descriptors(node);
 
     add(line, "alarms=");
     for (uint32_t i = 0; i < ALARM_COUNT; i++)
         if (alarms & (1U << i))
             add(line, "%s,", names[i]);
-    for (uint32_t i = 0; i < node->port_count; i++)
-        is_starved |= listener_is_starved(node->ports[i].listener);
     add(line, "%s", is_starved ? "descriptors" : alarms ? "" : "none");
     for (uint32_t i = 0; i < ALARM_COUNT; i++)
         add(line, " %s_alarms=%llu", names[i], (unsigned long long)alarm_count(node, i));

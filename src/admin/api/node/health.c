@@ -6,6 +6,7 @@
 #include "admin/totals/node_rows.h"
 #include "admin/json/protocol_name.h"
 #include "broker/control/administration.h"
+#include "broker/limits/alarm.h"
 #include "broker/node/disk_watch.h"
 #include "broker/remote/replicas.h"
 #include "broker/stats/listing.h"
@@ -242,11 +243,10 @@ static const char *listener_obstacle(const struct node *node)
 
     if (listeners_suspensions(node) != 0)
         return "the node's listeners are suspended";
-    for (uint32_t i = 0; i < node->port_count; i++) {
-        if (listener_is_starved(node->ports[i].listener))
-            return "the node has no file descriptor left for new connections";
+    if (alarm_lacks_descriptors(node))
+        return "the node has no file descriptor left for new connections";
+    for (uint32_t i = 0; i < node->port_count; i++)
         has_listener |= !node->ports[i].is_disabled;
-    }
     return has_listener ? NULL : "the node has no listener for clients";
 }
 
