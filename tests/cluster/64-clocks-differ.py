@@ -45,9 +45,9 @@ def times_run(node):
         eq((count(node, name), count(node, f"{name}.later")), (10, 0))
 
 
-def retained(node):
-    client = node.client().subscribe("state")
-    client.publish("state", "none")
+def retained(node, topic="state"):
+    client = node.client().subscribe(topic)
+    client.publish(topic, "none")
     return client.receive().payload
 
 
@@ -55,6 +55,11 @@ def retained(node):
 def mqtt_times_are_the_same_on_a_node_that_is_ahead():
     a.client().publish("state", "kept", retain=True, expiry=HOUR)
     until(lambda: retained(b) == b"kept", "the retained message")
+    for seconds in 0, -2 * HOUR:
+        a.clock.step(seconds)
+        a.client().publish("mark", str(seconds), retain=True)  # b applies this after what the step has written
+        until(lambda: retained(b, "mark") == b"%d" % seconds, "the mark")
+        eq(retained(b), b"kept")
     for name in "roamer", "orphan":
         a.lasting(name, session_expiry=HOUR).disconnect()
     assert b.lasting("roamer", session_expiry=HOUR).connack.present

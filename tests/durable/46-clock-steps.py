@@ -184,6 +184,24 @@ def a_step_ends_nothing_that_runs():
         node.client().subscribe("state").gets("kept")
 
 
+def retained(node):
+    client = node.client().subscribe("state")
+    client.publish("state", "none")
+    return client.receive().payload
+
+
+@check
+def a_retained_message_from_before_a_step_keeps_its_time_over_restarts():
+    for wrong in -2 * HOUR, 2 * HOUR:
+        with node_at(wrong) as node:
+            node.client().publish("state", "kept", retain=True, expiry=HOUR)
+            eq(retained(node), b"kept")
+            step_and_store(node, 0)
+            for way, seconds, wanted in ("kill", 0, b"kept"), ("stop", 0, b"kept"), ("stop", HOUR + 600, b"none"):
+                again(node, way, seconds)
+                eq(retained(node), wanted)
+
+
 @check
 def streams_and_statistics_have_the_new_time():
     with node_at(2 * HOUR) as node, node.visit() as channel:

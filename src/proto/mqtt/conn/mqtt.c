@@ -142,6 +142,15 @@ void mqtt_service_start(struct node *node)
     }
 }
 
+static void on_clock_step(struct clock_follower *follower, int64_t step_ms)
+{
+    struct broker_shard *here = CONTAINER_OF(follower, struct mqtt_shard, clock)->broker;
+
+    mqtt_sessions_step_clock(follower, step_ms);
+    if (here->shard->id == CATALOG_SHARD && !here->shard->stopping)
+        retained_step_clock(here);
+}
+
 void mqtt_service_init(struct node *node, const struct mqtt_settings *settings)
 {
     struct mqtt_service *service = mem_alloc_zero(sizeof *service);
@@ -158,7 +167,7 @@ void mqtt_service_init(struct node *node, const struct mqtt_settings *settings)
             .exchange = str_from_c(settings->exchange),
             .edit = {reclaim_new(1), 1},
             .last_token = token_generate() >> 1,
-            .clock.stepped = mqtt_sessions_step_clock,
+            .clock.stepped = on_clock_step,
         };
         clock_watch_follow(node->brokers[i], &service->shards[i]->clock);
     }

@@ -61,7 +61,7 @@ void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct st
 void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user);
 /* No thread runs any more. */
 void mqtt_sessions_free(struct mqtt_shard *shard);
-/* The `stepped` of mqtt_shard.clock. */
+/* `follower` is mqtt_shard.clock. */
 void mqtt_sessions_step_clock(struct clock_follower *follower, int64_t step_ms);
 /* The wall clock, with the steps that the sessions of this shard have followed. */
 uint64_t mqtt_session_now_ms(const struct mqtt_session *session);

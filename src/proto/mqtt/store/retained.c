@@ -24,12 +24,16 @@
 /* Levels of the index that a search visits in one turn. */
 #define SEARCH_STEPS 1024U
 #define SWEEP_STEPS 128U
+/* After a step of its clock a node notes the new offset under this key, which no topic has, and under the number of its run.
+ * The messages themselves are not written again, because that could undo what another node publishes meanwhile. */
+#define CLOCK_KEY STR("#")
 
 struct piece {
     struct retained_facts facts;
     uint32_t home;   /* of the node that wrote it */
     uint64_t run;    /* that node's run then ... */
     uint64_t due_ms; /* ... and when the message expires by its monotonic clock */
+    uint64_t put_ms; /* when it was written, by that clock */
     struct str data;
 };
 
@@ -64,6 +68,7 @@ static struct piece read_piece(const struct vhost_view *view, struct str key, st
     if (piece.facts.expires_ms != 0) {
         piece.run = table_number(setting->value, STR("run"));
         piece.due_ms = table_number(setting->value, STR("due"));
+        piece.put_ms = table_number(setting->value, STR("put"));
     }
     table_find_longstr(setting->value, STR("data"), &piece.data);
     return piece;
@@ -101,6 +106,7 @@ static void put_piece(struct broker_shard *here, struct setting_change *change,
         table_put_i64(&w, STR("expires"), (int64_t)facts->expires_ms);
         table_put_i64(&w, STR("run"), (int64_t)run_of(here->node));
         table_put_i64(&w, STR("due"), (int64_t)stage_mono_ms(&here->stage, facts->expires_ms));
+        table_put_i64(&w, STR("put"), (int64_t)here->shard->now_ms);
     }
     if (piece_count(facts) > 1)
         table_put_i64(&w, STR("version"), (int64_t)facts->version);
@@ -111,6 +117,63 @@ static void put_piece(struct broker_shard *here, struct setting_change *change,
     change->setting.value = str_of(w.start, writer_len(&w));
     setting_change_start(here, change);
     mem_free(w.start);
+}
+
+/* ---- steps of the clock ---- */
+
+static struct str run_name(uint64_t run, char text[PIECE_NAME_MAX])
+{
+    snprintf(text, PIECE_NAME_MAX, "run-%llx", (unsigned long long)run);
+    return str_from_c(text);
+}
+
+void retained_step_clock(struct broker_shard *here)
+{
+    uint8_t fields[FIELDS_BYTES];
+    struct writer w = writer_of(fields, sizeof fields);
+    char text[PIECE_NAME_MAX];
+    const struct vhost *vhost;
+    struct hamt_iter iter;
+
+    table_put_i64(&w, STR("offset"), (int64_t)here->stage.wall_offset_ms);
+    table_put_i64(&w, STR("since"), (int64_t)clock_mono_ms());
+    table_put_i64(&w, STR("home"), here->node->home);
+    hamt_iter_init(&iter, catalog_vhosts(here->node->catalog));
+    while ((vhost = catalog_next_vhost(&iter))) {
+        struct setting_change change =
+            deletion_of(vhost, CLOCK_KEY, run_name(run_of(here->node), text));
+
+        change.is_deletion = false;
+        change.setting.value = str_of(w.start, writer_len(&w));
+        if (broker_view(here, vhost)->settings->kinds[SETTING_MQTT_RETAINED].entries.count > 0)
+            setting_change_start(here, &change);
+    }
+}
+
+/* When the message expires, by the clock of the node that wrote it, after the last step in that run. */
+static uint64_t expiry_date_ms(const struct vhost_view *view, const struct piece *head)
+{
+    char text[PIECE_NAME_MAX];
+    const struct setting *step =
+        settings_find(view->settings, SETTING_MQTT_RETAINED, CLOCK_KEY, run_name(head->run, text));
+
+    if (!step || table_number(step->value, STR("since")) < head->put_ms)
+        return head->facts.expires_ms;
+    return head->due_ms + table_number(step->value, STR("offset"));
+}
+
+/* Does a message still need this note of a step? */
+static bool is_step_needed(const struct vhost_view *view, const struct setting *step)
+{
+    const struct setting *setting;
+    char text[PIECE_NAME_MAX];
+    struct hamt_iter iter;
+
+    settings_iter_init(&iter, view->settings, SETTING_MQTT_RETAINED);
+    while ((setting = setting_next(&iter)))
+        if (str_equals(run_name(table_number(setting->value, STR("run")), text), step->second))
+            return true;
+    return false;
 }
 
 /* ---- messages ---- */
@@ -154,14 +217,14 @@ void retained_put(struct broker_shard *here, const struct vhost *vhost, struct s
     str_free(packed);
 }
 
-/* For a message that has an expiry. Its date is by the clock of the node that wrote it, as that clock was then. While that
- * node runs, it needs no date, so that no step of its clock shortens the time. */
-static uint64_t time_left_ms(const struct node *node, const struct piece *head)
+/* For a message that has an expiry. While the node that wrote it runs, that node needs no date. */
+static uint64_t time_left_ms(const struct node *node, const struct vhost_view *view,
+                             const struct piece *head)
 {
     bool is_own = head->run == run_of(node);
     uint64_t now_ms = is_own ? clock_mono_ms() : clock_wall_ms();
     uint64_t end_ms =
-        is_own ? head->due_ms : peer_date_ms(node, head->home, head->facts.expires_ms);
+        is_own ? head->due_ms : peer_date_ms(node, head->home, expiry_date_ms(view, head));
 
     return end_ms - MIN(end_ms, now_ms);
 }
@@ -175,7 +238,7 @@ struct str retained_get(struct broker_shard *here, const struct vhost *vhost, st
     char text[PIECE_NAME_MAX];
     struct writer w;
 
-    *ttl_ms = facts.expires_ms != 0 ? time_left_ms(here->node, &head) : 0;
+    *ttl_ms = facts.expires_ms != 0 ? time_left_ms(here->node, view, &head) : 0;
     if (facts.size_bytes == 0 || (facts.expires_ms != 0 && *ttl_ms == 0))
         return str_of(NULL, 0);
     w = writer_of(mem_alloc(facts.size_bytes), facts.size_bytes);
@@ -215,14 +278,17 @@ void retained_follow(struct retained_index *index, struct broker_shard *here,
         delete_piece(here, vhost, key, piece_name(old.version, i, text));
 }
 
-/* Did a crash leave this piece behind? Pieces of other nodes may still wait for their head. */
+/* Did a crash leave this piece behind, or is it the note of a step that is outdated? Pieces of other nodes may still wait for their head. */
 static bool is_orphan(const struct node *node, const struct vhost_view *view,
                       const struct setting *setting)
 {
     const struct piece piece = read_piece(view, setting->name, setting->second);
 
-    return piece.home == node->home &&
-           piece.facts.version != read_piece(view, setting->name, STR("")).facts.version;
+    if (piece.home != node->home)
+        return false;
+    if (str_equals(setting->name, CLOCK_KEY))
+        return !is_step_needed(view, setting);
+    return piece.facts.version != read_piece(view, setting->name, STR("")).facts.version;
 }
 
 void retained_load(struct retained_index *index, struct broker_shard *here,
@@ -300,7 +366,8 @@ static void delete_if_expired(struct broker_shard *here, const struct vhost *vho
 {
     const struct piece head = read_piece(broker_view(here, vhost), key, STR(""));
 
-    if (head.facts.expires_ms != 0 && time_left_ms(here->node, &head) == 0)
+    if (head.facts.expires_ms != 0 &&
+        time_left_ms(here->node, broker_view(here, vhost), &head) == 0)
         delete_piece(here, vhost, key, STR(""));
 }
 

@@ -38,6 +38,8 @@ void retained_search_start(struct broker_shard *here, const struct retained_sear
 /* The node starts: index what the vhost has. */
 void retained_load(struct retained_index *index, struct broker_shard *here,
                    const struct vhost *vhost);
+/* The clock has stepped: a restart and other nodes must find the new dates of what this node has written. */
+void retained_step_clock(struct broker_shard *here);
 /* The message of `key` has changed. */
 void retained_follow(struct retained_index *index, struct broker_shard *here,
                      const struct vhost *vhost, struct str key);
