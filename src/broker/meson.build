@@ -78,6 +78,7 @@ sources += files(
   'node/spill.c',
   'node/status.c',
   'node/turn.c',
+  'node/volumes.c',
   'ops/congestion.c',
   'ops/divided_all.c',
   'ops/divided_follow.c',

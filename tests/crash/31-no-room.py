@@ -2,6 +2,7 @@
 # A lack of room on a volume of 256 MiB refuses new work and nothing else, and ends with its cause. timeout: 240
 import contextlib
 import os
+import shutil
 import tempfile
 import threading
 from pathlib import Path
@@ -33,9 +34,10 @@ def body(number):
 class Site(stomp_client.Server):
     """A node with all protocols and the default sizes. The queue "kept" has small messages that must outlive it all."""
 
-    def __init__(self, mount, *settings):
-        broker = TokkiMQ(wrapper=mount.wrapper, starts=False)
-        broker.data, self.mount = f"{mount.path}/data", mount
+    def __init__(self, mount, *settings, has_data=True):
+        broker, self.mount = TokkiMQ(wrapper=mount.wrapper, starts=False), mount
+        if has_data:
+            broker.data = f"{mount.path}/data"
         ports = f"mqtt.listeners.tcp.1 = {MQTT_PORT}", f"stream.listeners.tcp.1 = {STREAM_PORT}"
         plugins = "rabbitmq_management,rabbitmq_stomp,rabbitmq_mqtt,rabbitmq_stream"
         super().__init__(*ports, *settings, plugins=plugins, broker=broker)

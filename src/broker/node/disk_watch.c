@@ -14,8 +14,6 @@
 #include "broker/stats/forecast.h"
 #include "storage/log/room.h"
 
-#include <errno.h>
-#include <sys/statvfs.h>
 #include "broker/ops/undo.h"
 #include "broker/state/memory_use.h"
 #include "storage/stream/archive.h"
@@ -26,12 +24,10 @@
 #define COUNT_MS 5000U
 /* After this time the leaders of replicated queues give up on the disk, too. */
 #define HUNG_MS 3000U
-/* With fewer free inodes the disk counts as full. The rest is for the messages that are under way. */
-#define INODES_MIN 16U
 
 struct disk_watch {
     struct node *node;
-    const char *path;
+    struct volume_paths paths;
     struct chore chore;
     bool has_complained; /* that the file system does not answer */
     bool was_hung;
@@ -40,45 +36,53 @@ struct disk_watch {
     struct memory_meter memory;
 };
 
-static void set_alarm(struct disk_watch *watch, const struct statvfs *fs, uint64_t free_bytes)
+/* RabbitMQ's line does not say which volume is meant. */
+static void tell_lack(const struct disk_watch *watch, const struct volume_state *volume)
+{
+    if (volume->lack == VOLUME_LACKS_BYTES && strcmp(volume->path, watch->paths.data) == 0)
+        return;
+    log_text(LOG_DEFAULT, LOG_WARN,
+             "the disk of %s is %s: publishers are blocked until files are deleted there path=%s "
+             "free_bytes=%llu",
+             volume->what,
+             volume->lack == VOLUME_LACKS_INODES  ? "out of inodes"
+             : volume->lack == VOLUME_LACKS_BYTES ? "below disk_free_limit"
+                                                  : "full",
+             volume->path, (unsigned long long)volume->free_bytes);
+}
+
+static void set_alarm(struct disk_watch *watch, const struct volume_state *volume)
 {
     uint64_t limit_bytes = node_limits(watch->node)->disk_free_bytes;
-    /* A file system that makes inodes as it needs them, such as btrfs, counts none. */
-    bool lacks_inodes = fs->f_files > 0 && fs->f_favail < INODES_MIN;
-    bool on = free_bytes < limit_bytes || lacks_inodes;
+    bool on = volume->lack != VOLUME_LACKS_NOTHING;
 
     if (!alarm_change(watch->node, ALARM_DISK_FREE, on))
         return;
-    if (lacks_inodes)
-        log_warn("the disk of the data directory is out of inodes: publishers are blocked until "
-                 "files are deleted there",
-                 "path=%s free_inodes=%llu limit=%u", watch->path, (unsigned long long)fs->f_favail,
-                 INODES_MIN);
-    if (!lacks_inodes || free_bytes < limit_bytes)
+    if (on)
+        tell_lack(watch, volume);
+    if (volume->is_counted && (!on || volume->free_bytes < limit_bytes))
         log_text(LOG_DEFAULT, LOG_INFO, "Free disk space is %s. Free bytes: %llu. Limit: %llu",
-                 on ? "insufficient" : "sufficient", (unsigned long long)free_bytes,
+                 on ? "insufficient" : "sufficient", (unsigned long long)volume->free_bytes,
                  (unsigned long long)limit_bytes);
 }
 
+/* During an alarm, tools and metrics show the free space of the volume that has raised it. */
 static void look(struct disk_watch *watch)
 {
-    struct statvfs fs;
-    uint64_t free_bytes;
+    struct volume_state volume;
+    int rc = volumes_look(watch->node, &watch->paths, &volume);
 
-    if (statvfs(watch->path, &fs) != 0) {
+    if (rc != 0) {
         if (!watch->has_complained)
             log_warn("cannot read the free disk space; the disk alarm keeps its state. Check the "
                      "disk",
-                     "path=%s error='%s'", watch->path, err_text(-errno));
+                     "path=%s error='%s'", watch->paths.data, err_text(rc));
         watch->has_complained = true;
         return;
     }
-    if (fs.f_blocks == 0) /* one that does not count, as ramfs: it says that nothing is free, too */
-        return;
-    free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
-    atomic_store_explicit(&watch->node->disk_free_bytes, free_bytes, memory_order_relaxed);
+    atomic_store_explicit(&watch->node->disk_free_bytes, volume.free_bytes, memory_order_relaxed);
     if (!atomic_load(&watch->node->ignores_disk))
-        set_alarm(watch, &fs, free_bytes);
+        set_alarm(watch, &volume);
 }
 
 /* The two stores share a disk, so each gives back what it can when either lacks room. */
@@ -112,9 +116,9 @@ static void report_hang(struct disk_watch *watch)
     if (is_hung && !watch->was_hung)
         log_warn("the disk of the data directory has not finished a write for 3 s; confirms wait "
                  "for it and replicated queues move to other nodes; check the disk",
-                 "path=%s", watch->path);
+                 "path=%s", watch->paths.data);
     else if (!is_hung && watch->was_hung)
-        log_info("the disk of the data directory answers again", "path=%s", watch->path);
+        log_info("the disk of the data directory answers again", "path=%s", watch->paths.data);
     watch->was_hung = is_hung;
 }
 
@@ -145,12 +149,12 @@ static uint32_t look_at_all(void *arg)
     return LOOK_MS - (uint32_t)MIN(clock_mono_ms() - began_ms, (uint64_t)LOOK_MS);
 }
 
-int disk_watch_start(struct node *node, const char *path, struct disk_watch **out)
+int disk_watch_start(struct node *node, struct volume_paths paths, struct disk_watch **out)
 {
     struct disk_watch *watch = mem_alloc_zero(sizeof *watch);
     int rc;
 
-    *watch = (struct disk_watch){.node = node, .path = path};
+    *watch = (struct disk_watch){.node = node, .paths = paths};
     look(watch); /* before the first publisher */
     look_at_memory(watch);
     watch->chore = (struct chore){.name = "disk-watch", .run = look_at_all, .context = watch};

@@ -232,7 +232,8 @@ static int serve(struct node *node, const struct settings *settings,
         rc = load(node, settings, seat, errors);
     if (rc != 0)
         return rc;
-    rc = disk_watch_start(node, settings->data_dir, &out->watch);
+    rc = disk_watch_start(node, (struct volume_paths){settings->data_dir, settings->stream_dir},
+                          &out->watch);
     replicas.size_hint = settings->formation.size_hint;
     replicas_configure(node, &replicas);
     control_start(node);

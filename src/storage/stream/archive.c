@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The archive's threads take jobs, do them, and put them into inboxes. */
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -125,6 +126,11 @@ void archive_hold_removals(struct archive *archive, bool holds)
     worker->is_held = holds;
     pthread_mutex_unlock(&archive->mutex);
     pthread_cond_signal(&worker->has_work);
+}
+
+bool archive_lacks_room(const struct archive *archive)
+{
+    return clock_mono_ms() < atomic_load(&archive->lacks_room_until_ms);
 }
 
 struct disk *archive_disk(const struct archive *archive)

@@ -127,6 +127,8 @@ struct archive_job *archive_take(struct archive *archive, struct archive_inbox *
 bool archive_step(struct archive *archive, enum archive_job_kind kind);
 /* While this holds, no removal begins. One that is under way goes on: the log has forgotten its files. Any thread. */
 void archive_hold_removals(struct archive *archive, bool holds);
+/* Has the copier lacked room a moment ago? A quota does not show in the free space of a volume. Any thread. */
+bool archive_lacks_room(const struct archive *archive);
 struct disk *archive_disk(const struct archive *archive);
 /* End the threads. All jobs are in their inboxes then. Returns the error of a failed sync, or 0. */
 int archive_stop(struct archive *archive);

@@ -27,6 +27,7 @@ struct archive {
     pthread_mutex_t mutex; /* of the workers and all inboxes */
     struct archive_worker workers[ARCHIVE_JOB_KINDS];
     _Atomic bool is_stopping;
+    _Atomic uint64_t lacks_room_until_ms;
     int failure;     /* of a sync; only the copier uses it */
     uint8_t *buffer; /* the copier's; NULL until the first pass */
 };

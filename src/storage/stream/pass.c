@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The copier: one pass appends chunks to the files of many streams, and syncs them. */
+#include "base/clock.h"
 #include "base/cursor.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/stream/archive_internal.h"
+
+#include <errno.h>
 
 /* The size of one write: larger ones would delay the writes of the log. The largest index fits. */
 #define BUFFER_BYTES (1024U * 1024U)
@@ -13,6 +16,8 @@
 #define DIRECT_BYTES (256U * 1024U)
 /* Up to this many files are synced one by one, because syncfs also waits for what other programs have written. */
 #define FEW_FILES 32U
+/* A failed append is tried again every second, unless its stream is gone. So a lack of room that is not seen again is over. */
+#define LACKS_ROOM_MS 3000U
 
 /* One append, while it is written. */
 struct appending {
@@ -133,6 +138,8 @@ static int append(struct appending *to, bool syncs)
     rc = disk_open(to->archive->settings.disk, to->name, DISK_CREATE, &to->cached);
     if (rc == 0)
         rc = write_all(to);
+    if (rc == -ENOSPC || rc == -EDQUOT)
+        atomic_store(&to->archive->lacks_room_until_ms, clock_mono_ms() + LACKS_ROOM_MS);
     if (rc != 0)
         log_warn_rarely("cannot write a stream's file: its chunks stay in the message store until "
                         "this succeeds. Check the disk",
