@@ -294,6 +294,31 @@ static bool ends_early(const struct manifest *manifest, const struct log *log)
     return log_end_offset(log) < end;
 }
 
+static void compare_lengths(const struct manifest *manifest, struct examined_part *examined)
+{
+    json_t *left = json_copy(json_object_get(manifest->about, "lengths"));
+    char own_key[QUEUE_KEY_MAX];
+    const char *key;
+    json_t *length;
+
+    for (size_t i = 0; i < examined->contents->count; i++) {
+        struct stored_queue *queue = &examined->contents->queues[i];
+
+        length = json_object_get(left, manifest_queue_key(queue->incarnation, own_key));
+        queue->backed_up = (uint64_t)json_integer_value(json_array_get(length, 1));
+        (void)json_object_del(left, own_key);
+    }
+    json_object_foreach(left, key, length)
+    {
+        const char *title = json_string_value(json_array_get(length, 0));
+
+        if (title)
+            lines_add(&examined->lost_queues, "%s: all %lld messages are lost", title,
+                      (long long)json_integer_value(json_array_get(length, 1)));
+    }
+    json_decref(left);
+}
+
 int backup_examine(const struct backup_part *part, struct examined_part *out,
                    struct backup_failure *failure)
 {
@@ -308,6 +333,8 @@ int backup_examine(const struct backup_part *part, struct examined_part *out,
     if (rc != 0)
         return backup_fail_within(failure, rc, "backup '%s'", part->directory->path);
     out->contents->lacks_records |= ends_early(part->manifest, out->contents->log);
+    if (out->contents->lacks_records)
+        compare_lengths(part->manifest, out);
     return 0;
 }
 
@@ -315,5 +342,6 @@ void examined_fini(struct examined_part *examined)
 {
     contents_free(examined->contents);
     damage_fini(&examined->damage);
+    lines_fini(&examined->lost_queues);
     examined->contents = NULL;
 }

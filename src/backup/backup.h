@@ -41,6 +41,7 @@ MUST_CHECK int backup_contents(const struct backup_part *part, struct contents *
 struct examined_part {
     struct backup_damage damage;
     struct contents *contents; /* all that the damage has left */
+    struct lines lost_queues; /* a sentence for each queue with messages of which nothing is left */
 };
 
 /* Damage is no error, unless nothing can be read. `out` is to be ended also after an error. */

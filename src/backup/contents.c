@@ -14,6 +14,17 @@
 /* Only the size of buffers depends on it while nothing is written. */
 #define READING_SEGMENT_BYTES (4U << 20)
 
+json_t *stored_queue_title(const struct stored_queue *queue)
+{
+    char text[600];
+    struct str valid;
+
+    (void)snprintf(text, sizeof text, "%s '%.*s' in vhost '%.*s'", stored_queue_kind(queue),
+                   STR_ARG(stored_queue_name(queue)), STR_ARG(queue->vhost));
+    valid = str_valid_utf8(str_from_c(text));
+    return json_stringn(valid.data, valid.len);
+}
+
 /* ---- opening ---- */
 
 static int take_record(void *context, uint64_t id, const struct record_header *header,
@@ -96,9 +107,10 @@ static int replay_tape(struct contents *contents, struct stored_queue *queue,
 {
     queue->tape = mem_alloc(sizeof *queue->tape);
     tape_init(queue->tape, queue->incarnation, NULL, &contents->totals);
-    return stream_replay_tape(contents->recovery.streams,
-                              &(struct replayed_tape){queue->tape, queue->vhost, queue->name, 0},
-                              contents->log, error);
+    return stream_replay_tape(
+        contents->recovery.streams,
+        &(struct replayed_tape){queue->tape, queue->vhost, queue->name, 0, NULL}, contents->log,
+        error);
 }
 
 static int find_queues(struct contents *contents, struct log_error *error)
@@ -131,7 +143,8 @@ static int open_contents(struct disk *disk, bool recovers, struct contents **out
     int rc;
 
     recovery_init(&contents->recovery);
-    contents->recovery.recovers = settings.recovers = settings.is_read_only = recovers;
+    contents->recovery.recovers = settings.recovers = recovers;
+    settings.is_read_only = true;
     rc = log_open(disk, &settings, &contents->log, &error);
     if (rc == 0)
         rc = replay(contents, &error);

@@ -8,6 +8,8 @@
 #include "core/recovery/recovery.h"
 #include "core/stream/tape.h"
 
+#include <jansson.h>
+
 /* A durable queue of the catalog. */
 struct stored_queue {
     struct str vhost;
@@ -18,6 +20,8 @@ struct stored_queue {
     enum queue_type type;
     bool auto_delete;
     struct tape *tape; /* of a stream; else NULL */
+    uint64_t
+        backed_up; /* in a damaged backup: the messages that its manifest promises; 0: unknown */
 };
 
 /* What people call it. */
@@ -30,6 +34,9 @@ static inline const char *stored_queue_kind(const struct stored_queue *queue)
 {
     return queue->exchange.data ? "exchange" : "queue";
 }
+
+/* Its kind, name and vhost, as a JSON string, which is the caller's. */
+json_t *stored_queue_title(const struct stored_queue *queue);
 
 /* Owner: who opened it. Thread: one. Freed by: contents_free. */
 struct contents {

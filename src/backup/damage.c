@@ -62,7 +62,10 @@ static int survey_piece(struct copier *copier, const struct backup_directory *di
         return rc;
     if (is_lacking)
         lines_add(&damage->files, "%s", failure->text);
-    damage->is_beyond_repair |= is_lacking && strcmp(piece->name, BACKUP_DEFINITIONS) != 0;
+    if (strcmp(piece->name, BACKUP_DEFINITIONS) == 0)
+        damage->lacks_definitions = is_lacking;
+    else if (!piece_is_copy(piece))
+        damage->is_beyond_repair |= is_lacking;
     return 0;
 }
 
@@ -76,6 +79,9 @@ int damage_survey(const struct backup_directory *directory, const struct manifes
     if (manifest->was_damaged)
         lines_add(&out->files,
                   "'%s/manifest.%llu' is damaged or missing, but its contents are known",
+                  directory->path, (unsigned long long)manifest->generation);
+    if (manifest->has_damaged_copy)
+        lines_add(&out->files, "'%s/manifest-copy.%llu' is damaged, but its contents are known",
                   directory->path, (unsigned long long)manifest->generation);
     copier_init(&copier, 0, &progress);
     for (size_t i = 0; i < manifest->count && rc == 0; i++)

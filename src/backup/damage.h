@@ -9,9 +9,10 @@
 
 /* All 0: there is none. Owner: who embeds it. Thread: one. Freed by: damage_fini. */
 struct backup_damage {
-    struct lines files;    /* a sentence for each damaged file */
-    struct ring flips;     /* of struct flipped_bit */
-    bool is_beyond_repair; /* some bytes of the node's state are lost */
+    struct lines files;     /* a sentence for each damaged file */
+    struct ring flips;      /* of struct flipped_bit */
+    bool is_beyond_repair;  /* some bytes of the node's state are lost */
+    bool lacks_definitions; /* some bytes of BACKUP_DEFINITIONS are lost */
 };
 
 static inline bool damage_is_found(const struct backup_damage *damage)

@@ -265,6 +265,24 @@ static bool has_generation(const struct backup_directory *directory, uint64_t ge
     return false;
 }
 
+/* Returns an error only for a shortage. A backup is whole without the copy, but a damaged one tells of a failing disk. */
+static int check_copy(struct disk *disk, uint64_t generation, struct manifest *manifest)
+{
+    struct backup_failure failure;
+    struct manifest copy = {0};
+    char name[DISK_NAME_MAX];
+    int rc;
+
+    name_of(MANIFEST_COPY, generation, name);
+    rc = read_manifest(disk, name, &copy, &failure);
+    manifest->has_damaged_copy = rc == 0 ? copy.was_damaged : rc != -ENOENT;
+    manifest_fini(&copy);
+    if (!err_is_shortage(rc))
+        return 0;
+    manifest_fini(manifest);
+    return rc;
+}
+
 /* Backups of programs before 0.12.0 have no copy. A newer format is no damage. */
 static int read_either(struct disk *disk, uint64_t generation, struct manifest *out,
                        struct backup_failure *failure)
@@ -276,6 +294,8 @@ static int read_either(struct disk *disk, uint64_t generation, struct manifest *
 
     name_of(MANIFEST, generation, name);
     rc = read_manifest(disk, name, out, failure);
+    if (rc == 0)
+        return check_copy(disk, generation, out);
     if (rc != ERR_CORRUPT && rc != -ENOENT && rc != -EIO)
         return rc;
     name_of(MANIFEST_COPY, generation, name);
@@ -284,6 +304,7 @@ static int read_either(struct disk *disk, uint64_t generation, struct manifest *
         return rc_of_copy;
     if (rc_of_copy != 0)
         return rc == -ENOENT ? ERR_CORRUPT : rc;
+    out->has_damaged_copy = out->was_damaged;
     out->was_damaged = true;
     return 0;
 }

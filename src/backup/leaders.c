@@ -58,17 +58,6 @@ static json_int_t role_in(const json_t *sample, const char *key)
     return role ? json_integer_value(role) : ONLY_COPY;
 }
 
-static json_t *name_for_people(const struct stored_queue *queue)
-{
-    char text[600];
-    struct str valid;
-
-    (void)snprintf(text, sizeof text, "%s '%.*s' in vhost '%.*s'", stored_queue_kind(queue),
-                   STR_ARG(stored_queue_name(queue)), STR_ARG(queue->vhost));
-    valid = str_valid_utf8(str_from_c(text));
-    return json_stringn(valid.data, valid.len);
-}
-
 void leaders_choose(const json_t *before, const json_t *after, const struct contents *contents,
                     struct manifest *manifest)
 {
@@ -84,7 +73,7 @@ void leaders_choose(const json_t *before, const json_t *after, const struct cont
 
         if (first <= LED_ELSEWHERE || last <= LED_ELSEWHERE ||
             (first != last && first != ONLY_COPY && last != ONLY_COPY))
-            json_object_set_new(left_out, key, name_for_people(&contents->queues[i]));
+            json_object_set_new(left_out, key, stored_queue_title(&contents->queues[i]));
         else if (MAX(first, last) != ONLY_COPY)
             json_object_set_new(epochs, key, json_integer(MAX(first, last)));
         if (last != ONLY_COPY && json_object_get(left_out, key))

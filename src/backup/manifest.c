@@ -107,6 +107,11 @@ const json_t *manifest_of_queue(const struct manifest *manifest, const char *tab
                            manifest_queue_key(incarnation, key));
 }
 
+bool piece_is_copy(const struct backup_piece *piece)
+{
+    return str_starts_with(str_from_c(piece->name), STR(CHECKPOINT_COPY_PREFIX));
+}
+
 /* ---- writing ---- */
 
 static json_t *describe_piece(const struct backup_piece *piece)
@@ -124,16 +129,19 @@ static json_t *describe_piece(const struct backup_piece *piece)
                      "ranges", ranges);
 }
 
+/* Copies have a list of their own, because programs before 0.12.0 refuse a piece whose name they do not know. */
 struct str manifest_write(const struct manifest *manifest)
 {
     json_t *pieces = json_array();
-    json_t *all = json_pack("{s:i, s:O, s:o}", "format", BACKUP_FORMAT, "about", manifest->about,
-                            "pieces", pieces);
+    json_t *copies = json_array();
+    json_t *all = json_pack("{s:i, s:O, s:o, s:o}", "format", BACKUP_FORMAT, "about",
+                            manifest->about, "pieces", pieces, "copies", copies);
     struct str summed;
     char *text;
 
     for (size_t i = 0; i < manifest->count; i++)
-        json_array_append_new(pieces, describe_piece(&manifest->pieces[i]));
+        json_array_append_new(piece_is_copy(&manifest->pieces[i]) ? copies : pieces,
+                              describe_piece(&manifest->pieces[i]));
     text = json_dumps(all, JSON_COMPACT);
     BUG_ON(!text, "a manifest that is no JSON");
     json_decref(all);
@@ -154,8 +162,9 @@ static bool is_plain_name(const char *name)
 
 bool manifest_knows_name(const char *name)
 {
-    static const char *const stems[] = {BACKUP_DEFINITIONS, FORMAT_FILE, "checkpoint-",
-                                        "segment-",         "cold-",     "stream-"};
+    static const char *const stems[] = {
+        BACKUP_DEFINITIONS, FORMAT_FILE,           "checkpoint-", "segment-", "cold-",
+        "stream-",          CHECKPOINT_COPY_PREFIX};
 
     for (size_t i = 0; i < ARRAY_LEN(stems); i++)
         if (str_starts_with(str_from_c(name), str_from_c(stems[i])))
@@ -200,16 +209,26 @@ static bool read_piece(json_t *json, struct manifest *out)
     piece->is_head = is_head != 0;
     piece->version = (uint64_t)version;
     piece->checked = (uint64_t)json_integer_value(json_object_get(json, "checked"));
-    return read_ranges(ranges, piece) && (out->count == 1 || compare_pieces(piece - 1, piece) < 0);
+    return read_ranges(ranges, piece);
+}
+
+static bool read_pieces(const json_t *pieces, struct manifest *out)
+{
+    for (size_t i = 0; i < json_array_size(pieces); i++)
+        if (!read_piece(json_array_get(pieces, i), out))
+            return false;
+    return true;
 }
 
 static bool read_all(const json_t *all, struct manifest *out)
 {
-    const json_t *pieces = json_object_get(all, "pieces");
-
     out->about = json_incref(json_object_get(all, "about"));
-    for (size_t i = 0; i < json_array_size(pieces); i++)
-        if (!read_piece(json_array_get(pieces, i), out))
+    if (!read_pieces(json_object_get(all, "pieces"), out) ||
+        !read_pieces(json_object_get(all, "copies"), out))
+        return false;
+    manifest_sort(out);
+    for (size_t i = 1; i < out->count; i++)
+        if (compare_pieces(&out->pieces[i - 1], &out->pieces[i]) == 0)
             return false;
     return json_is_object(out->about) && manifest_find(out, FORMAT_FILE, false);
 }

@@ -46,6 +46,7 @@ struct manifest {
     /* An object:
      *     node directory run     texts: the node's name, its data directory's id, and which start of it
      *     time_ms                when the state was pinned
+     *     lengths                queues with messages: by incarnation, what people call them and how many they have
      * and in the part of a cluster's backup:
      *     set nodes              a text that all parts have, and the names of their nodes
      *     left_out               queues that another node leads: by incarnation, what people call them
@@ -56,6 +57,7 @@ struct manifest {
     size_t count;
     size_t capacity;
     bool was_damaged; /* its file was repaired in memory, or its copy was read */
+    bool has_damaged_copy;
 };
 
 static inline uint64_t range_end(const struct backup_range *range)
@@ -79,12 +81,15 @@ struct backup_piece *manifest_find(const struct manifest *manifest, const char *
 uint64_t manifest_bytes(const struct manifest *manifest);
 void manifest_fini(struct manifest *manifest);
 
+/* Is it the second file of the checkpoint? */
+bool piece_is_copy(const struct backup_piece *piece);
+
 /* Does it begin like the name of a file that a backup holds? A restore makes no others. */
 bool manifest_knows_name(const char *name);
 
 /* A text of `about`; "" when it has none. */
 const char *manifest_text(const struct manifest *manifest, const char *name);
-/* The member of `left_out` or `epochs` for a queue; NULL: there is none. */
+/* The member of `lengths`, `left_out` or `epochs` for a queue; NULL: there is none. */
 const json_t *manifest_of_queue(const struct manifest *manifest, const char *table,
                                 uint64_t incarnation);
 #define QUEUE_KEY_MAX 24U

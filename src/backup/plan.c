@@ -173,15 +173,33 @@ static void plan_stream(const struct tape *tape, struct manifest *plan)
     }
 }
 
+/* If the checkpoint is lost, only the manifest can say what that has cost. */
+static void note_length(json_t *lengths, const struct contents *contents,
+                        const struct stored_queue *queue)
+{
+    uint64_t messages = contents_messages(contents, queue);
+    char key[QUEUE_KEY_MAX];
+
+    if (messages > 0)
+        json_object_set_new(lengths, manifest_queue_key(queue->incarnation, key),
+                            json_pack("[o, I]", stored_queue_title(queue), (json_int_t)messages));
+}
+
 void plan_make(const struct manifest *pinned, struct contents *contents, struct manifest *plan)
 {
+    json_t *lengths = json_object();
+
     plan_log(pinned, contents, plan);
     for (size_t i = 0; i < contents->count; i++) {
         const struct stored_queue *queue = &contents->queues[i];
 
-        if (queue->tape && !manifest_of_queue(plan, "left_out", queue->incarnation))
+        if (manifest_of_queue(plan, "left_out", queue->incarnation))
+            continue;
+        if (queue->tape)
             plan_stream(queue->tape, plan);
+        note_length(lengths, contents, queue);
     }
+    json_object_set_new(plan->about, "lengths", lengths);
     manifest_sort(plan);
 }
 

@@ -254,17 +254,57 @@ static int count_message(void *count, const struct message_copy *message, uint64
     return 0;
 }
 
-static int count_chunk(void *count, const uint8_t *chunk)
+struct chunk_count {
+    const struct contents *contents;
+    const struct tape *tape;
+    uint64_t whole;
+    uint64_t never_there; /* offsets in gaps that are older than the backup */
+    uint64_t next_offset;
+    uint64_t skipped; /* contents->skipped at that offset */
+};
+
+/* A gap is old if no damage lies in it. Behind the files, lost records leave gaps, too. */
+static void count_gap(struct chunk_count *count, uint64_t end)
 {
-    *(uint64_t *)count += chunk_header_read(chunk).records;
+    if (count->skipped == count->contents->skipped &&
+        (!count->contents->lacks_records || end <= count->tape->stored.offset))
+        count->never_there += end - MIN(end, count->next_offset);
+    count->skipped = count->contents->skipped;
+}
+
+static int count_chunk(void *context, const uint8_t *chunk)
+{
+    struct chunk_header header = chunk_header_read(chunk);
+    struct chunk_count *count = context;
+
+    if (header.type != CHUNK_ENTRIES)
+        return 0;
+    count_gap(count, header.offset);
+    count->whole += header.records;
+    count->next_offset = header.offset + header.records;
     return 0;
+}
+
+/* Takes old gaps from `*all`. */
+static int count_chunks(struct contents *contents, const struct stored_queue *queue,
+                        uint64_t *whole, uint64_t *all, struct backup_failure *failure)
+{
+    struct chunk_count count = {
+        .contents = contents, .tape = queue->tape, .next_offset = tape_first_offset(queue->tape)};
+    int rc = read_chunks(contents, queue, count_chunk, &count, failure);
+
+    count_gap(&count, queue->tape->end.offset);
+    *whole = count.whole;
+    *all -= MIN(*all, count.never_there);
+    return rc;
 }
 
 int read_queue(struct contents *contents, const struct stored_queue *queue,
                struct backup_failure *failure)
 {
-    uint64_t unsure = mend_count_lost(&contents->recovery, queue->incarnation);
-    uint64_t all = contents_messages(contents, queue) + unsure;
+    uint64_t unsure =
+        queue->backed_up > 0 ? 0 : mend_count_lost(&contents->recovery, queue->incarnation);
+    uint64_t all = MAX(contents_messages(contents, queue) + unsure, queue->backed_up);
     bool did_skip = contents->skips_damage;
     uint64_t whole = 0;
     int rc;
@@ -272,10 +312,9 @@ int read_queue(struct contents *contents, const struct stored_queue *queue,
     contents->skips_damage = true;
     contents->skipped = 0;
     (void)backup_fail(failure, 0, "their records are damaged");
-    rc = queue->tape ? read_chunks(contents, queue, count_chunk, &whole, failure)
+    rc = queue->tape ? count_chunks(contents, queue, &whole, &all, failure)
                      : read_messages(contents, queue, count_message, &whole, failure);
     contents->skips_damage = did_skip;
-    /* A stream may have gaps in its offsets that are older than the backup. */
     if (rc == 0 && (contents->skipped > 0 || (contents->lacks_records && whole < all)))
         rc = backup_fail_within(
             failure, ERR_CORRUPT, "%s%llu of %llu messages are lost", unsure > 0 ? "up to " : "",

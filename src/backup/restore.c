@@ -57,11 +57,11 @@ static int copy_unchecked(struct copier *copier, const struct copy_end *from,
 
 /* `view` is that of a damaged part, or NULL. */
 static int copy_piece(struct restoring *restoring, struct copier *copier, struct disk *view,
-                      struct disk *work, const struct backup_piece *piece)
+                      struct disk *work, const struct backup_piece *piece, const char *name)
 {
     const struct backup_directory *directory = restoring->part->directory;
     struct copy_end from = {NULL, directory->path, view ? piece->name : piece->file};
-    struct copy_end to = {NULL, restoring->path, piece->name};
+    struct copy_end to = {NULL, restoring->path, name};
     int rc = copy_open(&from, view ? view : directory->disk, DISK_READ_ONLY | DISK_PRIVATE,
                        restoring->failure);
 
@@ -78,8 +78,21 @@ static int copy_piece(struct restoring *restoring, struct copier *copier, struct
     return copy_put_away(copier, &to, rc, restoring->failure);
 }
 
-static int copy_pieces(struct restoring *restoring, struct disk *work,
-                       struct backup_progress *progress)
+/* What the piece is called in the new directory; NULL: it is not needed there. The first start copies a whole checkpoint itself. */
+static const char *name_of_piece(const struct restoring *restoring, const struct contents *contents,
+                                 const struct backup_piece *piece)
+{
+    const struct backup_damage *damage = restoring->damage;
+
+    if (strcmp(piece->name, BACKUP_DEFINITIONS) == 0)
+        return damage && contents->lacks_records && !damage->lacks_definitions
+                   ? RESTORED_DEFINITIONS_FILE
+                   : NULL;
+    return !piece_is_copy(piece) || (damage && damage->is_beyond_repair) ? piece->name : NULL;
+}
+
+static int copy_pieces(struct restoring *restoring, const struct contents *contents,
+                       struct disk *work, struct backup_progress *progress)
 {
     const struct manifest *manifest = restoring->part->manifest;
     struct disk *view = restoring->damage ? view_new_of_damaged(restoring->part->directory->disk,
@@ -89,9 +102,12 @@ static int copy_pieces(struct restoring *restoring, struct disk *work,
     int rc = 0;
 
     copier_init(&copier, 0, progress);
-    for (size_t i = 0; i < manifest->count && rc == 0; i++)
-        if (strcmp(manifest->pieces[i].name, BACKUP_DEFINITIONS) != 0)
-            rc = copy_piece(restoring, &copier, view, work, &manifest->pieces[i]);
+    for (size_t i = 0; i < manifest->count && rc == 0; i++) {
+        const char *name = name_of_piece(restoring, contents, &manifest->pieces[i]);
+
+        if (name)
+            rc = copy_piece(restoring, &copier, view, work, &manifest->pieces[i], name);
+    }
     rc = copy_put_away(&copier, NULL, rc, restoring->failure);
     copier_fini(&copier);
     disk_free(view);
@@ -257,7 +273,7 @@ static int fill(struct restoring *restoring, const struct contents *contents,
         rc = disk_open_directory(WORK, &work);
     if (rc != 0)
         return complain(restoring, rc);
-    rc = copy_pieces(restoring, work, progress);
+    rc = copy_pieces(restoring, contents, work, progress);
     if (rc == 0 && manifest_text(restoring->part->manifest, "set")[0] != '\0')
         rc = empty_other_queues(restoring, contents, work);
     else

@@ -21,6 +21,7 @@ sources += files(
   'life/log_threads.c',
   'log/batch.c',
   'log/checkpoint.c',
+  'log/checkpoint_copy.c',
   'log/checkpoint_read.c',
   'log/cold_segment.c',
   'log/erase.c',

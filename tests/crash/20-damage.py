@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 
+import backups
 from crash import *
 from damage import crc32c
 from durable import Node, Publisher, bodies
@@ -165,6 +166,12 @@ class Original:
             numbers = [self.published[name].index(text) for text in texts]
             assert numbers == sorted(set(numbers)), f"{what}: {name} is out of order: {numbers}"
 
+    def add_lost_user(self):
+        """As the report tells an operator to."""
+        if "no user is left" in self.said:
+            for words in ["add_vhost", "/"], ["add_user", "guest", "guest"], ["set_permissions", "guest", *[".*"] * 3]:
+                backups.ctl(self.broker.data, *words)
+
     def end_recovered(self, checkpoint):
         """--recover is needed once, however the broker ends: it writes a checkpoint at once."""
         self.node.forget()
@@ -193,6 +200,7 @@ class Original:
         checkpoint = self.checkpoint()
         assert self.start("--recover"), f"{what}: --recover did not start: {self.said}"
         assert os.path.exists(os.path.join(self.broker.data, REPORT)), f"{what}: no report; {self.said}"
+        self.add_lost_user()
         self.end_recovered(checkpoint)
         assert self.start(), f"{what}: refused after --recover: {self.said}"
         self.must_hold_some(what, lost)
@@ -277,8 +285,8 @@ def what_lies_behind_damage():
 def the_checkpoint():
     with Original([50000] * 40, lives=2) as original:
         (newest,) = original.names("checkpoint-")
-        damage_everywhere(original, newest, PLACES // 2)
-        eq(original.probe(newest, None, "without its checkpoint"), True)
+        damage_everywhere(original, newest, PLACES // 2, 0)
+        eq(original.probe(newest, None, "without its checkpoint", 0), True)
 
 
 @check
@@ -330,6 +338,7 @@ def the_first_record():
         assert original.start("--recover"), original.said
         with open(os.path.join(original.broker.data, REPORT)) as report:
             assert "vhost" in report.read()
+        original.add_lost_user()
         original.must_hold_all("without the vhost's record")
         original.stop()
 

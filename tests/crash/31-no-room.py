@@ -285,6 +285,88 @@ def no_inodes_and_no_reserve():
 
 
 @check
+def no_inodes_no_reserve_and_no_checkpoint():
+    """A release before 0.12.0 was killed before its first checkpoint, and had no spare file."""
+    with Mount("tmpfs", "size=256m,nr_inodes=200") as mount, Site(mount, "tokkimq.log_segment_size = 4MiB") as site:
+        site.put("work", [body(0)] * 50)
+        site.broker.kill()
+        data = Path(mount.outside, "data")
+        for pattern in "reserve-*", "spare*", "newest-*":
+            for file in list(data.rglob(pattern)):
+                file.unlink()
+        for name in "tokkimq.format", "tokkimq.lock":
+            Path(data, "transient", name).touch()
+        eq(list(data.glob("checkpoint-*")), [])
+        site.take_all_inodes()
+        site.start()
+        site.open()
+        until(site.has_alarm, "the alarm")
+        site.ch.rpc("queue.purge", queue="kept")
+        until(lambda: list(data.glob("checkpoint-*")), "a checkpoint that frees no segment")
+        site.ch.rpc("queue.purge", queue="work")
+        until(lambda: len(list(data.glob("segment-*"))) == 1, "the end of the purged segments")
+        site.ch.c.end()
+
+
+@contextlib.contextmanager
+def second_volume(*settings):
+    """The data directory has room. The settings may name a small volume as {other}."""
+    with Mount("tmpfs", "size=64m") as mount:
+        with Site(mount, *(setting.format(other=mount.path) for setting in settings), has_data=False) as site:
+            yield site
+            site.ch.c.end()
+
+
+@check
+def the_volume_of_the_streams_is_full():
+    """Without a limit, only the refused write tells of it."""
+    for limit in "20MB", "0":
+        with second_volume("stream.data_dir = {other}/streams", f"disk_free_limit.absolute = {limit}") as site:
+            streams.declare(site.ch, "s", segment=400_000)
+            site.take_all_room()
+            if limit == "0":
+                site.put("s", [body(number) for number in range(3)])
+            until(site.has_alarm, "the alarm")
+            until(lambda: f"{site.mount.path}/streams free_bytes=".encode() in site.broker.log(), "the cause")
+            site.mount.give_back()
+            site.is_served_again()
+            site.put("s", [body(0)] * 3)
+            until(lambda: site.api.get("/queues/%2F/s")["segments"] > 0, "a file of the stream")
+
+
+@check
+def a_directory_in_the_data_directory_is_a_volume_of_its_own():
+    with second_volume("disk_free_limit.absolute = 20MB") as site:
+        for name in "transient", "etcd":
+            eq(site.broker.halt(), [])
+            directory = Path(site.broker.data, name)
+            shutil.rmtree(directory, ignore_errors=True)
+            Path(site.mount.outside, name).mkdir()
+            directory.symlink_to(f"{site.mount.path}/{name}")
+            site.start()
+            site.open()
+            site.fill()
+            until(lambda: f"{directory} free_bytes=".encode() in site.broker.log(), "the cause")
+            site.mount.give_back()
+            site.is_served_again()
+            eq(site.broker.halt(), [])
+            directory.unlink()
+            site.start()
+        site.open()
+
+
+@check
+def the_volume_of_the_log_files_is_full():
+    """It may be smaller than the limit. The alarm comes when lines are lost."""
+    with second_volume("log.file = {other}/node.log", "log.console = true", "disk_free_limit.absolute = 70MB") as site:
+        site.is_served_again()
+        site.take_all_room()
+        until(lambda: site.amqp().c.end() or site.has_alarm(), "the alarm")
+        site.mount.give_back()
+        site.is_served_again()
+
+
+@check
 def logging_resumes():
     """The log has a volume of its own, which has neither blocks nor inodes when the node starts."""
     with Mount("tmpfs", "size=1m,nr_inodes=2") as mount:

@@ -143,8 +143,9 @@ def damage_is_found_and_nothing_is_restored():
             assert not new.exists()
             eq(node.channel().count("q"), 2001)
 
-        for pattern in "segment-*", "checkpoint-*", "manifest.*":
+        for pattern in "segment-*", "manifest.*":
             is_refused(lambda: os.truncate(largest(bad, pattern), 30), "cut off")
+        is_refused(lambda: [os.truncate(file, 30) for file in bad.glob("*checkpoint-*")], "cut off")
         is_refused(lambda: flip(largest(bad, "manifest.*"), 40, 3), "damaged")
         is_refused(lambda: flip(largest(bad, "stream-*"), 50_000, 3), "queue 'log' in vhost '/': ")
         is_refused(lambda: largest(bad, "segment-*").unlink(), "No such file")

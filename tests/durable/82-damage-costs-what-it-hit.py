@@ -10,7 +10,7 @@ import streams
 from backups import SMALL_FILES, await_stored, back_up, begin, counts, ctl, fingerprint, largest, restored
 from damage import flip
 from durable import Node, Publisher
-from harness import TOKKI, check, eq, main, skip
+from harness import TOKKI, check, eq, main, skip, until
 
 if not TOKKI:
     skip("damages TokkiMQ's own files")
@@ -112,7 +112,52 @@ def greater_damage_is_reported_by_queue():
         report = recover(node)
         for loss in "queue 'logs' in vhost '/': 1", *(f"stream 'events' in vhost '/': {n}" for n in (1, len(gone))):
             assert f"{loss} messages are lost" in report, report
+        kept = ENTRIES - 1 - len(gone)
+        assert f"queue 'events' in vhost '/': {kept} messages\n" in report, report
+
+        # What was lost before is not lost again.
+        backup = Path(node.broker.directory, "backup")
+        back_up(node.broker, backup)
+        flip_in(backup, "stream-*", b"<0>", 3)
+        said = ctl("nowhere", "verify-backup", backup, code=65)
+        assert f"'events' in vhost '/': 1 of {kept} messages are lost" in said, said
         assert_holds(node, 500, [2, *gone])
+
+
+@check
+def a_stream_keeps_its_files_when_their_records_are_lost():
+    with Node(["--log-segment-size=2MiB"]) as node:
+        data, channel = Path(node.broker.data), node.channel()
+        streams.declare(channel, "events", segment=200_000)
+        entries = [(b"<%d>" % i).ljust(100_000) for i in range(56)]
+        for i in range(0, len(entries), 2):
+            streams.append(channel, "events", entries[i : i + 2])
+        until(lambda: any(entries[-1] in file.read_bytes() for file in streams.files(node.broker)), "the last file")
+        node.kill()
+        for file in sorted(data.glob("segment-*"))[1:]:
+            file.unlink()
+        assert "queue 'events' in vhost '/': 56 messages\n" in recover(node)
+        channel = node.channel()
+        streams.append(channel, "events", [b"new"])
+        assert streams.read(channel, "events", "first", 57) == list(enumerate([*entries, b"new"]))
+
+
+@check
+def a_flipped_bit_in_the_last_write_needs_no_recover():
+    with Node(SMALL_FILES) as node:
+        publisher = Publisher(node)
+        publisher.ch.queue("orders", exclusive=False, durable=True)
+        publisher.put("orders", TEXTS["orders"][0])
+        node.kill()
+        segment = max(Path(node.broker.data).glob("segment-*"))
+        content = segment.read_bytes()
+        at = content.index(b"<orders 0>")
+        end = content.find(b"TKBA", at)  # a seal may have followed
+        if end > 0:
+            segment.write_bytes(content[:end].ljust(len(content), b"\0"))
+        flip(segment, at + 100)
+        eq(node.up().drain("orders"), TEXTS["orders"][:1])
+        until(lambda: b"one wrong bit in the last write" in node.broker.log(), "the warning")
 
 
 @check

@@ -2,8 +2,11 @@
 /* At the end of a history one bit flips in a file of each kind in turn.
  *
  * A start with --recover must find exactly what the model has, since a single bit can be repaired. The node must then
- * confirm and deliver, and after its checkpoint need no --recover. */
+ * confirm and deliver, and after its checkpoint need no --recover. The same holds when the whole checkpoint is lost. A bit in the
+ * last batch needs no --recover at all. */
 #include "torture.h"
+
+#include "storage/log/log_internal.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -119,21 +122,78 @@ static struct log_error stop(struct sim *sim)
     return page;
 }
 
+static void recover(struct sim *sim)
+{
+    begin(sim, true);
+    CHECK(sim, !log_has_dropped(sim->log), "--recover has dropped something");
+    torture_counts.repairs += log_report_name(sim->log) != NULL;
+    work(sim);
+    (void)stop(sim);
+}
+
+static void flip(struct sim *sim, const char *file, uint64_t offset)
+{
+    say(sim, "-- a bit flips in %s at %llu", file, (unsigned long long)offset);
+    CHECK(sim,
+          disk_memory_corrupt(sim->disk, file, offset, (unsigned char)(1U << roll(sim, 8))) == 0,
+          "%s has no such place", file);
+}
+
 static void flip_and_recover(struct sim *sim, enum flip_kind kind, const struct log_error *place)
 {
     if (place->file[0] == '\0')
         return;
-    say(sim, "-- a bit flips in %s at %llu", place->file, (unsigned long long)place->offset);
-    CHECK(sim,
-          disk_memory_corrupt(sim->disk, place->file, place->offset,
-                              (unsigned char)(1U << roll(sim, 8))) == 0,
-          "%s has no such place", place->file);
+    flip(sim, place->file, place->offset);
     torture_counts.flips[kind]++;
-    begin(sim, true);
-    CHECK(sim, !log_has_dropped(sim->log), "--recover has dropped something for one bit");
-    torture_counts.repairs += log_report_name(sim->log) != NULL;
+    recover(sim);
+}
+
+/* The power goes after a confirm, and before the seal. */
+static void flip_in_last_batch(struct sim *sim)
+{
+    struct log_position before;
+    struct log_position after;
+    char name[DISK_NAME_MAX];
+
+    begin(sim, false);
+    before = sim->log->position;
+    burst_random(sim);
+    write_all(sim);
+    after = sim->log->position;
+    life_end(sim);
+    disk_memory_crash(sim->disk, chance_next(&sim->chance));
+    if (after.sequence == before.sequence + 1 && after.segment == before.segment) {
+        segment_name(after.segment, name);
+        flip(sim, name, before.offset + roll(sim, after.offset - before.offset));
+        torture_counts.last_batch_flips++;
+    }
+    begin(sim, false);
+}
+
+/* The checkpoint is deleted or cut, perhaps after a power cut in the middle of the next one. */
+static void lose_checkpoint(struct sim *sim)
+{
+    char name[DISK_NAME_MAX];
+    uint64_t number;
+
+    begin(sim, false);
+    number = sim->log->checkpoint;
     work(sim);
-    (void)stop(sim);
+    disk_memory_cut_after(sim->disk, 1 + roll(sim, 60));
+    (void)life_stop(sim);
+    life_end(sim);
+    disk_memory_cut_after(sim->disk, 0);
+    disk_memory_crash(sim->disk, chance_next(&sim->chance));
+    checkpoint_name(number + 1, name);
+    if (disk_memory_truncate(sim->disk, name, 0) != 0)
+        checkpoint_name(number, name);
+    say(sim, "-- %s is lost", name);
+    CHECK(sim,
+          (hits(sim, 1, 2) ? disk_unlink(sim->disk, name)
+                           : disk_memory_truncate(sim->disk, name, 0)) == 0,
+          "%s is missing", name);
+    torture_counts.lost_checkpoints++;
+    recover(sim);
 }
 
 void bits_flip_each_kind(struct sim *sim)
@@ -150,7 +210,7 @@ void bits_flip_each_kind(struct sim *sim)
         flip_and_recover(sim, kind, &place);
     }
     /* A start with --recover has taken all pages apart. */
-    begin(sim, false);
+    flip_in_last_batch(sim);
     for (int i = 0; i < PAGING_TRIES; i++) {
         burst_random(sim);
         write_all(sim);
@@ -158,4 +218,5 @@ void bits_flip_each_kind(struct sim *sim)
     }
     place = stop(sim);
     flip_and_recover(sim, FLIP_PAGE, &place);
+    lose_checkpoint(sim);
 }

@@ -21,6 +21,8 @@ static void tell_of_lives(const struct torture_counts *counts)
         U(counts->flips[FLIP_FORMAT]), U(counts->flips[FLIP_CHECKPOINT]),
         U(counts->flips[FLIP_SEGMENT]), U(counts->flips[FLIP_COLD]), U(counts->flips[FLIP_PAGE]),
         U(counts->repairs));
+    printf("%llu bits flipped in the last batch; %llu checkpoints were lost\n",
+           U(counts->last_batch_flips), U(counts->lost_checkpoints));
 }
 
 static void tell_of_pages(const struct torture_counts *counts)

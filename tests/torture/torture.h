@@ -612,6 +612,8 @@ struct torture_counts {
     uint64_t failures; /* the log ended by a planned fault */
     uint64_t second_cuts;
     uint64_t flips[FLIP_KINDS];
+    uint64_t last_batch_flips;
+    uint64_t lost_checkpoints;
     uint64_t repairs; /* of those, what a start has met */
     uint64_t checkpoints;
     uint64_t shared;

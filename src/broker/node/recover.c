@@ -330,12 +330,12 @@ static void log_start_of_node(const struct recover *recover)
     (void)stage_submit(stage, true);
 }
 
-/* A stream counts its messages only when they are committed anew. */
+/* The offsets of a stream would also count what it has lost. */
 static uint64_t count_kept(const struct queue *queue)
 {
     const struct stream_queue *stream = stream_of(queue);
 
-    return stream ? stream->tape.end.offset - tape_first_offset(&stream->tape)
+    return stream ? stream->recovered_messages
                   : queue_count(queue).ready + queue_count(queue).delayed;
 }
 
@@ -364,19 +364,19 @@ static bool has_users(const struct node *node)
     return catalog_working_settings(node->catalog)->kinds[SETTING_USER].entries.count > 0;
 }
 
-/* An operator who had deleted the default user must learn that damage has brought it back. */
+/* Damage must not open the node to a well-known password. The tools on the node's machine need no user. */
 static void add_defaults(struct node *node)
 {
-    bool lacked_users = !has_users(node);
+    static const char way_on[] =
+        "no user is left, and the default user is not added again, so no client can log in. Run "
+        "'rabbitmqctl import_definitions FILE', or 'rabbitmqctl add_user' and 'set_permissions'";
+    bool has_lost = log_has_dropped(node->log);
 
-    node_add_defaults(node, log_recovers(node->log));
-    if (!lacked_users || !has_users(node) || !log_has_dropped(node->log))
+    node_add_defaults(node, has_lost);
+    if (!has_lost || has_users(node) || node->settings.defaults.has_users)
         return;
-    log_report_line(node->log, "%s",
-                    "No user was left, so the default user was added again, as an administrator.");
-    log_warn("recovery found no user, and added the default user again, as an administrator. "
-             "Import your definitions, then delete that user or change its password",
-             "%s", "");
+    log_report_line(node->log, "%s", way_on);
+    log_warn(way_on, "%s", "");
 }
 
 int node_recover_checked(struct node *node, const struct metadata_check *check,

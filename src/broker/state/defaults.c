@@ -106,7 +106,7 @@ static void add_cluster_id(struct node *node)
     put(node, STR(""), SETTING_GLOBAL_PARAMETER, STR(CLUSTER_ID), written(&w));
 }
 
-void node_add_defaults(struct node *node, bool recovers)
+void node_add_defaults(struct node *node, bool has_lost)
 {
     const struct node_defaults *defaults = &node->settings.defaults;
     const struct setting_set *settings = catalog_working_settings(node->catalog);
@@ -115,10 +115,10 @@ void node_add_defaults(struct node *node, bool recovers)
     bool has_users = settings->kinds[SETTING_USER].entries.count > 0;
     bool has_vhosts = catalog_working_vhosts(node->catalog)->count > 0;
 
-    if (is_known && !recovers)
+    if (is_known)
         return;
     /* Without users, but with vhosts: from before there were users in the data directory. */
-    if (!has_users || !has_vhosts) {
+    if (!has_lost && (!has_users || !has_vhosts)) {
         if (!defaults->has_vhosts || !defaults->has_users) { /* the user needs it */
             add_vhost(node);
             add_settings(node);
@@ -127,7 +127,7 @@ void node_add_defaults(struct node *node, bool recovers)
             add_user(node);
     }
     /* Should the import fail, the next start adds what is missing. */
-    if (!is_known && !defaults->has_users)
+    if (has_lost || !defaults->has_users)
         add_cluster_id(node);
     catalog_commit(node->catalog);
 }

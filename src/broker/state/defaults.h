@@ -50,8 +50,8 @@ struct node_defaults {
         .permissions = {{{".*", 2}, {".*", 2}, {".*", 2}}},                                        \
     })
 
-/* Add them if the node never had any: who deletes the default user does not find it again after a restart. `recovers`:
- * also if all users or vhosts were lost, or nobody could connect. Before the shards run. */
-void node_add_defaults(struct node *node, bool recovers);
+/* Add them if the node never had any: who deletes the default user does not find it again after a restart. A node that
+ * `has_lost` records cannot know what it had, so it gets none, now or at a later start. Before the shards run. */
+void node_add_defaults(struct node *node, bool has_lost);
 
 #endif

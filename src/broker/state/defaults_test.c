@@ -74,8 +74,8 @@ static void a_deleted_default_user_stays_deleted(void **state)
     delete_user(node, STR("guest"));
     node_add_defaults(node, false);
     assert_false(has_user(node, STR("guest"), STR("guest")));
-    node_add_defaults(node, true); /* after damage: else nobody could connect */
-    assert_true(has_user(node, STR("guest"), STR("guest")));
+    node_add_defaults(node, true);
+    assert_false(has_user(node, STR("guest"), STR("guest")));
     node_free(node);
 }
 

@@ -36,8 +36,8 @@ static int check(const struct stream_queue *stream, struct disk *disk,
     return ERR_CORRUPT;
 }
 
-static int mend(const struct stream_queue *stream, struct disk *disk,
-                const struct tape_segment *segment, struct log *log, struct log_error *error)
+static int mend(struct stream_queue *stream, struct disk *disk, const struct tape_segment *segment,
+                struct log *log, struct log_error *error)
 {
     struct archive_mending mending = {.first_offset = segment->first_offset,
                                       .end_offset = segment->end.offset};
@@ -45,6 +45,7 @@ static int mend(const struct stream_queue *stream, struct disk *disk,
     int rc = archive_mend_file(disk, &file, &mending);
     char what[200];
 
+    stream->recovered_messages += mending.kept_messages;
     if (rc != 0) {
         (void)snprintf(what, sizeof what, "the file cannot be repaired: %s", err_text(rc));
         describe(stream, &file, 0, what, error);
@@ -64,6 +65,8 @@ int stream_check_files(struct stream_queue *stream, struct log *log, struct log_
 {
     int rc = 0;
 
+    for (uint32_t i = 0; i < stream->tape.fresh.count; i++)
+        stream->recovered_messages += chunk_header_read(tape_fresh(&stream->tape, i)->data).records;
     for (uint32_t i = 0; i < stream->tape.segments.count && rc == 0; i++) {
         const struct tape_segment *segment = tape_segment(&stream->tape, i);
         struct disk *disk = archive_disk(stream_host_of(stream)->archive);

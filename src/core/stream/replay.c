@@ -4,7 +4,9 @@
 #include "base/mem.h"
 #include "base/shortage.h"
 #include "core/stream/files.h"
+#include "core/stream/host.h"
 #include "core/stream/state.h"
+#include "storage/stream/mend.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -337,6 +339,48 @@ static bool apply(struct restoring *r, const struct tape_change *change, uint64_
     return false;
 }
 
+/* ---- files whose records are lost ---- */
+
+/* Stores the whole chunks that the file of `segment` has behind its end. `*has_grown`: there were some. */
+static int adopt_file(struct restoring *r, struct tape_segment segment, bool *has_grown)
+{
+    struct archive_surplus surplus = {tape_file(r->tape, &segment), segment.end.offset,
+                                      segment.first_offset, segment.end.time_ms,
+                                      segment.end.last_chunk};
+    int rc = archive_find_surplus(r->stream->files, &surplus);
+
+    segment.first_offset = surplus.first_offset;
+    segment.head_bytes = surplus.file.head_bytes;
+    segment.end = (struct tape_point){surplus.file.end, surplus.end_offset, surplus.time_ms,
+                                      surplus.last_chunk};
+    *has_grown = rc == 0 && store(r->tape, segment);
+    if (*has_grown) /* a checkpoint leaves out a stream that has never had a record */
+        r->tape->sequence = MAX(r->tape->sequence, (uint64_t)1);
+    if (rc != 0) {
+        *r->error = (struct log_error){0};
+        archive_file_name(&surplus.file, r->error->file);
+    }
+    return rc;
+}
+
+/* Only committed chunks are copied to files. So what is whole there counts, also if the log has lost the records that say so. */
+static int adopt_files(struct restoring *r)
+{
+    struct tape *tape = r->tape;
+    bool has_grown;
+    int rc = 0;
+
+    if (tape->segments.count > 0)
+        rc = adopt_file(r, *tape_segment(tape, tape->segments.count - 1), &has_grown);
+    for (has_grown = true; rc == 0 && has_grown;)
+        rc = adopt_file(r,
+                        (struct tape_segment){.number = tape_files(tape).end,
+                                              .start = tape->stored.position,
+                                              .end = tape->stored},
+                        &has_grown);
+    return rc;
+}
+
 /* ---- one stream ---- */
 
 static int complain(struct restoring *r, const struct kept_record *record, const char *what)
@@ -399,7 +443,7 @@ int stream_replay_tape(struct stream_replay *replay, struct replayed_tape *strea
     int rc = 0;
 
     if (!replay)
-        return 0;
+        return stream->files && log_has_dropped(log) ? adopt_files(&r) : 0;
     if (!replay->is_sorted)
         rc = sort(replay, log, error);
     for (uint32_t i = find_first(replay, r.tape->incarnation); rc == 0 && i < replay->records.count;
@@ -412,6 +456,8 @@ int stream_replay_tape(struct stream_replay *replay, struct replayed_tape *strea
         record->payload = (struct str){0};
     }
     drop_unfinished(&r);
+    if (rc == 0 && stream->files && log_has_dropped(log))
+        rc = adopt_files(&r);
     if (rc == 0 && r.has_complained)
         report_lost(&r);
     return rc;
@@ -421,11 +467,14 @@ int stream_replay_restore(struct stream_replay *replay, struct stream_queue *str
                           struct log *log, struct log_error *error)
 {
     struct queue *queue = &stream->queue;
-    struct replayed_tape replayed = {&stream->tape, queue->vhost, queue->name, queue->copy_id};
+    struct replayed_tape replayed = {&stream->tape, queue->vhost, queue->name, queue->copy_id,
+                                     NULL};
     int rc;
 
-    if (!replay)
+    if (!replay && !log_recovers(log))
         return 0;
+    if (log_recovers(log))
+        replayed.files = archive_disk(stream_host_of(stream)->archive);
     stream->tape.stage = NULL;
     rc = stream_replay_tape(replay, &replayed, log, error);
     queue->copy_id = replayed.copy_id;

@@ -33,6 +33,8 @@ struct replayed_tape {
     struct str vhost;
     struct str name;
     uint64_t copy_id; /* a result */
+    struct disk
+        *files; /* with --recover: where chunks may be whole that the log has lost; or NULL */
 };
 /* The same for a tape that belongs to no queue. */
 MUST_CHECK int stream_replay_tape(struct stream_replay *replay, struct replayed_tape *stream,

@@ -4,12 +4,15 @@
 
 #include "admin/json/json_document.h"
 #include "base/err.h"
+#include "base/file_replace.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/node/definitions_download.h"
+#include "storage/log/log.h"
 
 #include <errno.h>
 #include <glob.h>
+#include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -322,6 +325,51 @@ int definitions_file_import(struct definitions_file *self, struct node *node, st
         return import_without_queues(self, node, errors);
     return import(&self->definitions, self->count, "all", node, errors);
 }
+
+/* ---- after a restore ---- */
+
+static const char *restored_path(const struct settings *settings, char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/" RESTORED_DEFINITIONS_FILE, settings->data_dir);
+    return path;
+}
+
+bool definitions_file_is_restored(const struct settings *settings)
+{
+    char path[PATH_MAX];
+
+    return access(restored_path(settings, path), F_OK) == 0;
+}
+
+/* The file must be gone before clients come: a second import would bring back what they have deleted. */
+int definitions_file_import_restored(const struct settings *settings, struct node *node,
+                                     struct lines *errors)
+{
+    struct definitions_file file = {0};
+    char path[PATH_MAX];
+    int rc;
+
+    if (!definitions_file_is_restored(settings))
+        return 0;
+    rc = read_file(&file, restored_path(settings, path), errors);
+    if (rc == 0) {
+        definitions_read((const json_t *const *)file.documents, file.count, NULL,
+                         &settings->node.passwords, &file.definitions);
+        rc = definitions_file_import(&file, node, errors);
+    }
+    definitions_file_fini(&file);
+    if (rc == 0)
+        rc = unlink(path) == 0 ? file_sync_parent(path) : -errno;
+    if (rc != 0)
+        lines_add(
+            errors,
+            "cannot import and remove the backup's definitions '%s': %s. Correct that file, or "
+            "move it away to start without them",
+            path, err_text(rc));
+    return rc;
+}
+
+/* ---- life ---- */
 
 void definitions_file_copy(const struct definitions_file *self, struct definitions_file *out)
 {

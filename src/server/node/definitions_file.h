@@ -34,6 +34,11 @@ MUST_CHECK int definitions_file_fetch(const struct settings *settings, struct de
 /* Imports what definitions_file_import has left out. ERR_IN_USE: another import has not ended. Thread: any but a shard. */
 MUST_CHECK int definitions_file_import_queues(const struct definitions_file *self,
                                               struct node *node, struct lines *errors);
+/* Has a restore of a damaged backup left its definitions in the data directory? */
+bool definitions_file_is_restored(const struct settings *settings);
+/* Imports those, if there are any, and removes their file. The node runs, and serves nobody. */
+MUST_CHECK int definitions_file_import_restored(const struct settings *settings, struct node *node,
+                                                struct lines *errors);
 /* `out` shares the documents, and is good for definitions_file_import_queues. */
 void definitions_file_copy(const struct definitions_file *self, struct definitions_file *out);
 void definitions_file_fini(struct definitions_file *self);

@@ -197,8 +197,10 @@ static int serve_clients(struct node *node, const struct settings *settings,
                          const struct node_preparation *preparation, struct served_node *out,
                          struct lines *errors)
 {
-    int rc = definitions_file_import(definitions, node, errors);
+    int rc = definitions_file_import_restored(settings, node, errors);
 
+    if (rc == 0)
+        rc = definitions_file_import(definitions, node, errors);
     if (rc != 0)
         return rc;
     node_follow_divisions(node);
@@ -262,12 +264,13 @@ static int serve(struct node *node, const struct settings *settings,
 static int make_node(const struct settings *settings, struct node_settings *node_settings,
                      struct definitions_file *definitions, struct node **node, struct lines *errors)
 {
+    bool is_restored = definitions_file_is_restored(settings);
     int rc = definitions_file_fetch(settings, definitions, errors);
 
     if (rc != 0)
         return rc;
-    node_settings->defaults.has_vhosts = definitions->definitions.has_vhosts;
-    node_settings->defaults.has_users = definitions->definitions.has_users;
+    node_settings->defaults.has_vhosts = definitions->definitions.has_vhosts || is_restored;
+    node_settings->defaults.has_users = definitions->definitions.has_users || is_restored;
     rc = node_new(node_settings, node);
     if (rc != 0)
         lines_add(errors, "cannot set up the node: %s", err_text(rc));

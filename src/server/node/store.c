@@ -221,12 +221,15 @@ static int open_spill(const struct settings *settings, uint16_t streams, struct 
         rc = log_open(disk, &log_settings, out, &error);
     if (rc == 0)
         rc = log_replay(*out, NULL, NULL, &error);
-    if (rc == 0)
-        log_keep_reserve(*out, volume_bytes(settings), true);
-    else
+    if (rc != 0) {
         lines_add(errors, "cannot set up '%s/%s': %s", settings->data_dir, SPILL_DIRECTORY,
                   error.reason[0] ? error.reason : err_text(rc));
-    return rc;
+        return rc;
+    }
+    log_keep_reserve(*out, volume_bytes(settings), true);
+    /* Nobody reads this file. After an upgrade on a volume without inodes, checkpoints need its inode to take turns. */
+    (void)!disk_unlink(log_disk(*out), FORMAT_FILE);
+    return 0;
 }
 
 /* A backup has no file that a log knows, so it would pass for a new directory. One that has a log, too, is that log's. */

@@ -14,6 +14,9 @@
 #define FRAME_MAGIC 0x544B4350U             /* TKCP */
 #define SEGMENT_COVERED_FROM 16U
 #define SEGMENT_COVERED_TO 64U
+#define SAMPLE_AT 20U
+#define SAMPLE_STRIDE 256U
+#define SAMPLE_FACTOR 0x9E3779B97F4A7C15ULL
 
 uint32_t format_crc(uint32_t seed, const void *data, size_t bytes)
 {
@@ -128,6 +131,17 @@ static uint32_t part_crc(uint32_t seed, const uint8_t *header, uint32_t bytes)
     return format_crc(crc, header + PART_HEADER_BYTES, bytes);
 }
 
+/* A second checksum, over a few words of each sector. A CRC alone may take a torn write for one flipped bit. It is never 0. */
+static uint32_t part_sample(const uint8_t *header, uint32_t bytes)
+{
+    const uint8_t *records = header + PART_HEADER_BYTES;
+    uint64_t sum = bytes >= sizeof sum ? load_u64(records + bytes - sizeof sum) : 0;
+
+    for (uint32_t at = 0; at + sizeof sum <= bytes; at += SAMPLE_STRIDE)
+        sum = (sum ^ sum >> 32) * SAMPLE_FACTOR + load_u64(records + at);
+    return (uint32_t)((sum ^ sum >> 32) * SAMPLE_FACTOR >> 32) | 1;
+}
+
 void part_header_write(const struct part_header *header, uint32_t seed, uint8_t *out)
 {
     struct writer w = writer_of(out, PART_HEADER_BYTES);
@@ -137,7 +151,7 @@ void part_header_write(const struct part_header *header, uint32_t seed, uint8_t 
     writer_u16(&w, header->stream);
     writer_u16(&w, header->flags);
     writer_u32(&w, part_crc(seed, out, header->bytes));
-    writer_u32(&w, 0);
+    writer_u32(&w, part_sample(out, header->bytes));
 }
 
 int part_header_read(const uint8_t *at, size_t left, uint32_t seed, struct part_header *out)
@@ -228,6 +242,7 @@ struct suspect {
     const uint8_t *at;
     size_t left;
     uint32_t seed;
+    bool may_be_torn; /* of a part */
 };
 
 static bool is_whole_batch_header(void *context)
@@ -240,9 +255,11 @@ static bool is_whole_batch_header(void *context)
 static bool is_whole_part(void *context)
 {
     const struct suspect *suspect = context;
+    struct part_header part;
 
-    return part_header_read(suspect->at, suspect->left, suspect->seed, &(struct part_header){0}) ==
-           0;
+    return part_header_read(suspect->at, suspect->left, suspect->seed, &part) == 0 &&
+           (!suspect->may_be_torn ||
+            load_u32(suspect->at + SAMPLE_AT) == part_sample(suspect->at, part.bytes));
 }
 
 static bool is_whole_frame(void *context)
@@ -269,12 +286,12 @@ static uint64_t repair_payload(uint8_t *at, size_t header_bytes, uint64_t bit,
 uint64_t batch_header_repair(uint8_t *at, uint32_t seed)
 {
     return bit_try_each(at, BATCH_HEADER_BYTES, is_whole_batch_header,
-                        &(struct suspect){at, BATCH_HEADER_BYTES, seed});
+                        &(struct suspect){at, BATCH_HEADER_BYTES, seed, false});
 }
 
-uint64_t part_repair(uint8_t *at, size_t left, uint32_t seed)
+uint64_t part_repair(uint8_t *at, size_t left, uint32_t seed, bool may_be_torn)
 {
-    struct suspect suspect = {at, left, seed};
+    struct suspect suspect = {at, left, seed, may_be_torn};
     uint32_t bytes;
     uint64_t bit;
 
@@ -290,7 +307,7 @@ uint64_t part_repair(uint8_t *at, size_t left, uint32_t seed)
 
 uint64_t frame_repair(uint8_t *at, size_t left)
 {
-    struct suspect suspect = {at, left, 0};
+    struct suspect suspect = {at, left, 0, false};
     uint32_t bytes;
     uint64_t bit;
 

@@ -3,7 +3,7 @@
  *
  * In less than 256 MiB each bit changes a CRC of 32 bits in its own way. Greater damage passes for one bit with a chance of
  * (number of bits) / 2^32, which is 1 in 500 for a MiB. So only a recovery repairs, and it checks the messages' own
- * checksums afterwards. */
+ * checksums afterwards. An ordinary start repairs the last batch alone, where a second checksum must agree. */
 #ifndef TOKKI_STORAGE_ONE_BIT_H
 #define TOKKI_STORAGE_ONE_BIT_H
 

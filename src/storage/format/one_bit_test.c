@@ -45,7 +45,7 @@ static uint64_t repair_batch(uint8_t *data)
 
 static uint64_t repair_part(uint8_t *data)
 {
-    return part_repair(data, BYTES, SEED);
+    return part_repair(data, BYTES, SEED, true);
 }
 
 static uint64_t repair_frame(uint8_t *data)
@@ -63,7 +63,7 @@ static void test_a_batch_header(void **state)
     check_bits(data, 0, BATCH_HEADER_BYTES, repair_batch);
 }
 
-/* The last four bytes of its header are not used. */
+/* The last four bytes of its header are not under the CRC. */
 static void test_a_part(void **state)
 {
     uint8_t data[BYTES];
@@ -73,6 +73,22 @@ static void test_a_part(void **state)
     part_header_write(&(struct part_header){7, PAYLOAD_BYTES, 1, 0}, SEED, data);
     check_bits(data, 0, PART_HEADER_BYTES - 4, repair_part);
     check_bits(data, PART_HEADER_BYTES, PART_HEADER_BYTES + PAYLOAD_BYTES, repair_part);
+}
+
+/* Damage that gives the CRC of one flipped bit is made by adding a multiple of the polynomial to that bit. */
+static void test_a_torn_part_does_not_pass_for_a_flipped_bit(void **state)
+{
+    static const uint8_t polynomial[] = {0xF1, 0x76, 0xEC, 0x05, 0x01};
+    uint8_t data[BYTES];
+    (void)state;
+
+    fill(data);
+    part_header_write(&(struct part_header){7, PAYLOAD_BYTES, 1, 0}, SEED, data);
+    for (size_t i = 0; i < sizeof polynomial; i++)
+        data[PART_HEADER_BYTES + i] ^= polynomial[i];
+    bit_flip(data, 8 * (PART_HEADER_BYTES + 20));
+    assert_true(part_repair(data, BYTES, SEED, true) == NO_BIT);
+    assert_true(part_repair(data, BYTES, SEED, false) != NO_BIT);
 }
 
 static void test_a_frame(void **state)
@@ -107,6 +123,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_batch_header),
         cmocka_unit_test(test_a_part),
+        cmocka_unit_test(test_a_torn_part_does_not_pass_for_a_flipped_bit),
         cmocka_unit_test(test_a_frame),
         cmocka_unit_test(test_json),
     };

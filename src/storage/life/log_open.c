@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "storage/clean/clean.h"
 #include "storage/fetch/fetch_internal.h"
+#include "storage/log/checkpoint_copy.h"
 #include "storage/log/cold_segment.h"
 #include "storage/log/newest.h"
 
@@ -24,8 +25,8 @@ struct listing {
     size_t spare_count;
     uint64_t *checkpoints;
     size_t checkpoint_count;
-    char (*newest)[DISK_NAME_MAX]; /* the names of newest.h */
-    size_t newest_count;
+    char (*with_id)[DISK_NAME_MAX]; /* names that only the directory's id makes sense of */
+    size_t with_id_count;
 };
 
 static void push_number(uint64_t **numbers, size_t *count, uint64_t number)
@@ -45,10 +46,10 @@ static bool read_numbered_name(const char *name, const char *prefix, uint64_t *n
     return *end == '\0';
 }
 
-static void push_newest(struct listing *listing, const char *name)
+static void push_with_id(struct listing *listing, const char *name)
 {
-    listing->newest = mem_resize(listing->newest, (listing->newest_count + 1) * DISK_NAME_MAX);
-    snprintf(listing->newest[listing->newest_count++], DISK_NAME_MAX, "%s", name);
+    listing->with_id = mem_resize(listing->with_id, (listing->with_id_count + 1) * DISK_NAME_MAX);
+    snprintf(listing->with_id[listing->with_id_count++], DISK_NAME_MAX, "%s", name);
 }
 
 static void note_name(void *context, const char *name)
@@ -64,8 +65,9 @@ static void note_name(void *context, const char *name)
         push_number(&listing->spares, &listing->spare_count, number);
     else if (read_numbered_name(name, "checkpoint-", &number))
         push_number(&listing->checkpoints, &listing->checkpoint_count, number);
-    else if (str_starts_with(str_from_c(name), STR(NEWEST_PREFIX)))
-        push_newest(listing, name);
+    else if (str_starts_with(str_from_c(name), STR(NEWEST_PREFIX)) ||
+             str_starts_with(str_from_c(name), STR(CHECKPOINT_COPY_PREFIX)))
+        push_with_id(listing, name);
 }
 
 static void free_listing(struct listing *listing)
@@ -73,7 +75,7 @@ static void free_listing(struct listing *listing)
     mem_free(listing->segments);
     mem_free(listing->spares);
     mem_free(listing->checkpoints);
-    mem_free(listing->newest);
+    mem_free(listing->with_id);
 }
 
 static void remove_quietly(struct log *log, const char *name)
@@ -267,14 +269,17 @@ static int note_files(struct log *log, const struct listing *listing, struct log
     remove_quietly(log, SPARE_NEW);
     remove_quietly(log, COLD_NEW);
     remove_quietly(log, CHECKPOINT_NEW);
+    remove_quietly(log, CHECKPOINT_COPY_NEW);
     note_spares(log, listing);
     drop_odd_spares(log);
     note_checkpoints(log, listing);
     for (size_t i = 0; i < listing->segment_count && rc == 0; i++)
         rc = note_segment(log, listing->segments[i], error);
     cold_segment_init(log);
-    for (size_t i = 0; i < listing->newest_count; i++)
-        newest_read_name(log, listing->newest[i]);
+    for (size_t i = 0; i < listing->with_id_count; i++) {
+        newest_read_name(log, listing->with_id[i]);
+        checkpoint_copy_read_name(log, listing->with_id[i]);
+    }
     return rc == 0 ? newest_check(log, error) : rc;
 }
 

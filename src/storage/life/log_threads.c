@@ -9,6 +9,7 @@
 #include "base/thread.h"
 #include "storage/clean/clean.h"
 #include "storage/fetch/fetch_internal.h"
+#include "storage/log/checkpoint_copy.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -269,6 +270,10 @@ int log_start(struct log *log, struct log_error *error)
     /* What --recover could not read may be whole, and the next checkpoint would drop it for good. */
     if (rc != 0)
         return log_error_set(error, rc, "", 0, "cannot be read: %s", err_text(rc));
+    rc = checkpoint_copy_start(log);
+    if (rc != 0)
+        return log_error_set(error, rc, "", 0,
+                             "cannot rename or remove the copy of a checkpoint: %s", err_text(rc));
     if (!log->file) /* else an earlier try has failed at the threads */
         rc = log->position.segment == 0 ? segment_open_first(log) : segment_open_last(log);
     if (rc != 0)
@@ -280,6 +285,7 @@ int log_start(struct log *log, struct log_error *error)
     if (rc != 0)
         return log_error_set(error, rc, "", 0, "cannot start threads: %s", err_text(rc));
     disk_wait_out_shortages(log->disk);
+    checkpoint_copy_request(log);
     return 0;
 }
 

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/log/log_internal.h"
+#include "storage/log/checkpoint_copy.h"
 #include "storage/log/newest.h"
 
 #include "base/cursor.h"
@@ -310,17 +310,18 @@ static int put_all(struct frame_writer *to, const struct log_checkpoint *checkpo
     return rc;
 }
 
-/* A file of the reserve keeps its length, and so its blocks: nobody reads behind the END frame. */
-static int write_file(const struct log_checkpoint *checkpoint, uint64_t number, bool is_of_reserve)
+/* A file that is used again on a full disk keeps its length, and so its blocks: nobody reads behind the END frame. */
+static int write_file(const struct log_checkpoint *checkpoint, uint64_t number, const char *name,
+                      bool keeps_blocks)
 {
     struct log *log = checkpoint->log;
     struct frame_writer to = {.checkpoint = number};
-    int rc = disk_open(log->disk, CHECKPOINT_NEW, DISK_CREATE | DISK_DIRECT, &to.file);
+    int rc = disk_open(log->disk, name, DISK_CREATE | DISK_DIRECT, &to.file);
 
     if (rc != 0)
         return rc;
     to.buffer = mem_alloc_aligned(DISK_ALIGN, FRAME_BYTES + FORMAT_BLOCK);
-    rc = is_of_reserve ? 0 : disk_truncate(to.file, 0);
+    rc = keeps_blocks ? 0 : disk_truncate(to.file, 0);
     if (rc == 0)
         rc = put_all(&to, checkpoint);
     if (rc == 0)
@@ -346,26 +347,54 @@ static bool lacks_inode(struct log *log)
 static int write_somewhere(const struct log_checkpoint *checkpoint, uint64_t number)
 {
     struct log *log = checkpoint->log;
-    int rc = write_file(checkpoint, number, false);
+    int rc = write_file(checkpoint, number, CHECKPOINT_NEW, false);
     bool is_of_reserve =
         is_out_of_room(rc) && reserve_take(&log->reserve, RESERVE_CHECKPOINT, CHECKPOINT_NEW) != 0;
 
-    if (is_of_reserve)
-        rc = write_file(checkpoint, number, true);
-    else if (is_out_of_room(rc) && lacks_inode(log) && newest_lend_file(log, CHECKPOINT_NEW))
-        rc = write_file(checkpoint, number, false);
+    if (is_of_reserve || (is_out_of_room(rc) && checkpoint_copy_lend_file(log, CHECKPOINT_NEW)))
+        rc = write_file(checkpoint, number, CHECKPOINT_NEW, true);
+    else if (is_out_of_room(rc) && lacks_inode(log) &&
+             (newest_lend_file(log, CHECKPOINT_NEW) ||
+              reserve_lend_file(&log->reserve, CHECKPOINT_NEW)))
+        rc = write_file(checkpoint, number, CHECKPOINT_NEW, false);
     while (is_out_of_room(rc) && reserve_release(&log->reserve, 1))
-        rc = write_file(checkpoint, number, is_of_reserve);
+        rc = write_file(checkpoint, number, CHECKPOINT_NEW, is_of_reserve);
     /* The file may be what fills the disk. */
     if (rc != 0 && !(is_of_reserve && reserve_offer_checkpoint(&log->reserve, CHECKPOINT_NEW)))
         segment_drop_file(log, CHECKPOINT_NEW);
     return rc;
 }
 
+/* On a full disk the copy takes the blocks of the previous one. Returns whether there is a copy. */
+static bool write_copy(const struct log_checkpoint *checkpoint, uint64_t number)
+{
+    struct log *log = checkpoint->log;
+    int rc = write_file(checkpoint, number, CHECKPOINT_COPY_NEW, false);
+    char name[DISK_NAME_MAX];
+
+    if (is_out_of_room(rc) && checkpoint_copy_lend_file(log, CHECKPOINT_COPY_NEW))
+        rc = write_file(checkpoint, number, CHECKPOINT_COPY_NEW, true);
+    checkpoint_copy_name(log, number, name);
+    if (rc == 0)
+        rc = disk_rename(log->disk, CHECKPOINT_COPY_NEW, name);
+    if (rc == 0)
+        rc = disk_sync_dir(log->disk);
+    if (rc == 0)
+        return true;
+    log_warn_rarely("cannot write the second copy of a checkpoint; the next checkpoint tries "
+                    "again. Check the disk",
+                    "error='%s'", err_text(rc));
+    segment_drop_file(log, CHECKPOINT_COPY_NEW);
+    segment_drop_file(log, name); /* an earlier try at this number may have left one */
+    return false;
+}
+
 void checkpoint_remove(struct log *log, uint64_t number)
 {
     char name[DISK_NAME_MAX];
 
+    checkpoint_copy_name(log, number, name);
+    segment_drop_file(log, name);
     checkpoint_name(number, name);
     if (!reserve_offer_checkpoint(&log->reserve, name) && disk_unlink(log->disk, name) != 0)
         log_warn("cannot remove the previous checkpoint; the next start tries again", "file=%s",
@@ -374,7 +403,7 @@ void checkpoint_remove(struct log *log, uint64_t number)
 
 /* With its name the new checkpoint counts. Then the old one, and the segments that
  * only that needed, can go. */
-static int name_file(struct log *log, uint64_t number)
+static int name_file(struct log *log, uint64_t number, bool has_copy)
 {
     char name[DISK_NAME_MAX];
     uint64_t old;
@@ -390,6 +419,7 @@ static int name_file(struct log *log, uint64_t number)
     pthread_mutex_lock(&log->mutex);
     old = log->checkpoint == log->pinned_checkpoint ? 0 : log->checkpoint;
     log->checkpoint = number;
+    log->copied_checkpoint = has_copy ? number : 0;
     pthread_mutex_unlock(&log->mutex);
     if (old != 0)
         checkpoint_remove(log, old);
@@ -411,7 +441,7 @@ int checkpoint_write(struct log_checkpoint *checkpoint)
     if (rc == 0)
         rc = write_somewhere(checkpoint, number);
     if (rc == 0)
-        rc = name_file(log, number);
+        rc = name_file(log, number, write_copy(checkpoint, number));
     if (rc != 0)
         return rc;
     log_debug("checkpoint written", "number=%llu segment=%llu offset=%llu live_ranges=%zu",

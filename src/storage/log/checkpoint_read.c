@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "storage/format/one_bit.h"
-#include "storage/log/log_internal.h"
+#include "storage/log/checkpoint_copy.h"
 
 #include <errno.h>
 
@@ -362,12 +362,15 @@ static void report_lost(struct frame_reader *from)
 }
 
 /* The caller frees from->lost. */
-static int read_file(struct frame_reader *from)
+static int read_file(struct frame_reader *from, bool is_copy)
 {
     int rc;
 
     from->first_copy = UINT32_MAX;
-    checkpoint_name(from->log->checkpoint, from->name);
+    if (is_copy)
+        checkpoint_copy_name(from->log, from->log->checkpoint, from->name);
+    else
+        checkpoint_name(from->log->checkpoint, from->name);
     rc = disk_open(from->log->disk, from->name, DISK_DIRECT, &from->file);
     if (rc == 0)
         rc = disk_size(from->file, &from->size);
@@ -382,20 +385,41 @@ static int read_file(struct frame_reader *from)
     return rc;
 }
 
-bool checkpoint_has_lost_frames(struct log *log)
+/* 0: no frame is lost. More is worse. A file that is cut has lost an unknown number, but the more the earlier it ends. */
+static uint32_t measure_loss(struct log *log, bool is_copy)
 {
     struct log_error error;
     struct frame_reader from = {.log = log, .only_looks = true, .error = &error};
-    bool is_lacking = read_file(&from) == 0 && has_lost(&from);
+    uint32_t loss = UINT32_MAX;
 
+    if (read_file(&from, is_copy) == 0)
+        loss = from.is_truncated && from.first_copy == UINT32_MAX ? UINT32_MAX - from.index
+                                                                  : count_lost(&from);
     mem_free(from.lost);
-    return is_lacking;
+    return loss;
+}
+
+bool checkpoint_choose_file(struct log *log)
+{
+    uint32_t loss = measure_loss(log, log->copies.is_read);
+    uint32_t loss_of_copy =
+        loss > 0 && log->copied_checkpoint != 0 ? measure_loss(log, true) : loss;
+    char name[DISK_NAME_MAX];
+    struct log_error note;
+
+    if (loss_of_copy >= loss)
+        return loss > 0;
+    checkpoint_name(log->checkpoint, name);
+    (void)log_error_set(&note, 0, name, 0, "the checkpoint is damaged, so its copy was used");
+    log_report_repair(log, &note);
+    checkpoint_copy_use(log);
+    return loss_of_copy > 0;
 }
 
 int checkpoint_read(struct log *log, log_replay_fn fn, void *context, struct log_error *error)
 {
     struct frame_reader from = {.log = log, .fn = fn, .context = context, .error = error};
-    int rc = read_file(&from);
+    int rc = read_file(&from, log->copies.is_read);
 
     if (rc == 0)
         report_lost(&from);

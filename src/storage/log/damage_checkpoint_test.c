@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Damage in a checkpoint of several frames: --recover restores a frame from its parity, its checksum or
  * its copy, else replays the whole log if that is there, and else keeps every frame that is whole. */
+#include "storage/log/erase.h"
 #include "storage/log/log_fixture.h"
 
 #define CHECKPOINT "checkpoint-0000000000000001"
@@ -18,7 +19,7 @@ static void gather(struct log_gather *to, uint32_t first)
 }
 
 /* A log with live bodies before the checkpoint and records behind it. */
-static void make_whole(struct log_fixture *f)
+static void make_with_copy(struct log_fixture *f)
 {
     struct log_checkpoint *checkpoint;
 
@@ -40,6 +41,15 @@ static void make_whole(struct log_fixture *f)
     write_batch(f, BEHIND);
     fixture_end(f);
     assert_int_equal(file_size(f->disk, CHECKPOINT), (FRAMES + PARITY_FRAMES) * FORMAT_BLOCK);
+}
+
+/* As a full disk, or a program before 0.12.0, leaves it. */
+static void make_whole(struct log_fixture *f)
+{
+    static const char *const copies[] = {CHECKPOINT_COPY_PREFIX, NULL};
+
+    make_with_copy(f);
+    assert_int_equal(log_directory_remove(f->disk, copies, ""), 0);
 }
 
 /* The same, but the log cannot be replayed from its beginning, as after compaction: its first batch has no header. */
@@ -129,6 +139,23 @@ static void assert_nothing_is_lost(struct log_fixture *f)
     assert_int_equal(count_of(f, FIXTURE_KIND), BEHIND);
     assert_bodies(f);
     go_on(f);
+}
+
+static void test_the_copy_takes_the_place_of_a_checkpoint_that_is_cut_or_missing(void **state)
+{
+    (void)state;
+    for (uint32_t frame = HEAD; frame <= HEAD_2; frame++) {
+        struct log_fixture f;
+        make_with_copy(&f);
+        assert_int_equal(frame == HEAD_2
+                             ? disk_unlink(f.disk, CHECKPOINT)
+                             : disk_memory_truncate(f.disk, CHECKPOINT, frame * FORMAT_BLOCK),
+                         0);
+        recover(&f, 0);
+        assert_int_equal(count_of(&f, FIXTURE_KIND), BEHIND);
+        assert_bodies(&f);
+        go_on(&f);
+    }
 }
 
 static void test_parity_restores_any_two_neighbours(void **state)
@@ -274,6 +301,7 @@ static void test_parts_that_the_checkpoint_names_are_replayed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_copy_takes_the_place_of_a_checkpoint_that_is_cut_or_missing),
         cmocka_unit_test(test_parity_restores_any_two_neighbours),
         cmocka_unit_test(test_a_flipped_bit_without_parity),
         cmocka_unit_test(test_a_whole_log_takes_the_place_of_lost_frames),

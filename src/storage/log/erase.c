@@ -12,6 +12,7 @@
 
 struct names {
     const char *const *prefixes; /* up to a NULL */
+    const char *kept;
     char (*all)[DISK_NAME_MAX + 1];
     size_t count;
 };
@@ -21,16 +22,16 @@ static void note_name(void *context, const char *name)
     struct names *names = context;
 
     for (const char *const *prefix = names->prefixes; *prefix; prefix++) {
-        if (strncmp(name, *prefix, strlen(*prefix)) != 0)
+        if (strncmp(name, *prefix, strlen(*prefix)) != 0 || strcmp(name, names->kept) == 0)
             continue;
         names->all = mem_resize(names->all, (names->count + 1) * sizeof *names->all);
         snprintf(names->all[names->count++], sizeof *names->all, "%s", name);
     }
 }
 
-static int remove_all(struct disk *disk, const char *const *prefixes)
+int log_directory_remove(struct disk *disk, const char *const *prefixes, const char *kept)
 {
-    struct names names = {.prefixes = prefixes};
+    struct names names = {.prefixes = prefixes, .kept = kept};
     int rc = disk_list(disk, note_name, &names);
 
     for (size_t i = 0; i < names.count && rc == 0; i++)
@@ -47,14 +48,15 @@ int log_directory_lock(struct disk *disk)
 /* The files that vouch for others go first. The format file goes last: alone it is what a new directory begins with. */
 int log_directory_erase(struct disk *disk)
 {
-    static const char *const first[] = {NEWEST_PREFIX, NULL};
+    static const char *const first[] = {NEWEST_PREFIX, CHECKPOINT_COPY_PREFIX,
+                                        RESTORED_DEFINITIONS_FILE, NULL};
     static const char *const ours[] = {"segment-",    "cold-",    "spare-",
                                        "checkpoint-", "damaged-", "recover-report",
                                        "stream-",     "reserve-", NULL};
-    int rc = remove_all(disk, first);
+    int rc = log_directory_remove(disk, first, "");
 
     if (rc == 0)
-        rc = remove_all(disk, ours);
+        rc = log_directory_remove(disk, ours, "");
     if (rc == 0)
         rc = disk_unlink(disk, FORMAT_FILE);
     return rc == -ENOENT ? 0 : rc;

@@ -9,5 +9,8 @@
 MUST_CHECK int log_directory_lock(struct disk *disk);
 /* Remove the log with all that it holds. One that is left half removed is refused as damaged. */
 MUST_CHECK int log_directory_erase(struct disk *disk);
+/* Durably removes the files whose names begin with one of `prefixes`, which end with NULL, except `kept`. */
+MUST_CHECK int log_directory_remove(struct disk *disk, const char *const *prefixes,
+                                    const char *kept);
 
 #endif

@@ -21,6 +21,10 @@ typedef uint64_t lsn_t;
 
 /* It says what a directory is. Without it no log opens there. */
 #define FORMAT_FILE "tokkimq.format"
+/* The second file of each checkpoint begins so (checkpoint_copy.h). */
+#define CHECKPOINT_COPY_PREFIX "copy-checkpoint-"
+/* A restore that has lost records leaves the backup's definitions in this file, and the first start imports them. */
+#define RESTORED_DEFINITIONS_FILE "restored-definitions.json"
 
 /* The most bytes of records in a part; less where segments are small. */
 #define LOG_PART_BYTES (1024U * 1024U)
@@ -58,7 +62,7 @@ struct log_settings {
     uint16_t streams;
     bool is_threaded;  /* false: log_step does the work, for tests that must repeat */
     bool recovers;     /* go on after damage, with a report */
-    bool is_read_only; /* with `recovers`: nothing is mended on the disk, and there is no report */
+    bool is_read_only; /* nothing is mended on the disk, and there is no report */
     uint64_t seed;     /* of salts; random */
     struct log_events events;
     log_mark_fn mark;      /* NULL: nothing is cleaned */

@@ -112,6 +112,13 @@ struct log_room {
     uint64_t retry_ns; /* no file is prepared before this time */
 };
 
+/* The copies of checkpoints that a start has found (checkpoint_copy.h). */
+struct found_copies {
+    uint64_t newest; /* 0: there is none */
+    bool has_others; /* than that of the newest checkpoint */
+    bool is_read;    /* the copy stands for the newest checkpoint */
+};
+
 /* How the writing side reaches the reader and the cleaner, which are built on top of it. */
 struct log_hooks {
     /* A batch was written. Thread: the writer's. */
@@ -185,10 +192,11 @@ struct log {
     bool is_ending;
     uint64_t spares[2]; /* numbers of prepared files */
     uint32_t spare_count;
-    uint64_t unwritten_spare; /* the number of the last one that got no zeros; or 0 */
-    uint32_t usual_batch;     /* a moving average of their bytes; only the writer changes it */
-    uint64_t last_spare;      /* number given out */
-    uint64_t checkpoint;      /* number of the newest file, 0 when there is none */
+    uint64_t unwritten_spare;   /* the number of the last one that got no zeros; or 0 */
+    uint32_t usual_batch;       /* a moving average of their bytes; only the writer changes it */
+    uint64_t last_spare;        /* number given out */
+    uint64_t checkpoint;        /* number of the newest file, 0 when there is none */
+    uint64_t copied_checkpoint; /* the same number if that one has a copy, else 0 */
     /* Its file stays for a backup, also when there is a newer one (pin.h); or 0. */
     uint64_t pinned_checkpoint;
     /* Nothing becomes durable before (pin.h); 0: there is no pause. Shards read it without the mutex. */
@@ -203,6 +211,7 @@ struct log {
     /* Replay. */
     struct log_position replay;
     struct segment_reader reader;
+    struct found_copies copies;
     bool has_dropped;
     struct disk_file *report;
     uint64_t report_end;
@@ -367,8 +376,8 @@ bool checkpoint_is_durable(const struct log_checkpoint *checkpoint);
 MUST_CHECK int checkpoint_read(struct log *log, log_replay_fn fn, void *context,
                                struct log_error *error);
 
-/* Has the checkpoint lost frames that --recover cannot restore? Reports nothing. */
-bool checkpoint_has_lost_frames(struct log *log);
+/* For --recover: chooses the checkpoint's copy if that has lost less. Has the chosen file lost frames that cannot be restored? */
+bool checkpoint_choose_file(struct log *log);
 
 /* segment_reader.c */
 /* disk_read; with --recover past blocks that the disk does not give, which read as zeros: then

@@ -22,7 +22,7 @@ static int repair(struct log *log, const struct part_place *place, const char *n
                   struct log_error *error)
 {
     uint64_t bit = part_repair(log->reader.data + place->offset, PART_HEADER_BYTES + place->bytes,
-                               log->slots[place->segment]->seed);
+                               log->slots[place->segment]->seed, false);
     struct log_error note;
     int rc;
 

@@ -248,7 +248,7 @@ static int segment_error(const struct replay *replay, int rc, uint64_t offset, c
     return log_error_set(replay->error, rc, name, offset, "cannot be %s: %s", what, err_text(rc));
 }
 
-/* ---- --recover: flipped bits ---- */
+/* ---- flipped bits ---- */
 
 /* `bit` counts from `offset`. */
 static bool keep_repair(struct replay *replay, uint64_t offset, uint64_t bit)
@@ -272,23 +272,31 @@ static bool repair_parts(struct replay *replay, const struct batch_header *batch
         if (part_header_read(bytes, end - at, seed, &part) == 0) {
             at += PART_HEADER_BYTES + part.bytes;
             i++;
-        } else if (!keep_repair(replay, at, part_repair(bytes, end - at, seed))) {
+        } else if (!keep_repair(
+                       replay, at,
+                       part_repair(bytes, end - at, seed, !replay->log->settings.recovers))) {
             return false;
         }
     }
     return true;
 }
 
-/* The next batch is not whole. Is it after a flipped bit in its header, and one in each part, is corrected? */
+/* The next batch is not whole. Is it after a flipped bit in its header, and one in each part, is corrected? The last
+ * batch needs no --recover for that: it may have been confirmed, and nobody would learn that it was dropped. */
 static bool repair_batch(struct replay *replay, struct batch_header *batch)
 {
     struct segment_reader *reader = &replay->log->reader;
     uint64_t offset = replay->at.offset;
     struct batch_header later;
+    const struct log_settings *settings = &replay->log->settings;
     char name[DISK_NAME_MAX];
+    struct log_error note;
+    bool is_last;
 
-    if (!replay->log->settings.recovers || replay->read_error != 0 ||
-        offset + FORMAT_BLOCK > reader->loaded)
+    if (replay->read_error != 0 || offset + FORMAT_BLOCK > reader->loaded)
+        return false;
+    is_last = !in_order(replay->segment->next) && !find_later(replay, &(uint64_t){0}, &later);
+    if (replay->read_error != 0 || !(settings->recovers || (is_last && !settings->is_read_only)))
         return false;
     if (!header_at(replay, offset, batch))
         (void)keep_repair(replay, offset,
@@ -296,12 +304,15 @@ static bool repair_batch(struct replay *replay, struct batch_header *batch)
     if (replay->read_error != 0 || !load_batch(replay, batch) || !repair_parts(replay, batch) ||
         !next_batch(replay, batch))
         return false;
-    /* The very last batch is no damage: a power cut may have kept back a sector in which one bit was to change. */
-    if (in_order(replay->segment->next) || find_later(replay, &offset, &later)) {
-        segment_name(replay->segment->header.number, name);
-        log_error_set(replay->error, 0, name, replay->at.offset, "a flipped bit was repaired");
-        log_report_repair(replay->log, replay->error);
-    }
+    segment_name(replay->segment->header.number, name);
+    log_error_set(&note, 0, name, offset, "a flipped bit was repaired");
+    /* The last batch need not be damaged: a power cut may have kept back a sector in which one bit was to change. */
+    if (!is_last)
+        log_report_repair(replay->log, &note);
+    else if (!settings->is_read_only)
+        log_warn("one wrong bit in the last write of the message store was repaired. Unless the "
+                 "power was cut, check the disk",
+                 "file=%s offset=%llu", name, (unsigned long long)offset);
     return true;
 }
 
@@ -402,7 +413,7 @@ static int read_checkpoint(struct log *log, log_replay_fn fn, void *context,
 
     if (log->checkpoint == 0)
         return 0;
-    if (log->settings.recovers && checkpoint_has_lost_frames(log) && has_whole_log(log, error)) {
+    if (log->settings.recovers && checkpoint_choose_file(log) && has_whole_log(log, error)) {
         checkpoint_name(log->checkpoint, name);
         log_error_set(error, 0, name, 0,
                       "the checkpoint is damaged, so the queues were rebuilt from the segments");

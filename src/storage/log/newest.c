@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "storage/log/checkpoint_copy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -46,6 +47,31 @@ static int complain(struct log *log, const char *name, const char *reason, struc
     return 0;
 }
 
+/* A crash may leave the copy of a checkpoint that never got its name, but not that of a later one. */
+static int check_checkpoint(struct log *log, struct log_error *error)
+{
+    uint64_t copy = log->copies.newest;
+    uint64_t wanted = MAX(log->noted_checkpoint, copy > log->checkpoint + 1 ? copy : 0);
+    bool is_missing = log->checkpoint < wanted;
+    char name[DISK_NAME_MAX];
+
+    if (log->settings.recovers && copy > log->checkpoint && (is_missing || log->checkpoint == 0)) {
+        log->checkpoint = copy;
+        checkpoint_copy_use(log);
+    }
+    if (!is_missing)
+        return 0;
+    checkpoint_name(wanted, name);
+    if (copy < wanted)
+        return complain(log, name, "the newest checkpoint is missing", error);
+    if (!log->settings.recovers)
+        return complain(log, name, "the newest checkpoint is missing; --recover uses its copy",
+                        error);
+    (void)log_error_set(error, 0, name, 0, "the checkpoint is missing, so its copy was used");
+    log_report_repair(log, error);
+    return 0;
+}
+
 int newest_check(struct log *log, struct log_error *error)
 {
     char name[DISK_NAME_MAX];
@@ -60,10 +86,7 @@ int newest_check(struct log *log, struct log_error *error)
         rc = complain(log, name,
                       "the newest segment is missing, and with it the latest messages of any queue",
                       error);
-    checkpoint_name(log->noted_checkpoint, name);
-    if (rc == 0 && log->checkpoint < log->noted_checkpoint)
-        rc = complain(log, name, "the newest checkpoint is missing", error);
-    return rc;
+    return rc == 0 ? check_checkpoint(log, error) : rc;
 }
 
 /* A failure leaves the old name, which is still true; the next call tries again. */
@@ -107,8 +130,13 @@ bool newest_lend_file(struct log *log, const char *name)
     char from[DISK_NAME_MAX];
 
     name_of(log, OF_CHECKPOINT, log->noted_checkpoint, from);
-    if (log->noted_checkpoint == 0 || disk_rename(log->disk, from, name) != 0)
-        return false;
-    log->noted_checkpoint = 0;
-    return true;
+    if (log->noted_checkpoint != 0 && disk_rename(log->disk, from, name) == 0) {
+        log->noted_checkpoint = 0;
+        return true;
+    }
+    /* The writer need not be told: it makes a new file when it misses the old one. */
+    pthread_mutex_lock(&log->mutex);
+    name_of(log, OF_SEGMENT, log->position.segment, from);
+    pthread_mutex_unlock(&log->mutex);
+    return disk_rename(log->disk, from, name) == 0;
 }

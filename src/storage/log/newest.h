@@ -20,8 +20,8 @@ MUST_CHECK int newest_check(struct log *log, struct log_error *error);
 MUST_CHECK int newest_note_segment(struct log *log, uint64_t number);
 /* The same for a checkpoint, or 0 for none. It does not sync. Thread: the helper's. */
 void newest_note_checkpoint(struct log *log, uint64_t number);
-/* Renames the note of the newest checkpoint to `name`, for a checkpoint that finds no inode. The log does without that note
- * until a later checkpoint can make it again. False: there is none. */
+/* Renames one of the two files to `name`, for a checkpoint that finds no inode. The log does without it until a later
+ * checkpoint or segment can make it again. False: there is none. Thread: the helper's. */
 MUST_CHECK bool newest_lend_file(struct log *log, const char *name);
 
 #endif

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/thread.h"
-#include "storage/log/log_internal.h"
+#include "storage/log/checkpoint_copy.h"
 
 #include <string.h>
 
@@ -20,6 +20,10 @@ static void tell_whole_files(const struct log *log, log_extent_fn *each, void *c
     if (log->checkpoint == 0)
         return;
     checkpoint_name(log->checkpoint, name);
+    each(context, &(struct log_extent){.name = name});
+    if (log->copied_checkpoint == 0)
+        return;
+    checkpoint_copy_name(log, log->checkpoint, name);
     each(context, &(struct log_extent){.name = name});
 }
 

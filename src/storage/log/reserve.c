@@ -204,6 +204,23 @@ uint64_t reserve_take(struct reserve *reserve, enum reserve_use use, const char 
     return bytes;
 }
 
+/* A file that has found no blocks counts as missing, and has an inode all the same. */
+bool reserve_lend_file(struct reserve *reserve, const char *name)
+{
+    char from[DISK_NAME_MAX];
+    bool is_lent = false;
+
+    pthread_mutex_lock(&reserve->mutex);
+    for (uint32_t i = 0; i < RESERVE_FILES && !is_lent; i++) {
+        file_name(i, from);
+        is_lent = disk_rename(reserve->disk, from, name) == 0;
+        if (is_lent)
+            reserve->files[i].bytes = 0;
+    }
+    pthread_mutex_unlock(&reserve->mutex);
+    return is_lent;
+}
+
 bool reserve_release(struct reserve *reserve, uint32_t kept)
 {
     char name[DISK_NAME_MAX];

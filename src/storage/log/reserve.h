@@ -45,6 +45,8 @@ MUST_CHECK int reserve_fill(struct reserve *reserve, bool may_compact);
 
 /* Renames a file for this use to `name`, and returns its size. 0: there is none. */
 MUST_CHECK uint64_t reserve_take(struct reserve *reserve, enum reserve_use use, const char *name);
+/* Renames any file of the reserve to `name`, for its inode. False: there is none. */
+MUST_CHECK bool reserve_lend_file(struct reserve *reserve, const char *name);
 /* Offers a file that is not needed any more. True: the reserve has taken it. */
 MUST_CHECK bool reserve_offer_segment(struct reserve *reserve, const char *name);
 MUST_CHECK bool reserve_offer_checkpoint(struct reserve *reserve, const char *name);

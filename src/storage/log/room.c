@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "storage/log/log_internal.h"
+#include "storage/log/checkpoint_copy.h"
 
 #include <time.h>
 
@@ -42,12 +42,16 @@ uint64_t log_volume_bytes(const struct log *log)
 
 void log_set_short_of_room(struct log *log, bool is_short)
 {
+    bool changed;
+
     pthread_mutex_lock(&log->mutex);
-    if (log->room.has_alarm != is_short) {
-        log->room.has_alarm = is_short;
+    changed = log->room.has_alarm != is_short;
+    log->room.has_alarm = is_short;
+    if (changed)
         pthread_cond_broadcast(&log->changed);
-    }
     pthread_mutex_unlock(&log->mutex);
+    if (changed && !is_short)
+        checkpoint_copy_request(log);
 }
 
 /* ---- the helper ---- */
@@ -76,6 +80,8 @@ static void set_space(struct log *log, int error)
         log_warn("the next segment of the message store is preallocated again", "%s", "");
     if (events->space)
         events->space(events->context, is_low);
+    if (!is_low)
+        checkpoint_copy_request(log);
 }
 
 static bool needs_spare(const struct log *log)

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "storage/format/one_bit.h"
+#include "storage/stream/archive_internal.h"
 #include "storage/stream/chunk.h"
 
 #include <errno.h>
@@ -139,6 +140,7 @@ static void pass_whole(struct mender *mender)
         if (header.type == CHUNK_ENTRIES) {
             end_gap(mender, header.offset);
             mender->next_offset = header.offset + header.records;
+            mender->mending->kept_messages += header.records;
         }
         at += chunk_bytes(&header);
     }
@@ -200,4 +202,82 @@ int archive_mend_file(struct disk *disk, const struct archive_file *file,
     disk_close(mender.file);
     mem_free(mender.read.buffer);
     return rc;
+}
+
+/* ---- chunks that the log has forgotten ---- */
+
+/* The header has no checksum, but no chunk is whole at a wrong place. Returns 0 if it is not that of this file. */
+static uint32_t read_head_bytes(struct disk_file *open, const struct archive_file *file,
+                                uint64_t size)
+{
+    uint8_t header[FILE_HEADER_BYTES];
+    size_t got = 0;
+    uint64_t bytes;
+
+    if (disk_read(open, header, sizeof header, 0, &got) != 0 || got < sizeof header ||
+        load_u64(header + 16) != file->start)
+        return 0;
+    bytes = load_u64(header + 24);
+    return bytes % DISK_ALIGN == 0 && bytes <= MIN(size, (uint64_t)UINT32_MAX) ? (uint32_t)bytes
+                                                                               : 0;
+}
+
+/* False: a chunk does not continue the offsets, so it is left from an earlier recovery. */
+static bool add_surplus(struct archive_surplus *surplus, struct str chunks)
+{
+    for (size_t at = 0; at < chunks.len;) {
+        struct chunk_header header = chunk_header_read((const uint8_t *)chunks.data + at);
+
+        if (header.type != CHUNK_LOST && header.offset < surplus->end_offset)
+            return false;
+        if (surplus->file.end == surplus->file.start)
+            surplus->first_offset = MAX(header.offset, surplus->end_offset);
+        if (header.type != CHUNK_LOST) {
+            surplus->end_offset = header.offset + header.records;
+            surplus->time_ms = header.time_ms;
+        }
+        if (header.type == CHUNK_ENTRIES)
+            surplus->last_chunk = header.offset;
+        surplus->file.end += chunk_bytes(&header);
+        at += chunk_bytes(&header);
+    }
+    return true;
+}
+
+static int read_surplus(struct disk *disk, struct archive_surplus *surplus, uint64_t size)
+{
+    struct archive_read read = {.file = surplus->file,
+                                .seek = SEEK_POSITION,
+                                .wanted_bytes = READ_BYTES,
+                                .is_shared = true};
+    int rc = 0;
+
+    read.file.end = read.file.start + size - MIN(size, (uint64_t)read.file.head_bytes);
+    while ((read.position = surplus->file.end) < read.file.end &&
+           (rc = archive_read_from(disk, &read)) == 0 && add_surplus(surplus, read.chunks))
+        continue;
+    mem_free(read.buffer);
+    return rc == ERR_CORRUPT ? 0 : rc;
+}
+
+int archive_find_surplus(struct disk *disk, struct archive_surplus *surplus)
+{
+    uint64_t known_end = surplus->file.end;
+    struct disk_file *open = NULL;
+    char name[DISK_NAME_MAX];
+    uint64_t size = 0;
+    int rc;
+
+    archive_file_name(&surplus->file, name);
+    rc = disk_open(disk, name, 0, &open);
+    if (rc == 0)
+        rc = disk_size(open, &size);
+    if (rc == 0 && surplus->file.head_bytes == 0)
+        surplus->file.head_bytes = read_head_bytes(open, &surplus->file, size);
+    if (rc == 0 && surplus->file.head_bytes != 0)
+        rc = read_surplus(disk, surplus, size);
+    if (rc == 0 && surplus->file.end > known_end && (rc = disk_sync(open)) == 0)
+        rc = disk_sync_dir(disk);
+    disk_close(open);
+    return rc == -ENOENT ? 0 : rc;
 }

@@ -336,6 +336,9 @@ static int restore_damaged(const struct invocation *invocation, struct backup *b
                             &(struct backup_progress){0}, failure);
     if (rc == 0 && needs_recovery)
         lines_add(&findings.lines, "start the broker on the new directory once with --recover");
+    if (rc == 0 && directory_has(path, RESTORED_DEFINITIONS_FILE))
+        lines_add(&findings.lines, "that start imports the backup's definitions, so lost users, "
+                                   "vhosts and queues come back");
     findings_print(&findings);
     examined_fini(&examined);
     return rc;

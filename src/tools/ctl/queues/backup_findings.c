@@ -27,6 +27,7 @@ int findings_examine(struct findings *findings, const struct backup_part *part,
               "records of node %s are lost: any of its queues may lack messages that are not "
               "counted here, and acknowledged ones may be back",
               manifest_text(part->manifest, "node"));
+    lines_append(&findings->lines, &out->lost_queues);
     return 0;
 }
 
