@@ -356,17 +356,6 @@ def a_directory_in_the_data_directory_is_a_volume_of_its_own():
 
 
 @check
-def the_volume_of_the_log_files_is_full():
-    """It may be smaller than the limit. The alarm comes when lines are lost."""
-    with second_volume("log.file = {other}/node.log", "log.console = true", "disk_free_limit.absolute = 70MB") as site:
-        site.is_served_again()
-        site.take_all_room()
-        until(lambda: site.amqp().c.end() or site.has_alarm(), "the alarm")
-        site.mount.give_back()
-        site.is_served_again()
-
-
-@check
 def logging_resumes():
     """The log has a volume of its own, which has neither blocks nor inodes when the node starts."""
     with Mount("tmpfs", "size=1m,nr_inodes=2") as mount:

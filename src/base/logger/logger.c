@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdio.h>
 
 #define ROTATE_WAIT_S 30
 #define STOP_WAIT_S 5
@@ -37,7 +36,6 @@ static struct {
     struct output_set *next; /* takes the place of `current` */
     uint64_t rotations_done;
     int rotation_error;
-    char full_file[PATH_MAX]; /* logger_find_full_file; empty: there is none */
 
     _Atomic uint64_t rotations_wanted;
     _Atomic uint32_t setups;
@@ -121,18 +119,8 @@ static void set_levels(const struct logger_setup *setup, uint32_t number)
 
 static void flush_all(struct output_set *set)
 {
-    const char *full_file = "";
-
-    for (size_t i = 0; i < set->setup.count; i++) {
-        struct log_output *output = &set->outputs[i];
-
-        log_output_flush(output);
-        if (output->setup->kind == LOG_TO_FILE && output->lost > 0 && output->error == -ENOSPC)
-            full_file = output->setup->path;
-    }
-    pthread_mutex_lock(&logger.mutex);
-    (void)snprintf(logger.full_file, sizeof logger.full_file, "%s", full_file);
-    pthread_mutex_unlock(&logger.mutex);
+    for (size_t i = 0; i < set->setup.count; i++)
+        log_output_flush(&set->outputs[i]);
 }
 
 /* The first entry that was judged by new levels goes to the new outputs. The mutex is held for a moment only: nobody
@@ -297,14 +285,6 @@ int logger_rotate(void)
         rc = logger.rotation_error;
     pthread_mutex_unlock(&logger.mutex);
     return rc;
-}
-
-bool logger_find_full_file(char path[PATH_MAX])
-{
-    pthread_mutex_lock(&logger.mutex);
-    (void)snprintf(path, PATH_MAX, "%s", logger.full_file);
-    pthread_mutex_unlock(&logger.mutex);
-    return path[0] != '\0';
 }
 
 void logger_stop(void)

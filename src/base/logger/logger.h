@@ -5,8 +5,6 @@
 
 #include "base/logger/output.h"
 
-#include <limits.h>
-
 /* Texts are copied. */
 struct logger_setup {
     size_t count;
@@ -21,8 +19,6 @@ MUST_CHECK int logger_change(const struct logger_setup *setup,
                              const struct log_output_setup **wrong);
 /* Begin new files now, and wait for that. Errors: -errno, of the last file that could not. Thread: any. */
 MUST_CHECK int logger_rotate(void);
-/* Did the last write to some log file lack room on its disk? Then `path` gets that file. Thread: any. */
-bool logger_find_full_file(char path[PATH_MAX]);
 /* Write the rest; a place that takes nothing is given up after some seconds. */
 void logger_stop(void);
 

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* disk_free_limit holds for each directory with messages or metadata. Log files often lie on a volume that is smaller than
- * that limit, so theirs counts only while lines are lost. */
+/* disk_free_limit holds for each directory with messages or metadata. The volume of the log files does not count, because
+ * lines that cannot be written are no reason to block publishers. */
 #include "broker/node/volumes.h"
 
-#include "base/logger/logger.h"
 #include "storage/stream/archive.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
 
@@ -66,18 +64,6 @@ static bool find_refusal_of_streams(const struct node *node, const struct volume
     return true;
 }
 
-/* Only its next line tells the logger that there is room again, so the volume is asked. */
-static bool find_refusal_of_log(struct volume_state *out)
-{
-    char file[PATH_MAX];
-
-    if (!logger_find_full_file(file) || measure("the log files", dirname(file), "", 0, out) != 0 ||
-        !out->is_counted || (out->free_bytes > 0 && out->free_inodes > 0))
-        return false;
-    out->lack = VOLUME_REFUSES_WRITES;
-    return true;
-}
-
 int volumes_look(const struct node *node, const struct volume_paths *paths,
                  struct volume_state *out)
 {
@@ -86,8 +72,7 @@ int volumes_look(const struct node *node, const struct volume_paths *paths,
     struct volume_state other;
 
     if (rc == 0 && out->lack == VOLUME_LACKS_NOTHING &&
-        (find_short_directory(node, paths, &other) ||
-         find_refusal_of_streams(node, paths, &other) || find_refusal_of_log(&other)))
+        (find_short_directory(node, paths, &other) || find_refusal_of_streams(node, paths, &other)))
         *out = other;
     return rc;
 }
