@@ -2,6 +2,7 @@
 /* libcurl, loaded by the first client: it brings thirty libraries, and a broker that asks nobody starts without them. */
 #include "io/http_client.h"
 
+#include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -12,10 +13,11 @@
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <strings.h>
 
 #define LIBRARY "libcurl.so.4"
 #define IDLE_MAX 16U
-#define REDIRECTS_MAX 5L
+#define REDIRECTS_MAX 5U
 
 struct curl_functions {
     __typeof__(curl_global_init) *global_init;
@@ -197,9 +199,6 @@ static CURL *new_handle(struct http_client *client)
         return NULL;
     curl->set(handle, CURLOPT_NOSIGNAL, 1L); /* signals are the main thread's */
     curl->set(handle, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl->set(handle, CURLOPT_FOLLOWLOCATION, settings->follows_redirects ? 1L : 0L);
-    curl->set(handle, CURLOPT_REDIR_PROTOCOLS_STR, "https");
-    curl->set(handle, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
     /* These two keep libcurl from looking at the environment. */
     curl->set(handle, CURLOPT_PROXY, settings->proxy ? settings->proxy : "");
     curl->set(handle, CURLOPT_NOPROXY,
@@ -274,8 +273,9 @@ static struct curl_slist *list_headers(const char *const *lines)
     return list;
 }
 
-int http_client_send(struct http_client *client, const struct http_request *request,
-                     struct http_reply *reply)
+/* If the answer is a redirect, `*location` gets its absolute URL, for str_free. */
+static int send_once(struct http_client *client, const struct http_request *request,
+                     struct http_reply *reply, struct str *location)
 {
     const struct curl_functions *curl = &client->curl;
     struct exchange exchange = {client, request, reply, ""};
@@ -284,10 +284,14 @@ int http_client_send(struct http_client *client, const struct http_request *requ
 
     if (handle) {
         struct curl_slist *headers = list_headers(request->headers);
+        const char *url = NULL;
         describe(handle, &exchange);
         curl->set(handle, CURLOPT_HTTPHEADER, headers);
         code = curl->perform(handle);
         mem_free(headers);
+        curl->get(handle, CURLINFO_REDIRECT_URL, &url);
+        if (code == CURLE_OK && url)
+            *location = str_dup(str_from_c(url));
         curl->get(handle, CURLINFO_RESPONSE_CODE, &reply->status);
         give_handle(client, handle);
     }
@@ -296,6 +300,63 @@ int http_client_send(struct http_client *client, const struct http_request *requ
     snprintf(reply->error, sizeof reply->error, "%.250s",
              exchange.tls_error[0] ? exchange.tls_error : curl->why(code));
     return ERR_REFUSED;
+}
+
+/* ---- redirects ----
+ *
+ * libcurl could follow them, but it has one list of protocols for all steps, which would allow HTTP after HTTPS. */
+
+static bool is_https(const char *url)
+{
+    return strncasecmp(url, "https://", strlen("https://")) == 0;
+}
+
+/* Returns why the redirect must not be followed, or NULL. */
+static const char *check_redirect(enum http_redirects rule, const char *from, const char *to,
+                                  unsigned count)
+{
+    if (count > REDIRECTS_MAX)
+        return "too many redirects";
+    if (!is_https(to) && (rule == REDIRECTS_TO_HTTPS || is_https(from)))
+        return "a redirect to an address without HTTPS is not followed";
+    return NULL;
+}
+
+int http_client_send(struct http_client *client, const struct http_request *request,
+                     struct http_reply *reply)
+{
+    const struct http_client_settings *settings = &client->settings;
+    uint32_t total_ms = request->total_ms ? request->total_ms : settings->total_ms;
+    uint64_t began_ms = clock_mono_ms();
+    struct http_request step = *request;
+    struct str followed = {0}; /* holds step.url after a redirect */
+    struct str location = {0};
+    int rc = send_once(client, &step, reply, &location);
+
+    for (unsigned count = 1; location.data && settings->redirects != REDIRECTS_NONE; count++) {
+        const char *why = check_redirect(settings->redirects, step.url, location.data, count);
+        uint64_t spent_ms = clock_mono_ms() - began_ms;
+        if (why) {
+            snprintf(reply->error, sizeof reply->error, "%s", why);
+            rc = ERR_REFUSED;
+            break;
+        }
+        str_free(followed);
+        followed = location;
+        location = (struct str){0};
+        step.url = followed.data;
+        if (total_ms > 0)
+            step.total_ms = spent_ms < total_ms ? total_ms - (uint32_t)spent_ms : 1;
+        /* Only these two repeat a POST (RFC 9110, 15.4). */
+        if (reply->status != 307 && reply->status != 308)
+            step.post = (struct str){0};
+        http_reply_fini(reply);
+        reply->len = 0;
+        rc = send_once(client, &step, reply, &location);
+    }
+    str_free(followed);
+    str_free(location);
+    return rc;
 }
 
 void http_reply_fini(struct http_reply *reply)

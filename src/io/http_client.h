@@ -12,6 +12,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* Which redirects a client follows. */
+enum http_redirects {
+    REDIRECTS_NONE,
+    REDIRECTS_TO_HTTPS,
+    REDIRECTS_NO_DOWNGRADE, /* all but those from HTTPS to HTTP */
+};
+
 /* Texts outlive the client; NULL: the usual. */
 struct http_client_settings {
     uint32_t connect_ms; /* 0: total_ms */
@@ -20,7 +27,7 @@ struct http_client_settings {
     const char *proxy;            /* HOST:PORT or a URL; NULL: requests go straight to the server */
     const char *proxy_exclusions; /* hosts and domains that need no proxy, with commas between */
     bool is_client; /* Its sockets count as those of clients, which leave the node its reserve. */
-    bool follows_redirects; /* but only to https:// */
+    enum http_redirects redirects;
     /* Adds to the TLS of each connection. Without tls.ca_file only authorities that it adds count, and the name in the server's
      * certificate does not. NULL: nothing is added. */
     tls_equip *equip;

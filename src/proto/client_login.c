@@ -122,16 +122,16 @@ static void on_login(void *context, struct str name, const struct identity *iden
 void client_login(struct client *client, struct str user, const struct str *password,
                   struct str vhost)
 {
-    struct login_service *logins = client->broker->node->logins;
-    struct shard *shard = client->broker->shard;
+    const struct login_request request = {.name = user,
+                                          .password = password,
+                                          .peer = &client->peer,
+                                          .vhost = vhost,
+                                          .client_id = client->base.identity.client_id};
 
     client->wanted_vhost = str_dup(vhost);
     client->mechanism = sasl_mechanism_name(password ? SASL_PLAIN : SASL_EXTERNAL);
-    if (password)
-        client->login =
-            login_start(logins, shard, user, *password, &client->peer, on_login, client);
-    else
-        client->login = login_start_certified(logins, shard, user, &client->peer, on_login, client);
+    client->login = login_start(client->broker->node->logins, client->broker->shard, &request,
+                                on_login, client);
 }
 
 /* ---- SASL ---- */
@@ -191,6 +191,15 @@ static void on_authenticated(void *context, struct str name, const struct identi
     refuse_sasl(client, verdict, name, "login refused");
 }
 
+static void start_sasl_login(struct client *client, struct str name, const struct str *password)
+{
+    const struct login_request request = {
+        .name = name, .password = password, .peer = &client->peer};
+
+    client->login = login_start(client->broker->node->logins, client->broker->shard, &request,
+                                on_authenticated, client);
+}
+
 static void authenticate_by_certificate(struct client *client)
 {
     struct node *node = client->broker->node;
@@ -201,8 +210,7 @@ static void authenticate_by_certificate(struct client *client)
     if (reason)
         refuse_sasl(client, CLIENT_WRONG_CREDENTIALS, STR(""), reason);
     else
-        client->login = login_start_certified(node->logins, client->broker->shard, str_from_c(name),
-                                              &client->peer, on_authenticated, client);
+        start_sasl_login(client, str_from_c(name), NULL);
 }
 
 void client_authenticate(struct client *client, struct str mechanism, struct str response)
@@ -228,8 +236,7 @@ void client_authenticate(struct client *client, struct str mechanism, struct str
     else if (sasl_credentials(&node->settings.sasl, found, response, &name, &password) != 0)
         refuse_sasl(client, CLIENT_MALFORMED_RESPONSE, STR(""), "malformed SASL response");
     else
-        client->login = login_start(node->logins, client->broker->shard, name, password,
-                                    &client->peer, on_authenticated, client);
+        start_sasl_login(client, name, &password);
 }
 
 void client_enter(struct client *client, struct str vhost)

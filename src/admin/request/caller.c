@@ -25,6 +25,7 @@ struct login_call {
     struct sockaddr_storage peer;
     struct str name; /* in `text` */
     struct str password;
+    struct str vhost;
     struct identity identity;
     enum login_result result;
     size_t text_len;
@@ -82,10 +83,14 @@ static void on_login(void *context, struct str name, const struct identity *iden
 static void ask(struct call *call, struct shard *here)
 {
     struct login_call *self = CONTAINER_OF(call, struct login_call, call);
+    const struct login_request request = {.name = self->name,
+                                          .password = &self->password,
+                                          .peer = &self->peer,
+                                          .is_over_http = true,
+                                          .vhost = self->vhost};
 
     /* The shard does not end before the call has, so nobody forgets the login. */
-    self->login = login_start_http(self->node->logins, here, self->name, self->password,
-                                   &self->peer, on_login, self);
+    self->login = login_start(self->node->logins, here, &request, on_login, self);
 }
 
 unsigned caller_tags_with_included(unsigned tags)
@@ -98,9 +103,10 @@ unsigned caller_tags_with_included(unsigned tags)
 }
 
 enum login_result caller_log_in(struct node *node, struct str name, struct str password,
-                                const struct sockaddr_storage *peer, struct caller *out)
+                                struct str vhost, const struct sockaddr_storage *peer,
+                                struct caller *out)
 {
-    size_t text_len = name.len + password.len;
+    size_t text_len = name.len + password.len + vhost.len;
     struct login_call *self = mem_alloc_zero(sizeof *self + text_len);
     enum login_result result = LOGIN_IMPOSSIBLE;
     char *at = self->text;
@@ -113,6 +119,7 @@ enum login_result caller_log_in(struct node *node, struct str name, struct str p
     self->text_len = text_len;
     self->name = str_place(name, &at);
     self->password = str_place(password, &at);
+    self->vhost = str_place(vhost, &at);
     rc = call_wait(&self->call, node->brokers[CATALOG_SHARD]->shard, ask, LOGIN_MS);
     if (rc == -ETIMEDOUT)
         return LOGIN_IMPOSSIBLE; /* and `self` is the call's */

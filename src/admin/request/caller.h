@@ -36,9 +36,10 @@ enum login_result {
     LOGIN_IMPOSSIBLE,         /* the node stops, or takes too long */
 };
 /* Log in from `peer`; waits, after wrong passwords for seconds. Fills `out`, whose identity is the caller's, when it is done. Any thread that is no
- * shard. */
+ * shard. `vhost` is the one in the request's path, or "". */
 enum login_result caller_log_in(struct node *node, struct str name, struct str password,
-                                const struct sockaddr_storage *peer, struct caller *out);
+                                struct str vhost, const struct sockaddr_storage *peer,
+                                struct caller *out);
 
 /* Adds the tags that these include. */
 unsigned caller_tags_with_included(unsigned tags);

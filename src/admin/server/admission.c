@@ -24,7 +24,24 @@ static bool is_served(enum http_role role, const struct admin_operation *operati
 
 /* ---- who is it? ---- */
 
-static bool log_in(struct node *node, struct request *request)
+/* Backends are told it at the login. `operation->vhost` names only a vhost that the user must be able to enter, which
+ * the routes that administer a vhost do not ask for. */
+static struct str vhost_in_path(const struct admin_operation *operation,
+                                const struct request *request)
+{
+    static const char *const administering[] = {
+        "/api/vhosts/*",       "/api/permissions/*", "/api/topic-permissions/*",
+        "/api/vhost-limits/*", "/api/traces/*",      "/api/stream/connections/*"};
+
+    if (operation->vhost != 0)
+        return request->names[operation->vhost - 1];
+    for (size_t i = 0; i < ARRAY_LEN(administering); i++)
+        if (str_starts_with(str_from_c(operation->path), str_from_c(administering[i])))
+            return request->names[0];
+    return STR("");
+}
+
+static bool log_in(struct node *node, struct request *request, struct str vhost)
 {
     struct sockaddr_storage peer;
     char *password;
@@ -37,7 +54,8 @@ static bool log_in(struct node *node, struct request *request)
     }
     http_peer(request, &peer);
     identity_fini(&request->caller.identity);
-    result = caller_log_in(node, str_from_c(name), str_from_c(password), &peer, &request->caller);
+    result =
+        caller_log_in(node, str_from_c(name), str_from_c(password), vhost, &peer, &request->caller);
     http_forget(name);
     http_forget(password);
     if (result == LOGIN_REFUSED)
@@ -129,7 +147,7 @@ static void check_user(struct node *node, const struct http_policy *policy,
     if (!node)
         request_refuse(request, REQUEST_UNAVAILABLE,
                        "The node is not running; start it with 'rabbitmqctl start_app'");
-    else if (log_in(node, request) && has_tag(request, access))
+    else if (log_in(node, request, vhost_in_path(operation, request)) && has_tag(request, access))
         check_vhost(node, operation, request);
 }
 
@@ -182,7 +200,7 @@ void admission_check_monitor(struct node *node, struct request *request)
     if (!node)
         request_refuse(request, REQUEST_UNAVAILABLE,
                        "The node is not running; start it with 'rabbitmqctl start_app'");
-    else if (log_in(node, request))
+    else if (log_in(node, request, STR("")))
         (void)has_tag(request, FOR_MONITORS);
 }
 

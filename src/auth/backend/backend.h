@@ -22,12 +22,13 @@ struct question {
     struct str memory;   /* what the backend gave at the login; likewise */
     struct str password; /* of a login; data NULL: the client has shown a certificate */
     struct str address;  /* the client's, without the port */
-    struct str vhost;
+    struct str vhost;    /* of a login: "" unless the client has named it already */
     struct str resource; /* "queue", "exchange" or "topic" */
     struct str name;
     enum permission permission;
     struct str routing_key;
     struct str client_id; /* MQTT's, or "" */
+    bool doubts_login;    /* the answer is no if the account was disabled since the login */
 };
 
 enum verdict {
@@ -67,6 +68,7 @@ struct auth_backend {
     const struct auth_backend_ops *ops;
     struct workers *workers; /* those that wait for this one, and for no other */
     bool is_instant;         /* it answers all but logins at once, so a shard may ask */
+    bool authorizes_tags;    /* its tags count even if another backend checks the password */
     _Atomic bool stops;      /* who waits gives up */
 };
 

@@ -145,6 +145,7 @@ struct auth_backend *cache_backend_new(const struct cache_settings *settings,
     struct cache *cache = mem_alloc_zero(sizeof *cache);
 
     cache->base.ops = &cache_ops;
+    cache->base.authorizes_tags = inner->authorizes_tags;
     cache->inner = inner;
     cache->settings = *settings;
     pthread_mutex_init(&cache->mutex, NULL);

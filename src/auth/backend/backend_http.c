@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -74,35 +75,37 @@ static char *make_form(const char *begin, const char *joint, const struct field 
     return form;
 }
 
-/* Fills `fields` and returns their number: RabbitMQ's names, in its order. */
-static size_t list_fields(const struct question *question, struct field fields[10])
+#define FIELDS_MAX 10U
+
+/* Fills `fields` and returns their number. The names are RabbitMQ's. */
+static size_t list_fields(const struct question *question, struct field fields[FIELDS_MAX])
 {
+    bool is_login = question->kind == QUESTION_LOGIN;
+    bool is_topic = question->kind == QUESTION_TOPIC;
     size_t count = 0;
 
 #define FIELD(name, value) fields[count++] = (struct field){name, value}
     FIELD("username", question->user);
-    if (question->kind == QUESTION_LOGIN) {
-        if (question->password.data)
-            FIELD("password", question->password);
-        return count;
-    }
-    FIELD("vhost", question->vhost);
-    if (question->kind == QUESTION_VHOST) {
+    if (is_login && question->password.data)
+        FIELD("password", question->password);
+    if (!is_login || question->vhost.len > 0)
+        FIELD("vhost", question->vhost);
+    if (question->kind == QUESTION_VHOST)
         FIELD("ip", question->address);
-        FIELD("tags", question->tags);
-        return count;
+    if (question->kind == QUESTION_RESOURCE || is_topic) {
+        FIELD("resource", question->resource);
+        FIELD("name", question->name);
+        FIELD("permission", str_from_c(permission_name(question->permission)));
     }
-    FIELD("resource", question->resource);
-    FIELD("name", question->name);
-    FIELD("permission", str_from_c(permission_name(question->permission)));
-    FIELD("tags", question->tags);
-    if (question->kind == QUESTION_TOPIC) {
+    if (!is_login)
+        FIELD("tags", question->tags);
+    if (is_topic) {
         FIELD("routing_key", question->routing_key);
         FIELD("variable_map.username", question->user);
         FIELD("variable_map.vhost", question->vhost);
     }
     if (question->client_id.len > 0)
-        FIELD("variable_map.client_id", question->client_id);
+        FIELD(is_topic ? "variable_map.client_id" : "client_id", question->client_id);
 #undef FIELD
     return count;
 }
@@ -138,8 +141,9 @@ static void read_body(const struct question *question, char *body, struct answer
         answer_set(answer, VERDICT_UNKNOWN, "the HTTP auth service returned too many tags");
     else
         answer->verdict = VERDICT_YES;
-    if (answer->verdict == VERDICT_YES)
-        memcpy(answer->tags, more, strlen(more) + 1);
+    /* RabbitMQ reads the whole answer in lower case, so "Administrator" is a tag, too. */
+    for (size_t i = 0; answer->verdict == VERDICT_YES && more[i]; i++)
+        answer->tags[i] = (char)tolower((unsigned char)more[i]);
 }
 
 static void http_ask(struct auth_backend *base, const struct question *question,
@@ -148,7 +152,7 @@ static void http_ask(struct auth_backend *base, const struct question *question,
     struct http_backend *backend = CONTAINER_OF(base, struct http_backend, base);
     const char *url = url_of(&backend->settings, question->kind);
     struct http_reply reply = {.most = REPLY_MAX};
-    struct field fields[10];
+    struct field fields[FIELDS_MAX];
     size_t count = list_fields(question, fields);
     char *form = backend->posts ? make_form("", "", fields, count)
                                 : make_form(url, strchr(url, '?') ? "&" : "?", fields, count);
@@ -188,6 +192,7 @@ int http_backend_new(const struct http_backend_settings *settings, struct auth_b
     backend->base.ops = &http_ops;
     backend->settings = *settings;
     backend->posts = strcasecmp(settings->method, "post") == 0;
+    client.redirects = REDIRECTS_NO_DOWNGRADE;
     client.stops = &backend->base.stops;
     rc = http_client_new(&client, &backend->client, error);
     *out = rc == 0 ? &backend->base : NULL;

@@ -3,8 +3,10 @@
 #include "auth/backend/backend_ldap.h"
 
 #include "auth/backend/ldap_query.h"
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #include <stdio.h>
 
@@ -31,37 +33,43 @@ struct inquest {
 
 /* ---- variables ---- */
 
+static void add_variable(struct inquest *self, const char *name, struct str value)
+{
+    BUG_ON(self->asker.variable_count == ARRAY_LEN(self->variables), "too many LDAP variables");
+    self->variables[self->asker.variable_count++] = (struct ldap_variable){name, value};
+}
+
 /* "DOMAIN\user" has two more. */
 static void add_domain(struct inquest *self, struct str user)
 {
-    const char *slash = user.len ? memchr(user.data, '\\', user.len) : NULL;
-    size_t len = slash ? (size_t)(slash - user.data) : 0;
+    struct str domain = text_cut(&user, '\\');
 
-    if (len == 0 || len + 1 == user.len)
+    if (domain.len == 0 || user.len == 0)
         return;
-    self->variables[self->asker.variable_count++] =
-        (struct ldap_variable){"ad_domain", str_of(user.data, len)};
-    self->variables[self->asker.variable_count++] =
-        (struct ldap_variable){"ad_user", str_of(slash + 1, user.len - len - 1)};
+    add_variable(self, "ad_domain", domain);
+    add_variable(self, "ad_user", user);
 }
 
+/* Each question has the variables that it has in RabbitMQ. One without a value is not set to "", because
+ * "^${client_id}" would then match every name. */
 static void set_variables(struct inquest *self, const struct question *question)
 {
-    const struct ldap_variable all[] = {
-        {"username", question->user},
-        {"vhost", question->vhost},
-        {"resource", question->resource},
-        {"name", question->name},
-        {"permission", question->kind >= QUESTION_RESOURCE
-                           ? str_from_c(permission_name(question->permission))
-                           : STR("")},
-        {"routing_key", question->routing_key},
-        {"variable_map.client_id", question->client_id},
-    };
+    bool is_login = question->kind == QUESTION_LOGIN;
+    bool is_topic = question->kind == QUESTION_TOPIC;
 
-    memcpy(self->variables, all, sizeof all);
-    self->asker.variable_count = ARRAY_LEN(all);
+    add_variable(self, "username", question->user);
     add_domain(self, question->user);
+    if (!is_login || question->vhost.len > 0)
+        add_variable(self, "vhost", question->vhost);
+    if (question->kind == QUESTION_RESOURCE || is_topic) {
+        add_variable(self, "resource", question->resource);
+        add_variable(self, "name", question->name);
+        add_variable(self, "permission", str_from_c(permission_name(question->permission)));
+    }
+    if (is_topic)
+        add_variable(self, "routing_key", question->routing_key);
+    if (!is_login && question->client_id.len > 0)
+        add_variable(self, is_topic ? "variable_map.client_id" : "client_id", question->client_id);
 }
 
 /* Its name is known from now on. */
@@ -73,13 +81,12 @@ static void set_dn(struct inquest *self, struct str dn)
     self->dn = dn;
     self->asker.user_dn = dn;
     self->asker.groups_base = groups ? str_from_c(groups) : STR("");
-    self->variables[self->asker.variable_count++] = (struct ldap_variable){"user_dn", dn};
+    add_variable(self, "user_dn", dn);
 }
 
-/* A pattern that is nothing but the name leaves it as it is: "user@shop.com" and "SHOP\user" are such names. */
 static struct str fill_name(struct inquest *self, const char *pattern)
 {
-    return ldap_fill(&self->asker, str_from_c(pattern), strcmp(pattern, "${username}") != 0);
+    return ldap_fill(&self->asker, str_from_c(pattern), LDAP_AS_NAME);
 }
 
 /* ---- connections ---- */
@@ -101,10 +108,24 @@ static int bind_link(struct inquest *self, struct str dn, struct str password)
     return rc == 0 ? 0 : fail(self, rc);
 }
 
+/* The user's DN. With user_bind_pattern alone that is only the user name, which the directory does not take. */
+static struct str name_to_bind(struct inquest *self)
+{
+    const struct ldap_backend_settings *settings = &self->backend->settings;
+    bool has_dn = settings->lookup_attribute || strcmp(settings->user_dn, "${username}") != 0;
+
+    return has_dn || !settings->user_bind ? self->dn : fill_name(self, settings->user_bind);
+}
+
+static bool is_as_user(const struct ldap_identity *identity)
+{
+    return identity->kind && strcmp(identity->kind, "as_user") == 0;
+}
+
 /* An identity of the configuration. Its password is not the user's, so a wrong one is no refusal of his. */
 static int bind_as(struct inquest *self, const struct ldap_identity *identity)
 {
-    bool is_user = identity->kind && strcmp(identity->kind, "as_user") == 0;
+    bool is_user = is_as_user(identity);
     int rc;
 
     if (is_user && !self->password.data) {
@@ -112,7 +133,7 @@ static int bind_as(struct inquest *self, const struct ldap_identity *identity)
         return ERR_REFUSED;
     }
     if (is_user)
-        return bind_link(self, self->dn, self->password);
+        return bind_link(self, name_to_bind(self), self->password);
     rc = identity->dn ? bind_link(self, str_from_c(identity->dn),
                                   str_from_c(identity->password ? identity->password : ""))
                       : bind_link(self, STR(""), STR(""));
@@ -128,7 +149,7 @@ static int bind_as(struct inquest *self, const struct ldap_identity *identity)
 static int look_up_dn(struct inquest *self)
 {
     const struct ldap_backend_settings *settings = &self->backend->settings;
-    struct str value = ldap_fill(&self->asker, str_from_c(settings->user_dn), false);
+    struct str value = ldap_fill(&self->asker, str_from_c(settings->user_dn), LDAP_AS_TEXT);
     const struct ldap_question question = {
         .base = str_from_c(settings->lookup_base),
         .depth = LDAP_ALL_BELOW,
@@ -145,28 +166,22 @@ static int look_up_dn(struct inquest *self)
     return 0;
 }
 
-static bool is_looked_up_as_user(const struct ldap_backend_settings *settings)
-{
-    return settings->lookup.kind && strcmp(settings->lookup.kind, "as_user") == 0;
-}
-
 /* Find the entry, and have the server compare the password if there is one. */
 static int log_in(struct inquest *self)
 {
     const struct ldap_backend_settings *settings = &self->backend->settings;
     const char *pattern = settings->user_bind ? settings->user_bind : settings->user_dn;
-    bool looks_first =
-        settings->lookup_attribute && (!is_looked_up_as_user(settings) || !self->password.data);
-    int rc = 0;
+    int rc;
 
-    if (looks_first) {
+    if (settings->lookup_attribute && !is_as_user(&settings->lookup)) {
         rc = bind_as(self, &settings->lookup);
         if (rc == 0)
             rc = look_up_dn(self);
         return rc == 0 && self->password.data ? bind_link(self, self->dn, self->password) : rc;
     }
-    if (self->password.data)
-        rc = bind_link(self, fill_name(self, pattern), self->password);
+    /* A client with a certificate has no password to look its entry up with. */
+    rc = self->password.data ? bind_link(self, fill_name(self, pattern), self->password)
+                             : bind_as(self, &settings->other);
     if (rc == 0 && settings->lookup_attribute)
         return look_up_dn(self);
     if (rc == 0)
@@ -178,6 +193,8 @@ static int ask_query(struct inquest *self, const struct term *query)
 {
     int rc = ldap_query_ask(&self->asker, query);
 
+    if (rc == ERR_NOT_FOUND)
+        return 0;
     if (rc < 0)
         answer_set(self->answer, VERDICT_UNKNOWN, "the LDAP query failed: %s",
                    rc == ERR_CORRUPT ? "the result is not a boolean" : self->link.error);
@@ -220,7 +237,10 @@ static void answer_login(struct inquest *self, struct str password)
         return;
     }
     self->password = password;
-    if (log_in(self) != 0 || bind_as(self, other) != 0)
+    if (log_in(self) != 0)
+        return;
+    /* The user is bound already, perhaps by user_bind_pattern, and then the DN may be no name to bind with. */
+    if (!(password.data && is_as_user(other)) && bind_as(self, other) != 0)
         return;
     find_tags(self);
     self->answer->memory = make_memory(self);
@@ -258,7 +278,9 @@ static void ldap_ask(struct auth_backend *base, const struct question *question,
     struct ldap_backend *backend = CONTAINER_OF(base, struct ldap_backend, base);
     struct inquest self = {.backend = backend, .answer = answer, .link.client = backend->client};
 
-    if (question->kind != QUESTION_LOGIN && is_constant(backend->queries[question->kind])) {
+    /* RabbitMQ binds even for a constant, but only once for a channel. Here answers are renewed every few seconds. */
+    if (question->kind != QUESTION_LOGIN && !question->doubts_login &&
+        is_constant(backend->queries[question->kind])) {
         answer->verdict = term_is_atom(backend->queries[question->kind]->first->next, STR("true"))
                               ? VERDICT_YES
                               : VERDICT_NO;
@@ -316,6 +338,7 @@ int ldap_backend_new(const struct ldap_backend_settings *settings, struct auth_b
     int rc = ERR_USAGE;
 
     backend->base.ops = &ldap_ops;
+    backend->base.authorizes_tags = true;
     backend->settings = *settings;
     client.stops = &backend->base.stops;
     if (settings->client.servers.count == 0)

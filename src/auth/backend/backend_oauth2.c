@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #include <stdio.h>
 
@@ -46,7 +47,9 @@ static json_t *read_object(struct str text)
 
     if (!base64url_decode(text, &bytes))
         return NULL;
-    object = json_loadb(bytes.data, bytes.len, JSON_REJECT_DUPLICATES, NULL);
+    /* An integer beyond 64 bits, in a claim that nobody reads, must not make the token invalid. */
+    object =
+        json_loadb(bytes.data, bytes.len, JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
     mem_free((void *)(uintptr_t)bytes.data);
     if (json_is_object(object))
         return object;
@@ -235,12 +238,22 @@ static void add_words(struct scope_list *list, const char *words, bool has_alias
     }
 }
 
+/* The scope stood under the id of the resource server, which is its prefix. */
+static void add_own_scope(struct scope_list *list, struct str scope)
+{
+    char text[1000];
+
+    if (scope.len > 0 &&
+        snprintf(text, sizeof text, "%s.%.*s", list->server->id, STR_ARG(scope)) < (int)sizeof text)
+        add_with_aliases(list, str_from_c(text));
+}
+
 /* A text with words, a list of texts, or an object with either under the name of this service, which is then their prefix. */
 static void add_value(struct scope_list *list, const json_t *value)
 {
     const json_t *own = json_object_get(value, list->server->id);
+    struct str own_words = str_from_c(json_string_value(own));
     const json_t *one;
-    char text[1000];
     size_t i;
 
     if (json_is_string(value))
@@ -250,12 +263,10 @@ static void add_value(struct scope_list *list, const json_t *value)
         if (json_is_string(one))
             add_with_aliases(list, str_from_c(json_string_value(one)));
     }
-    json_array_foreach(own, i, one)
-    {
-        if (json_is_string(one) && snprintf(text, sizeof text, "%s.%s", list->server->id,
-                                            json_string_value(one)) < (int)sizeof text)
-            add_with_aliases(list, str_from_c(text));
-    }
+    while (own_words.len > 0)
+        add_own_scope(list, text_cut(&own_words, ' '));
+    for (i = 0; i < json_array_size(own); i++)
+        add_own_scope(list, str_from_c(json_string_value(json_array_get(own, i))));
 }
 
 /* "a.b.c": a member of a member; lists on the way stand for each of their members. */
@@ -264,7 +275,6 @@ static void add_path(struct scope_list *list, const json_t *value, struct str pa
     const char *dot = path.len ? memchr(path.data, '.', path.len) : NULL;
     size_t len = dot ? (size_t)(dot - path.data) : path.len;
     const json_t *one;
-    char name[100];
     size_t i;
 
     if (path.len == 0) {
@@ -276,10 +286,27 @@ static void add_path(struct scope_list *list, const json_t *value, struct str pa
         if (json_is_object(one))
             add_path(list, one, path);
     }
-    (void)snprintf(name, sizeof name, "%.*s", (int)MIN(len, sizeof name - 1), path.data);
-    value = json_object_get(value, name);
+    value = json_object_getn(value, path.data, len);
     if (value)
         add_path(list, value, dot ? str_of(dot + 1, path.len - len - 1) : str_of(NULL, 0));
+}
+
+/* RabbitMQ 4 reads the setting as paths between spaces. RabbitMQ 3.13 reads it as the name of one claim, which may be
+ * "https://example.com/roles". Both readings count, since a token has its scopes in one place or the other. */
+static void add_configured_claims(struct scope_list *list, struct str setting)
+{
+    struct str rest = setting;
+
+    if (setting.len > 0 && memchr(setting.data, ' ', setting.len))
+        add_value(list, json_object_getn(list->claims, setting.data, setting.len));
+    while (rest.len > 0) {
+        struct str path = text_cut(&rest, ' ');
+        if (path.len == 0)
+            continue;
+        add_path(list, list->claims, path);
+        if (memchr(path.data, '.', path.len))
+            add_value(list, json_object_getn(list->claims, path.data, path.len));
+    }
 }
 
 static void add_requested(void *list, struct str scope)
@@ -289,16 +316,9 @@ static void add_requested(void *list, struct str scope)
 
 static void gather_scopes(struct scope_list *list)
 {
-    const char *more = list->server->more_scopes;
-
     add_value(list, json_object_get(list->claims, "scope"));
     add_path(list, list->claims, STR("authorization.permissions.scopes")); /* Keycloak's */
-    while (more && *more) {
-        size_t len = strcspn(more, " ");
-        if (len > 0)
-            add_path(list, list->claims, str_of(more, len));
-        more += len + (more[len] != '\0');
-    }
+    add_configured_claims(list, str_from_c(list->server->more_scopes));
     rich_request_scopes(list->server, json_object_get(list->claims, "authorization_details"),
                         add_requested, list);
 }
@@ -426,6 +446,7 @@ static int make_rings(struct oauth2_backend *backend, char *error)
         if (!ring || *ring)
             continue;
         keys = provider->keys;
+        keys.client.redirects = REDIRECTS_NO_DOWNGRADE;
         keys.client.stops = &backend->base.stops;
         if (key_ring_new(&keys, ring, error) != 0)
             return ERR_USAGE;

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/ring.h"
 
+#include <ctype.h>
 #include <search.h>
 #include <stdio.h>
 #include <strings.h>
@@ -31,8 +32,31 @@ static const struct ldap_variable *variable_at(const struct ldap_asker *asker, s
     return NULL;
 }
 
-struct str ldap_fill(const struct ldap_asker *asker, struct str pattern, bool is_name)
+/* A backslash makes any ASCII character stand for itself, except a letter or a digit. */
+static struct str escape_regex(struct arena *arena, struct str text)
 {
+    char *out = arena_take(arena, 2 * text.len + 1);
+    size_t len = 0;
+
+    for (size_t i = 0; i < text.len; i++) {
+        if (ispunct((unsigned char)text.data[i]))
+            out[len++] = '\\';
+        out[len++] = text.data[i];
+    }
+    return str_of(out, len);
+}
+
+/* "${username}@shop.com" and "SHOP\${username}" are names of Active Directory, which have no escapes. In "${username}"
+ * alone the value is the whole name. */
+static bool has_parts_of_dn(struct str pattern)
+{
+    return pattern.len > 0 &&
+           (memchr(pattern.data, '=', pattern.len) || memchr(pattern.data, ',', pattern.len));
+}
+
+struct str ldap_fill(const struct ldap_asker *asker, struct str pattern, enum ldap_use use)
+{
+    bool is_dn = use == LDAP_AS_NAME && has_parts_of_dn(pattern);
     struct str out = STR("");
     size_t begin = 0;
 
@@ -46,8 +70,10 @@ struct str ldap_fill(const struct ldap_asker *asker, struct str pattern, bool is
             continue;
         }
         value = variable ? variable->value : STR("");
-        if (is_name && variable && strcmp(variable->name, "user_dn") != 0)
+        if (is_dn && variable && strcmp(variable->name, "user_dn") != 0)
             value = ldap_escape_name(asker->arena, value);
+        else if (use == LDAP_AS_REGEX)
+            value = escape_regex(asker->arena, value);
         out = arena_print(asker->arena, "%.*s%.*s%.*s", STR_ARG(out), (int)(i - begin),
                           pattern.data + begin, STR_ARG(value));
         i += variable ? len : 1;
@@ -82,11 +108,11 @@ static struct str text_of(const struct term *tuple, uint32_t i)
     return term && term->kind != TERM_TUPLE && term->kind != TERM_LIST ? term->text : STR("");
 }
 
-static struct texts one_text(const struct ldap_asker *asker, struct str pattern)
+static struct texts one_text(const struct ldap_asker *asker, struct str pattern, enum ldap_use use)
 {
     struct str *text = arena_take(asker->arena, sizeof *text);
 
-    *text = ldap_fill(asker, pattern, false);
+    *text = ldap_fill(asker, pattern, use);
     return (struct texts){text, 1};
 }
 
@@ -95,7 +121,7 @@ static int read_attribute(const struct ldap_asker *asker, const struct term *que
                           struct texts *out)
 {
     const struct ldap_question question = {
-        .base = ldap_fill(asker, text_of(query, 1), true),
+        .base = ldap_fill(asker, text_of(query, 1), LDAP_AS_NAME),
         .depth = LDAP_ALL_BELOW,
         .filter = "(objectClass=*)",
         .attribute = arena_copy(asker->arena, text_of(query, 2)).data,
@@ -111,13 +137,14 @@ static int read_attribute(const struct ldap_asker *asker, const struct term *que
 }
 
 /* "text", {string, "text"} or {attribute, ...} */
-static int read_texts(const struct ldap_asker *asker, const struct term *query, struct texts *out)
+static int read_texts(const struct ldap_asker *asker, const struct term *query, enum ldap_use use,
+                      struct texts *out)
 {
     *out = (struct texts){0};
     if (is_text(query))
-        *out = one_text(asker, query->text);
+        *out = one_text(asker, query->text, use);
     else if (query && query->kind == TERM_TUPLE && term_is_atom(query->first, STR("string")))
-        *out = one_text(asker, text_of(query, 1));
+        *out = one_text(asker, text_of(query, 1), use);
     else if (query && query->kind == TERM_TUPLE && term_is_atom(query->first, STR("attribute")))
         return read_attribute(asker, query, out);
     else
@@ -133,19 +160,30 @@ static bool fits(struct str text, struct str source)
         pattern_init(&pattern, source, error, sizeof error) == 0 && pattern_matches(&pattern, text);
 
     pattern_fini(&pattern);
-    return is_match;
+    return is_match || source.len == 0; /* only in permissions does "" match nothing else */
 }
 
-/* Does any text of the first part equal, or match, any of the second? */
-static int compare(const struct ldap_asker *asker, const struct term *query,
-                   bool (*is_alike)(struct str, struct str))
+static bool are_equal_lists(struct texts left, struct texts right)
 {
+    for (size_t i = 0; i < MIN(left.count, right.count); i++)
+        if (!str_equals(left.all[i], right.all[i]))
+            return false;
+    return left.count == right.count;
+}
+
+/* Does a text of the first part equal, or match, one of the second? `use` is that of the second. As in RabbitMQ, two
+ * attributes with several values each never match, and are equal only as wholes. */
+static int compare(const struct ldap_asker *asker, const struct term *query, enum ldap_use use)
+{
+    bool (*is_alike)(struct str, struct str) = use == LDAP_AS_REGEX ? fits : str_equals;
     struct texts left;
     struct texts right;
-    int rc = read_texts(asker, argument(query, 1), &left);
+    int rc = read_texts(asker, argument(query, 1), LDAP_AS_TEXT, &left);
 
     if (rc == 0)
-        rc = read_texts(asker, argument(query, 2), &right);
+        rc = read_texts(asker, argument(query, 2), use, &right);
+    if (rc == 0 && left.count > 1 && right.count > 1)
+        return use == LDAP_AS_TEXT && are_equal_lists(left, right);
     for (size_t i = 0; rc == 0 && i < left.count; i++)
         for (size_t j = 0; rc == 0 && j < right.count; j++)
             rc = is_alike(left.all[i], right.all[j]);
@@ -162,13 +200,22 @@ static const char *member_filter(const struct ldap_asker *asker, struct str attr
         .data;
 }
 
-static int exists(const struct ldap_asker *asker, struct str dn, const char *filter)
+/* ERR_NOT_FOUND: there is no such entry, or the directory hides it. */
+static int entry_fits(const struct ldap_asker *asker, struct str dn, const char *filter)
 {
     const struct ldap_question question = {.base = dn, .filter = filter};
     struct ldap_entry *entries;
     int rc = ldap_link_search(asker->link, &question, asker->arena, &entries);
 
-    return rc == ERR_NOT_FOUND ? 0 : rc != 0 ? rc : entries != NULL;
+    return rc != 0 ? rc : entries != NULL;
+}
+
+static int exists(const struct ldap_asker *asker, const struct term *query)
+{
+    int rc =
+        entry_fits(asker, ldap_fill(asker, text_of(query, 1), LDAP_AS_NAME), "(objectClass=*)");
+
+    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
 static struct str member_attribute(const struct term *query)
@@ -178,8 +225,8 @@ static struct str member_attribute(const struct term *query)
 
 static int is_in_group(const struct ldap_asker *asker, const struct term *query)
 {
-    return exists(asker, ldap_fill(asker, text_of(query, 1), true),
-                  member_filter(asker, member_attribute(query), asker->user_dn));
+    return entry_fits(asker, ldap_fill(asker, text_of(query, 1), LDAP_AS_NAME),
+                      member_filter(asker, member_attribute(query), asker->user_dn));
 }
 
 struct nesting {
@@ -254,7 +301,7 @@ static int is_in_nested_group(const struct ldap_asker *asker, const struct term 
     const struct nesting nesting = {
         .asker = asker,
         .attribute = member_attribute(query),
-        .group = ldap_fill(asker, text_of(query, 1), true),
+        .group = ldap_fill(asker, text_of(query, 1), LDAP_AS_NAME),
         .depth = str_equals(scope, STR("subtree")) ? LDAP_ALL_BELOW : LDAP_CHILDREN,
     };
     return is_nested(&nesting, asker->user_dn);
@@ -270,8 +317,11 @@ static int ask_all(const struct ldap_asker *asker, const struct term *query, boo
 
     if (!list || list->kind != TERM_LIST)
         return ERR_CORRUPT;
-    for (const struct term *part = list->first; part && (rc == 1) == wants_all; part = part->next)
+    for (const struct term *part = list->first; part && (rc == 1) == wants_all; part = part->next) {
         rc = ldap_query_ask(asker, part);
+        if (rc == ERR_NOT_FOUND && part->next) /* RabbitMQ passes on only that of the last part */
+            rc = 0;
+    }
     return rc;
 }
 
@@ -285,7 +335,7 @@ static int ask_chosen(const struct ldap_asker *asker, const struct term *query)
             if (str_equals(str_from_c(asker->variables[i].name), text_of(part, 0)) &&
                 str_equals(asker->variables[i].value, text_of(part, 1)))
                 return ldap_query_ask(asker, argument(part, 2));
-    return 0;
+    return ERR_NOT_FOUND;
 }
 
 int ldap_query_ask(const struct ldap_asker *asker, const struct term *query)
@@ -298,7 +348,7 @@ int ldap_query_ask(const struct ldap_asker *asker, const struct term *query)
     if (term_is_atom(kind, STR("constant")))
         return str_equals(text_of(query, 1), STR("true"));
     if (term_is_atom(kind, STR("exists")))
-        return exists(asker, ldap_fill(asker, text_of(query, 1), true), "(objectClass=*)");
+        return exists(asker, query);
     if (term_is_atom(kind, STR("in_group")))
         return is_in_group(asker, query);
     if (term_is_atom(kind, STR("in_group_nested")))
@@ -308,9 +358,9 @@ int ldap_query_ask(const struct ldap_asker *asker, const struct term *query)
     if (term_is_atom(kind, STR("and")) || term_is_atom(kind, STR("or")))
         return ask_all(asker, query, term_is_atom(kind, STR("and")));
     if (term_is_atom(kind, STR("equals")))
-        return compare(asker, query, str_equals);
+        return compare(asker, query, LDAP_AS_TEXT);
     if (term_is_atom(kind, STR("match")))
-        return compare(asker, query, fits);
+        return compare(asker, query, LDAP_AS_REGEX);
     if (!term_is_atom(kind, STR("not")))
         return ERR_CORRUPT;
     rc = ldap_query_ask(asker, argument(query, 1));

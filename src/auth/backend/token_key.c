@@ -32,6 +32,9 @@ bool base64url_decode(struct str text, struct str *out)
     size_t len = 0;
     size_t i;
 
+    /* RFC 7515 has no padding, but some issuers write it, and RabbitMQ takes it. */
+    for (i = 0; i < 2 && text.len > 0 && text.data[text.len - 1] == '='; i++)
+        text.len--;
     for (i = 0; i < text.len; i++) {
         int digit = digit_of(text.data[i]);
         if (digit < 0)

@@ -141,21 +141,22 @@ void auth_chain_close(struct auth_chain *chain)
 
 /* ---- attempts ---- */
 
-/* What he may do: says yes when the backend knows him. Tags of both count. */
+/* Asks the backend that has the permissions whether it knows the user. The tags of the first answer stay. */
 static void authorize(struct attempt *attempt, struct auth_backend *backend)
 {
     struct answer first = attempt->answer;
+    struct answer *answer = &attempt->answer;
     struct question question = attempt->question;
+    size_t len;
 
     if (first.user[0])
         question.user = str_from_c(first.user);
-    backend_ask(backend, &question, &attempt->answer);
-    if (attempt->answer.verdict == VERDICT_YES && first.tags[0]) {
-        size_t len = strlen(attempt->answer.tags);
-        (void)snprintf(attempt->answer.tags + len, ANSWER_TEXT_MAX - len, " %s", first.tags);
-    }
-    if (!attempt->answer.user[0])
-        memcpy(attempt->answer.user, first.user, sizeof first.user);
+    backend_ask(backend, &question, answer);
+    len = backend->authorizes_tags ? strlen(answer->tags) : 0;
+    (void)snprintf(answer->tags + len, ANSWER_TEXT_MAX - len, "%s%s",
+                   len > 0 && first.tags[0] ? " " : "", first.tags);
+    if (!answer->user[0])
+        memcpy(answer->user, first.user, sizeof first.user);
     answer_fini(&first);
 }
 
@@ -170,6 +171,8 @@ static void run(struct work *work)
         answer_set(answer, VERDICT_UNKNOWN, "the client has disconnected");
     else if (rule->authn)
         backend_ask(rule->authn, &attempt->question, answer);
+    else
+        user_tags_as_words(attempt->internal_user, answer->tags, sizeof answer->tags);
     if (answer->verdict == VERDICT_YES && rule->authz && rule->authz != rule->authn)
         authorize(attempt, rule->authz);
     if (answer->verdict == VERDICT_YES && rule->authz)

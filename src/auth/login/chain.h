@@ -85,7 +85,8 @@ void auth_chain_close(struct auth_chain *chain);
  * Owner: who started it, again when `done` is called. Thread: a worker's. */
 struct attempt {
     struct work work;
-    const struct auth_rule *rule; /* one that is not the catalog's alone */
+    const struct auth_rule *rule;     /* one that is not the catalog's alone */
+    const struct user *internal_user; /* counts if the catalog has compared the password */
     struct question question;
     void (*done)(struct attempt *attempt); /* on the worker's thread */
     const _Atomic bool *is_forgotten;      /* when it is true, nobody waits any more */

@@ -33,8 +33,9 @@ void identity_fini(struct identity *identity)
 
 /* ---- answers of other backends ---- */
 
-static int ask_rights(const struct identity *identity, const struct question *question)
+static int ask_rights(const struct identity *identity, struct question *question)
 {
+    question->client_id = identity->client_id;
     switch (rights_ask(identity->rights, question)) {
     case VERDICT_YES:
         return 0;
@@ -115,8 +116,7 @@ int auth_may_topic(const struct identity *identity, const struct vhost *vhost, e
                                                        .resource = STR("topic"),
                                                        .name = exchange,
                                                        .permission = what,
-                                                       .routing_key = key,
-                                                       .client_id = identity->client_id});
+                                                       .routing_key = key});
     may = grants_allow_topic(grants_for(identity, vhost, &own), what, exchange, key,
                              identity->client_id);
     if (own)

@@ -14,7 +14,7 @@ struct identity {
     unsigned tags;  /* enum user_tag */
     bool is_broker; /* no user, but a shovel or federation link: it may do everything */
     struct rights *rights; /* of another backend; NULL: the catalog has them */
-    struct str client_id;  /* MQTT's, borrowed from the connection; for topic permissions */
+    struct str client_id;  /* MQTT's, borrowed from the connection */
     struct grants *grants; /* in the vhost that the connection is in; NULL: in none */
 };
 

@@ -49,7 +49,9 @@ struct login {
     struct user user;
     struct str name;
     struct str password;
-    char text[]; /* hash, name and password */
+    struct str vhost;
+    struct str client_id;
+    char text[]; /* what `user` and the four above point to */
 };
 
 /* Logins that wait equally long, so the first is due first. */
@@ -251,6 +253,7 @@ static void ask_others(struct login *login, const struct auth_rule *rule)
         tried = login->tried = mem_alloc_zero(sizeof *tried);
     tried->work.may_use_reserve = login->is_over_http;
     tried->rule = rule;
+    tried->internal_user = &login->user;
     tried->is_forgotten = &login->is_forgotten;
     tried->login = login;
     tried->done = on_tried;
@@ -259,6 +262,8 @@ static void ask_others(struct login *login, const struct auth_rule *rule)
         .user = login->name,
         .password = login->is_certified ? (struct str){0} : login->password,
         .address = str_from_c(login->address),
+        .vhost = login->vhost,
+        .client_id = login->client_id,
     };
     attempt_start(tried);
 }
@@ -575,16 +580,20 @@ bool login_is_only_local(struct login_service *service, struct str name)
     return loopback_users_has(&service->only_local, name);
 }
 
-/* `given` NULL: the client has a certificate. */
-static struct login *make_login(struct login_service *service, struct shard *here, struct str name,
-                                const struct str *given, const struct sockaddr_storage *peer,
-                                login_done *done, void *context)
+struct login *login_start(struct login_service *service, struct shard *here,
+                          const struct login_request *request, login_done *done, void *context)
 {
+    const struct auth_chain *chain = &service->chain;
+    bool has_http_rules = request->is_over_http && chain->rule_count > chain->protocol_rule_count;
+    struct str name = request->name;
+    struct str password = request->password ? *request->password : STR("");
+    /* No vhost has a longer name, and no backend is to be sent one. */
+    struct str vhost = request->vhost.len <= UINT8_MAX ? request->vhost : STR("");
     struct user user;
-    struct str password = given ? *given : STR("");
-    const char *unknown = login_check_user(&service->settings, name, given, &user);
+    const char *unknown = login_check_user(&service->settings, name, request->password, &user);
     struct login *login =
-        mem_alloc_zero(sizeof *login + user.password_hash.len + name.len + password.len);
+        mem_alloc_zero(sizeof *login + user.password_hash.len + user.tags.len + name.len +
+                       password.len + vhost.len + request->client_id.len);
     char *at = login->text;
 
     login->call.ended = on_ended;
@@ -592,51 +601,24 @@ static struct login *make_login(struct login_service *service, struct shard *her
     login->shard = here;
     login->done = done;
     login->context = context;
-    login->peer = *peer;
+    login->peer = *request->peer;
     login->unknown = unknown;
-    login->reason = login_check_place(&service->settings, &service->only_local, name, peer);
-    (void)address_host(peer, login->address);
-    login->is_certified = !given;
+    login->reason =
+        login_check_place(&service->settings, &service->only_local, name, request->peer);
+    (void)address_host(request->peer, login->address);
+    login->is_certified = !request->password;
+    login->is_over_http = request->is_over_http;
     login->user.hashing = user.hashing;
     login->user.password_hash = str_place(user.password_hash, &at);
+    login->user.tags = str_place(user.tags, &at);
     login->name = str_place(name, &at);
     login->password = str_place(password, &at);
-    login->rule_end = service->chain.protocol_rule_count;
+    login->vhost = str_place(vhost, &at);
+    login->client_id = str_place(request->client_id, &at);
+    login->rule = has_http_rules ? chain->protocol_rule_count : 0;
+    login->rule_end = has_http_rules ? chain->rule_count : chain->protocol_rule_count;
+    bring(service, login);
     return login;
-}
-
-static struct login *start(struct login *login)
-{
-    bring(login->service, login);
-    return login;
-}
-
-struct login *login_start(struct login_service *service, struct shard *here, struct str name,
-                          struct str password, const struct sockaddr_storage *peer,
-                          login_done *done, void *context)
-{
-    return start(make_login(service, here, name, &password, peer, done, context));
-}
-
-struct login *login_start_http(struct login_service *service, struct shard *here, struct str name,
-                               struct str password, const struct sockaddr_storage *peer,
-                               login_done *done, void *context)
-{
-    struct login *login = make_login(service, here, name, &password, peer, done, context);
-
-    login->is_over_http = true;
-    if (service->chain.rule_count > login->rule_end) {
-        login->rule = login->rule_end;
-        login->rule_end = service->chain.rule_count;
-    }
-    return start(login);
-}
-
-struct login *login_start_certified(struct login_service *service, struct shard *here,
-                                    struct str name, const struct sockaddr_storage *peer,
-                                    login_done *done, void *context)
-{
-    return start(make_login(service, here, name, NULL, peer, done, context));
 }
 
 void login_forget(struct login *login, const char *protocol)

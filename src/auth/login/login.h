@@ -45,21 +45,21 @@ MUST_CHECK int login_add_signing_key(struct login_service *service,
 typedef void login_done(void *context, struct str name, const struct identity *identity,
                         const char *reason);
 
-/* Ask for a client at `peer`; strings are copied. `done` is called on this shard in a later turn, after wrong passwords
- * perhaps seconds later. Thread: a shard's. */
+/* What a client shows when it logs in. All of it is borrowed, and login_start copies it. */
+struct login_request {
+    struct str name;
+    const struct str *password; /* NULL: `name` is from a verified certificate */
+    const struct sockaddr_storage *peer;
+    bool is_over_http; /* the HTTP API may have backends of its own */
+    /* Other backends are told these two, if the client names them together with its credentials. */
+    struct str vhost;
+    struct str client_id; /* MQTT's */
+};
+
+/* `done` is called on this shard in a later turn, after wrong passwords perhaps seconds later. Thread: a shard's. */
 MUST_CHECK struct login *login_start(struct login_service *service, struct shard *here,
-                                     struct str name, struct str password,
-                                     const struct sockaddr_storage *peer, login_done *done,
+                                     const struct login_request *request, login_done *done,
                                      void *context);
-/* The same for a user of the HTTP API, which may have backends of its own. */
-MUST_CHECK struct login *login_start_http(struct login_service *service, struct shard *here,
-                                          struct str name, struct str password,
-                                          const struct sockaddr_storage *peer, login_done *done,
-                                          void *context);
-/* The same for a client whose certificate has this name: it needs no password. */
-MUST_CHECK struct login *login_start_certified(struct login_service *service, struct shard *here,
-                                               struct str name, const struct sockaddr_storage *peer,
-                                               login_done *done, void *context);
 /* May this user connect from this machine only? Any thread. */
 bool login_is_only_local(struct login_service *service, struct str name);
 /* All such users; at first those of the settings. Any thread. */

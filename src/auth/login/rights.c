@@ -53,6 +53,7 @@ struct rights {
     struct inquiry *last_waiting;
     bool is_at_work; /* `work` is a worker's, with a reference */
     bool is_frozen;
+    bool is_doubted;
     struct work work;
 
     char text[]; /* user, tags, address */
@@ -188,6 +189,7 @@ static struct kept *add(struct rights *rights, const struct question *question)
         .permission = question->permission,
         .routing_key = str_place(question->routing_key, &at),
         .client_id = str_place(question->client_id, &at),
+        .doubts_login = rights->is_doubted,
     };
     list_push_back(bucket_of(rights, question), &kept->link);
     rights->count++;
@@ -254,6 +256,14 @@ enum verdict rights_ask(struct rights *rights, const struct question *question)
     verdict = kept ? kept->verdict : VERDICT_UNKNOWN;
     pthread_mutex_unlock(&rights->mutex);
     return verdict;
+}
+
+void rights_doubt(struct rights *rights)
+{
+    pthread_mutex_lock(&rights->mutex);
+    forget_until(rights, UINT64_MAX - 1); /* all but the open questions */
+    rights->is_doubted = true;
+    pthread_mutex_unlock(&rights->mutex);
 }
 
 void rights_freeze(struct rights *rights)

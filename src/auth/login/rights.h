@@ -27,6 +27,8 @@ void rights_unref(struct rights *rights);
 enum verdict rights_ask(struct rights *rights, const struct question *question);
 /* Answer them all; waits for the backend. */
 void rights_find_out(struct rights *rights);
+/* The next questions go to the backend, whatever it has answered so far, and they doubt the login (backend.h). */
+void rights_doubt(struct rights *rights);
 /* Answers count for good from now on. */
 void rights_freeze(struct rights *rights);
 /* Words: the tags that the backend gave. */

@@ -41,13 +41,44 @@ bool user_has_tag(const struct user *user, struct str tag)
     return false;
 }
 
-static unsigned tag_bit(struct str tag)
+static bool is_one_word(struct str tag)
 {
-    static const char *const names[] = {"management", "policymaker", "monitoring", "administrator",
+    for (size_t i = 0; i < tag.len; i++)
+        if (tag.data[i] == ' ' || tag.data[i] == ',' || tag.data[i] == '\0')
+            return false;
+    return tag.len > 0;
+}
+
+void user_tags_as_words(const struct user *user, char *words, size_t cap)
+{
+    struct table_iter iter;
+    struct table_value value;
+    char *at = words;
+
+    table_iter_init(&iter, user->tags);
+    while (array_next(&iter, &value)) {
+        if (value.tag != 'S' || !is_one_word(value.bytes) ||
+            (size_t)(at - words) + value.bytes.len + 2 > cap)
+            continue;
+        if (at > words)
+            *at++ = ' ';
+        (void)str_place(value.bytes, &at);
+    }
+    *at = '\0';
+}
+
+static const char *const tag_names[] = {"management", "policymaker", "monitoring", "administrator",
                                         "impersonator"};
 
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (str_equals(tag, str_from_c(names[i])))
+const char *user_tag_name(enum user_tag tag)
+{
+    return tag_names[__builtin_ctz(tag)];
+}
+
+static unsigned tag_bit(struct str tag)
+{
+    for (size_t i = 0; i < ARRAY_LEN(tag_names); i++)
+        if (str_equals(tag, str_from_c(tag_names[i])))
             return 1U << i;
     return 0;
 }

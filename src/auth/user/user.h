@@ -17,6 +17,8 @@ struct user {
 void user_read(struct str table, struct user *out);
 void user_write(const struct user *user, struct writer *table);
 bool user_has_tag(const struct user *user, struct str tag);
+/* Fills `words` with the tags, between spaces. It leaves out a tag that does not fit, or that would read as several. */
+void user_tags_as_words(const struct user *user, char *words, size_t cap);
 
 /* Tags that mean something here, as bits. */
 enum user_tag {
@@ -26,6 +28,8 @@ enum user_tag {
     USER_ADMINISTRATOR = 1 << 3,
     USER_IMPERSONATOR = 1 << 4, /* may set any user-id */
 };
+/* `tag` is one of these bits. */
+const char *user_tag_name(enum user_tag tag);
 unsigned user_tag_bits(const struct user *user);
 /* The same of words, between spaces or commas. */
 unsigned user_tag_bits_of_text(struct str words);

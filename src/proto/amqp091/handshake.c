@@ -173,6 +173,15 @@ static void refuse_response(struct amqp_conn *conn, struct str mechanism)
 }
 
 /* By the client's certificate. */
+static void start_login(struct amqp_conn *conn, struct str name, const struct str *password,
+                        login_done *done)
+{
+    const struct login_request request = {.name = name, .password = password, .peer = &conn->peer};
+
+    conn->login =
+        login_start(conn->broker->node->logins, conn->broker->shard, &request, done, conn);
+}
+
 static void log_in_external(struct amqp_conn *conn)
 {
     struct broker_shard *broker = conn->broker;
@@ -184,8 +193,7 @@ static void log_in_external(struct amqp_conn *conn)
         refuse_login(conn, STR(""), reason);
         return;
     }
-    conn->login = login_start_certified(broker->node->logins, broker->shard, str_from_c(name),
-                                        &conn->peer, on_login, conn);
+    start_login(conn, str_from_c(name), NULL, on_login);
     flow_stop(&conn->flow, STOP_WAIT);
 }
 
@@ -210,8 +218,7 @@ static void on_start_ok(struct amqp_conn *conn, const struct amqp_connection_sta
         refuse_response(conn, args->mechanism);
         return;
     }
-    conn->login = login_start(broker->node->logins, broker->shard, name, password, &conn->peer,
-                              on_login, conn);
+    start_login(conn, name, &password, on_login);
     flow_stop(&conn->flow, STOP_WAIT);
 }
 
@@ -318,9 +325,7 @@ static void on_renewed(void *context, struct str name, const struct identity *id
 
 static void renew(struct amqp_conn *conn, struct str secret)
 {
-    conn->login =
-        login_start(conn->broker->node->logins, conn->broker->shard,
-                    identity_name(&conn->base.identity), secret, &conn->peer, on_renewed, conn);
+    start_login(conn, identity_name(&conn->base.identity), &secret, on_renewed);
 }
 
 void conn_drop_secret(struct amqp_conn *conn)

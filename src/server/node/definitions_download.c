@@ -14,7 +14,7 @@ int definitions_download(const struct settings *settings, struct http_reply *out
     const struct http_client_settings options = {.connect_ms = CONNECT_MS,
                                                  .total_ms = TOTAL_MS,
                                                  .tls = settings->definitions_tls,
-                                                 .follows_redirects = true};
+                                                 .redirects = REDIRECTS_TO_HTTPS};
     struct http_client *client;
     int rc;
 

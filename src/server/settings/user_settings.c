@@ -249,7 +249,8 @@ struct auth_pairs settings_list_pairs(struct settings *settings, struct str begi
 static void take_ldap(struct settings *settings)
 {
     struct ldap_backend_settings *ldap = &settings->backends.ldap;
-    const char **optional[] = {&ldap->lookup_attribute, &ldap->lookup_base, &ldap->groups_base};
+    const char **optional[] = {&ldap->user_bind, &ldap->lookup_attribute, &ldap->lookup_base,
+                               &ldap->groups_base};
 
     ldap->client.servers = settings_list_pairs(settings, STR("auth_ldap.servers"));
     for (size_t i = 0; i < ARRAY_LEN(optional); i++)

@@ -72,7 +72,8 @@ static void check_settings(const char *text)
     BUG_ON((rc != 0) != (errors.count > 0), "the result and the list of mistakes disagree");
     BUG_ON(ldap_query_parse(&arena, text, &query, error) != 0 && error[0] == '\0',
            "an LDAP query is refused without a reason");
-    (void)ldap_fill(&asker, str_from_c(text), true);
+    (void)ldap_fill(&asker, str_from_c(text), LDAP_AS_NAME);
+    (void)ldap_fill(&asker, str_from_c(text), LDAP_AS_REGEX);
     (void)!memory_size_parse(text, 1ULL << 34, &number);
     arena_fini(&arena);
     lines_fini(&errors);

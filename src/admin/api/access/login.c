@@ -31,7 +31,8 @@ static void answer_login(struct request *request, const char *name, const char *
     char *text;
 
     http_peer(request, &peer);
-    switch (caller_log_in(request->node, str_from_c(name), str_from_c(password), &peer, &caller)) {
+    switch (caller_log_in(request->node, str_from_c(name), str_from_c(password), STR(""), &peer,
+                          &caller)) {
     case LOGIN_DONE:
         identity_fini(&caller.identity);
         if (!(caller.tags & TAG_MANAGEMENT)) {

@@ -73,7 +73,8 @@ static const char *check_token(struct request *request, const char *token)
     if (!sign_on || !sign_on->takes_tokens)
         return "?error=not_enabled";
     http_peer(request, &peer);
-    if (caller_log_in(request->node, STR(""), str_from_c(token), &peer, &caller) != LOGIN_DONE)
+    if (caller_log_in(request->node, STR(""), str_from_c(token), STR(""), &peer, &caller) !=
+        LOGIN_DONE)
         return "?error=not_authorised";
     identity_fini(&caller.identity);
     return caller.tags & TAG_MANAGEMENT ? NULL : "?error=not_authorised";

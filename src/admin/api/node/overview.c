@@ -187,6 +187,10 @@ static void get_caller(struct request *request)
         json_decref(tags);
         user_read(setting->value, &user);
         tags = json_of_array(user.tags);
+        /* A backend that has only checked the password may have given more. */
+        for (unsigned tag = USER_MANAGEMENT; tag <= USER_IMPERSONATOR; tag <<= 1)
+            if (request->caller.identity.tags & ~user_tag_bits(&user) & tag)
+                json_array_append_new(tags, json_string(user_tag_name(tag)));
     }
     reclaim_unpin(request->node->reclaim, &pin);
     request_answer(request, json_pack("{s:o, s:o, s:b}", "name", json_of_text(name), "tags", tags,
