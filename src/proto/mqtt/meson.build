@@ -28,6 +28,7 @@ sources += files(
   'conn/shared.c',
   'conn/subscribe.c',
   'conn/sys.c',
+  'conn/will_check.c',
   'store/filters.c',
   'store/flights.c',
   'store/message.c',

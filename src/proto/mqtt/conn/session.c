@@ -29,6 +29,7 @@ static void free_session(const struct edit *edit, struct hamt_item *item)
     str_free(session->record.user);
     str_free(session->record.will);
     str_free(session->record.shares);
+    rights_unref(session->will_rights);
     mem_free(session);
 }
 
@@ -308,5 +309,7 @@ void mqtt_session_drop_will(struct mqtt_session *session)
 {
     str_free(session->record.will);
     session->record.will = str_of(NULL, 0);
+    rights_unref(session->will_rights);
+    session->will_rights = NULL;
     session->is_dirty = true;
 }

@@ -8,6 +8,7 @@
 #include "proto/mqtt/store/session_record.h"
 
 struct mqtt_conn;
+struct rights;
 
 /* All connections of a client id come to one shard, where this object gives the session to one at a time. Between the
  * nodes of a cluster its record decides (session_steps.c).
@@ -20,6 +21,7 @@ struct mqtt_session {
     struct mqtt_conn *conn;       /* has the session; or NULL */
     struct mqtt_conn *next;       /* waits for it; or NULL */
     struct session_record record; /* as it should be; the strs are on the heap */
+    struct rights *will_rights;   /* of an external user, until the will is checked; or NULL */
     uint64_t counted_bytes;       /* towards mqtt.max_sessions_bytes */
     struct deferred step;
     struct timer timer;

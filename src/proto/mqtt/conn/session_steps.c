@@ -7,8 +7,6 @@
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
 #include "broker/ops/operation_queue.h"
-#include "broker/session/access.h"
-#include "broker/state/drops.h"
 #include "broker/state/peers.h"
 #include "proto/mqtt/conn/conn.h"
 #include "core/table.h"
@@ -17,6 +15,7 @@
 #include "proto/mqtt/store/quota.h"
 #include "proto/mqtt/store/will.h"
 #include "proto/mqtt/conn/shared.h"
+#include "proto/mqtt/conn/will_check.h"
 
 /* Each step looks at how things are and starts at most one request; then all is looked at again. So a start after a
  * crash simply goes on. Functions that return bool return true when they have started a request.
@@ -105,7 +104,7 @@ static void adopt(struct mqtt_session *session, const struct session_record *sto
     uint32_t home = session->shard->broker->node->home;
 
     str_free(record->user);
-    str_free(record->will);
+    mqtt_session_drop_will(session);
     str_free(record->shares);
     *record = stored ? *stored
                      : (struct session_record){.expiry_s =
@@ -261,45 +260,12 @@ static void limit_wills_in_alarm(struct mqtt_session *session)
     mqtt_session_drop_will(session);
 }
 
-/* The permission was checked at CONNECT, and an internal user may have lost it since. Another backend cannot be asked without
- * the login. */
-static int check_will(const struct mqtt_session *session, struct refusal *refusal)
-{
-    const struct mqtt_shard *shard = session->shard;
-    const struct exchange *exchange =
-        view_find_exchange(broker_view(shard->broker, session->vhost), shard->exchange);
-    struct identity user = {.client_id = session->item.key};
-    const struct requester by = {.identity = &user};
-    struct mqtt_message will;
-    struct mqtt_name key;
-    int rc;
-
-    if (!session->record.has_internal_user)
-        return 0;
-    identity_set_name(&user, session->record.user);
-    rc = check_permission(by, session->vhost, PERMISSION_WRITE, "exchange", shard->exchange,
-                          refusal);
-    if (rc == 0 && exchange && mqtt_message_unpack(session->record.will, &will) &&
-        mqtt_topic_to_key(will.topic, shard->settings->sparkplug, &key))
-        rc = check_topic(by, session->vhost, PERMISSION_WRITE, exchange, mqtt_name_str(&key),
-                         refusal);
-    identity_fini(&user);
-    return rc;
-}
-
 static bool publish_will(struct mqtt_session *session)
 {
     const struct operation operation = operation_of(session, on_will_published);
-    struct refusal refusal;
 
-    if (!is_will_due(session))
+    if (!is_will_due(session) || !mqtt_will_check_internal(session))
         return false;
-    if (check_will(session, &refusal) != 0) {
-        drops_note(session->shard->broker->node, DROP_MQTT_WILL, session->vhost->name,
-                   str_from_c(refusal.text));
-        mqtt_session_drop_will(session);
-        return false;
-    }
     mqtt_will_publish(session->shard, session->vhost, session->record.will, &operation);
     return true;
 }
@@ -394,6 +360,8 @@ static void attach_next(struct mqtt_session *session)
     session->record.has_internal_user = !conn->client.base.identity.rights;
     session->record.will = request->will;
     request->will = str_of(NULL, 0);
+    if (session->record.will.len > 0)
+        session->will_rights = rights_ref(conn->client.base.identity.rights);
     session->record.expiry_s = request->expiry_s;
     session->record.ended_ms = 0;
     session->exists = session->is_awaited = true;
@@ -409,6 +377,8 @@ static bool step_without_connection(struct mqtt_session *session)
 
     session->is_ending |= time_left_ms(session, session->record.expiry_s) == 0 ||
                           (session->next && session->next->clean_start);
+    if (mqtt_will_check_external(session))
+        return true;
     if (must_will_wait(session))
         return false;
     limit_wills_in_alarm(session);
