@@ -32,9 +32,10 @@ maxsize 10485760
 
 
 class Directory:
-    """`people` are names with passwords, `groups` names with members: people, or other groups as "cn=...". """
+    """`people` are names with passwords, `groups` names with members: people, or other groups as "cn=...".
+    `attributes` has more lines of LDIF for some people, and `others` whole entries."""
 
-    def __init__(self, people, groups, more="", tls_port=None):
+    def __init__(self, people, groups, more="", tls_port=None, attributes=None, others=()):
         self.tls_port = tls_port
         self.temporary = tempfile.TemporaryDirectory(prefix="tokkimq-slapd-")
         self.port = free_port()
@@ -47,9 +48,11 @@ class Directory:
         entries += [f"dn: ou={unit},{BASE}\nobjectClass: organizationalUnit\nou: {unit}" for unit in ("people", "groups")]
         for name, password in people.items():
             entries.append(f"dn: {self.person(name)}\nobjectClass: inetOrgPerson\ncn: {name}\nsn: x\nuid: {name}-id\nuserPassword: {password}")
+            entries[-1] += "".join(f"\n{line}" for line in (attributes or {}).get(name, ()))
         for name, members in groups.items():
             lines = "".join(f"\nmember: {m + f',ou=groups,{BASE}' if m.startswith('cn=') else self.person(m)}" for m in members)
             entries.append(f"dn: cn={name},ou=groups,{BASE}\nobjectClass: groupOfNames\ncn: {name}{lines}")
+        entries += others
         subprocess.run([SLAPD, "-T", "add", "-f", self.file], input="\n\n".join(entries).encode(), check=True, stdout=subprocess.DEVNULL)
         self.start()
 

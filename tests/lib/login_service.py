@@ -7,10 +7,12 @@ import urllib.parse
 
 
 class LoginService:
-    """`answer(kind, fields)` gives the body of each answer; kind is user, vhost, resource or topic. What was asked is in `asked`."""
+    """`answer(kind, fields)` gives the body of each answer; kind is user, vhost, resource or topic. What was asked is in `asked`.
+    An answer may be a status with a body, which for a redirect is its location. `requests` also has methods and paths."""
 
     def __init__(self, answer, certificate=None, key=None):
         self.answer, self.asked, self.scheme = answer, [], "https" if certificate else "http"
+        self.requests = []
         service = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -21,10 +23,13 @@ class LoginService:
                 kind = urllib.parse.urlsplit(self.path).path.rsplit("/", 1)[-1]
                 fields = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
                 service.asked.append((kind, fields))
+                service.requests.append((self.command, urllib.parse.urlsplit(self.path).path, fields))
                 status, body = 200, service.answer(kind, fields)
                 if isinstance(body, tuple):
                     status, body = body
                 self.send_response(status)
+                if status // 100 == 3:
+                    self.send_header("Location", body)
                 self.send_header("Content-Length", str(len(body.encode())))
                 self.end_headers()
                 try:

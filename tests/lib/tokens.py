@@ -37,7 +37,8 @@ class Issuer:
     def token(self, scope="rabbitmq.configure:*/* rabbitmq.read:*/* rabbitmq.write:*/*", header=None, signature=None, **claims):
         claims = {"sub": "erin", "aud": ["rabbitmq"], "exp": time.time() + 600, "scope": scope, **claims}
         claims = {name: value for name, value in claims.items() if value is not None}
-        text = encoded({"alg": self.kind, "typ": "JWT", "kid": self.name, **(header or {})}) + "." + encoded(claims)
+        header = {"alg": self.kind, "typ": "JWT", "kid": self.name, **(header or {})}
+        text = encoded({name: value for name, value in header.items() if value is not None}) + "." + encoded(claims)
         return text + "." + encoded(self.sign(text.encode()) if signature is None else signature)
 
     def jwk(self):
