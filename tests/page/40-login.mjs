@@ -67,6 +67,7 @@ check("single sign-on: code flow, refresh in two tabs, logout", async ({ open, o
   assert.equal(page.url(), `${home}/#/exchanges`);
   const [{ query }] = provider.all("authorization");
   assert.deepEqual([query.code_challenge_method, query.audience, query.scope], ["S256", "a&b", "openid profile"]);
+  assert.ok(query.nonce, "some providers demand a nonce");
   assert.equal(provider.all("authorization_code")[0].body.tenant, "north");
 
   const second = await open({ beside: page });

@@ -32,7 +32,9 @@ function loginOf(server, answer, refreshToken) {
 
 // The address of the provider's login page. The user comes back to the view that is open now.
 export async function loginAddress(server) {
-  const { url } = await clientOf(server).createSigninRequest({ state: { id: server.id, view: location.hash } });
+  // OpenID Connect makes the nonce optional in this flow, but Glewlwyd and others demand it. The library compares it with the ID token's.
+  const nonce = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  const { url } = await clientOf(server).createSigninRequest({ nonce, state: { id: server.id, view: location.hash } });
   return url;
 }
 
