@@ -30,6 +30,7 @@ sources += files(
   'size.c',
   'slab.c',
   'slot_table.c',
+  'spelling.c',
   'str.c',
   'thread.c',
   'url_secrets.c',
@@ -55,6 +56,7 @@ unit_tests += {
   'base-seq-ring': files('seq_ring_test.c'),
   'base-slab': files('slab_test.c'),
   'base-slot-table': files('slot_table_test.c'),
+  'base-spelling': files('spelling_test.c'),
   'base-str': files('str_test.c'),
   'base-thread': files('thread_test.c'),
 }

@@ -107,26 +107,6 @@ bool str_is_utf8(struct str s)
     return str_valid_utf8(s).len == s.len;
 }
 
-size_t str_distance(struct str a, struct str b)
-{
-    size_t row[64];
-
-    if (a.len >= ARRAY_LEN(row) || b.len >= ARRAY_LEN(row))
-        return SIZE_MAX;
-    for (size_t j = 0; j <= b.len; j++)
-        row[j] = j;
-    for (size_t i = 1; i <= a.len; i++) {
-        size_t corner = row[0];
-        row[0] = i;
-        for (size_t j = 1; j <= b.len; j++) {
-            size_t change = corner + (a.data[i - 1] != b.data[j - 1]);
-            corner = row[j];
-            row[j] = MIN(change, MIN(row[j], row[j - 1]) + 1);
-        }
-    }
-    return row[b.len];
-}
-
 bool str_has_word(struct str words, struct str word)
 {
     size_t begin = 0;

@@ -74,7 +74,4 @@ struct str str_cut_utf8(struct str s, size_t max);
 /* The length of the first character of `s`, which is not empty; 0 when it is not well-formed. */
 size_t str_utf8_first(struct str s);
 
-/* How many letters have to be changed, added or taken away to make `b` of `a`; SIZE_MAX for long ones. */
-size_t str_distance(struct str a, struct str b);
-
 #endif

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "io/http_errors.h"
 
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
@@ -281,6 +282,8 @@ static int send_once(struct http_client *client, const struct http_request *requ
     struct exchange exchange = {client, request, reply, ""};
     CURL *handle = take_handle(client);
     CURLcode code = CURLE_FAILED_INIT;
+    long os_error = 0;
+    const char *why;
 
     if (handle) {
         struct curl_slist *headers = list_headers(request->headers);
@@ -293,12 +296,13 @@ static int send_once(struct http_client *client, const struct http_request *requ
         if (code == CURLE_OK && url)
             *location = str_dup(str_from_c(url));
         curl->get(handle, CURLINFO_RESPONSE_CODE, &reply->status);
+        curl->get(handle, CURLINFO_OS_ERRNO, &os_error);
         give_handle(client, handle);
     }
     if (code == CURLE_OK)
         return 0;
-    snprintf(reply->error, sizeof reply->error, "%.250s",
-             exchange.tls_error[0] ? exchange.tls_error : curl->why(code));
+    why = exchange.tls_error[0] ? exchange.tls_error : http_error_text(code, os_error);
+    snprintf(reply->error, sizeof reply->error, "%.250s", why ? why : curl->why(code));
     return ERR_REFUSED;
 }
 

@@ -9,6 +9,7 @@
 #include "io/tls_trust_store.h"
 
 #include <openssl/err.h>
+#include <openssl/proverr.h>
 #include <openssl/pem.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -31,22 +32,62 @@ struct tls_context {
     void *equip_context;
 };
 
-/* The latest complaint of OpenSSL, and the list of them is emptied. */
-static void tell_error(char out[TLS_ERROR_MAX])
+#define NOT_PEM "the file holds none in PEM format"
+
+/* Returns NULL for a failure that only OpenSSL has words for. */
+static const char *plain_reason(unsigned long code)
+{
+    static const char wrong_password[] = "it is encrypted, and the password is missing or wrong";
+    static const struct {
+        int library;
+        int reason;
+        const char *text;
+    } reasons[] = {
+        {ERR_LIB_PEM, PEM_R_NO_START_LINE, NOT_PEM},
+        {ERR_LIB_OSSL_DECODER, ERR_R_UNSUPPORTED, NOT_PEM},
+        {ERR_LIB_X509, X509_R_NO_CERTIFICATE_OR_CRL_FOUND, NOT_PEM},
+        {ERR_LIB_PEM, PEM_R_BAD_END_LINE, "the file is cut short"},
+        {ERR_LIB_PEM, PEM_R_BAD_BASE64_DECODE, "the file is damaged"},
+        {ERR_LIB_PEM, PEM_R_BAD_PASSWORD_READ, wrong_password},
+        {ERR_LIB_PEM, PEM_R_BAD_DECRYPT, wrong_password},
+        {ERR_LIB_PROV, PROV_R_BAD_DECRYPT, wrong_password},
+        {ERR_LIB_PROV, PROV_R_UNABLE_TO_GET_PASSPHRASE, wrong_password},
+        {ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH, "it belongs to another certificate"},
+        {ERR_LIB_SSL, SSL_R_NO_CERTIFICATE_ASSIGNED, "it belongs to another certificate"},
+        {ERR_LIB_SSL, SSL_R_EE_KEY_TOO_SMALL, "its key is too short to be safe"},
+        {ERR_LIB_SSL, SSL_R_CA_KEY_TOO_SMALL, "the key of its CA is too short to be safe"},
+        {ERR_LIB_SSL, SSL_R_CA_MD_TOO_WEAK, "it is signed with a hash that is no longer safe"},
+    };
+
+    if (ERR_SYSTEM_ERROR(code))
+        return strerror(ERR_GET_REASON(code));
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
+        if (ERR_GET_LIB(code) == reasons[i].library && ERR_GET_REASON(code) == reasons[i].reason)
+            return reasons[i].text;
+    return NULL;
+}
+
+/* Empties OpenSSL's list of errors. The first one is the cause, and the last often says only "PEM lib". */
+static void tell_error(char out[TLS_ERROR_MAX], const char *otherwise)
 {
     unsigned long code = ERR_peek_last_error();
-    const char *reason = code ? ERR_reason_error_string(code) : NULL;
+    const char *last = code ? ERR_reason_error_string(code) : NULL;
+    const char *reason = NULL;
 
-    (void)snprintf(out, TLS_ERROR_MAX, "%s", reason ? reason : "unknown error");
+    while (!reason && (code = ERR_get_error()) != 0)
+        reason = plain_reason(code);
+    if (!reason)
+        reason = last ? last : otherwise;
+    (void)snprintf(out, TLS_ERROR_MAX, "%s", reason);
     ERR_clear_error();
 }
 
-/* "cannot use 'server.pem': no start line" */
+/* "cannot use the key 'server.pem': Permission denied" */
 int tls_complain(char error[TLS_ERROR_MAX], const char *what, const char *name)
 {
     char reason[TLS_ERROR_MAX];
 
-    tell_error(reason);
+    tell_error(reason, NOT_PEM); /* Some readers report no error for a file without an object. */
     (void)snprintf(error, TLS_ERROR_MAX, "%s '%.200s': %.150s", what, name, reason);
     return ERR_USAGE;
 }
@@ -362,7 +403,7 @@ void tls_tell_failure(const SSL *ssl, char out[TLS_ERROR_MAX])
     long verified = SSL_get_verify_result(ssl);
     char reason[TLS_ERROR_MAX];
 
-    tell_error(reason);
+    tell_error(reason, "unknown error");
     if (verified == X509_V_OK)
         (void)snprintf(out, TLS_ERROR_MAX, "TLS failed: %.300s", reason);
     else

@@ -46,8 +46,18 @@
 
 /* Besides "ip", these options of Erlang's sockets decide where a listener can be reached. Each list of options needs them. */
 #define SOCKET_PLACES(begin)                                                                       \
-    GUARD(begin ".ifaddr*", SOCKET_ADDRESS), GUARD(begin ".bind_to_device", SOCKET_ADDRESS),       \
-        GUARD(begin ".netns", SOCKET_ADDRESS)
+    GUARD(begin ".ifaddr*", SOCKET_ADDRESS, .members = ".addr .port .family"),                     \
+        GUARD(begin ".bind_to_device", SOCKET_ADDRESS), GUARD(begin ".netns", SOCKET_ADDRESS)
+
+/* The options of Erlang's sockets that do not decide who can connect. */
+#define SOCKET_TUNING                                                                              \
+    ".active .binary .buffer .debug .delay_send .deliver .exclusiveaddruse "                       \
+    ".exit_on_close .fd .header .high_msgq_watermark .high_watermark .inet "                       \
+    ".inet6 .inet_backend .ipv6_v6only .linger .linger.timeout "                                   \
+    ".low_msgq_watermark .low_watermark .mode .nopush .packet .packet_size "                       \
+    ".port .raw .read_ahead .reuseaddr .reuseport .reuseport_lb "                                  \
+    ".send_timeout_close .show_econnreset .tclass .ttl"
+#define ACCEPTORS "acceptors.tcp acceptors.ssl tcp_acceptors ssl_acceptors acceptors conns_sups"
 
 /* `field` is a struct socket_options. The rest tunes Erlang's driver for sockets. */
 #define LISTEN_OPTIONS(begin, field)                                                               \
@@ -66,13 +76,14 @@
                "a connection is closed without a reset, so that its last frames arrive"),          \
         WARNED(begin ".max_connections", "it is not a socket option; use connection_max",          \
                .agrees = "infinity"),                                                              \
-        GUARD(begin ".ip", SOCKET_ADDRESS), SOCKET_PLACES(begin), TUNING(begin "*")
+        GUARD(begin ".ip", SOCKET_ADDRESS), SOCKET_PLACES(begin),                                  \
+        TUNING(begin "*", .members = SOCKET_TUNING, .may_restrict = true)
 
 /* The listeners of a plugin: `field` is a struct tcp_ports. */
 #define PORT_RULES(begin, field)                                                                   \
     WORKS(begin ".proxy_protocol", SETTING_BOOL, field.expects_proxy, 0, 0),                       \
         WORKS(begin ".max_connections", SETTING_LIMIT, field.clients_max, 0, SIZE_MAX_BYTES),      \
-        TUNING(begin ".num_*")
+        TUNING(begin ".num_*", .members = ACCEPTORS)
 #define TCP_PORTS(begin, field)                                                                    \
     WORKS(begin ".listeners.tcp", SETTING_LISTENER, field.plain, 0, 0),                            \
         WORKS(begin ".listeners.tcp.$", SETTING_LISTENER, field.plain, 0, 0),                      \
@@ -108,7 +119,10 @@
         WEB_REQUEST_LIMIT(begin, "max_header_value_length", field.websocket.request.header_value), \
         WARNED(begin ".ws_opts.compress", "messages are never compressed"),                        \
         WARNED(begin ".cowboy_opts.timeout", WEB_TIMEOUTS),                                        \
-        WARNED(begin ".cowboy_opts.idle_timeout", WEB_TIMEOUTS), TUNING(begin ".cowboy_opts.*"),   \
+        WARNED(begin ".cowboy_opts.idle_timeout", WEB_TIMEOUTS),                                   \
+        TUNING(begin ".cowboy_opts.*",                                                             \
+               .members =                                                                          \
+                   "max_empty_lines max_keepalive compress inactivity_timeout request_timeout"),   \
         WORKS(begin ".tcp.backlog", SETTING_NUMBER32, field.tcp.socket.backlog, 0, INT32_MAX),     \
         WORKS(begin ".ssl.backlog", SETTING_NUMBER32, field.tcp.socket.backlog, 0, INT32_MAX),     \
         WORKS(begin ".tcp.max_connections", SETTING_LIMIT, field.http.clients_max, 0,              \

@@ -64,6 +64,7 @@ server_sources += files(
   'settings/http_keys.c',
   'settings/http_listeners.c',
   'settings/key_lookup.c',
+  'settings/key_spelling.c',
   'settings/key_section.c',
   'settings/log_settings.c',
   'settings/login_keys.c',

@@ -3,6 +3,7 @@
 #include "tools/http_call.h"
 
 #include "base/bug.h"
+#include "io/http_errors.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +41,15 @@ CURLcode http_call_perform(struct http_call *call, struct str body)
     code = curl_easy_perform(call->curl);
     BUG_ON(fclose(reply) != 0, "out of memory");
     curl_easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &call->status);
+    curl_easy_getinfo(call->curl, CURLINFO_OS_ERRNO, &call->os_error);
     return code;
+}
+
+const char *http_call_error(const struct http_call *call, CURLcode code)
+{
+    const char *text = http_error_text(code, call->os_error);
+
+    return text ? text : curl_easy_strerror(code);
 }
 
 void http_call_fini(struct http_call *call)

@@ -14,6 +14,7 @@ struct http_call {
     CURL *curl; /* The caller may set more options, such as those of TLS. */
     struct curl_slist *headers;
     long status;
+    long os_error; /* the errno of a failure, or 0 */
     char *reply; /* It ends with a NUL. A caller that sets it to NULL keeps it, and must free it. */
     size_t reply_len;
 };
@@ -24,6 +25,8 @@ void http_call_init(struct http_call *call, const char *method, const char *url,
 void http_call_add_header(struct http_call *call, const char *line);
 /* Sends the request, once, and waits for the reply. It has no body if `body.data` is NULL. */
 MUST_CHECK CURLcode http_call_perform(struct http_call *call, struct str body);
+/* Says in an operator's words why http_call_perform has returned `code`. */
+const char *http_call_error(const struct http_call *call, CURLcode code);
 void http_call_fini(struct http_call *call);
 
 #endif

@@ -100,6 +100,7 @@ ODD_TRANSLATIONS = "|".join([
     r"^default_user_tags", r"verbosity_map", r"\.listener = 127", r"scope_aliases\.\$index", r"\.signing_keys\."])
 # An empty value of these keys is refused, because their defaults would let more clients in.
 NEVER_EMPTY = (r"^auth_|^anonymous|default_(user|pass)|vhost|ssl|tls|^credential_|^trust_store|definitions|"
+               r"^cluster_formation\.\w+\.(cluster_name|svc|key_prefix)$|"
                r"time_format|\.scheme$|predeclared|absolute|override_value|max_throughput")  # RabbitMQ cannot use them.
 # RabbitMQ cannot listen on a negative port.
 NEVER_NEGATIVE = r"listeners\.|^(management|prometheus|web_).*\.port$"
@@ -136,3 +137,7 @@ def lines_of(name, value, directory):
     lines = [match.expand(line) for line in companions or []]
     lines = [line for line in lines if not line.startswith(name + " =")] + [f"{name} = {value}"]
     return [line.replace("{dir}", str(directory)) for line in lines]
+
+
+# These keys belong to a feature that is refused, so the broker does not know their names.
+FREE_NAMES = r"^trust_store\.ssl_options\."

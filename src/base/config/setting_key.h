@@ -53,6 +53,11 @@ struct setting_key {
         only_renames; /* The row is no key. It gives another term to the keys that `name` matches. */
     /* The row catches the names of a family that no other row has. As terms they are unknown, so they cost only a warning. */
     bool is_fallback;
+    /* For a row without effect that ends with * or $: the real keys' endings, with spaces between. Any other ending is
+     * reported as a typing error. */
+    const char *members;
+    bool
+        may_restrict; /* A mistyped member may be meant to restrict access, so it stops the start. */
     enum key_effect effect;
     const char *feature; /* KEY_LATER and KEY_GUARD wait for it. */
     const char *instead; /* For KEY_WARNED, a sentence about what the broker does instead. */

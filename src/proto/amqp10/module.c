@@ -39,7 +39,8 @@ static const struct setting_key keys[] = {
           0, 0),
     WARNED("amqp1_0.protocol_strict_mode", "the checks of the protocol cannot be changed"),
     WARNED("amqp1_0.convert_*", "headers and application properties are always converted",
-           .agrees = "true"),
+           .agrees = "true",
+           .members = "amqp091_headers_to_app_props app_props_to_amqp091_headers"),
     WEB_PORTS("web_amqp", web),
 };
 

@@ -51,10 +51,12 @@ static const struct setting_key keys[] = {
     WORKS("stream.max_uncompressed_sub_entry_batch_size", SETTING_BYTES32,
           settings.plain_batch_max_bytes, 1, UINT32_MAX),
     TUNING("stream.ssl_cert_login"), /* the mechanism EXTERNAL does that */
-    TUNING("stream.replication.*"),  /* replicas use the links between nodes */
+    TUNING("stream.replication.*",
+           .members = "address_family port_range port_range.min port_range.max "
+                      "replica_ip_address_family"), /* replicas use the links between nodes */
     TERMS("stream.replication.*", "osiris.*"),
-    TUNING("stream.port_range*"),
-    TUNING("stream.read_ahead*"),
+    TUNING("stream.port_range*", .members = ".min .max"),
+    TUNING("stream.read_ahead*", .members = "_limit"),
 };
 
 static const struct protocol_listeners listeners[] = {

@@ -3,6 +3,7 @@
 #include "server/config/options.h"
 
 #include "base/escape.h"
+#include "base/spelling.h"
 #include "server/config/settings_list.h"
 
 #include <getopt.h>
@@ -137,12 +138,23 @@ static enum options_result take(int code, struct options *out, struct config_ite
         fputs(usage, stdout);
         return OPTIONS_EXIT_OK;
     case '?':
-        fputs("Try 'tokkimq --help'.\n", stderr);
         return OPTIONS_WRONG;
     default:
         add_setting(items, (size_t)(code - OPTION_SETTING));
         return OPTIONS_RUN;
     }
+}
+
+static void advise(const char *word, const struct option *options)
+{
+    struct spelling spelling = {.typed = spelling_option_name(word)};
+
+    for (; options->name; options++)
+        spelling_offer(&spelling, str_from_c(options->name));
+    /* optopt is set when the option exists, and its value is what is wrong. */
+    if (optopt == 0 && spelling_best(&spelling))
+        fprintf(stderr, "Did you mean '--%s'?\n", spelling_best(&spelling));
+    fputs("Try 'tokkimq --help'.\n", stderr);
 }
 
 /* getopt repeats a wrong word as it is, so it may only speak when all words are safe for a terminal. */
@@ -158,6 +170,8 @@ static int next_option(int argc, char **argv, const struct option *options)
     code = getopt_long_only(argc, argv, "", options, NULL);
     if (code == '?' && !opterr)
         escape_print_line(stderr, "tokkimq: invalid option '%s'", argv[optind - 1]);
+    if (code == '?')
+        advise(argv[optind - 1], options);
     return code;
 }
 

@@ -12,6 +12,7 @@
 #include "server/config/odd_values.h"
 #include "server/settings/cluster_settings.h"
 #include "server/settings/http_listeners.h"
+#include "server/settings/key_spelling.h"
 #include "server/settings/oauth2_settings.h"
 #include "server/settings/partition_rules.h"
 #include "server/settings/server_properties.h"
@@ -406,7 +407,7 @@ bool setting_is_usable(const struct config_item *item)
 
     set_defaults_of_protocols(&scratch);
     is_usable =
-        key && !setting_missing_feature(item) &&
+        key && !setting_missing_feature(item) && key_spelling_judge(item) != KEY_SPELLING_STOP &&
         (key->effect != KEY_WORKS || take_value(&scratch, key, item, machine_memory_bytes()));
     settings_fini(&scratch);
     return is_usable;
@@ -426,11 +427,11 @@ static const char *hidden_mistake(struct str text)
 
 static int refuse_unknown(const struct config_item *item, struct lines *errors)
 {
-    const char *guess = setting_key_guess(item->key);
+    struct spelling spelling;
 
-    config_complain(errors, item->file, item->line, "there is no setting '%.*s'%s%s%s%s",
-                    STR_ARG(item->key), hidden_mistake(item->key), guess ? "; did you mean '" : "",
-                    guess ? guess : "", guess ? "'?" : "");
+    config_complain(errors, item->file, item->line, "there is no setting '%.*s'%s%s",
+                    STR_ARG(item->key), hidden_mistake(item->key),
+                    key_spelling_hint(item->key, &spelling));
     return ERR_USAGE;
 }
 
@@ -474,11 +475,14 @@ static int take_item(struct settings *settings, const struct config_item *item,
 {
     const struct setting_key *key = setting_key_find(item->key);
     struct value_feature needs = setting_needs(item);
+    enum key_spelling verdict = key ? key_spelling_judge(item) : KEY_SPELLING_STOP;
 
-    if (!key)
+    if (verdict == KEY_SPELLING_STOP)
         return refuse_unknown(item, errors);
     if (needs.feature && (!is_lenient || needs.effect == KEY_GUARD))
-        return refuse_later(item, needs, errors);
+        return verdict == KEY_SPELLING_WARN && key_spelling_is_near_a_key(item->key)
+                   ? refuse_unknown(item, errors)
+                   : refuse_later(item, needs, errors);
     if (needs.feature || key->effect != KEY_WORKS)
         return 0;
     warn_of_cap(settings, item, key);
@@ -691,7 +695,9 @@ static struct str names_of(const struct settings *settings, struct arena *arena,
         struct str name = item->key;
         bool is_missing = setting_missing_feature(item) != NULL;
         enum key_effect of_key = setting_key_find(name)->effect;
-        if (effect == KEY_LATER ? is_missing : of_key == effect)
+        if (effect == KEY_LATER
+                ? is_missing
+                : of_key == effect && key_spelling_judge(item) == KEY_SPELLING_KNOWN)
             names = arena_print(arena, "%.*s%s%.*s", STR_ARG(names),
                                 names.len ? "," : "names=", STR_ARG(name));
     }

@@ -212,7 +212,7 @@ static void what_is_wrong_is_named(void **state)
     refuses("rabbit.heartbeet=3",
             "there is no setting 'rabbit.heartbeet'; did you mean 'heartbeat'?");
     refuses("rabbit.tcp_listener.1=3",
-            "there is no setting 'rabbit.tcp_listener.1'; did you mean 'tcp_listeners.$'?");
+            "there is no setting 'rabbit.tcp_listener.1'; did you mean 'tcp_listeners.1'?");
     refuses("frame_max=1KB", "'frame_max' must be a number from 4096 to 524288, not '1KB'");
     refuses("xyz=1", "there is no setting 'xyz'");
     refuses("heartbeat=-1", "'heartbeat' must be a number from 0 to 65535, not '-1'");

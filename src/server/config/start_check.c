@@ -3,10 +3,12 @@
 #include "server/config/start_check.h"
 
 #include "base/err.h"
+#include "base/text.h"
 #include "cluster/discovery/backend.h"
 #include "server/config/encrypted_values.h"
 #include "server/config/environment.h"
 #include "server/config/erlang_arguments.h"
+#include "server/settings/key_spelling.h"
 #include "server/settings/settings_keys.h"
 
 #include <stdio.h>
@@ -162,6 +164,7 @@ static const char *flaw_of(const struct settings *settings, const struct config_
     char text[SETTING_NAME_MAX];
     struct str name = setting_name(item->key, text);
     const struct setting_key *key = setting_key_find(item->key);
+    struct str level = name;
 
     if (str_equals(name, STR("default_queue_type")) &&
         !str_has_word(STR("classic quorum stream"), settings->node.default_queue_type))
@@ -172,6 +175,9 @@ static const char *flaw_of(const struct settings *settings, const struct config_
                "and for curves";
     if (key->effect == KEY_TUNING && str_starts_with(item->value, STR("raw:")))
         return "has no effect: raw options are not set on sockets";
+    if (text_skip(&level, STR("log.console.color_esc_seqs.")) &&
+        !str_has_word(STR("debug info notice warning error critical alert emergency"), level))
+        return "does not end with a log level, and has no effect";
     if (is_pattern_key(name) && !rule_pattern.is_good(item->value.data))
         return "is not a valid regular expression, so it matches nothing";
     if (key->effect == KEY_WORKS && strstr(key->name, "versions.$") &&
@@ -196,6 +202,22 @@ static void add_lines(struct lines *out, struct str text)
     }
 }
 
+static void warn_of_unknown(const struct config_item *item, struct lines *warnings)
+{
+    struct spelling spelling;
+
+    config_complain(warnings, item->file, item->line,
+                    "there is no setting '%s', so the %s is ignored%s", item->key.data,
+                    item->is_term ? "term" : "line", key_spelling_hint(item->key, &spelling));
+}
+
+/* The sentence of a row says more than "no setting", unless a key is near. */
+static bool is_mistyped(const struct config_item *item)
+{
+    return key_spelling_judge(item) != KEY_SPELLING_KNOWN &&
+           (!replacement_of(item) || key_spelling_is_near_a_key(item->key));
+}
+
 static void warn_of_items(const struct settings *settings, struct lines *warnings)
 {
     add_lines(warnings, settings->items.warnings);
@@ -205,6 +227,10 @@ static void warn_of_items(const struct settings *settings, struct lines *warning
         const char *instead = replacement_of(item);
         if (config_items_find(&settings->items, item->key) != item)
             continue;
+        if (is_mistyped(item)) {
+            warn_of_unknown(item, warnings);
+            continue;
+        }
         if (flaw)
             config_complain(warnings, item->file, item->line, "'%s' %s", item->key.data, flaw);
         if (instead)
@@ -215,13 +241,8 @@ static void warn_of_items(const struct settings *settings, struct lines *warning
 
 static void warn_of_unknown_terms(const struct settings *settings, struct lines *warnings)
 {
-    for (size_t i = 0; i < settings->unknown_term_count; i++) {
-        const struct config_item *item = &settings->unknown_terms[i];
-        const char *guess = setting_key_guess(item->key);
-        config_complain(warnings, item->file, item->line,
-                        "there is no setting '%s', so the term is ignored%s%s%s", item->key.data,
-                        guess ? "; did you mean '" : "", guess ? guess : "", guess ? "'?" : "");
-    }
+    for (size_t i = 0; i < settings->unknown_term_count; i++)
+        warn_of_unknown(&settings->unknown_terms[i], warnings);
 }
 
 void start_check_warn(const struct settings *settings, struct lines *warnings)

@@ -18,12 +18,16 @@
         WARNED(begin ".hostname_verification",                                                     \
                "the server's name is checked with its certificate, and wildcards match",           \
                .agrees = "wildcard"),                                                              \
-        ITEM(begin ".crl_cache.$.internal.dir", rule_text), TUNING(begin ".honor_*"),              \
+        ITEM(begin ".crl_cache.$.internal.dir", rule_text),                                        \
+        TUNING(begin ".honor_*", .members = "cipher_order ecc_order"),                             \
         TUNING(begin ".client_renegotiation"), TUNING(begin ".secure_renegotiate"),                \
         TUNING(begin ".reuse_sessions"), ITEM(begin ".ciphers.$", rule_text),                      \
         ITEM(begin ".crl_check", rule_crl_check), ITEM(begin ".crl_file", rule_text),              \
         TUNING(begin ".reuse_session"), TUNING(begin ".dh"), TUNING(begin ".dhfile"),              \
-        TUNING(begin ".psk_identity"), TUNING(begin ".key.$"), TUNING(begin ".log_*"),             \
+        TUNING(begin ".psk_identity"),                                                             \
+        TUNING(begin ".key.$",                                                                     \
+               .members = "RSAPrivateKey DSAPrivateKey ECPrivateKey PrivateKeyInfo"),              \
+        TUNING(begin ".log_*", .members = "alert level"),                                          \
         GUARD(begin ".*", "this option of TLS for clients")
 
 #endif

@@ -17,11 +17,12 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
 /* The options of RabbitMQ's HTTP server and of its sockets that have no counterpart here. */
 #define HTTP_TUNING(begin) \
     WARNED(begin ".compress", "answers are never compressed"), \
-    WARNED(begin ".max_header*", HEAD_LIMIT), WARNED(begin ".max_request_line_length", HEAD_LIMIT), \
+    WARNED(begin ".max_header*", HEAD_LIMIT, .members = "s _name_length _value_length"), \
+    WARNED(begin ".max_request_line_length", HEAD_LIMIT), \
     TUNING(begin ".shutdown_timeout"), WARNED(begin ".backlog", "the port has the longest backlog that the kernel allows"), \
-    TUNING(begin ".num_*"), \
+    TUNING(begin ".num_*", .members = ACCEPTORS), \
     TUNING(begin ".sendfile"), TUNING(begin ".cowboy_opts*"), TUNING(begin ".max_empty_lines"), \
-    TUNING(begin ".nodelay"), TUNING(begin ".keepalive"), TUNING(begin ".linger*"), \
+    TUNING(begin ".nodelay"), TUNING(begin ".keepalive"), TUNING(begin ".linger*", .members = ".on .timeout _timeout"), \
     TUNING(begin ".sndbuf"), TUNING(begin ".recbuf"), TUNING(begin ".protocol")
 
 /* `field` is a struct keep_alive_rules, in which 0 means "not configured". */
@@ -71,7 +72,9 @@ static const struct setting_key rows[] = {
     TERMS("management.listener.server.*", "rabbitmq_management.listener.cowboy_opts.*"),
     SOCKET_PLACES("management.tcp"),
     GUARD("management.tcp.ssl", "TLS among the options of the plain port (use ssl_config)"),
-    TUNING("management.tcp*"),
+    TUNING("management.tcp*",
+           .members = SOCKET_TUNING " .send_timeout .tos .priority .dontroute _config",
+           .may_restrict = true),
     WORKS("management.listener.port", SETTING_NUMBER32, management.port, 0, 65535),
     WORKS("management.listener.ip", SETTING_TEXT, management.address, 0, 0),
     ITEM("management.listener.ssl", rule_flag),
@@ -128,7 +131,7 @@ static const struct setting_key rows[] = {
     ITEM(SIGN_ON_SERVER ".disabled", rule_flag),
     ITEM(SIGN_ON_SERVER ".index", rule_count), /* the order of the servers in Erlang terms */
     SIGN_ON_KEYS(SIGN_ON_SERVER),
-    WARNED("management.oauth_*", "single sign-on has no such option"),
+    WARNED("management.oauth_*", "single sign-on has no such option", .may_restrict = true),
     WARNED("management.enable_uaa", UAA),
     WARNED("management.uaa_*", UAA),
     WORKS("management.http_log_dir", SETTING_TEXT, http_log_dir, 0, 0),
@@ -145,11 +148,11 @@ static const struct setting_key rows[] = {
     TUNING("management.stats_event_max_backlog"),
     WARNED("management.rates_mode", "the API always has rates, and says that the mode is basic",
            .agrees = "basic"),
-    WARNED("management.sample_retention_policies.*",
-           "/api/overview says how long samples are kept"),
+    WARNED("management.sample_retention_policies.*", "/api/overview says how long samples are kept",
+           .members = "global.$ basic.$ detailed.$"),
     WARNED("management_agent.filter_aggregated_queue_metrics_pattern",
            "totals include every queue"),
-    TUNING("management_agent.*"),
+    TUNING("management_agent.*", .members = "rates_mode sample_retention_policies"),
     WORKS("prometheus.path", SETTING_TEXT, metrics_rules.path, 0, 0),
     WORKS("prometheus.return_per_object_metrics", SETTING_BOOL, metrics_rules.lists_objects, 0, 0),
     WORKS("prometheus.authentication.enabled", SETTING_BOOL, metrics_rules.needs_login, 0, 0),

@@ -9,8 +9,7 @@
 
 /* ---- rows and fields ---- */
 
-/* Unlike setting_key_next, this also returns the rows that only rename. */
-static const struct setting_key *next_row(struct key_walk *walk)
+const struct setting_key *setting_row_next(struct key_walk *walk)
 {
     for (; walk->row < setting_key_count; walk->row++, walk->row_of_group = 0) {
         const struct setting_key *row = &setting_keys[walk->row];
@@ -24,10 +23,10 @@ static const struct setting_key *next_row(struct key_walk *walk)
 
 const struct setting_key *setting_key_next(struct key_walk *walk)
 {
-    const struct setting_key *row = next_row(walk);
+    const struct setting_key *row = setting_row_next(walk);
 
     while (row && row->only_renames)
-        row = next_row(walk);
+        row = setting_row_next(walk);
     return row;
 }
 
@@ -51,8 +50,7 @@ void *setting_field(const struct settings *settings, const struct setting_key *k
 
 /* ---- finding a key ---- */
 
-/* Does `name` fit the row's pattern? $ is one part, a * at the end anything. */
-static bool fits(const char *pattern, struct str name)
+bool setting_name_fits(const char *pattern, struct str name)
 {
     const char *at = name.data;
     const char *end = name.data + name.len;
@@ -72,12 +70,24 @@ static bool fits(const char *pattern, struct str name)
     return at == end;
 }
 
+/* The row "allow_origins*" takes "allow_origins.1", but a mistyped "allow_originss" must not pass for it. */
+static bool is_row_of(const struct setting_key *row, struct str name)
+{
+    size_t len;
+
+    if (!setting_name_fits(row->name, name))
+        return false;
+    len = strcspn(row->name, "$*");
+    return row->effect != KEY_WORKS || row->name[len] != '*' || name.len == len ||
+           row->name[len - 1] == '.' || name.data[len] == '.';
+}
+
 static const struct setting_key *find_row(struct str name)
 {
     struct key_walk walk = {0};
     const struct setting_key *key = setting_key_next(&walk);
 
-    while (key && !fits(key->name, name))
+    while (key && !is_row_of(key, name))
         key = setting_key_next(&walk);
     return key;
 }
@@ -98,8 +108,9 @@ static const struct setting_key *find_term(struct str name)
     const struct setting_key *best = NULL;
     struct key_walk walk = {0};
 
-    for (const struct setting_key *row = next_row(&walk); row; row = next_row(&walk))
-        if (row->term && fits(row->term, name) &&
+    for (const struct setting_key *row = setting_row_next(&walk); row;
+         row = setting_row_next(&walk))
+        if (row->term && setting_name_fits(row->term, name) &&
             (!best || strcspn(row->term, "$*") > strcspn(best->term, "$*")))
             best = row;
     return best;
@@ -187,7 +198,8 @@ struct value_feature setting_needs(const struct config_item *item)
     if (!key)
         return (struct value_feature){0};
     for (size_t i = 0; i < value_feature_count; i++)
-        if (fits(value_features[i].name, name) && fits(value_features[i].value, item->value))
+        if (setting_name_fits(value_features[i].name, name) &&
+            setting_name_fits(value_features[i].value, item->value))
             return value_features[i];
     return (struct value_feature){.feature = key->feature, .effect = key->effect};
 }
@@ -201,38 +213,4 @@ bool setting_is_secret(const struct config_item *item)
 {
     char text[SETTING_NAME_MAX];
     return item->is_secret || setting_name_is_secret(setting_name(item->key, text));
-}
-
-struct guess {
-    const char *name;
-    size_t distance; /* of a name that is nearer */
-};
-
-static void guess_among(struct guess *guess, struct str name, const char *candidate)
-{
-    size_t away = str_distance(name, str_from_c(candidate));
-
-    if (away > guess->distance || (away == guess->distance && guess->name))
-        return;
-    *guess = (struct guess){candidate, away};
-}
-
-const char *setting_key_guess(struct str name)
-{
-    static const struct str application = STR("rabbit.");
-    bool is_term = str_starts_with(name, application);
-    struct guess guess = {0};
-    struct key_walk keys = {0};
-    struct key_walk terms = {0};
-
-    if (is_term)
-        name = str_of(name.data + application.len, name.len - application.len);
-    guess.distance = name.len / 4 + 1; /* more than that is another word */
-    for (const struct setting_key *key = setting_key_next(&keys); key;
-         key = setting_key_next(&keys))
-        guess_among(&guess, name, key->name);
-    for (const struct setting_key *row = next_row(&terms); is_term && row; row = next_row(&terms))
-        if (row->term && str_starts_with(str_from_c(row->term), application))
-            guess_among(&guess, name, row->term + application.len);
-    return guess.name;
 }

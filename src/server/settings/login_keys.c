@@ -129,7 +129,7 @@ static const struct setting_key rows[] = {
     ITEM("auth_cache.cached_backend*", rule_backend),
     WORKS("auth_cache.cache_ttl", SETTING_NUMBER32, backends.cache.ttl_ms, 0, UINT32_MAX),
     WORKS("auth_cache.cache_refusals", SETTING_BOOL, backends.cache.keeps_refusals, 0, 0),
-    TUNING("auth_cache.cache_module*"),
+    TUNING("auth_cache.cache_module*", .members = "_args"),
 };
 
 const struct key_group login_keys = {.rows = rows, .count = ARRAY_LEN(rows)};

@@ -151,8 +151,6 @@ const char *setting_missing_feature(const struct config_item *item);
 bool setting_is_secret(const struct config_item *item);
 /* Does only a restart bring a change into effect? */
 bool setting_key_is_fixed(const struct setting_key *key);
-/* A known key that is much alike, for "did you mean"; or NULL. */
-const char *setting_key_guess(struct str name);
 
 /* Turn settings->items into the fields, defaults first. `machine_bytes`: the memory there is, for
  * fractions. With `is_lenient` keys of missing features only cost a warning, unless they are KEY_GUARD. ERR_USAGE: `errors`

@@ -45,6 +45,10 @@ struct key_walk {
 };
 /* Returns the keys in their order, with those of the protocols, and then NULL. */
 const struct setting_key *setting_key_next(struct key_walk *walk);
+/* The same with the rows that only rename. */
+const struct setting_key *setting_row_next(struct key_walk *walk);
+/* Does `name` fit a row's pattern? $ is one part, and a * at the end is anything. */
+bool setting_name_fits(const char *pattern, struct str name);
 
 static inline bool setting_keys_share_field(const struct setting_key *a,
                                             const struct setting_key *b)

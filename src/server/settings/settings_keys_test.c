@@ -32,7 +32,8 @@ static void no_key_is_hidden_by_an_earlier_row(void **state)
     struct key_walk walk = {0};
 
     for (const struct setting_key *key; (key = setting_key_next(&walk));) {
-        const struct setting_key *found = setting_key_find(str_from_c(key->name));
+        const struct setting_key *found =
+            setting_key_find(str_of(key->name, strcspn(key->name, "*")));
         if (key->effect == KEY_WORKS && found != key)
             fail_msg("the row %s hides the key %s", found->name, key->name);
     }

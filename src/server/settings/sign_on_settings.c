@@ -210,7 +210,8 @@ int sign_on_settings_take(struct settings *settings, bool is_lenient, struct lin
 {
     static const char lack[] =
         "'" ENABLED "' needs a program with single sign-on, and this one was built with UI=no or "
-        "without the npm registry; build it again where npm can fetch oidc-client-ts";
+        "without the npm registry; run 'tools/install-deps sign-on', and build it again where npm "
+        "can fetch oidc-client-ts";
     const struct section top = {settings, &settings->items.arena, STR("management")};
     const struct config_item *item = setting_item_find(&settings->items, STR(ENABLED));
 

@@ -81,7 +81,9 @@ int host_connect(const struct uri *uri, unsigned source, int *fd, struct failure
     freeaddrinfo(list);
     if (*fd != -1)
         return 0;
-    return failure_set(why, -code, "cannot connect to %s:%s: %s", uri->host, port, strerror(code));
+    return failure_set(
+        why, -code, "cannot connect to %s:%s: %s%s", uri->host, port, strerror(code),
+        code == ECONNREFUSED ? "; start a broker with 'tokkimq', or name another with --uri" : "");
 }
 
 int socket_send_all(int fd, const void *data, size_t len, struct failure *why)

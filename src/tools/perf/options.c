@@ -2,6 +2,7 @@
 /* Option table, parser and --help. Names and meanings are PerfTest's where it has the option. */
 #include "tools/perf/options.h"
 
+#include "base/spelling.h"
 #include "core/table.h"
 
 #include <errno.h>
@@ -325,6 +326,16 @@ static const struct option_spec *argument_split(const char *arg, const char **va
     return spec && takes_value(spec) ? spec : NULL;
 }
 
+static int refuse_unknown(const char *arg, struct failure *why)
+{
+    struct spelling spelling = {.typed = spelling_option_name(arg)};
+
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++)
+        spelling_offer(&spelling, str_from_c(specs[i].long_name));
+    return failure_set(why, ERR_USAGE, "unknown option '%s' (see --help)%s", arg,
+                       spelling_hint(&spelling, "--"));
+}
+
 static int parse_count(const struct option_spec *spec, const char *value, uint64_t *out,
                        struct failure *why)
 {
@@ -518,7 +529,7 @@ int options_parse(int argc, char **argv, struct options *out, struct failure *wh
             return failure_set(why, ERR_USAGE, "unexpected argument '%s'", arg);
         const struct option_spec *spec = argument_split(arg, &value);
         if (!spec)
-            return failure_set(why, ERR_USAGE, "unknown option '%s' (see --help)", arg);
+            return refuse_unknown(arg, why);
         if (!takes_value(spec) && value)
             return failure_set(why, ERR_USAGE, "--%s takes no value", spec->long_name);
         if (takes_value(spec) && !value) {

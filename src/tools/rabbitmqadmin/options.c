@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* getopt_long knows options as Python's optparse does: in any place, and shortened. */
 #include "base/escape.h"
+#include "base/spelling.h"
 #include "base/text.h"
 #include "tools/rabbitmqadmin/options.h"
 
@@ -120,15 +121,18 @@ static bool refuse_option(int code, const char *word)
 {
     const char letter[] = {'-', (char)optopt, '\0'};
     const char *problem = "is unknown or ambiguous";
+    struct spelling spelling = {.typed = spelling_option_name(word)};
 
+    for (size_t i = 0; optopt == 0 && i < OPTION_COUNT; i++)
+        spelling_offer(&spelling, str_from_c(option_rows[i].name));
     if (optopt != 0 && optopt < LONG_ONLY)
         word = letter;
     if (code == ':')
         problem = "requires an argument";
     else if (optopt >= LONG_ONLY)
         problem = "takes no argument";
-    escape_print_line(stderr, "rabbitmqadmin: error: option '%.*s' %s", (int)strcspn(word, "="),
-                      word, problem);
+    escape_print_line(stderr, "rabbitmqadmin: error: option '%.*s' %s%s", (int)strcspn(word, "="),
+                      word, problem, spelling_hint(&spelling, "--"));
     return false;
 }
 

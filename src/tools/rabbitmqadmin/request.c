@@ -7,6 +7,7 @@
 #include "tools/http_call.h"
 #include "tools/rabbitmqadmin/python_text.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -113,15 +114,18 @@ static bool is_accepted(const struct admin_options *options, long status, const 
     return false;
 }
 
-static void tell_failure(CURL *curl, CURLcode code)
+static void tell_failure(const struct http_call *call, CURLcode code)
 {
-    long error = 0;
-
-    curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &error);
-    if (code == CURLE_COULDNT_CONNECT && error)
-        fprintf(stderr, "*** Could not connect: [Errno %ld] %s\n\n", error, strerror((int)error));
+    if (code == CURLE_COULDNT_CONNECT && call->os_error)
+        fprintf(stderr, "*** Could not connect: [Errno %ld] %s\n", call->os_error,
+                strerror((int)call->os_error));
     else
-        fprintf(stderr, "*** Could not connect: %s\n\n", curl_easy_strerror(code));
+        fprintf(stderr, "*** Could not connect: %s\n", http_call_error(call, code));
+    if (code == CURLE_COULDNT_CONNECT && call->os_error == ECONNREFUSED)
+        fputs("Start a broker with 'tokkimq' or 'systemctl start rabbitmq-server', or name another "
+              "with --host and --port.\n",
+              stderr);
+    fputc('\n', stderr);
 }
 
 bool request_exchange(const struct admin_options *options, const char *method, const char *path,
@@ -141,7 +145,7 @@ bool request_exchange(const struct admin_options *options, const char *method, c
     *out = (struct reply){call.status, call.reply, call.reply_len};
     call.reply = NULL;
     if (code != CURLE_OK)
-        tell_failure(call.curl, code);
+        tell_failure(&call, code);
     http_call_fini(&call);
     free(url);
     return code == CURLE_OK;

@@ -3,6 +3,7 @@
 #include "tools/rabbitmqadmin/v2_line.h"
 
 #include "base/escape.h"
+#include "base/spelling.h"
 #include "base/text.h"
 #include "tools/rabbitmqadmin/objects.h"
 
@@ -295,6 +296,26 @@ static int set_own(struct reader *self, const struct own_option *option, char *t
     return 0;
 }
 
+static int refuse_unknown(const struct v2_command *command, struct str name, struct str shown)
+{
+    struct spelling spelling = {.typed = name};
+    struct str list = str_from_c(command ? command->options : NULL);
+    struct own_option own;
+    int code = refuse("unexpected argument", shown);
+
+    for (size_t i = 0; i < ARRAY_LEN(general_options); i++)
+        spelling_offer(&spelling, str_from_c(general_options[i].name));
+    while (list.len > 0 && next_own_option(&list, &own)) {
+        for (char *at = strchr(own.name, '_'); at; at = strchr(at, '_'))
+            *at = '-';
+        if (!str_equals(own.type, STR("word")))
+            spelling_offer(&spelling, str_from_c(own.name));
+    }
+    if (spelling_best(&spelling))
+        (void)fprintf(stderr, "Did you mean '--%s'?\n", spelling_best(&spelling));
+    return code;
+}
+
 static int read_option(struct reader *self, char *word)
 {
     struct typed_option typed = split_option(word);
@@ -306,7 +327,7 @@ static int read_option(struct reader *self, char *word)
     char *value = typed.value ? typed.value : yes;
 
     if (!is_own && !general)
-        return refuse("unexpected argument", shown);
+        return refuse_unknown(self->call->command, typed.name, shown);
     if (is_own ? !str_equals(own.type, STR("flag")) : !general->is_flag)
         value = take_value(self, &typed);
     if (!value)

@@ -42,7 +42,8 @@ void print_commands(const struct invocation *invocation, FILE *to)
             "  -s, --silent                 print no informational messages or table headers\n"
             "  --no-table-headers           print no table headers\n"
             "  --formatter table|pretty_table|json|csv\n"
-            "  --escape-formulas            keep spreadsheets from running names in CSV\n\n"
+            "  --escape-formulas            keep spreadsheets from running names in CSV\n"
+            "  --version                    print the version\n\n"
             "Use '%s help <command>' to learn more about a specific command\n",
             invocation->program);
 }

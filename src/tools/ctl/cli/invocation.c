@@ -3,6 +3,7 @@
 #include "tools/ctl/cli/invocation.h"
 
 #include "base/escape.h"
+#include "base/spelling.h"
 #include "tools/ctl/cli/help.h"
 
 #include <errno.h>
@@ -272,9 +273,10 @@ static void keep_words(int argc, char **argv, struct invocation *out)
 }
 
 /* getopt stands behind the word that is wrong, which may be an option's value. */
-static bool refuse_option(char **argv, struct invocation *out)
+static bool refuse_option(char **argv, const struct option *options, struct invocation *out)
 {
     const char *last = argv[optind - 1];
+    struct spelling spelling = {.typed = spelling_option_name(last)};
     bool is_value = optarg && optarg == last;
     char text[500];
 
@@ -283,6 +285,11 @@ static bool refuse_option(char **argv, struct invocation *out)
     snprintf(text, sizeof text, "Invalid options for this command:\n%s : %s",
              is_value ? argv[optind - 2] : last, is_value ? last : "");
     tell_arguments(out, text);
+    /* optopt is set for a letter, and when the option exists but its value is missing. */
+    for (; !is_value && optopt == 0 && options->name; options++)
+        spelling_offer(&spelling, str_from_c(options->name));
+    if (spelling_best(&spelling))
+        fprintf(stderr, "Did you mean '--%s'?\n", spelling_best(&spelling));
     return false;
 }
 
@@ -303,9 +310,13 @@ static bool read_options(int argc, char **argv, const char *begin, struct invoca
                             own->has_value ? ":" : "");
     }
     snprintf(letters + len, sizeof letters - (size_t)len, GENERAL_LETTERS);
-    while ((option = getopt_long(argc, argv, letters, options, NULL)) != -1)
-        if (!take_own(option, out) && !take_option(option, out))
-            return refuse_option(argv, out);
+    while ((option = getopt_long(argc, argv, letters, options, NULL)) != -1) {
+        /* In the table, --version would make the abbreviations of --vhost and --verbose ambiguous. */
+        if (option == '?' && optopt == 0 && strcmp(argv[optind - 1], "--version") == 0)
+            out->wants_version = true;
+        else if (!take_own(option, out) && !take_option(option, out))
+            return refuse_option(argv, options, out);
+    }
     return true;
 }
 

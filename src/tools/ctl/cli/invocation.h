@@ -49,6 +49,7 @@ struct invocation {
     bool is_quiet;    /* no banners */
     bool is_silent;   /* no banners, no column names */
     bool wants_help;
+    bool wants_version;
     bool is_hashed; /* --pre-hashed-password */
     bool if_empty;
     bool if_unused;

@@ -17,6 +17,9 @@
 #include <unistd.h>
 
 #define LOCAL_SOCKET "data/admin.sock"
+#define HOW_TO_START                                                                               \
+    "To start a node, run 'tokkimq', or for an installed package 'systemctl start "                \
+    "rabbitmq-server'."
 
 static void fill_name(const struct invocation *invocation, char name[NODE_NAME_MAX])
 {
@@ -123,12 +126,12 @@ static void tell_no_socket(const struct invocation *invocation, const struct cli
     else if (!is_named && geteuid() == 0 && node_note_count_users(name, &user) > 0)
         snprintf(error, cap,
                  "no broker runs with the data directory '%s'; one that another user runs, such as "
-                 "the user %u, must be named with --data-dir",
+                 "the user %u, must be named with --data-dir\n" HOW_TO_START,
                  place->data_dir, user);
     else
         snprintf(error, cap,
                  "no broker runs with the data directory '%s'; name another with --data-dir or "
-                 "$TOKKI_DATA_DIR",
+                 "$TOKKI_DATA_DIR\n" HOW_TO_START,
                  place->data_dir);
 }
 
@@ -181,16 +184,22 @@ static void take_answer(struct http_call *call, struct answer *out)
 }
 
 /* `node` is that of another machine, or NULL. */
-static void tell_failure(CURLcode code, const char *node, struct answer *out)
+static void tell_failure(const struct http_call *call, CURLcode code, const char *node,
+                         struct answer *out)
 {
     const char *why = code == CURLE_PEER_FAILED_VERIFICATION ? "the Erlang cookie does not match"
-                                                             : curl_easy_strerror(code);
+                                                             : http_call_error(call, code);
 
     out->is_late = code == CURLE_OPERATION_TIMEDOUT;
     if (node && (code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT))
         snprintf(out->error, sizeof out->error,
-                 "no node '%.300s' runs on this machine, and another one does not answer: %s", node,
-                 why);
+                 "no node '%.300s' runs on this machine, and another one does not answer: "
+                 "%s\n" HOW_TO_START,
+                 node, why);
+    else if (code == CURLE_COULDNT_CONNECT && call->os_error == ECONNREFUSED)
+        snprintf(out->error, sizeof out->error,
+                 "no broker runs with this data directory; the last one was killed or has "
+                 "crashed\n" HOW_TO_START);
     else
         snprintf(out->error, sizeof out->error, "the node does not answer%s: %s",
                  out->is_late ? " in time; the operation may still take effect" : "", why);
@@ -210,7 +219,7 @@ static void perform(struct http_call *call, const json_t *body, bool must_be_new
     if (code == CURLE_OK)
         take_answer(call, out);
     else
-        tell_failure(code, node, out);
+        tell_failure(call, code, node, out);
     free(text);
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Words, columns and banners are RabbitMQ's. */
+#include "base/spelling.h"
 #include "tools/ctl/cli/commands.h"
 
 #include "base/str.h"
@@ -420,16 +421,11 @@ const struct command *command_find(const char *name, unsigned tools)
 
 const struct command *command_guess(const char *name, unsigned tools)
 {
-    size_t least = strlen(name) / 3 + 1; /* more than that is another word */
-    const struct command *guess = NULL;
+    struct spelling spelling = {.typed = str_from_c(name)};
     const struct command *command = NULL;
 
-    while ((command = command_next(command))) {
-        size_t away = str_distance(str_from_c(name), str_from_c(command->name));
-        if (away < least && (command_tools(command) & tools)) {
-            least = away;
-            guess = command;
-        }
-    }
-    return guess;
+    while ((command = command_next(command)))
+        if (command_tools(command) & tools)
+            spelling_offer(&spelling, str_from_c(command->name));
+    return spelling_best(&spelling) ? command_find(spelling_best(&spelling), tools) : NULL;
 }

@@ -207,11 +207,24 @@ static void load_environment(void)
     lines_fini(&errors);
 }
 
+/* Scripts compare the answer of RabbitMQ's tools with the versions of RabbitMQ. */
+static int print_own_version(struct invocation *invocation)
+{
+    const struct command *command = command_find("version", TOOL_CTL);
+
+    if (strcmp(invocation->program, "tokkictl") != 0)
+        return command->run(invocation, command);
+    printf("TokkiMQ %s\n", TOKKIMQ_VERSION);
+    return EXIT_SUCCESS;
+}
+
 static int follow(struct invocation *invocation)
 {
     const struct command *command;
 
     load_environment();
+    if (invocation->wants_version)
+        return print_own_version(invocation);
     if (invocation->wants_help && invocation->command)
         invocation->arguments[0] = invocation->command, invocation->count = 1;
     if (invocation->wants_help)
