@@ -43,14 +43,18 @@ build: ## build/release/tokkimq and build/release/tokki-perf
 	@$(CONFIGURE) $(BUILD)/release -Dtests=disabled
 	@$(COMPILE) $(BUILD)/release
 
-install: build ## programs, manual pages and a systemd unit below prefix=/usr/local; DESTDIR=
+# What is installed or packaged must have single sign-on, so ui/build.py fails instead of leaving it out.
+install package-build: export TOKKI_NEEDS_SIGN_ON = yes
+
+install: ## programs, manual pages and a systemd unit below prefix=/usr/local; DESTDIR=
+	@tools/install-deps build sign-on
 	@$(CONFIGURE) $(BUILD)/release -Dtests=disabled -Dprefix=$(prefix)
 	@$(COMPILE) $(BUILD)/release
 	@meson install -C $(BUILD)/release --no-rebuild --quiet --destdir "$(DESTDIR)"
 
 # What deb, dist and rpm are made of.
 package-build:
-	@tools/install-deps build package
+	@tools/install-deps build sign-on package
 	@$(CONFIGURE) $(BUILD)/release -Dtests=disabled -Dprefix=/usr
 	@$(COMPILE) $(BUILD)/release
 	@$(if $(FOREIGN),JOBS=$(JOBS) packaging/cross-build $(FOREIGN) $(BUILD))
@@ -117,7 +121,7 @@ tsan: ## build/tsan: debug with ThreadSanitizer
 	@$(CONFIGURE) --kind tsan $(BUILD)/tsan
 	@$(COMPILE) $(BUILD)/tsan
 
-test-clients: build ## the client libraries of every language against the release build
+test-clients: build ## the client libraries of every language, operators' tools and Kubernetes against the release build
 	@tools/install-deps test clients
 	tests/run --bin $(BUILD)/release/tokkimq --suite clients-all $(ARGS)
 

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import io
 import os
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -41,17 +42,24 @@ def download() -> bytes:
             return file.read()
 
 
+def do_without(reason: str) -> bool:
+    if os.environ.get("TOKKI_NEEDS_SIGN_ON"):
+        sys.exit(f"error: an installation or a package must have single sign-on, but {reason}")
+    print(f"note: the management UI is built without single sign-on, because {reason}")
+    return False
+
+
 def fetch(path: str) -> bool:
     """Makes sure that the module is at `path`. Returns False if npm cannot get it; a wrong checksum ends the build."""
     if os.path.exists(path):
         return True
+    if not shutil.which("npm"):
+        return do_without("npm is not installed; `tools/install-deps sign-on` installs it")
     try:
         package = download()
     except (OSError, subprocess.SubprocessError) as error:
-        print(f"note: `npm pack {NAME}@{VERSION}` failed, so the management page is built without single sign-on")
         said = error.stderr if isinstance(error, subprocess.CalledProcessError) else str(error)
-        print("\n".join(said.splitlines()[:REASON_LINES]))
-        return False
+        return do_without("\n".join([f"`npm pack {NAME}@{VERSION}` failed:", *said.splitlines()[:REASON_LINES]]))
     found = "sha512-" + base64.b64encode(hashlib.sha512(package).digest()).decode()
     if found != INTEGRITY:
         sys.exit(f"{NAME} {VERSION} from npm has the checksum {found}, and not {INTEGRITY}")
