@@ -120,7 +120,7 @@ def classic_queues_do_not_count(ch):
 def classic_queues_count_for_a_limit(ch):
     """RabbitMQ refuses the argument."""
     if not TOKKI:
-        return
+        skip("RabbitMQ refuses the argument")
     letters = ch.queue()
     arguments = {"x-delivery-limit": 2, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": letters}
     queue = ch.queue(arguments=arguments)

@@ -111,7 +111,7 @@ def bodies_of_any_octets(node):
 def pieces_of_the_log_as_bodies(node):
     """What is on the disk now is published as messages: the log must not take them for its own."""
     if not TOKKI:
-        return
+        skip("looks at TokkiMQ's own files")
     p = Publisher(node)
     queue = durable(p.ch)
     p.put(queue, *[f"first {i}" for i in range(100)])

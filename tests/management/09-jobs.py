@@ -60,11 +60,7 @@ def copy_delete_and_requeue():
 def no_duplicate_of_itself():
     """The copy is safe before the message goes: a queue that takes no message twice must not mistake one for the other."""
     queue = unique()
-    try:
-        node.channel().queue(queue, exclusive=False, durable=True, arguments={"x-message-deduplication": True})
-    except wire.Closed as closed:
-        eq(closed.how.reply_code, 540)
-        return  # there are no such queues yet
+    node.channel().queue(queue, exclusive=False, durable=True, arguments={"x-message-deduplication": True})
     publisher.put(queue, b"1", b"2", headers={"x-deduplication-header": "k"})
     publisher.put(queue, b"3")
     eq(summary(run(queue, action="requeue", positions=["0"])), ("done", 1, 0))

@@ -88,7 +88,7 @@ def members():
     if os.environ.get("RECORD_SHAPES"):
         time.sleep(15)  # until RabbitMQ has statistics of everything
         shapes.write(FILE, {path: ask(path) for path in PATHS})
-        return
+        skip("has recorded the answers, and compared none")
     eq(sorted(shapes.of), sorted(PATHS))
     deadline = time.monotonic() + max(PATIENCE, 15)
     while (lines := missing(shapes)) and time.monotonic() < deadline:  # statistics come every 5 s

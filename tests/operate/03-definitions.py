@@ -241,8 +241,9 @@ def killed_in_between():
         count, log = killed(path, lambda ch: is_there(ch, "queue-0"))
         eq(count, QUEUES)
         if b"interrupted definitions import now='it is being completed'" in log:
-            return
-    raise AssertionError("every import had ended when the broker was killed")
+            break
+    else:
+        raise AssertionError("every import had ended when the broker was killed")
 
 
 main()

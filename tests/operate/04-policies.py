@@ -72,7 +72,7 @@ def delayed_retry():
     """A policy for classic queues alone changes them, too; RabbitMQ has it for quorum queues only."""
     ch = channel()
     if not TOKKI:
-        return
+        skip("RabbitMQ has the policy for quorum queues only")
     classic, quorum = unique("retry"), unique("retry")
     ch.queue(classic)
     ch.queue(quorum, exclusive=False, durable=True, arguments={"x-queue-type": "quorum"})
@@ -297,7 +297,7 @@ def a_dead_letter_waits_and_its_exchange_goes():
 @check
 def survives():
     if not TOKKI:
-        return
+        skip("restarts a TokkiMQ broker")
     ch = channel()
     ch.queue("kept", exclusive=False, durable=True)
     set_policy("kept", "^kept", {"message-ttl": 100})
@@ -317,7 +317,7 @@ def survives():
 @check
 def new_vhosts_begin_with_policies():
     if not TOKKI:
-        return
+        skip("starts a TokkiMQ broker")
     begin = "default_policies.operator."
     with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
         file.write(
@@ -371,7 +371,7 @@ def words_of_policies():
 @check
 def in_listings():
     if not TOKKI:
-        return  # 3.10 has fewer columns
+        skip("RabbitMQ 3.10 has fewer columns")
     ch = channel()
     ch.queue("listed-a")
     ch.queue("listed-b")

@@ -114,7 +114,7 @@ def damage_in_the_log_needs_recover():
             append(ch, "s", [body])
         node.halt()
         if files(node.broker):
-            return  # this machine is so slow that the copier was faster
+            skip("the entries were copied out of the log before the broker stopped")
         segment = next(path for path in Path(node.broker.data).glob("segment-*") if entry(1) in path.read_bytes())
         segment.write_bytes(segment.read_bytes().replace(entry(1), entry(2)).replace(entry(3), entry(0)))
         assert "stream 's'" in str(node.broker.refused())
