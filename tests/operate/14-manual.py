@@ -22,6 +22,7 @@ PAGES = [*MANUAL, ROOT / "docs/README.md", *sorted(ROOT.glob("*.md"))]
 
 # These pages need a special setting, so other tests run their examples.
 RUN_ELSEWHERE = {"beyond.md", "install.md", "operate.md", "secure.md"}
+RUN_ELSEWHERE |= {"first-hour.md", "three-nodes.md", "production.md", "kubernetes.md"}  # by lib/guide.py
 TOOLS = "rabbitmqctl|tokkictl|rabbitmq-(?:diagnostics|plugins|queues|streams|upgrade)"
 COMMAND = re.compile(rf"\b({TOOLS})(?: (?:-n|-p|--data-dir) \S+)* ([a-z][a-z0-9_-]+)")
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```", re.M | re.S)
