@@ -355,7 +355,8 @@ const struct setting_key setting_keys[] = {
     ITEM("cluster_formation.proxy.proxy_exclusions", rule_nothing),
     ITEM("cluster_formation.proxy.proxy_exclusions.$", rule_text),
     DETAIL("cluster_formation.aws.*", AWS,
-           .members = "access_key_id secret_key region use_autoscaling_group use_private_ip "
+           .members = "access_key autoscaling ec2_region ec2_tags hostname_paths "
+                      "access_key_id secret_key region use_autoscaling_group use_private_ip "
                       "instance_tags instance_tags.$ ec2_instance_states.$ hostname_path "
                       "hostname_path.$"),
     ITEM("cluster_nodes.1.$", rule_text), /* {[rabbit@a, rabbit@b], disc} */
@@ -496,7 +497,7 @@ const struct setting_key setting_keys[] = {
     GUARD("trust_store.providers*", "other trust stores than a directory", .members = ".$"),
     WORKS("event_exchange.vhost", SETTING_STR, node.event_vhost, 0, 255),
     CHOICE("event_exchange.protocol", event_protocol, rule_event_protocol),
-    DETAIL("aws.*", AWS, .members = "prefer_imdsv2"),
+    DETAIL("aws.*", AWS, .members = "prefer_imdsv2 aws_prefer_imdsv2"),
     TERMS("aws.*", "rabbit.aws_*"),
     CLIENT_TLS("amqp_client.ssl_options"),
     CLIENT_TLS("amqp10_client.ssl_options"),

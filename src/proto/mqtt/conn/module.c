@@ -89,7 +89,8 @@ static const struct setting_key keys[] = {
     WORKS("mqtt.max_sessions_bytes", SETTING_SIZE, settings.sessions_max_bytes, 0, SIZE_MAX_BYTES),
     WORKS("mqtt.max_retained_bytes", SETTING_SIZE, settings.retained_max_bytes, 0, SIZE_MAX_BYTES),
     WORKS("mqtt.sys_interval", SETTING_NUMBER32, settings.sys_interval_s, 0, 86400),
-    LATER("mqtt.message_interceptors.*", "message interceptors"),
+    LATER("mqtt.message_interceptors.*", "message interceptors",
+          .members = "incoming.set_client_id_annotation.enabled"),
 };
 
 static const struct protocol_listeners listeners[] = {
