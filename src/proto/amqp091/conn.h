@@ -102,7 +102,8 @@ struct amqp_conn {
     bool is_parsing;
     bool
         has_input_end; /* a departed client's input is read, and channels are still at work on it */
-    bool has_log_end;  /* the log needs no (other) line about its end */
+    uint8_t probed_second; /* when conn_probe_blocked has last looked at it, modulo 256 */
+    bool has_log_end;      /* the log needs no (other) line about its end */
     uint16_t move_to;
     struct refusal refusal; /* of the method in work */
 };
