@@ -88,7 +88,7 @@ def links_go_on_after_a_failover():
     eq(stranded.outcome(b"1").error.info, {"queue": name_of(plain), "reason": "unavailable"})
     model.has_failed_over = True
     model.run(1000).finish()
-    eq(activity(single, single), [False, True])
+    eq(single.flow(1, echo=True).wait("flow").properties["rabbitmq:active"], True)
     draining.wait("flow", credit=0)
     eq(set(bodies(draining.arrived())), {b"5"})
     assert links[0].flow(1).get().payload.endswith(BARE)

@@ -67,11 +67,9 @@ def confirmed_messages_are_there_in_order():
 
 
 @check
-def consumers_go_on_and_get_unacknowledged_messages_flagged():
+def consumers_go_on_and_keep_what_they_hold():
     for worker in workers:
-        again = worker.deliveries(5)
-        eq([(d.body, d.redelivered) for d in again], [(body, True) for body in numbers(2, 7)])
-        worker.ack(again[-1].delivery_tag, multiple=True)
+        worker.ack(7, multiple=True)
         eq([(d.body, d.redelivered) for d in worker.deliveries(5)], [(body, False) for body in numbers(7, 12)])
         worker.c.end()
 

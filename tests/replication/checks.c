@@ -45,6 +45,15 @@ static uint32_t find_name(const struct sim_queue *queue, const struct lane *lane
     return i;
 }
 
+struct fate *fate_at(const struct sim_copy *copy, uint64_t position)
+{
+    const struct lane *lane = queue_lane(copy->queue, (uint32_t)(position >> LANE_SHIFT));
+    const struct span *span = spans_at(&lane->spans, position & LANE_REST);
+
+    return &copy->of->fates[find_name(copy->of, lane, epoch_of_term(span->term),
+                                      span_sequence(span, position & LANE_REST))];
+}
+
 /* A founder that restarts begins epoch 1 again: no other node has heard of its messages. */
 void check_name(const struct sim_copy *copy, const struct lane *lane, uint64_t position,
                 struct fate *fate)
@@ -257,6 +266,7 @@ void check_delivery(const struct sim_copy *copy, struct fate *fate, bool is_flag
     CHECK_FATE(copy, fate, is_flagged || !fate->needs_flag, "a second delivery has no flag");
     CHECK_FATE(copy, fate, copy->node->sim->now_ms >= fate->due_ms,
                "a delayed message comes early");
+    holders_check_delivery(copy, fate);
     totals.deliveries++;
     totals.redeliveries += fate->needs_flag;
     fate->needs_flag = true;

@@ -36,6 +36,11 @@ void client_await_confirm(struct sim_copy *copy, struct fate *fate, uint64_t rou
     await(copy, fate, round, false);
 }
 
+void client_await_settle(struct sim_copy *copy, struct fate *fate, uint64_t round)
+{
+    await(copy, fate, round, true);
+}
+
 static void on_committed(struct queue *queue, uint64_t round, bool has_failed)
 {
     struct sim_copy *copy = copy_of(queue);
@@ -203,7 +208,7 @@ static struct delivery take_oldest(struct ring *deliveries)
     return delivery;
 }
 
-static bool ends_message(const struct queue_effective *rules, const struct fate *fate,
+bool client_ends_message(const struct queue_effective *rules, const struct fate *fate,
                          enum queue_settle_how how)
 {
     if (how == QUEUE_SETTLE_ACK || how == QUEUE_SETTLE_DEAD)
@@ -227,7 +232,7 @@ static void annotate(struct sim_copy *copy, const struct delivery *delivery)
 static void settle(struct sim_copy *copy, struct delivery delivery, enum queue_settle_how how)
 {
     bool ends = !copy->of->is_stream && copy_leads(copy) &&
-                ends_message(&copy->of->settings.effective, delivery.fate, how);
+                client_ends_message(&copy->of->settings.effective, delivery.fate, how);
     uint64_t round = queue_settle(copy->queue, delivery.position, 1, how,
                                   consumer_find(&copy->node->queues, delivery.consumer));
 
@@ -336,6 +341,7 @@ void clients_vanish(struct sim_copy *copy)
 {
     struct queue_host *host = &copy->node->queues;
 
+    holders_vanish(copy);
     client_cancel(copy);
     while (copy->deliveries.count > 0) {
         struct consumer *consumer = consumer_find(host, take_oldest(&copy->deliveries).consumer);

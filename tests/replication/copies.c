@@ -43,6 +43,11 @@ static bool has_older_nodes(struct replica_host *host)
     return node_of(host)->sim->has_older_nodes;
 }
 
+static bool has_consumer_claims(struct replica_host *host)
+{
+    return !has_older_nodes(host);
+}
+
 static bool is_known_everywhere(struct replica *replica)
 {
     const struct sim *sim = node_of(replica->host)->sim;
@@ -91,6 +96,8 @@ static const struct replica_events events = {
     .resumed = on_resumed,
     .abandoned = on_abandoned,
     .has_older_nodes = has_older_nodes,
+    .has_consumer_claims = has_consumer_claims,
+    .make_claims = holders_make_claims,
     .may_rescue = old_disk_may_rescue,
     .rescue = old_disk_rescue,
     .rescued = old_disk_rescued,

@@ -132,6 +132,7 @@ static void return_deliveries(struct sim *sim, const struct sim_queue *queue,
         struct sim_copy *copy = &sim->nodes[i].copies[queue->id];
         if (!copy->queue || !node_enter(copy->node))
             continue;
+        copy->holder.is_wanted = false;
         if (how != QUEUE_SETTLE_ACK)
             client_cancel(copy);
         client_settle(copy, UINT64_MAX, how);

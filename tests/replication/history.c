@@ -61,6 +61,7 @@ static void choose_queue(struct sim *sim)
         queue->settings.effective.group_header = STR("k");
     if (queue->mode == MODE_QUORUM && one_in(sim, 2))
         choose_stream(sim, queue);
+    queue->settings.single_active_consumer = !queue->is_stream && one_in(sim, 4);
     if (queue->mode != MODE_QUORUM) {
         queue->settings.durable = !one_in(sim, 5);
         queue->has_transients = one_in(sim, 2);
@@ -126,6 +127,17 @@ static void act_as_client(struct sim *sim, struct sim_copy *copy)
         client_purge(copy);
 }
 
+static void act_as_holder(struct sim *sim, struct sim_copy *copy)
+{
+    if (!copy->holder.is_wanted && one_in(sim, 4))
+        holder_subscribe(copy, 1 + (uint32_t)roll(sim, 12));
+    else if (one_in(sim, 40))
+        copy->holder.is_wanted = false;
+    else
+        holder_settle(copy, one_in(sim, 2) ? QUEUE_SETTLE_ACK
+                                           : (enum queue_settle_how)roll(sim, QUEUE_SETTLE_RETURN));
+}
+
 static void use_node(struct sim *sim, struct sim_node *node, uint64_t laziness)
 {
     if (!node_enter(node))
@@ -133,6 +145,9 @@ static void use_node(struct sim *sim, struct sim_node *node, uint64_t laziness)
     for (uint32_t i = 0; i < sim->queue_count; i++)
         if (node->copies[i].queue && one_in(sim, copy_leads(&node->copies[i]) ? laziness : 100))
             act_as_client(sim, &node->copies[i]);
+    for (uint32_t i = 0; i < sim->queue_count; i++)
+        if (node->copies[i].queue && one_in(sim, 4 * laziness))
+            act_as_holder(sim, &node->copies[i]);
     node->checkpoint.is_wanted |= one_in(sim, 500);
     if (one_in(sim, 150)) {
         node->queues.page_pause = 0;

@@ -18,6 +18,7 @@ void history_tell_totals(void)
            U(totals.letters));
     printf("%llu disks went back, %llu messages were rescued\n", U(totals.restores),
            U(totals.rescued));
+    printf("%llu deliveries were claimed from a new leader\n", U(totals.kept));
 }
 
 int main(int count, char **words)

@@ -72,7 +72,9 @@ static void say_packet(const struct sim_node *node, uint32_t from, const struct 
                                                   [NOTE_GAP] = "GAP",
                                                   [NOTE_RESCUE] = "RESCUE",
                                                   [NOTE_RESIGN] = "RESIGN",
-                                                  [NOTE_UNWITNESSED] = "UNWITNESSED"};
+                                                  [NOTE_UNWITNESSED] = "UNWITNESSED",
+                                                  [NOTE_ASK_CLAIMS] = "ASK_CLAIMS",
+                                                  [NOTE_CLAIMED] = "CLAIMED"};
     const struct replica_note *note = &packet->note;
 
     if (kinds[note->kind])

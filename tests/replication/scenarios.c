@@ -71,9 +71,9 @@ static const struct scenario scenarios[] = {
     {RULE(JOINOLD), "(e)",
      "synced 01; publish 0, consume 0; cancel 0, requeue 0; remove 1 0, deafen 0, hold-answers 0 "
      "1, block 1 0; consume 1; commit 1; consume 0"},
-    /* The new leader gets a consumer before its first commit, and dies. */
+    /* The new leader gets a consumer before its first commit, and dies. The wait for claims would hide that. */
     {RULE(WHOLE), "a second delivery",
-     "synced 012; publish 0; stall 1, kill 0; hold 1 2, consume 1; kill 1; consume 2"},
+     "older, synced 012; publish 0; stall 1, kill 0; hold 1 2, consume 1; kill 1; consume 2"},
     /* A consumer acknowledges when the copy was thrown away, filled again and leads again. */
     {RULE(NAMED), "(e)",
      "synced 01; publish 0, consume 0; hand-over 0 1; wait 1000; remove 1 0; add 1 0; hand-over 1 "
@@ -150,8 +150,42 @@ static const struct scenario scenarios[] = {
      "wait 8000; heal 0; serves; intact"},
     /* The leader's disk hangs, and so does its member of etcd. */
     {RULE(RESIGN), "(d)", "quorum 012; stall 0, mute 0, deafen 0; serves"},
+    /* A consumer's node learns late of the new leader, which has another consumer by then. */
+    {RULE(CLAIMWAIT), "(h) a leader delivers before",
+     "quorum 012; publish 0; subscribe 3; deafen 3, kill 0; wait 500; consume 12; heal 3; keeps 3"},
+    /* That node stays linked, and never learns. */
+    {RULE(CLAIMEND), "(d)",
+     "quorum 012; publish 0; subscribe 3; deafen 3, kill 0; wait 9000; delivers"},
+    /* A mirror that never had the consumer's message wins, and gives its sequence to another one. */
+    {RULE(CLAIMNAME), "(h) a claim gets another message",
+     "always 01; block 0 1; wait 1000; publish 0; subscribe 3; wait 500; deafen 3, kill 0; wait "
+     "7000; "
+     "publish 1; heal 3; ack 3"},
+    /* The claim comes when another consumer has had the message and given it back. */
+    {RULE(CLAIMLATE), "(h) a claim gets a message that a later",
+     "quorum 012; publish 0; subscribe 3; deafen 3, hand-over 0 1; wait 13000; consume 1; cancel "
+     "1, "
+     "requeue 1; heal 3"},
+    /* The same, and it comes while a third leader takes claims. */
+    {RULE(CLAIMSTALE), "(h) a claim gets a message that a later",
+     "quorum 012; publish 0; subscribe 3; deafen 3, hand-over 0 1; wait 13000; consume 1; cancel "
+     "1, "
+     "requeue 1; hand-over 1 2; wait 4000; heal 3"},
 
-    /* The same for a stream. */
+    /* The active consumer claims last, and the waiting ones claim in the opposite order of their coming. */
+    {"places",
+     .script = "quorum 012 single; publish 0; subscribe 3; subscribe 2; subscribe 1; deafen 23, "
+               "kill 0; wait 500; heal 2; wait 500; heal 3; wait 500; keeps 123, active 3; "
+               "unsubscribe 3; active 2"},
+    /* An ack reaches only the leader that dies. */
+    {"lost-ack", .script =
+                     "quorum 012; publish 0; subscribe 3; hold 0 12, ack 3; kill 0; wait 6000; "
+                     "delivers; keeps 3"},
+    /* The second leader dies while it waits for claims, so the third takes those that were meant for it. */
+    {"two-failovers",
+     .script = "synced 012; publish 0; subscribe 3; deafen 3, mute 2, kill 0; wait 1000; "
+               "heal 2, kill 1; wait 1000; heal 3; wait 500; keeps 3"},
+    /* A copy of a stream comes from a snapshot. */
     {"old-stream", .script = "quorum 012 stream; publish 0; snapshot 0; publish 0; kill 012, "
                              "restore 0; heal 01, mute 1; wait 3000; heal 1; serves; intact"},
     {"rescued-stream", .script = "quorum 012 stream; publish 0; kill 2; snapshot 0; flood 0; wait "

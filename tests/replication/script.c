@@ -35,6 +35,7 @@ static bool found_queue(struct sim *sim, const char *verb, const char *members, 
     queue->policy.syncs_by_itself = !is(option, "manual");
     queue->settings.durable = !is(option, "transient");
     queue->is_stream = is(option, "stream");
+    queue->settings.single_active_consumer = is(option, "single");
     for (queue->wanted = 0; *members; members++)
         queue->wanted |= 1U << (*members - '0');
     sim_wait(sim, FOUNDING_MS);
@@ -161,13 +162,34 @@ static bool act_as_client(struct sim_copy *copy, const char *verb)
     return true;
 }
 
+static bool act_as_holder(struct sim_copy *copy, const char *verb)
+{
+    const struct sim *sim = copy->node->sim;
+    struct sim_holder *holder = &copy->holder;
+
+    if (is(verb, "subscribe"))
+        holder_subscribe(copy, 1);
+    else if (is(verb, "unsubscribe"))
+        holder->is_wanted = false;
+    else if (is(verb, "ack"))
+        holder_settle(copy, QUEUE_SETTLE_ACK);
+    else if (is(verb, "keeps"))
+        CHECK(sim, holder->leader && !holder->has_lost, "(h) a claim in time has lost something");
+    else if (is(verb, "active"))
+        CHECK(sim, holder->leader && holder->standing.is_active, "(h) another consumer is active");
+    else
+        return false;
+    return true;
+}
+
 static bool act(struct sim_node *node, const char *verb, const char *others)
 {
     struct sim_copy *copy = &node->copies[0];
     bool has_queue = node_enter(node) && copy->queue;
 
     if (!*others)
-        return change_node(node, verb) || (has_queue && act_as_client(copy, verb));
+        return change_node(node, verb) ||
+               (has_queue && (act_as_client(copy, verb) || act_as_holder(copy, verb)));
     for (; *others; others++) {
         uint32_t other = (uint32_t)(*others - '0');
         if (!change_link(&node->sim->links[node->id][other], verb) &&
@@ -187,6 +209,14 @@ static void await_confirm(struct sim *sim)
     }
 }
 
+static void check_leader_delivers(struct sim *sim, const struct sim_queue *queue)
+{
+    struct sim_copy *leader = &sim->nodes[queue->group.leader].copies[queue->id];
+
+    CHECK(sim, node_enter(leader->node) && queue_serves(leader->queue),
+          "(d) the leader does not deliver");
+}
+
 static void play(struct sim *sim, const char *step)
 {
     char verb[16] = "";
@@ -201,6 +231,8 @@ static void play(struct sim *sim, const char *step)
         await_confirm(sim);
     else if (is(verb, "serves"))
         ending_expect_service(sim, &sim->queues[0]);
+    else if (is(verb, "delivers"))
+        check_leader_delivers(sim, &sim->queues[0]);
     else if (is(verb, "intact"))
         old_disk_check_intact(sim, &sim->queues[0]);
     else if (is(verb, "unrescued"))

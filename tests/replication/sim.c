@@ -74,6 +74,7 @@ void sim_step(struct sim *sim)
     agreement_step(sim);
     for (uint32_t i = 0; i < sim->node_count; i++)
         node_turn(&sim->nodes[i]);
+    holders_step(sim);
     for (uint32_t i = 0; (sim->scenario || sim->now_ms % CHECK_MS < ms) && i < sim->queue_count;
          i++)
         check_copies(sim, &sim->queues[i]);

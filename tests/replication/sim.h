@@ -25,6 +25,7 @@ struct fate {
     uint32_t epoch;  /* of the leader that took it */
     uint32_t rival;  /* an earlier message with the same lane and sequence; 0: none */
     uint32_t deliveries;
+    uint32_t delivered_epoch; /* of the newest leader that has delivered it */
     uint64_t published_ms;
     uint64_t expires_ms; /* the earliest that a fast clock allows; 0: never */
     uint64_t due_ms;     /* the same of its delay */
@@ -97,6 +98,28 @@ struct content {
 
 /* ---- nodes ---- */
 
+/* holders.c: a consumer of one node that uses the queue wherever it is led. */
+struct sim_holder {
+    bool is_wanted;
+    bool has_lost;    /* a delivery, or its place as the active consumer */
+    bool was_cut_off; /* its link has ended before its last leader did */
+    uint32_t prefetch;
+    struct sim_copy *leader; /* that recognises it; or NULL */
+    struct consumer *consumer;
+    struct consumer_ref ref;
+    struct consumer_standing standing;
+    struct ring held;
+    uint32_t asked_epoch;    /* the newest whose leader has asked its node for claims ... */
+    uint32_t answered_epoch; /* ... and has got the answer */
+};
+
+/* holders.c: one epoch of a leader. */
+struct sim_lead {
+    uint32_t epoch;
+    uint64_t since_ms;
+    uint32_t excused; /* the nodes that it did not reach at some time, a bit for each */
+};
+
 /* A queue on one node, and its clients there. */
 struct sim_copy {
     struct sim_node *node;
@@ -109,6 +132,8 @@ struct sim_copy {
     struct ring replies;    /* that wait for a commit */
     uint32_t survey_epoch;  /* old_disks.c: in this epoch it leads and asks the others ... */
     uint64_t survey_ms;     /* ... since this time */
+    struct sim_holder holder;
+    struct sim_lead led;
     bool has_rescue_batch;
     bool is_rescue_refused;
 };
@@ -207,7 +232,7 @@ struct sim {
 
 struct totals {
     uint64_t seconds, starts, checkpoints, groups, elections, handovers, claims;
-    uint64_t confirms, deliveries, redeliveries, settles, letters, loads, restores, rescued;
+    uint64_t confirms, deliveries, redeliveries, settles, letters, loads, restores, rescued, kept;
 };
 extern struct totals totals;
 
@@ -298,6 +323,10 @@ extern const struct queue_host_events client_events;
 /* `size`: NUMBER_BITS. */
 void client_publish(struct sim_copy *copy, uint32_t size);
 void client_await_confirm(struct sim_copy *copy, struct fate *fate, uint64_t round);
+void client_await_settle(struct sim_copy *copy, struct fate *fate, uint64_t round);
+/* May the message go with this settle? */
+bool client_ends_message(const struct queue_effective *rules, const struct fate *fate,
+                         enum queue_settle_how how);
 void client_get(struct sim_copy *copy, bool no_ack);
 void client_consume(struct sim_copy *copy, uint32_t prefetch, bool no_ack);
 void client_cancel(struct sim_copy *copy);
@@ -311,6 +340,16 @@ void client_bury_letters(struct sim_copy *copy);
 void client_purge(struct sim_copy *copy);
 void clients_vanish(struct sim_copy *copy);
 
+/* holders.c */
+void holders_step(struct sim *sim);
+void holders_make_claims(struct replica *replica, uint32_t epoch);
+void holders_check_delivery(const struct sim_copy *leader, struct fate *fate);
+void holder_subscribe(struct sim_copy *own, uint32_t prefetch);
+/* Of its oldest delivery. */
+void holder_settle(struct sim_copy *own, enum queue_settle_how how);
+/* The copy's node ends. */
+void holders_vanish(struct sim_copy *copy);
+
 /* senders.c: after node_enter. */
 void sender_act(struct sim_copy *copy);
 void sender_publish(struct sim_copy *copy, struct sim_sender *sender, bool is_lost);
@@ -321,6 +360,8 @@ void senders_free_all(struct sim_queue *queue);
 
 /* checks.c */
 struct fate *fate_of(const struct sim_copy *copy, const struct message *message);
+/* By its name. `position` has the number of the lane. */
+struct fate *fate_at(const struct sim_copy *copy, uint64_t position);
 void check_name(const struct sim_copy *copy, const struct lane *lane, uint64_t position,
                 struct fate *fate);
 void copy_read(const struct sim_copy *copy, struct content *out);

@@ -32,6 +32,7 @@
 #include "broker/ops/transaction.h"
 #include "broker/ops/undo.h"
 #include "broker/remote/failover.h"
+#include "broker/remote/holdings.h"
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
 #include "broker/session/client_ack.h"
@@ -135,6 +136,13 @@ static const struct service services[] = {
      .free = own_messages_free},
 
     /* Consumers get their messages, and replicas learn all that has changed. The replicas' turn includes failover's. */
+    {.init = holdings_init,
+     .turn = holdings_turn,
+     .has_work = holdings_are_due,
+     .stop = holdings_stop,
+     .release = holdings_free,
+     .session_ending = holdings_session_end,
+     .consumer_ending = holdings_consumer_ending},
     {.turn = broker_dispatch,
      .has_work = broker_has_dispatch_work,
      .stop = broker_stop_connections},
@@ -268,6 +276,8 @@ static const struct session_observer observer = {
     .ending = on_ending,
     .consumer_ending = on_consumer_ending,
     .consumer_lost = consumer_lost,
+    .named_delivery = holdings_note_delivery,
+    .settles = holdings_settle,
 };
 
 /* ---- life ---- */

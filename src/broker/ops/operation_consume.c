@@ -5,11 +5,14 @@
 #include "broker/events/event.h"
 #include "broker/limits/ack_timeout.h"
 #include "broker/ops/streams.h"
+#include "broker/remote/claim_request.h"
 #include "broker/remote/failover.h"
+#include "broker/remote/holdings.h"
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
 #include "core/queue/model/consumer.h"
+#include "core/queue/replica/copy.h"
 #include "core/stream/reader.h"
 #include "core/table.h"
 
@@ -50,7 +53,9 @@ static void join_queue(const struct consume *consume)
 
     subscription->queue = consume->queue;
     subscription->consumer = consume->consumer;
+    subscription->standing = consume->standing;
     consume->session->touched |= 1ULL << consume->queue.shard;
+    holdings_consumer_joined(subscription);
     places_join(subscription);
     ack_timeout_watch_consumer(subscription);
 }
@@ -112,6 +117,7 @@ static void consuming_far(struct operation *operation, struct broker_shard *here
     if (answer->is_gone)
         refuse_no_queue(&operation->refusal, consume->queue_name, consume->vhost);
     consume->consumer = answer->consumer;
+    consume->standing = answer->standing;
     operation_send(operation, here, operation->origin, consume_finish);
 }
 
@@ -130,6 +136,7 @@ static void consume_far(struct consume *consume, struct broker_shard *here,
         .tag = consume->tag,
         .arguments = consume->subscription->arguments,
         .owner = &settings->owner,
+        .standing = consume->standing,
     };
     far_ask(&consume->operation, here, &question, consuming_far);
 }
@@ -143,15 +150,22 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     bool is_local = here->shard->id == operation->origin;
     struct consumer_settings settings = settings_for(consume, is_local);
     struct consumer *consumer;
-    const struct queue_errand errand = consume_errand(consume);
+    struct queue_errand errand = consume_errand(consume);
     bool reads_copy = streams_read_copy(here, queue, consume->subscription->arguments);
 
+    if (claims_hold_consumer_back(here, queue, &consume->standing)) {
+        errand.takes_any_leader = false;
+        errand.is_withdrawn = is_local ? errand.is_withdrawn : NULL;
+        operation->patient_until_ms = 0; /* the leader ends this wait by itself */
+    }
     if (!reads_copy && failover_defers(here, queue, &errand))
         return;
     if (!queue && far_is_here(here)) {
         consume_far(consume, here, &settings);
         return;
     }
+    if (queue && claims_keep_standing(queue, &consume->standing))
+        settings.kept = &consume->standing;
     if (!queue || (queue->state != QUEUE_LIVE && !reads_copy)) {
         refuse_no_queue(&operation->refusal, consume->queue_name, vhost);
     } else if (consumer_add(queue, &settings, &consumer) != 0) {
@@ -160,6 +174,9 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
                STR_ARG(vhost->name));
     } else {
         consume->consumer = consumer->ref;
+        consume->standing = (struct consumer_standing){.epoch = claims_epoch_of(queue),
+                                                       .seniority = consumer->seniority,
+                                                       .is_kept = settings.kept != NULL};
         if (queue->ref.type == QUEUE_STREAM)
             stream_reader_begin(consumer, consume->subscription->arguments);
         if (is_local)
@@ -215,6 +232,21 @@ static bool wants_to_be_told(const struct subscription *subscription)
            table_is_true(subscription->arguments, STR("x-cancel-on-ha-failover"));
 }
 
+/* A consumer without an epoch is older than the queue's group, whose first epoch is 1. Nobody has told it whether it is
+ * the active one, but a delivery shows that. */
+static struct consumer_standing standing_to_claim(const struct subscription *subscription)
+{
+    bool is_active = subscription->activity == ACTIVITY_UNKNOWN
+                         ? subscription->delivered.epoch != 0
+                         : subscription->activity == ACTIVITY_ACTIVE;
+
+    if (!holdings_may_claim(subscription))
+        return (struct consumer_standing){0};
+    return (struct consumer_standing){.epoch = MAX(subscription->standing.epoch, 1U),
+                                      .seniority = subscription->standing.seniority,
+                                      .is_active = is_active};
+}
+
 /* False: the queue is not replicated, or gone. Strings are the subscription's, which outlives the operation. */
 static bool begin_move(struct subscription *subscription)
 {
@@ -228,6 +260,7 @@ static bool begin_move(struct subscription *subscription)
         .exclusive = subscription->is_exclusive,
         .priority = subscription->priority,
         .prefetch = subscription->prefetch,
+        .standing = standing_to_claim(subscription),
         .subscription = subscription,
         .queue = subscription->queue,
     };
@@ -244,10 +277,13 @@ static bool begin_move(struct subscription *subscription)
 
 void consumer_lost(struct subscription *subscription)
 {
+    bool goes_on = subscription->session->vhost && !wants_to_be_told(subscription);
+
     subscription->local = NULL;
-    if (subscription->activity == ACTIVITY_ACTIVE)
+    holdings_consumer_lost(subscription, goes_on);
+    if (subscription->activity == ACTIVITY_ACTIVE && !holdings_may_claim(subscription))
         receive_activity(subscription, false); /* the next leader may choose another one */
-    if (subscription->session->vhost && !wants_to_be_told(subscription) && begin_move(subscription))
+    if (goes_on && begin_move(subscription))
         return;
     subscription->session->events->cancelled(subscription);
     session_free_subscription(subscription);
@@ -351,6 +387,9 @@ static void take_message(struct get *get, struct broker_shard *here, struct queu
     queue_touch(queue);
     if (!get->found)
         return;
+    get->epoch = claims_epoch_of(queue);
+    if (get->epoch != 0)
+        get->name = queue_copy_name(queue, get->position);
     if (here->shard->id != get->operation.origin)
         message_export(here->shard, &here->queues.descriptors, &get->message);
 }
@@ -380,6 +419,8 @@ static void got_far(struct operation *operation, struct broker_shard *here,
     get->found = answer->found;
     get->message = answer->message;
     get->position = answer->position;
+    get->name = answer->name;
+    get->epoch = answer->standing.epoch;
     get->message_count = answer->messages;
     if (get->found)
         message_export(here->shard, &here->queues.descriptors, &get->message);

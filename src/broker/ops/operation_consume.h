@@ -18,6 +18,8 @@ struct consume {
     bool needs_credit; /* nothing is delivered before places_set_credit */
     int32_t priority;
     uint32_t prefetch;
+    /* What an earlier leader has granted, with the epoch 0 for a new consumer; as a result, what this leader grants. */
+    struct consumer_standing standing;
 
     struct subscription *subscription; /* result: the new one; NULL when refused */
 
@@ -46,7 +48,9 @@ struct get {
     struct message message; /* when found; `done` takes its reference */
     uint64_t position;
     struct queue_ref queue;
-    uint32_t message_count; /* that are ready behind it */
+    struct message_name name; /* in a replicated queue ... */
+    uint32_t epoch;           /* ... whose leader has this epoch */
+    uint32_t message_count;   /* that are ready behind it */
 };
 
 /* Does the requester behind a direct reply-to address still wait? 404 when not. */

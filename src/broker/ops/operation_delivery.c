@@ -2,6 +2,7 @@
 /* Probing a consumer, and annotating a delivery, on the shard or node of the queue. */
 #include "broker/ops/operation_delivery.h"
 
+#include "broker/remote/holdings.h"
 #include "broker/session/far.h"
 #include "broker/state/peers.h"
 #include "core/queue/classic/annotations.h"
@@ -87,7 +88,8 @@ void session_annotate(struct session *session, uint64_t tag, struct str annotati
     struct annotate request = {.annotations = annotations};
     struct annotate *annotate;
 
-    if (!ledger_find(&session->ledger, tag, &request.delivery))
+    if (!ledger_find(&session->ledger, tag, &request.delivery) ||
+        !holdings_locate(session, &request.delivery))
         return;
     annotate = operation_new(session->broker, &request, sizeof request, annotations.len);
     operation_keep(&annotate->operation, &annotate->annotations);

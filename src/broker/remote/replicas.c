@@ -4,6 +4,7 @@
 #include "broker/limits/meter.h"
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
+#include "broker/remote/holdings.h"
 #include "broker/remote/replicas_internal.h"
 #include "broker/remote/senders.h"
 #include "broker/state/names.h"
@@ -140,6 +141,11 @@ static bool has_older_nodes(struct replica_host *host)
     return peers_have_older(replicas_of(host)->here->node, PEER_VERSION_0_8);
 }
 
+static bool has_consumer_claims(struct replica_host *host)
+{
+    return !peers_have_older(replicas_of(host)->here->node, PEER_VERSION_0_12);
+}
+
 static bool is_known_everywhere(struct replica *replica)
 {
     return peers_have_seen(replicas_of(replica->host)->here->node, replica->place);
@@ -175,6 +181,8 @@ static const struct replica_events events = {
     .resumed = on_resumed,
     .abandoned = on_abandoned,
     .has_older_nodes = has_older_nodes,
+    .has_consumer_claims = has_consumer_claims,
+    .make_claims = holdings_make_claims,
     .may_rescue = replicas_may_rescue,
     .rescue = replicas_rescue,
     .rescued = replicas_rescued,

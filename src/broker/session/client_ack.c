@@ -139,6 +139,8 @@ static void acknowledge_run(const struct ledger_run *run, void *context)
                           run->queue.shard != node_link_shard(here->node) &&
                           here->stage.transaction == 0;
 
+    if (session_settles_held(session, run, QUEUE_SETTLE_ACK))
+        return;
     if (is_stored_here && publishes_are_safe(&session->connection->safety))
         take_step(session, run, ACK_COUNTED);
     else if (is_stored_here && needs_fence(session, run))

@@ -11,6 +11,7 @@
 #include "broker/state/names.h"
 #include "broker/state/peers.h"
 #include "core/queue/model/consumer.h"
+#include "core/queue/replica/copy.h"
 
 #include <stdio.h>
 
@@ -34,9 +35,31 @@ HOT void session_deliver(struct subscription *subscription, struct message *mess
     session->events->deliver(subscription, message, tag);
 }
 
+/* It is kept out of its callers, so that deliveries of other queues need no stack frame for it. */
+static __attribute__((noinline)) void deliver_named(struct subscription *subscription,
+                                                    struct message *message, uint64_t position,
+                                                    struct message_name name)
+{
+    subscription->delivered = name;
+    if (name.epoch != 0)
+        subscription->session->broker->observer->named_delivery(
+            subscription, name, position, (message->flags & MESSAGE_REDELIVERED) != 0);
+    session_deliver(subscription, message, position);
+}
+
+static __attribute__((noinline)) void deliver_replicated(struct consumer *consumer,
+                                                         struct message *message, uint64_t position)
+{
+    deliver_named(consumer->owner.context, message, position,
+                  queue_copy_name(consumer->queue, position));
+}
+
 static HOT void deliver_local(struct consumer *consumer, struct message *message, uint64_t position)
 {
-    session_deliver(consumer->owner.context, message, position);
+    if (UNLIKELY(consumer->queue->copy != NULL))
+        deliver_replicated(consumer, message, position);
+    else
+        session_deliver(consumer->owner.context, message, position);
 }
 
 static void tell_lost(struct subscription *subscription)
@@ -79,7 +102,10 @@ const struct consumer_events local_consumer_events = {
 
 static void deliver_remote(struct consumer *consumer, struct message *message, uint64_t position)
 {
-    mail_deliver(broker_of(consumer->queue->host->shard), &consumer->owner, message, position);
+    const struct queue *queue = consumer->queue;
+
+    mail_deliver(broker_of(queue->host->shard), &consumer->owner, message, position,
+                 queue->copy ? queue_copy_name(queue, position) : (struct message_name){0});
 }
 
 static void cancelled_remote(struct consumer *consumer)
@@ -123,7 +149,8 @@ static void give_back(struct subscription *subscription, uint64_t position)
     mail_settle(subscription->session->broker, &run, QUEUE_SETTLE_RETURN);
 }
 
-void receive_delivery(struct subscription *subscription, struct message *message, uint64_t position)
+void receive_delivery(struct subscription *subscription, struct message *message, uint64_t position,
+                      struct message_name name)
 {
     bool is_closing = (subscription->session->gate & GATE_CLOSING) != 0;
 
@@ -133,7 +160,9 @@ void receive_delivery(struct subscription *subscription, struct message *message
         return;
     }
     /* Without acks the queue has forgotten it: until the channel ends the client gets it. */
-    if (!is_closing)
+    if (!is_closing && UNLIKELY(name.epoch != 0))
+        deliver_named(subscription, message, position, name);
+    else if (!is_closing)
         session_deliver(subscription, message, position);
     places_refill(subscription);
 }

@@ -12,8 +12,8 @@ extern const uint8_t remote_consumer_gate; /* always open: `window` limits those
 
 /* A delivery from a queue of another shard. `message` is borrowed. The subscription is alive: it ends
  * after the queue's shard has answered its cancel, and mail keeps its order. */
-void receive_delivery(struct subscription *subscription, struct message *message,
-                      uint64_t position);
+void receive_delivery(struct subscription *subscription, struct message *message, uint64_t position,
+                      struct message_name name);
 /* A queue of another shard ended, and with it this consumer. */
 void receive_cancel(struct broker_shard *here, uint32_t slot, uint32_t generation,
                     uint32_t subscription);

@@ -34,6 +34,7 @@ enum far_kind {
     FAR_STREAM,        /* its facts; `tag` is the name that is asked for */
     FAR_PROBE,         /* the messages for a consumer; `consumers` is 1 if it is active */
     FAR_ANNOTATE,      /* nothing; `arguments` are the annotations */
+    FAR_CLAIM,         /* the answers in `claims`, and `standing` (remote/claim_request.h) */
     FAR_KINDS,
 };
 
@@ -53,10 +54,14 @@ struct far_question {
     struct str tag;
     struct str arguments;
     const struct consumer_owner *owner; /* FAR_CONSUME: who gets the deliveries */
-    struct consumer_ref consumer;       /* FAR_CANCEL, FAR_PROBE, FAR_ANNOTATE */
-    uint64_t position;                  /* FAR_ANNOTATE */
-    uint64_t transaction;               /* FAR_BARRIER: it ends this one; or 0 */
-    uint32_t home;                      /* FAR_REPLY_ADDRESS: the node; `name` is the address */
+    struct consumer_ref consumer;       /* FAR_CANCEL, FAR_PROBE, FAR_ANNOTATE, FAR_CLAIM */
+    uint64_t position; /* FAR_ANNOTATE; FAR_CLAIM: the lowest that is to be committed */
+    struct consumer_standing
+        standing;                  /* FAR_CONSUME, FAR_CLAIM: what is claimed; epoch 0: nothing */
+    struct delivery_claim *claims; /* FAR_CLAIM: the operation's */
+    uint32_t claim_count;
+    uint64_t transaction; /* FAR_BARRIER: it ends this one; or 0 */
+    uint32_t home;        /* FAR_REPLY_ADDRESS: the node; `name` is the address */
 };
 
 /* Of a question that was not refused (operation->refusal). */
@@ -69,6 +74,9 @@ struct far_answer {
     bool found;
     struct message message; /* when found: the asker takes its reference */
     uint64_t position;      /* for settling it */
+    struct message_name name;
+    /* Of a replicated queue. FAR_GET has only the epoch; with FAR_CLAIM is_kept says that the settles are committed. */
+    struct consumer_standing standing;
 };
 
 typedef void far_answered(struct operation *operation, struct broker_shard *here,

@@ -45,6 +45,8 @@ struct publish_mail {
 
 struct deliver_mail {
     struct mail_header header;
+    uint32_t name_epoch; /* the parts of a struct message_name, whose padding has no room here */
+    uint64_t name_sequence;
     struct subscription *subscription;
     uint64_t position;
     struct message message;
@@ -288,7 +290,7 @@ static void on_confirm(struct broker_shard *broker, const struct confirm_mail *m
 /* ---- deliveries and what comes back ---- */
 
 void mail_deliver(struct broker_shard *from, const struct consumer_owner *owner,
-                  struct message *message, uint64_t position)
+                  struct message *message, uint64_t position, struct message_name name)
 {
     struct message copy = message_reference(from->shard, message);
     struct deliver_mail *mail;
@@ -297,6 +299,8 @@ void mail_deliver(struct broker_shard *from, const struct consumer_owner *owner,
     mail = put(from, owner->shard, MAIL_DELIVER);
     mail->subscription = owner->context;
     mail->position = position;
+    mail->name_epoch = name.epoch;
+    mail->name_sequence = name.sequence;
     mail->message = copy;
 }
 
@@ -305,7 +309,8 @@ static void on_deliver(struct broker_shard *broker, const struct deliver_mail *m
     struct message message = mail->message;
 
     message_import(&broker->queues.descriptors, &message);
-    receive_delivery(mail->subscription, &message, mail->position);
+    receive_delivery(mail->subscription, &message, mail->position,
+                     (struct message_name){mail->name_sequence, mail->name_epoch});
     message_unref(broker->shard, &broker->queues.descriptors, &message);
 }
 

@@ -17,7 +17,7 @@ void mail_publish(struct broker_shard *broker, const struct publish_part *part,
                   const struct queue_ref *queue, struct message *message);
 /* A delivery to a consumer of another shard. */
 void mail_deliver(struct broker_shard *from, const struct consumer_owner *owner,
-                  struct message *message, uint64_t position);
+                  struct message *message, uint64_t position, struct message_name name);
 void mail_settle(struct broker_shard *from, const struct ledger_run *run,
                  enum queue_settle_how how);
 void mail_acknowledge(struct broker_shard *from, const struct ledger_run *run, enum ack_step step);

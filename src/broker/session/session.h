@@ -45,8 +45,8 @@ struct session_events {
     void (*returned)(struct subscription *subscription, uint32_t places);
 };
 
-/* What the folders above this one do in the life of each session (node/services.c). All members are set, and none is
- * called for a message. */
+/* What the folders above this one do in the life of each session (node/services.c). All members are set. Only the
+ * last two are called for a message, and only with a replicated queue (remote/holdings.h). */
 struct session_observer {
     void (*attached)(struct session *session);     /* it is new on this shard, or has moved here */
     void (*opened)(const struct session *session); /* a client has opened it */
@@ -54,12 +54,18 @@ struct session_observer {
     void (*consumer_ending)(const struct subscription *subscription);
     /* The queue has ended the consumer: the subscription goes on at the queue's next leader, or ends. */
     void (*consumer_lost)(struct subscription *subscription);
+    /* The session's next delivery is this message. */
+    void (*named_delivery)(struct subscription *subscription, struct message_name name,
+                           uint64_t position, bool is_redelivered);
+    /* For a session with `holdings`. True: it has settled the run, wherever the queue's leader is now. */
+    bool (*settles)(struct session *session, const struct ledger_run *run,
+                    enum queue_settle_how how);
 };
 
 /* Of a subscription whose client does not count deliveries. */
 #define NO_CREDIT UINT32_MAX
 
-/* Only quorum queues with a single active consumer tell it. */
+/* Only quorum and mirrored queues with a single active consumer tell it. */
 enum activity { ACTIVITY_UNKNOWN, ACTIVITY_WAITING, ACTIVITY_ACTIVE };
 
 /* One consumer, as its session sees it.
@@ -93,7 +99,10 @@ struct subscription {
     struct list to_lend;      /* on session->places.to_lend */
     struct list namesakes;    /* subscriptions.c */
     struct list peers;        /* a ring of the session's subscriptions to the same queue */
-    void *context;            /* the protocol's */
+    struct consumer_standing standing; /* at a replicated queue's leader; `activity` has the rest */
+    struct message_name delivered;     /* of its last delivery, if that had a name */
+    struct holding *holding;           /* remote/holdings.h; NULL: it has none */
+    void *context;                     /* the protocol's */
     char names[];
 };
 
@@ -199,12 +208,13 @@ struct session {
     uint64_t reply_token;
     struct route_cache *route; /* heap; NULL until the first publish */
     struct session_counts counts;
-    struct published *published;  /* published.h; NULL: nothing was sampled */
-    struct history *history;      /* of what it has counted; NULL: it never did anything */
-    struct list link;             /* on connection->sessions */
-    struct session_trace *trace;  /* trace.h; NULL: nobody wants copies */
-    struct leases *leases;        /* lease.h; NULL: none */
-    uint64_t over_quota_until_ms; /* throttle.h */
+    struct published *published;       /* published.h; NULL: nothing was sampled */
+    struct history *history;           /* of what it has counted; NULL: it never did anything */
+    struct list link;                  /* on connection->sessions */
+    struct session_trace *trace;       /* trace.h; NULL: nobody wants copies */
+    struct leases *leases;             /* lease.h; NULL: none */
+    struct session_holdings *holdings; /* remote/holdings.h; NULL: it never had any */
+    uint64_t over_quota_until_ms;      /* throttle.h */
 };
 
 /* Begin a session in the caller's storage. */
@@ -288,6 +298,13 @@ void session_settle_range(struct session *session, uint64_t tag, uint32_t count,
 void session_recover(struct session *session, enum queue_settle_how how);
 /* Open or close the gate for one reason; on opening the consumers' queues look again. */
 void session_set_gate(struct session *session, enum consumer_gate reason, bool closed);
+/* True: the run is of a replicated queue, and is settled. */
+static inline bool session_settles_held(struct session *session, const struct ledger_run *run,
+                                        enum queue_settle_how how)
+{
+    return UNLIKELY(session->holdings != NULL) &&
+           session->broker->observer->settles(session, run, how);
+}
 /* A run of deliveries is settled at its queue, wherever that is. */
 void session_settle_run(struct session *session, const struct ledger_run *run,
                         enum queue_settle_how how);

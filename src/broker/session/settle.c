@@ -22,6 +22,8 @@ void settle_run(struct broker_shard *here, const struct ledger_run *run, enum qu
 void session_settle_run(struct session *session, const struct ledger_run *run,
                         enum queue_settle_how how)
 {
+    if (session_settles_held(session, run, how))
+        return;
     places_free(session, run);
     if (run->queue.shard != session->broker->shard->id)
         session->touched |= 1ULL << run->queue.shard;

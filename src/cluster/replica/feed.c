@@ -297,6 +297,7 @@ static uint8_t seal_flags(const struct feed *feed)
     const struct replica *replica = feed->replica;
 
     return (feed->has_caught_up && !replica->is_newcomer ? NOTE_IS_WHOLE : 0) |
+           (replica->copy.awaits_claims ? NOTE_AWAITS_CLAIMS : 0) |
            (replica->had_consumer ? NOTE_HAD_CONSUMER : 0) |
            (feed->sent_recorded != 0 && !feed_misses_messages(feed) ? NOTE_HAS_ROUND : 0);
 }

@@ -148,6 +148,8 @@ static void on_seal(struct replica *replica, const struct replica_note *note)
     ack.kind = NOTE_ACK;
     host_send_when_durable(replica->host, replica->following.peer->node, &ack,
                            OBEYS(replica, RULE_SYNCACK) ? lsn : 0);
+    if (!(note->flags & NOTE_AWAITS_CLAIMS))
+        replica->delivered_epoch = replica->epoch; /* rule 43 */
     replica->has_followed = true;
     replica->had_consumer |= (note->flags & NOTE_HAD_CONSUMER) != 0;
     replica->election.tries = 0;

@@ -11,7 +11,7 @@
 
 /* When no publish has come for so long, none is on its way any more. */
 #define SILENCE_MS 50U
-/* So long consumers may take to acknowledge what they have. The rest is delivered again. */
+/* While consumers cannot claim, they may take so long to acknowledge what they have. The rest is delivered again. */
 #define ACKS_MS 500U
 /* So long all nodes may take to learn of the move. */
 #define DRAIN_MS 3000U
@@ -23,19 +23,26 @@ static bool can_lead(const struct leader *leader, uint32_t node)
     return feed && feed->state == FEED_MATCHED && group_copy_of(&leader->replica->group, node) != 0;
 }
 
+/* The clients of a node that stops cannot claim for long. */
+static bool keeps_consumers(struct replica_host *host)
+{
+    return !host->is_leaving && host->events->has_consumer_claims(host);
+}
+
 static bool is_drained(struct leader *leader)
 {
     struct replica *replica = leader->replica;
     uint64_t now_ms = host_now(replica->host);
 
-    if (!replica->group.is_moving)
+    if (!replica->group.is_moving || replica->copy.awaits_claims)
         return false;
     if (!replica->host->events->is_known_everywhere(replica))
         leader->published_ms = now_ms;
     if (now_ms >= replica->group_ms + DRAIN_MS)
         return true;
     return now_ms >= MAX(leader->published_ms, replica->group_ms) + SILENCE_MS &&
-           (queue_count(replica->queue).unacked == 0 || now_ms >= leader->handover_ms + ACKS_MS);
+           (keeps_consumers(replica->host) || queue_count(replica->queue).unacked == 0 ||
+            now_ms >= leader->handover_ms + ACKS_MS);
 }
 
 static void propose_successor(struct leader *leader, const struct feed *successor)

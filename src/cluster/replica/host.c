@@ -154,6 +154,8 @@ void replica_host_receive(struct replica_host *host, uint32_t node, struct repli
         on_beat(host, peer, note);
     else if (note->kind == NOTE_ECHO)
         on_echo(host, peer, note);
+    else if (takes_part && (note->kind == NOTE_ASK_CLAIMS || note->kind == NOTE_CLAIMED))
+        consumer_claims_receive(replica, node, note);
     else if (takes_part && note_is_from_leader(note))
         is_taken = follower_receive(replica, peer, note, message);
     else if (takes_part)

@@ -32,7 +32,7 @@ struct replica_peer {
     struct list waiting;  /* feeds that wait until `in_flight` falls */
 };
 
-/* All set; called on the host's shard. None of them may call back into a replica, but `plan`. */
+/* All set; called on the host's shard. None of them may call back into a replica, but `plan` and `make_claims`. */
 struct replica_events {
     /* `message` is borrowed; NULL unless note_has_message. */
     void (*send)(struct replica_host *host, uint32_t node, const struct replica_note *note,
@@ -59,6 +59,10 @@ struct replica_events {
     void (*abandoned)(struct replica *replica);
     /* Does a node run a version that knows nothing of the history of copies? */
     bool (*has_older_nodes)(struct replica_host *host);
+    /* Do all nodes run a version whose consumers claim what they hold? */
+    bool (*has_consumer_claims)(struct replica_host *host);
+    /* Have this node's consumers claim from the leader of `epoch`; then call replica_claims_made. */
+    void (*make_claims)(struct replica *replica, uint32_t epoch);
     /* Rule 32. Can the rescue queue of this replica take a batch now? If not, the replica asks again. */
     bool (*may_rescue)(struct replica *replica);
     /* Put a message, which is borrowed, into that queue. replica_rescued answers for all that came in one turn. */

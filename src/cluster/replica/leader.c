@@ -78,6 +78,9 @@ static bool may_deliver(struct leader *leader)
 
     if (leader->handover != HANDOVER_NONE || leader->wants_end)
         return false;
+    if (replica->copy.awaits_claims ||
+        leader->committed < leader->claims.end_round) /* rules 40 and 43 */
+        return false;
     if (leader->committed < leader->first_round && OBEYS(replica, RULE_WHOLE)) /* rule 22 */
         return false;
     for (uint32_t i = 0; i < leader->feed_count && OBEYS(replica, RULE_FRESH); i++)
@@ -375,6 +378,8 @@ void leader_look(struct leader *leader)
     commit(leader);
     if (gathers && leader->rounds.count == 0)
         replica_mark_dirty(leader->replica);
+    if (UNLIKELY(leader->replica->copy.awaits_claims))
+        consumer_claims_look(leader);
     history_look(leader);
     stall_look(leader);
     handover_to_fuller_copy(leader);
@@ -430,6 +435,7 @@ void leader_free(struct leader *leader)
     leader->replica->leader = NULL;
     mem_free(leader->rounds.items);
     mem_free(leader->senders.items);
+    mem_free(leader->claims.answered.items);
     mem_free(leader);
 }
 

@@ -41,6 +41,9 @@ enum note_kind {
     NOTE_RESCUE, /* I never had your messages from `first` on: rescue them, then answer HELLO again; `value` 1: some are committed */
     NOTE_RESIGN, /* my disk hangs: ask for the lead */
     NOTE_UNWITNESSED, /* the next GAP is unwitnessed, and begins at the sequence `first` of `lane` */
+    /* Since version 9 of the protocol, between a leader and any node (consumer_claims.c). */
+    NOTE_ASK_CLAIMS, /* from the leader: have your consumers claim what they hold */
+    NOTE_CLAIMED,    /* the answer, with that leader's epoch: they have */
     NOTE_KINDS,
 };
 
@@ -50,9 +53,10 @@ enum note_flag {
         1 << 0, /* the copy has not been whole since it was made, or since its node started */
     NOTE_MAY_HAVE_LOST = 1 << 1, /* a message that it lacks need not be settled: see match.c */
     /* Of NOTE_SEAL. */
-    NOTE_IS_WHOLE = 1 << 2,     /* you were sent all messages that I have */
-    NOTE_HAD_CONSUMER = 1 << 3, /* an auto-delete queue ends when it has none now */
-    NOTE_HAS_ROUND = 1 << 4,    /* your history has reached the round `end` */
+    NOTE_IS_WHOLE = 1 << 2,      /* you were sent all messages that I have */
+    NOTE_HAD_CONSUMER = 1 << 3,  /* an auto-delete queue ends when it has none now */
+    NOTE_HAS_ROUND = 1 << 4,     /* your history has reached the round `end` */
+    NOTE_AWAITS_CLAIMS = 1 << 0, /* I have delivered nothing in this epoch (consumer_claims.c) */
     /* Of NOTE_HELLO and NOTE_STATE. */
     NOTE_KNOWS_HISTORY = 1 << 5, /* the sender's version keeps the history of copies */
     /* Of NOTE_STATE. */
@@ -80,7 +84,8 @@ static inline bool note_is_of_receipt(const struct replica_note *note)
 
 static inline bool note_is_from_leader(const struct replica_note *note)
 {
-    return note->kind < NOTE_ECHO || (note->kind > NOTE_REFUSED && note->kind != NOTE_ROUNDS);
+    return note->kind < NOTE_ECHO ||
+           (note->kind > NOTE_REFUSED && note->kind != NOTE_ROUNDS && note->kind != NOTE_CLAIMED);
 }
 
 static inline bool note_has_message(const struct replica_note *note)

@@ -151,6 +151,7 @@ static void take_lead(struct replica *replica, bool was_claimed)
         replica->may_be_old = false;
     rescue_cancel(replica);
     leader_begin(replica);
+    consumer_claims_begin(replica->leader);
 }
 
 void replica_set_group(struct replica *replica, const struct replica_group *group)
@@ -162,6 +163,9 @@ void replica_set_group(struct replica *replica, const struct replica_group *grou
 
     if (group->revision <= replica->group.revision || replica->queue->state == QUEUE_DELETING)
         return;
+    if (group_copy_of(&replica->group, replica->host->node) ==
+        0) /* rule 43: it may have missed marks */
+        replica->delivered_epoch = MAX(replica->delivered_epoch, replica->group.epoch);
     replica->group = *group;
     replica->group_ms = host_now(replica->host);
     forget_proposal(replica);
@@ -232,6 +236,7 @@ struct replica *replica_open(struct replica_host *host, struct queue *queue,
     struct replica *replica = replica_new(host, queue, policy);
 
     replica->is_newcomer = true;
+    replica->delivered_epoch = group->epoch;
     replica->may_be_old = queue->settings.durable;
     if (host->was_damaged)
         copy_history_forget(queue);

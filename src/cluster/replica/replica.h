@@ -61,6 +61,12 @@ struct replica {
         uint64_t due_ms; /* when it asks to lead; 0: there is a leader */
         uint32_t tries;  /* since the queue last worked */
     } election;
+    uint32_t delivered_epoch; /* the last whose leader may have delivered, as far as it knows */
+    struct {
+        uint32_t epoch; /* the newest whose leader has asked for this node's claims */
+        uint32_t leader;
+        bool is_done;
+    } claiming;
 };
 
 /* NULL: the queue is not replicated. */
@@ -90,6 +96,24 @@ bool replica_end(struct replica *replica);
 
 /* The outcome of the last batch that was given to replica_events.rescue. */
 void replica_rescued(struct replica *replica, bool is_safe);
+
+/* ---- consumers claim what an earlier leader gave them (consumer_claims.c) ---- */
+
+enum claim_time {
+    CLAIM_IS_EARLY, /* ask again after replica_events.resumed */
+    CLAIM_IS_IN_TIME,
+    CLAIM_IS_LATE,
+};
+
+/* `epoch` is that of the last leader that has recognised what is claimed. */
+enum claim_time replica_claim_time(const struct replica *replica, uint32_t epoch);
+/* Fills the answers of claims that are not early. `consumer` is NULL for deliveries whose consumer has ended, or had none. */
+void replica_decide_claims(struct replica *replica, uint32_t epoch, struct consumer *consumer,
+                           struct delivery_claim *claims, uint32_t count);
+/* The answer to replica_events.make_claims. */
+void replica_claims_made(struct replica *replica, uint32_t epoch);
+/* Returns a round of the leader with whose commit no later leader will have the messages that were settled so far. */
+lsn_t replica_commit_settles(struct replica *replica);
 
 /* ---- what operators ask of a leader (control.c). All only begin it: the group shows the outcome ---- */
 

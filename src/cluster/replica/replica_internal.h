@@ -120,6 +120,13 @@ struct leader_stall {
     uint32_t tries;
 };
 
+/* consumer_claims.c. */
+struct leader_claims {
+    struct ring answered; /* of uint32_t: the nodes whose consumers have claimed */
+    uint64_t next_question_ms;
+    uint64_t end_round; /* its seal tells the members that no more claims are taken */
+};
+
 /* handover.c draws them. */
 enum handover_step { HANDOVER_NONE, HANDOVER_DRAINING, HANDOVER_CLOSED };
 
@@ -132,6 +139,7 @@ struct leader {
     struct round_id inherited; /* what its copy had reached when it won */
     struct leader_history history;
     struct leader_stall stall;
+    struct leader_claims claims;
     uint64_t whole_round; /* after a restart: nothing commits before the members have this one */
     uint64_t committed;
     uint64_t committed_ms;
@@ -177,11 +185,6 @@ static inline uint32_t replica_lane_count(const struct replica *replica)
     if (stream_of(replica->queue))
         return 1; /* its tape */
     return replica->queue->lane_count + (replica->queue->delayed != NULL);
-}
-
-static inline uint32_t epoch_of_term(uint64_t term)
-{
-    return (uint32_t)(term >> 32);
 }
 
 static inline void replica_mark_dirty(struct replica *replica)
@@ -258,6 +261,16 @@ void members_note_checked(struct feed *feed);
 bool members_awaits(const struct feed *feed);
 void handover_look(struct leader *leader);
 void handover_to_fuller_copy(struct leader *leader);
+
+/* ---- consumer_claims.c ---- */
+
+/* The leader follows another one, so it awaits claims if the cluster has them. */
+void consumer_claims_begin(struct leader *leader);
+/* Only while it awaits claims. */
+void consumer_claims_look(struct leader *leader);
+/* For ASK_CLAIMS and CLAIMED. */
+void consumer_claims_receive(struct replica *replica, uint32_t node,
+                             const struct replica_note *note);
 
 /* ---- feed.c, match.c ---- */
 

@@ -61,6 +61,7 @@ sources += files(
   'paging/set_aside.c',
   'paging/spill.c',
   'replica/copy.c',
+  'replica/copy_claim.c',
   'replica/copy_edit.c',
   'replica/copy_history.c',
   'replica/copy_read.c',

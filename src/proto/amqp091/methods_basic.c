@@ -6,6 +6,7 @@
 #include "broker/exchange/divided.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/policy/arguments.h"
+#include "broker/remote/holdings.h"
 #include "broker/session/client_ack.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
@@ -239,6 +240,9 @@ static void send_message(struct amqp_channel *channel, struct get *get)
         session->counts.got++;
     if (!get->no_ack) {
         ledger_add(&session->ledger, ok.delivery_tag, get->queue, nobody, get->position);
+        holdings_note_get(
+            session, &(struct ledger_run){ok.delivery_tag, get->position, get->queue, nobody, 1},
+            get->name, get->epoch, ok.redelivered);
         client_note_consuming(session->connection);
     }
     if (channel->state != CHANNEL_OPEN || channel->conn->stream.fd == -1)

@@ -54,7 +54,8 @@ static void return_surplus(struct amqp10_link *link)
 void outgoing_tell_activity(struct amqp10_link *link)
 {
     struct outgoing *out = &link->out;
-    uint8_t activity = out->subscription ? out->subscription->activity : ACTIVITY_UNKNOWN;
+    bool is_told = out->subscription && out->subscription->queue.type == QUEUE_QUORUM;
+    uint8_t activity = is_told ? out->subscription->activity : ACTIVITY_UNKNOWN;
 
     if (activity == ACTIVITY_UNKNOWN || activity == out->told_activity || !out->has_flow ||
         out->review.echoes || out->review.drains || !amqp10_link_is_up(link))

@@ -90,12 +90,14 @@ static void return_delivery(struct peer_client *client, uint64_t tag)
                    &(struct peer_note){.how = QUEUE_SETTLE_RETURN, .count = 1, .number = tag});
 }
 
-static HOT enum link_progress on_deliver(struct peer_client *client, struct cursor *in)
+static HOT enum link_progress on_deliver(struct peer_client *client, struct cursor *in,
+                                         bool is_named)
 {
     struct peer_links *links = client->links;
     struct broker_shard *here = links->here;
     struct far_consumer *consumer = slot_table_get(&links->consumers, cursor_u32(in));
     uint64_t tag = cursor_u64(in);
+    const struct message_name name = is_named ? peer_name_read(in) : (struct message_name){0};
     struct peer_message read;
     struct message message;
 
@@ -103,7 +105,7 @@ static HOT enum link_progress on_deliver(struct peer_client *client, struct curs
         return LINK_BROKEN;
     client->last = client->base + tag;
     if (LIKELY(consumer && consumer->client == client))
-        mail_deliver(here, &consumer->owner, &message, client->last);
+        mail_deliver(here, &consumer->owner, &message, client->last, name);
     else
         return_delivery(client, tag);
     message_unref(here->shard, &here->queues.descriptors, &message);
@@ -163,8 +165,8 @@ static HOT enum link_progress on_frame(struct peer_link *link, enum peer_frame t
 {
     struct peer_client *client = CONTAINER_OF(link, struct peer_client, wire);
 
-    if (LIKELY(type == PEER_DELIVER))
-        return on_deliver(client, in);
+    if (LIKELY(type == PEER_DELIVER || type == PEER_DELIVER_NAMED))
+        return on_deliver(client, in, type == PEER_DELIVER_NAMED);
     if (type == PEER_REPLICA)
         return replication_on_answer(client, in);
     if (type == PEER_ANSWER)

@@ -153,11 +153,46 @@ HOT bool peer_image_is_whole(struct str image, uint16_t names_len, uint8_t flags
 
 /* ---- questions and answers ---- */
 
+void peer_standing_write(struct writer *w, const struct consumer_standing *standing)
+{
+    writer_u32(w, standing->epoch);
+    writer_u32(w, standing->seniority);
+    writer_u8(w, (uint8_t)(standing->is_active | standing->is_kept << 1));
+}
+
+struct consumer_standing peer_standing_read(struct cursor *in)
+{
+    struct consumer_standing standing = {.epoch = cursor_u32(in)};
+    uint8_t flags;
+
+    standing.seniority = cursor_u32(in);
+    flags = cursor_u8(in);
+    standing.is_active = (flags & 1) != 0;
+    standing.is_kept = (flags & 2) != 0;
+    return standing;
+}
+
+void peer_name_write(struct writer *w, struct message_name name)
+{
+    writer_u64(w, name.sequence);
+    writer_u32(w, name.epoch);
+}
+
+struct message_name peer_name_read(struct cursor *in)
+{
+    struct message_name name = {.sequence = cursor_u64(in)};
+
+    name.epoch = cursor_u32(in);
+    return name;
+}
+
 void peer_question_write(struct writer *w, const struct peer_question *question)
 {
+    bool has_standing = (question->flags & PEER_HAS_STANDING) != 0;
+
     peer_frame_begin(w, PEER_QUESTION,
                      26 + 3 + question->vhost.len + question->queue.len + question->tag.len + 4 +
-                         question->arguments.len);
+                         question->arguments.len + (has_standing ? PEER_STANDING_BYTES : 0));
     writer_u32(w, question->id);
     writer_u8(w, question->kind);
     writer_u8(w, question->flags);
@@ -169,6 +204,8 @@ void peer_question_write(struct writer *w, const struct peer_question *question)
     writer_shortstr(w, question->queue);
     writer_shortstr(w, question->tag);
     writer_longstr(w, question->arguments);
+    if (has_standing)
+        peer_standing_write(w, &question->standing);
 }
 
 int peer_question_read(struct cursor *in, struct peer_question *out)
@@ -184,6 +221,8 @@ int peer_question_read(struct cursor *in, struct peer_question *out)
     out->queue = cursor_shortstr(in);
     out->tag = cursor_shortstr(in);
     out->arguments = cursor_longstr(in);
+    out->standing =
+        out->flags & PEER_HAS_STANDING ? peer_standing_read(in) : (struct consumer_standing){0};
     return cursor_is_done(in) ? 0 : ERR_CORRUPT;
 }
 

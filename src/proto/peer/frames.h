@@ -6,6 +6,7 @@
 #include "base/cursor.h"
 #include "cluster/replica/note.h"
 #include "core/message.h"
+#include "core/queue/model/claim.h"
 #include "core/refusal.h"
 #include "core/sender.h"
 #include "core/stream/requests.h"
@@ -42,6 +43,7 @@
  *     PUBLISH_NUMBERED -> queue's incarnation:64 source:64 token:64 number:64 previous:64 floor:64 epoch:32 message
  *                   counted and confirmed like a PUBLISH_SAFELY (broker/remote/publish_numbered.h); since version 6
  *     DELIVER   <-  consumer:32 tag:64 message
+ *     DELIVER_NAMED <- consumer:32 tag:64 sequence:64 epoch:32 message      of a replicated queue; since version 9
  *     REPLY     ->  shard:16 slot:32 generation:32 token:64 message      a direct reply
  *     QUESTION  ->  struct peer_question
  *     ANSWER    <-  struct peer_answer
@@ -84,6 +86,7 @@ enum peer_frame {
     PEER_EPHEMERAL_SEEN,
     PEER_EPHEMERAL_COPY,
     PEER_FULL_SHARE,
+    PEER_DELIVER_NAMED = 56,
 };
 
 #define PEER_VERSION_LOWEST 1U
@@ -99,7 +102,7 @@ enum peer_frame {
 #define PEER_PIECE_MAX (256U * 1024U)
 #define PEER_NOTE_BYTES (PEER_FRAME_HEADER + 17U)
 /* What stands before the image in the frames with messages, at most. */
-#define PEER_MESSAGE_HEAD (PEER_FRAME_HEADER + 18U + 15U)
+#define PEER_MESSAGE_HEAD (PEER_FRAME_HEADER + 24U + 15U)
 #define PEER_QUESTION_MAX (2U * 256U + 64U + 256U)
 
 enum peer_state {
@@ -141,6 +144,9 @@ enum peer_question_flag {
     PEER_IF_UNUSED = 1 << 2,
     PEER_IF_EMPTY = 1 << 3,
     PEER_IS_LEAVING = 1 << 4,
+    /* Since version 9. */
+    PEER_HAS_STANDING = 1 << 5, /* `standing` follows the arguments */
+    PEER_HAS_CONSUMER = 1 << 6, /* FAR_CLAIM: `consumer` is to hold the deliveries */
 };
 
 /* On the wire in this order. */
@@ -155,7 +161,8 @@ struct peer_question {
     struct str vhost; /* these are short strings, but the last a long one */
     struct str queue; /* or the address for direct replies */
     struct str tag;
-    struct str arguments;
+    struct str arguments; /* FAR_CLAIM: for each claim sequence:64 epoch:32 was redelivered:8 */
+    struct consumer_standing standing;
 };
 
 struct peer_answer {
@@ -235,6 +242,16 @@ MUST_CHECK int peer_answer_read(struct cursor *in, struct peer_answer *out);
 /* The `text` of an answer to FAR_STREAM; since version 4. */
 void peer_stream_facts_write(struct writer *w, const struct stream_facts *facts);
 struct stream_facts peer_stream_facts_read(struct str text);
+
+/* Since version 9 the `text` of an answer to FAR_CONSUME is a standing, and that to FAR_GET is a standing and a name. That to
+ * FAR_CLAIM is a standing and a byte for each claim, its outcome; those that are granted have the tags from `tag` on.
+ * The readers set in->failed when the bytes are too few. */
+#define PEER_STANDING_BYTES 9U
+#define PEER_NAME_BYTES 12U
+void peer_standing_write(struct writer *w, const struct consumer_standing *standing);
+struct consumer_standing peer_standing_read(struct cursor *in);
+void peer_name_write(struct writer *w, struct message_name name);
+struct message_name peer_name_read(struct cursor *in);
 
 /* Is `image` one (core/message.h), in all its parts? Who delivers it relies on that. */
 bool peer_image_is_whole(struct str image, uint16_t names_len, uint8_t flags, uint32_t body_bytes);

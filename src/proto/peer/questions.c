@@ -71,6 +71,31 @@ static uint8_t flags_of(const struct far_question *asked)
                      (asked->is_leaving ? PEER_IS_LEAVING : 0));
 }
 
+static uint8_t claim_flags_of(const struct peer_request *question)
+{
+    const struct far_question *asked = &question->asked;
+
+    if (asked->standing.epoch == 0 || question->client->version < PEER_VERSION_0_12)
+        return 0;
+    return (uint8_t)(PEER_HAS_STANDING |
+                     (asked->kind == FAR_CLAIM && asked->consumer.generation != 0
+                          ? PEER_HAS_CONSUMER
+                          : 0));
+}
+
+/* Returns bytes on the heap. */
+static struct str write_claims(const struct far_question *asked)
+{
+    size_t room = asked->claim_count * (PEER_NAME_BYTES + 1UL);
+    struct writer w = writer_of(mem_alloc(room), room);
+
+    for (uint32_t i = 0; i < asked->claim_count; i++) {
+        peer_name_write(&w, asked->claims[i].name);
+        writer_u8(&w, asked->claims[i].was_redelivered);
+    }
+    return writer_text(&w);
+}
+
 static void send_question(const struct peer_request *question)
 {
     const struct far_question *asked = &question->asked;
@@ -78,7 +103,7 @@ static void send_question(const struct peer_request *question)
     struct peer_question wire = {
         .id = question->id,
         .kind = (uint8_t)asked->kind,
-        .flags = flags_of(asked),
+        .flags = flags_of(asked) | claim_flags_of(question),
         .incarnation = asked->kind == FAR_ANNOTATE ? asked->position - question->client->base
                                                    : asked->queue.incarnation,
         .consumer = question->consumer.slot,
@@ -87,9 +112,10 @@ static void send_question(const struct peer_request *question)
         .vhost = asked->vhost,
         .queue = asked->name,
         .tag = asked->tag,
-        .arguments = asked->arguments,
+        .arguments = asked->claim_count > 0 ? write_claims(asked) : asked->arguments,
+        .standing = asked->standing,
     };
-    size_t room = PEER_QUESTION_MAX + asked->arguments.len;
+    size_t room = PEER_QUESTION_MAX + wire.arguments.len;
     uint8_t *bytes = mem_alloc(room);
     struct writer w = writer_of(bytes, room);
 
@@ -97,6 +123,8 @@ static void send_question(const struct peer_request *question)
     peer_question_write(&w, &wire);
     stream_write(stream, bytes, writer_len(&w));
     mem_free(bytes);
+    if (asked->claim_count > 0)
+        str_free(wire.arguments);
 }
 
 static struct peer_request *question_new(struct peer_client *client,
@@ -159,6 +187,10 @@ static bool can_answer(const struct peer_client *client, const struct far_questi
 
     if (is_of_amqp10 && client->version < PEER_VERSION_AMQP10)
         return false;
+    if (asked->kind == FAR_CLAIM)
+        return client->version >= PEER_VERSION_0_12 &&
+               (asked->consumer.generation == 0 ||
+                far_consumer_find(client->links, asked->consumer));
     return !(is_of_amqp10 || asked->kind == FAR_CANCEL) ||
            far_consumer_find(client->links, asked->consumer);
 }
@@ -202,7 +234,8 @@ static bool is_due(const struct peer_request *question)
 /* What the client is told of a change must be true here, too: for that the answer waits. */
 static bool tells_of_change(const struct peer_request *question)
 {
-    return question->answer.is_gone || question->asked.kind == FAR_DELETE;
+    return (question->answer.is_gone && question->asked.kind != FAR_CLAIM) ||
+           question->asked.kind == FAR_DELETE;
 }
 
 /* Without a majority this node's catalog does not get to the place of the answer. True: it waits no more, and is refused if
@@ -262,6 +295,41 @@ static void fill(struct peer_request *question, const struct peer_answer *read)
                STR_ARG(read->text));
 }
 
+/* Settles that were sent over an older link may not have arrived, so this answer says nothing of them. */
+static void read_outcomes(struct peer_request *question, struct cursor *in)
+{
+    const struct far_question *asked = &question->asked;
+    struct peer_client *client = question->client;
+    uint64_t position = question->answer.position;
+
+    question->answer.standing.is_kept &= asked->position > client->base;
+    for (uint32_t i = 0; i < asked->claim_count; i++) {
+        asked->claims[i].outcome = cursor_u8(in);
+        in->failed |= asked->claims[i].outcome > CLAIM_GONE;
+        if (asked->claims[i].outcome != CLAIM_GRANTED)
+            continue;
+        client->last = MAX(client->last, position);
+        asked->claims[i].position = position++;
+    }
+}
+
+/* False: no peer writes this. */
+static bool read_standing(struct peer_request *question, const struct peer_answer *read)
+{
+    enum far_kind kind = question->asked.kind;
+    struct cursor in = cursor_of_str(read->text);
+
+    if (read->code != 0 || read->is_gone ||
+        !(kind == FAR_CLAIM || (read->text.len > 0 && (kind == FAR_CONSUME || kind == FAR_GET))))
+        return true;
+    question->answer.standing = peer_standing_read(&in);
+    if (kind == FAR_GET)
+        question->answer.name = peer_name_read(&in);
+    if (kind == FAR_CLAIM)
+        read_outcomes(question, &in);
+    return cursor_is_done(&in);
+}
+
 enum link_progress question_on_answer(struct peer_client *client, struct cursor *in)
 {
     struct peer_links *links = client->links;
@@ -275,6 +343,8 @@ enum link_progress question_on_answer(struct peer_client *client, struct cursor 
         (read.has_message && question->asked.kind != FAR_GET))
         return LINK_BROKEN;
     fill(question, &read);
+    if (!read_standing(question, &read))
+        return LINK_BROKEN;
     if (read.has_message) {
         if (link_take_message(&client->wire, &read.message, &question->answer.message) != 0)
             return LINK_BROKEN;

@@ -69,6 +69,8 @@ static void send_order(struct peer_client *client, struct batched_note *item)
         return; /* it gets them when it comes back from its upgrade */
     if (item->note.kind > NOTE_ANNOTATE && client->wire.version < PEER_VERSION_0_8)
         return; /* no receipts and no history are kept while such a node is in the cluster */
+    if (item->note.kind == NOTE_ASK_CLAIMS && client->wire.version < PEER_VERSION_0_12)
+        return; /* such a node has joined just now */
     if (note_has_message(&item->note)) {
         send_message(client, item);
         return;

@@ -34,12 +34,17 @@ static uint32_t number_of(const struct subscription *subscription)
 
 static HOT void on_deliver(struct subscription *subscription, struct message *message, uint64_t tag)
 {
-    uint8_t head[12];
+    struct peer_link *wire = &server_of(subscription->session)->wire;
+    bool is_named = subscription->delivered.epoch != 0 && wire->version >= PEER_VERSION_0_12;
+    uint8_t head[12 + PEER_NAME_BYTES];
+    struct writer name = writer_of(head + 12, PEER_NAME_BYTES);
 
     store_u32(head, number_of(subscription));
     store_u64(head + 4, tag);
-    link_send_message(&server_of(subscription->session)->wire, PEER_DELIVER,
-                      str_of(head, sizeof head), message, 0);
+    if (is_named)
+        peer_name_write(&name, subscription->delivered);
+    link_send_message(wire, is_named ? PEER_DELIVER_NAMED : PEER_DELIVER,
+                      str_of(head, 12 + writer_len(&name)), message, 0);
 }
 
 static void on_confirm(struct session *session, uint64_t tag, enum confirm_answer answer)
@@ -85,8 +90,11 @@ static void on_returned(struct subscription *subscription, uint32_t places)
 
 void server_tell_activity(struct subscription *subscription)
 {
+    uint32_t since =
+        subscription->queue.type == QUEUE_QUORUM ? PEER_VERSION_OUTCOMES : PEER_VERSION_0_12;
+
     if (subscription->activity != ACTIVITY_UNKNOWN &&
-        server_of(subscription->session)->wire.version >= PEER_VERSION_OUTCOMES)
+        server_of(subscription->session)->wire.version >= since)
         tell(subscription, PEER_ACTIVITY, subscription->activity == ACTIVITY_ACTIVE);
 }
 

@@ -6,6 +6,8 @@
 #include "broker/ops/operation_delivery.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/operation_stream.h"
+#include "broker/remote/claim_request.h"
+#include "broker/session/places.h"
 #include "proto/peer/server.h"
 
 /* More consumers over one link are none of ours. */
@@ -22,7 +24,7 @@ struct asked {
 
 static void send_answer(struct peer_server *server, const struct peer_answer *answer)
 {
-    uint8_t bytes[PEER_ANSWER_MAX];
+    uint8_t bytes[PEER_ANSWER_MAX + CLAIMS_PER_REQUEST];
     struct writer w = writer_of(bytes, sizeof bytes);
 
     if (!link_is_open(&server->wire))
@@ -47,6 +49,19 @@ static void answer(struct operation *operation, uint32_t first, uint32_t second)
     out.text = str_of(operation->refusal.text, out.code ? strlen(operation->refusal.text) : 0);
     out.first = first;
     out.second = second;
+    send_answer(asked->server, &out);
+    server_question_done(asked->server);
+    mem_free(asked);
+}
+
+/* The operation was not refused, and its answer has this text. */
+static void answer_with(struct operation *operation, uint64_t tag, struct str text)
+{
+    struct asked *asked = operation->context;
+    struct peer_answer out = answer_of(asked->server, asked->id);
+
+    out.tag = tag;
+    out.text = text;
     send_answer(asked->server, &out);
     server_question_done(asked->server);
     mem_free(asked);
@@ -83,17 +98,50 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
     struct subscription *subscription =
         CONTAINER_OF(operation, struct consume, operation)->subscription;
     const struct asked *asked = operation->context;
+    uint8_t standing[PEER_STANDING_BYTES];
+    struct writer w = writer_of(standing, sizeof standing);
     uint32_t *number;
 
-    (void)here;
-    if (subscription) {
-        number = mem_alloc(sizeof *number);
-        *number = asked->consumer;
-        subscription->context = number; /* freed with it */
-        asked->server->consumers[asked->consumer] = subscription;
-        server_tell_activity(subscription);
+    if (!subscription) {
+        on_done(operation, here);
+        return;
     }
-    answer(operation, 0, 0);
+    number = mem_alloc(sizeof *number);
+    *number = asked->consumer;
+    subscription->context = number; /* freed with it */
+    asked->server->consumers[asked->consumer] = subscription;
+    server_tell_activity(subscription);
+    if (asked->server->wire.version >= PEER_VERSION_0_12)
+        peer_standing_write(&w, &subscription->standing);
+    answer_with(operation, 0, writer_text(&w));
+}
+
+/* For the ledger each claim that is granted is a delivery like others: it goes back when the link ends. */
+static void on_claimed(struct operation *operation, struct broker_shard *here)
+{
+    struct claim_request *request = CONTAINER_OF(operation, struct claim_request, operation);
+    struct session *session = &((struct asked *)operation->context)->server->session;
+    uint8_t text[PEER_STANDING_BYTES + CLAIMS_PER_REQUEST];
+    struct writer w = writer_of(text, sizeof text);
+    uint64_t first_tag = session->next_tag + 1;
+
+    peer_standing_write(&w, &(struct consumer_standing){.epoch = request->leader_epoch,
+                                                        .is_kept = request->is_committed});
+    for (uint32_t i = 0; i < request->count; i++) {
+        const struct delivery_claim *claim = &request->claims[i];
+        writer_u8(&w, claim->outcome);
+        if (claim->outcome != CLAIM_GRANTED)
+            continue;
+        ledger_add(&session->ledger, ++session->next_tag, request->queue, request->consumer,
+                   claim->position);
+        if (request->consumer.generation != 0)
+            places_take(session);
+    }
+    mem_free(request->claims);
+    if (operation->refusal.code != 0)
+        on_done(operation, here);
+    else
+        answer_with(operation, first_tag, writer_text(&w));
 }
 
 /* For the ledger it is a delivery like others: it goes back when the link ends. */
@@ -114,11 +162,18 @@ static void on_got(struct operation *operation, struct broker_shard *here)
     struct peer_answer out = answer_of(server, asked->id);
     uint8_t head[PEER_ANSWER_MAX];
     struct writer w = writer_of(head, sizeof head);
+    uint8_t text[PEER_STANDING_BYTES + PEER_NAME_BYTES];
+    struct writer naming = writer_of(text, sizeof text);
 
     if (!get->found) {
         answer(operation, get->message_count, 0);
         return;
     }
+    if (get->epoch != 0 && server->wire.version >= PEER_VERSION_0_12) {
+        peer_standing_write(&naming, &(struct consumer_standing){.epoch = get->epoch});
+        peer_name_write(&naming, get->name);
+    }
+    out.text = writer_text(&naming);
     out.has_message = true;
     out.first = get->message_count;
     out.tag = note_got(&server->session, get);
@@ -133,8 +188,6 @@ static void on_got(struct operation *operation, struct broker_shard *here)
 
 static void on_queried(struct operation *operation, struct broker_shard *here)
 {
-    struct asked *asked = operation->context;
-    struct peer_answer out = answer_of(asked->server, asked->id);
     uint8_t facts[sizeof(struct stream_facts)];
     struct writer w = writer_of(facts, sizeof facts);
 
@@ -143,10 +196,7 @@ static void on_queried(struct operation *operation, struct broker_shard *here)
         return;
     }
     peer_stream_facts_write(&w, &CONTAINER_OF(operation, struct stream_query, operation)->facts);
-    out.text = writer_text(&w);
-    send_answer(asked->server, &out);
-    server_question_done(asked->server);
-    mem_free(asked);
+    answer_with(operation, 0, writer_text(&w));
 }
 
 /* ---- asking the broker ---- */
@@ -196,6 +246,7 @@ static enum link_progress start_consumer(struct peer_server *server, struct vhos
         .exclusive = has(question, PEER_EXCLUSIVE),
         .priority = question->priority,
         .prefetch = question->prefetch,
+        .standing = question->standing,
     };
 
     if (!make_room(server, question->consumer) || server->consumers[question->consumer])
@@ -236,11 +287,16 @@ static void on_probed(struct operation *operation, struct broker_shard *here)
     answer(operation, probe->available, probe->is_active);
 }
 
+static const struct subscription *find_consumer(const struct peer_server *server,
+                                                const struct peer_question *question)
+{
+    return question->consumer < server->consumer_capacity ? server->consumers[question->consumer]
+                                                          : NULL;
+}
+
 static void probe_consumer(struct peer_server *server, const struct peer_question *question)
 {
-    const struct subscription *subscription = question->consumer < server->consumer_capacity
-                                                  ? server->consumers[question->consumer]
-                                                  : NULL;
+    const struct subscription *subscription = find_consumer(server, question);
 
     if (!subscription) {
         answer_gone(server, question);
@@ -319,6 +375,40 @@ static void query_stream(struct peer_server *server, struct vhost *vhost,
     stream_query_start(server->links->here, &query);
 }
 
+static enum link_progress claim(struct peer_server *server, struct vhost *vhost,
+                                const struct peer_question *question)
+{
+    struct broker_shard *here = server->links->here;
+    const struct subscription *subscription = find_consumer(server, question);
+    struct cursor in = cursor_of_str(question->arguments);
+    struct claim_request request = {
+        .queue = view_find_any_queue(broker_view(here, vhost), question->queue)->ref,
+        .vhost = question->vhost,
+        .queue_name = question->queue,
+        .epoch = question->standing.epoch,
+        .count = (uint32_t)(question->arguments.len / (PEER_NAME_BYTES + 1))};
+
+    if (request.count > CLAIMS_PER_REQUEST || question->arguments.len % (PEER_NAME_BYTES + 1) != 0)
+        return LINK_BROKEN;
+    if (has(question, PEER_HAS_CONSUMER)) {
+        if (!subscription || !queue_ref_equals(subscription->queue, request.queue)) {
+            answer_gone(server, question);
+            return LINK_TAKEN;
+        }
+        request.consumer = subscription->consumer;
+    }
+    request.claims =
+        request.count > 0 ? mem_alloc_zero(request.count * sizeof *request.claims) : NULL;
+    for (uint32_t i = 0; i < request.count; i++) {
+        request.claims[i].name = peer_name_read(&in);
+        request.claims[i].was_redelivered = cursor_u8(&in) != 0;
+    }
+    server->session.touched |= 1ULL << request.queue.shard;
+    request.operation = operation_for(server, question, on_claimed);
+    claim_request_start(here, &request);
+    return LINK_TAKEN;
+}
+
 static void look_for_requester(struct peer_server *server, struct vhost *vhost,
                                const struct peer_question *question)
 {
@@ -358,6 +448,8 @@ static enum link_progress ask_queue(struct peer_server *server, struct vhost *vh
 
     if (question->kind == FAR_CONSUME)
         return start_consumer(server, vhost, question);
+    if (question->kind == FAR_CLAIM)
+        return claim(server, vhost, question);
     if (question->kind >= FAR_KINDS || !kinds[question->kind])
         return LINK_BROKEN;
     kinds[question->kind](server, vhost, question);

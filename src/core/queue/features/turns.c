@@ -68,7 +68,7 @@ static bool key_has_token(struct turn_key *key)
     return false;
 }
 
-void turns_note(struct turns *turns, uint64_t id, uint64_t rank)
+static struct turn_key *key_for(struct turns *turns, uint64_t id)
 {
     struct turn_key *key = id_map_find(&turns->keys, id);
 
@@ -79,6 +79,13 @@ void turns_note(struct turns *turns, uint64_t id, uint64_t rank)
         list_init(&key->link);
         id_map_add(&turns->keys, id, key);
     }
+    return key;
+}
+
+void turns_note(struct turns *turns, uint64_t id, uint64_t rank)
+{
+    struct turn_key *key = key_for(turns, id);
+
     positions_add(&key->waiting, rank, 1);
     turns->noted++;
     key_update(turns, key);
@@ -201,6 +208,54 @@ static const struct queue_scheduler_ops turns_ops = {
     .reads = turns_reads,
 };
 
+/* ---- groups of an earlier leader ---- */
+
+struct claimed_message {
+    uint64_t rank;
+    struct consumer_ref owner;
+};
+
+void turns_claimed(struct turns *turns, struct lane *lane, uint64_t position,
+                   const struct consumer *consumer)
+{
+    turns->scans[lane->number].end = MAX(turns->scans[lane->number].end, position + 1);
+    if (turns->queue->settings.effective.group_header.len > 0)
+        *RING_PUSH(&turns->claimed, struct claimed_message) = (struct claimed_message){
+            rank_of(lane, position), consumer ? consumer->ref : (struct consumer_ref){0}};
+}
+
+/* Nothing is delivered while a claimed message has no key, so an unacknowledged one is still with its owner. */
+static bool is_still_claimed(const struct turns *turns, uint64_t rank)
+{
+    const struct lane *lane = lane_of_rank(turns, rank);
+    uint64_t p = rank & LANE_REST;
+
+    return entries_next_live(&lane->entries, p) == p && !lane_is_ready(lane, p) &&
+           !is_held(lane, p) && !lane_is_retired(lane, p) && !id_map_find(&turns->unsettled, rank);
+}
+
+/* False: a message is being read from the disk. */
+static bool occupy_claimed(struct turns *turns)
+{
+    for (; turns->claimed.count > 0; ring_pop(&turns->claimed)) {
+        const struct claimed_message *claimed = RING_AT(&turns->claimed, struct claimed_message, 0);
+        const struct message *message;
+        struct turn_key *key;
+        if (!is_still_claimed(turns, claimed->rank))
+            continue;
+        if (!(message = turns_fetch(turns, claimed->rank)))
+            return false;
+        if (turns_key_of(turns, message) == KEY_NONE)
+            continue;
+        key = key_for(turns, turns_key_of(turns, message));
+        key->owner = claimed->owner;
+        key->epoch = turns->epoch;
+        key->unsettled++;
+        id_map_add(&turns->unsettled, claimed->rank, key);
+    }
+    return true;
+}
+
 /* ---- the next message ---- */
 
 /* False: it has expired instead. */
@@ -259,7 +314,7 @@ enum queue_got turns_take(struct turns *turns, struct candidate *next)
     struct consumer *in_turn = next->consumer;
     enum queue_got got;
 
-    if (!turns_scan_returned(turns))
+    if (!occupy_claimed(turns) || !turns_scan_returned(turns))
         return QUEUE_GOT_LATER;
     do {
         while (list_is_empty(&turns->ready))
@@ -375,6 +430,7 @@ void turns_free(struct turns *turns)
     count_memory(turns, 0);
     turns->queue->scheduler = NULL;
     positions_fini(&turns->returned);
+    mem_free(turns->claimed.items);
     mem_free(turns->keys.slots);
     mem_free(turns->unsettled.slots);
     mem_free(turns);

@@ -19,6 +19,9 @@ void turns_begin(struct turns *turns);
 /* `next->consumer` is the one whose turn it is, and may be replaced. QUEUE_GOT_LATER: the queue will be made dirty. */
 enum queue_got turns_take(struct turns *turns, struct candidate *next);
 
+/* `consumer`, which may be NULL, has claimed the message from a new leader, and owns its group again. */
+void turns_claimed(struct turns *turns, struct lane *lane, uint64_t position,
+                   const struct consumer *consumer);
 /* These messages were settled in any way. */
 void turns_settled(struct turns *turns, struct lane *lane, uint64_t first, uint64_t count);
 /* The rate has changed. */

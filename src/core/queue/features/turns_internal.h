@@ -4,6 +4,7 @@
 #define TOKKI_CORE_QUEUE_TURNS_INTERNAL_H
 
 #include "base/id_map.h"
+#include "base/ring.h"
 #include "core/queue/features/turns.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/model/scheduler.h"
@@ -42,6 +43,7 @@ struct turns {
     struct list stalled;     /* keys whose owner could not take a message in the last dispatch */
     struct positions
         returned;           /* ranks of messages that came back: they are scanned before all else */
+    struct ring claimed;    /* of struct claimed_message (turns.c): their keys are not known yet */
     uint64_t noted;         /* ranks in all keys */
     uint64_t wanted;        /* the rank of the message that a delivery waits for */
     uint64_t counted_bytes; /* in the host's memory */
@@ -67,7 +69,8 @@ void turns_note(struct turns *turns, uint64_t id, uint64_t rank);
 
 /* ---- turns_scan.c ---- */
 
-/* The ready message of this rank. NULL: it is being read from the disk. */
+uint64_t turns_key_of(const struct turns *turns, const struct message *message);
+/* The live message of this rank. NULL: it is being read from the disk. */
 struct message *turns_fetch(struct turns *turns, uint64_t rank);
 /* Note all that came back. False: one is being read. */
 bool turns_scan_returned(struct turns *turns);

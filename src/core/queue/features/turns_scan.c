@@ -11,7 +11,7 @@
 #define KEYS_MAX (1U << 18)
 #define AHEAD_CHUNKS_MAX 32U
 
-static uint64_t key_of(const struct turns *turns, const struct message *message)
+uint64_t turns_key_of(const struct turns *turns, const struct message *message)
 {
     struct content_props props;
     struct table_value value;
@@ -89,7 +89,7 @@ bool turns_scan_returned(struct turns *turns)
             continue;
         if (!(message = turns_fetch(turns, rank)))
             return false;
-        turns_note(turns, key_of(turns, message), rank);
+        turns_note(turns, turns_key_of(turns, message), rank);
     }
     return true;
 }
@@ -107,7 +107,7 @@ static enum queue_got scan_lane(struct turns *turns, struct lane *lane)
         read_ahead(lane, scan->next);
         return QUEUE_GOT_LATER;
     }
-    turns_note(turns, key_of(turns, message), rank_of(lane, scan->next));
+    turns_note(turns, turns_key_of(turns, message), rank_of(lane, scan->next));
     scan->next++;
     scan->end = MAX(scan->end, scan->next);
     return QUEUE_GOT_MESSAGE;

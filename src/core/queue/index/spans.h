@@ -28,6 +28,11 @@ struct spans {
     uint32_t count;
 };
 
+static inline uint32_t epoch_of_term(uint64_t term)
+{
+    return (uint32_t)(term >> 32);
+}
+
 /* Add a span behind the others, as it is. */
 void spans_push(struct spans *spans, const struct span *span);
 /* From `position` on, messages are (term, first), (term, first + 1) ... Older spans lose the sequences from `first` on. */

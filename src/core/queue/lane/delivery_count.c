@@ -145,6 +145,15 @@ void lane_uncount_deliveries(struct lane *lane, uint64_t first, uint64_t end)
         store_again(lane, first, end, false);
 }
 
+void lane_resume_delivery(struct lane *lane, uint64_t position)
+{
+    uint32_t stored = return_counts_get(lane->entries.returns, position);
+
+    if (counts_in_advance(lane->queue) && stored <= RETURNS_MAX &&
+        lane_read_returns(lane, position).all > lane_read_returns(lane, position).releases)
+        entries_set_returns(&lane->entries, &lane->host->store, position, stored - 1);
+}
+
 void queue_recount_deliveries(struct queue *queue)
 {
     struct lane *lane;

@@ -56,6 +56,9 @@ static inline void lane_flush_deliveries(struct lane *lane)
 
 /* The unacknowledged messages of [first, end) are about to be ready again, and their delivery does not count. */
 void lane_uncount_deliveries(struct lane *lane, uint64_t first, uint64_t end);
+/* A consumer still holds a redelivered message that an earlier leader has counted in advance. This replica has taken that
+ * number for its own, so its memory goes one back. */
+void lane_resume_delivery(struct lane *lane, uint64_t position);
 /* A policy has changed the delivery limit, and with it the numbers that are stored in advance. */
 void queue_recount_deliveries(struct queue *queue);
 

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/queue/model/copy_events.h"
 #include "core/queue/model/scheduler.h"
 
 /* ---- handles ---- */
@@ -161,7 +162,8 @@ static void make_ready(struct queue *queue, struct consumer *consumer)
 
 static void tell_activity(struct consumer *consumer)
 {
-    if (consumer->queue->ref.type == QUEUE_QUORUM && consumer->events->activity_changed)
+    if ((consumer->queue->ref.type == QUEUE_QUORUM || consumer->queue->copy) &&
+        consumer->events->activity_changed)
         consumer->events->activity_changed(consumer);
 }
 
@@ -206,13 +208,21 @@ static void set_yielding(struct queue *queue, struct consumer *active, bool is_y
     list_push_back(&queue->blocked, &active->link);
 }
 
-/* Consumers have changed: see whose turn it is to be the active one. */
-static void choose_active(struct queue *queue)
+static void activate(struct queue *queue, struct consumer *consumer)
+{
+    consumer->is_waiting = false;
+    consumer->since_ms = queue->host->shard->now_ms;
+    make_ready(queue, consumer);
+    tell_activity(consumer);
+}
+
+void consumers_choose_active(struct queue *queue)
 {
     struct consumer *active;
     struct consumer *next = NULL;
 
-    if (!queue->settings.single_active_consumer || queue->leaving)
+    if (!queue->settings.single_active_consumer || queue->leaving ||
+        (queue->copy && queue->copy->awaits_claims))
         return;
     active = find_active(queue);
     if (!list_is_empty(&queue->waiting))
@@ -223,11 +233,32 @@ static void choose_active(struct queue *queue)
     }
     if (active)
         move_to_waiting(queue, active);
-    if (next) {
-        next->is_waiting = false;
-        next->since_ms = queue->host->shard->now_ms;
-        make_ready(queue, next);
-        tell_activity(next);
+    if (next)
+        activate(queue, next);
+}
+
+/* Claims come in any order, so a waiting consumer passes those of its priority that came later under an earlier leader. */
+static void restore_standing(struct queue *queue, struct consumer *consumer,
+                             const struct consumer_standing *kept)
+{
+    struct list *at = &consumer->link;
+
+    consumer->seniority = kept->seniority;
+    queue->copy->last_seniority = MAX(queue->copy->last_seniority, kept->seniority);
+    if (!consumer->is_waiting)
+        return;
+    if (kept->is_active && !find_active(queue)) {
+        activate(queue, consumer);
+        return;
+    }
+    for (; at->prev != &queue->waiting; at = at->prev) {
+        const struct consumer *before = CONTAINER_OF(at->prev, struct consumer, link);
+        if (before->priority != consumer->priority || before->seniority <= consumer->seniority)
+            break;
+    }
+    if (at != &consumer->link) {
+        list_remove(&consumer->link);
+        list_insert_before(at, &consumer->link);
     }
 }
 
@@ -244,7 +275,7 @@ void consumer_wake(struct consumer *consumer)
     if (!queue || !consumer->is_blocked)
         return;
     if (UNLIKELY(consumer->is_yielding)) {
-        choose_active(queue);
+        consumers_choose_active(queue);
         return;
     }
     if (!has_room(consumer))
@@ -309,7 +340,11 @@ int consumer_add(struct queue *queue, const struct consumer_settings *settings,
     if (queue->scheduler)
         queue->scheduler->ops->consumer_added(queue->scheduler);
     capacity_release(&queue->capacity, queue->host->shard->now_ms);
-    choose_active(queue);
+    if (settings->kept)
+        restore_standing(queue, consumer, settings->kept);
+    else if (queue->copy)
+        consumer->seniority = ++queue->copy->last_seniority;
+    consumers_choose_active(queue);
     if (consumer->is_waiting)
         tell_activity(consumer);
     if (settings->exclusive)
@@ -343,7 +378,7 @@ static void free_when_unused(struct queue_host *host, struct consumer *consumer)
     free_consumer(host, consumer);
     if (left) {
         left->leaving = NULL;
-        choose_active(left);
+        consumers_choose_active(left);
     }
 }
 
@@ -360,7 +395,7 @@ static void cancel(struct consumer *consumer, bool is_leaving)
     }
     detach(consumer);
     free_when_unused(queue->host, consumer);
-    choose_active(queue);
+    consumers_choose_active(queue);
     if (queue->scheduler)
         queue_mark_dirty(queue); /* a group may have waited for it */
     if (queue->consumer_count > 0 || queue->state != QUEUE_LIVE)
@@ -397,8 +432,10 @@ void consumer_evict(struct consumer *consumer)
     struct queue_host *host = consumer->queue->host;
 
     detach(consumer);
+    consumer
+        ->unacked++; /* its session may settle all deliveries when it is told, which would free it */
     consumer->events->cancelled(consumer);
-    free_when_unused(host, consumer);
+    consumer_settled(host, consumer, 1);
 }
 
 static void cancel_list(struct list *list)

@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_QUEUE_CONSUMER_H
 #define TOKKI_CORE_QUEUE_CONSUMER_H
 
+#include "core/queue/model/claim.h"
 #include "core/queue/model/queue.h"
 
 /* Reasons why a session takes no delivery now; its consumers point at the byte. */
@@ -39,7 +40,8 @@ struct consumer_events {
     /* A message was there, and only a place for it was missing. The answer is consumer_let_in. While the consumer
      * is_awaited, that or consumer_decline must come soon. */
     void (*ask)(struct consumer *consumer);
-    /* In a quorum queue with a single active consumer: it is new, or consumer_is_active has changed. May be NULL. */
+    /* In a quorum or replicated queue with a single active consumer: it is new, or consumer_is_active has changed. May be
+     * NULL. */
     void (*activity_changed)(struct consumer *consumer);
 };
 
@@ -63,7 +65,8 @@ struct consumer {
     int32_t priority;  /* x-priority */
     uint32_t prefetch; /* 0 = unlimited */
     uint32_t unacked;
-    uint32_t window; /* deliveries that may be on their way to another shard */
+    uint32_t window;    /* deliveries that may be on their way to another shard */
+    uint32_t seniority; /* claim.h */
     bool no_ack;
     bool is_exclusive;
     bool is_blocked;
@@ -93,6 +96,8 @@ struct consumer_settings {
     const uint8_t *gate;
     const struct consumer_events *events;
     struct consumer_owner owner;
+    const struct consumer_standing
+        *kept; /* what it has claimed in time; NULL: it is a new consumer */
 };
 
 /* Add a consumer. ERR_REFUSED: exclusive use by another, or asked for while others consume or where
@@ -142,6 +147,8 @@ void consumer_decline(struct consumer *consumer);
 void consumer_settled(struct queue_host *host, struct consumer *consumer, uint32_t n);
 /* Its queue cancels it, and its session is told. */
 void consumer_evict(struct consumer *consumer);
+/* See whose turn it is to be the single active consumer. Nothing changes while the queue awaits claims. */
+void consumers_choose_active(struct queue *queue);
 /* Cancel all consumers of a queue that goes away. */
 void consumer_cancel_all(struct queue *queue);
 

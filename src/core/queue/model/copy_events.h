@@ -33,6 +33,9 @@ struct queue_copy {
     const struct queue_copy_events *events;
     bool missed_timers; /* some came while the queue did not serve */
     bool missed_idle;   /* it was to be deleted meanwhile, as nobody used it */
+    bool
+        awaits_claims; /* it is a new leader, and consumers may still claim what they had (claim.h) */
+    uint32_t last_seniority; /* the highest that a consumer has */
 };
 
 /* May the queue act by itself? One that is not replicated may until it is deleted. */

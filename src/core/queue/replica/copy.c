@@ -64,6 +64,7 @@ void queue_copy_follow(struct queue *queue)
     queue->copy->missed_idle = false;
     queue_note_change(queue); /* its messages leave this node's totals */
     queue->type_ops->follow(queue);
+    queue->copy->awaits_claims = false;
     steering_reset(queue);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         lane_copy_flag(lane, lane->deliver_below);

@@ -4,6 +4,7 @@
 #define TOKKI_CORE_QUEUE_COPY_H
 
 #include "core/queue/lane/lane.h"
+#include "core/queue/model/claim.h"
 #include "core/queue/model/copy_events.h"
 
 /* The leader is a classic queue (QUEUE_LIVE) that decides everything. A follower (QUEUE_FOLLOWING) decides nothing: it has no
@@ -23,6 +24,16 @@ void queue_copy_resume(struct queue *queue);
 /* queue_ops.settle of a copy. On a follower each settle only gives the messages back: it comes from the time when it led. */
 void queue_copy_settle(struct queue *queue, uint64_t first, uint64_t count,
                        enum queue_settle_how how);
+
+/* ---- deliveries that outlast their leader (copy_claim.c). Positions and sequences have the lane's number ---- */
+
+/* The name of the message at `position`. Its epoch is 0 in a stream. */
+struct message_name queue_copy_name(const struct queue *queue, uint64_t position);
+/* Fills the position of the live message with this sequence, of whatever term. False: there is none. */
+bool queue_copy_find(const struct queue *queue, uint64_t sequence, uint64_t *position);
+/* The live message counts as delivered to `consumer`, or by basic.get if that is NULL. False: it is not ready. */
+bool queue_copy_claim(struct queue *queue, uint64_t position, bool was_redelivered,
+                      struct consumer *consumer);
 
 /* ---- changes that a leader orders (copy_edit.c) ---- */
 
