@@ -17,7 +17,7 @@ from wire import HOST, PATIENCE, PORT, Channel, Closed, Connection, Socket, conn
 
 TARGET = os.environ.get("TOKKI_TARGET", "tokkimq")  # tokkimq, rabbitmq3, rabbitmq4
 TOKKI = TARGET == "tokkimq"
-# Debian's RabbitMQ 3.10. Where it differs from later ones, docs/differences.md has a row under "Only against older versions".
+# Debian's RabbitMQ 3.10. Where it differs from later ones, tests/differ/differences.md has a row under "Only against older versions".
 OLD_RABBITMQ = TARGET == "rabbitmq3"
 # The target behaves like this release of RabbitMQ.
 LEVEL = "4.2" if TARGET == "rabbitmq4" else os.environ.get("TOKKI_TEST_LEVEL", "3.13")
@@ -99,7 +99,7 @@ def until(condition, what="condition", patience=None):
 
 
 def by_target(rabbitmq, tokkimq):
-    """The expectation for this target where TokkiMQ differs on purpose: each use has a row in docs/differences.md."""
+    """The expectation for this target where TokkiMQ differs on purpose: each use has a row in a differences.md."""
     return tokkimq if TOKKI else rabbitmq
 
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The differences that are meant. Each pattern matches "METHOD route kind | what differs", and only the case that its
-row in docs/differences.md names. A pattern that lets RabbitMQ's 401 pass must name its routes."""
+row in docs/differences.md or ../differences.md names. A pattern that lets RabbitMQ's 401 pass must name its routes."""
 import os
 import re
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The differences that are meant. Each pattern matches "command: difference". docs/differences.md has their rows.
+"""The differences that are meant. Each pattern matches "command: difference".
+docs/differences.md and ../differences.md have their rows.
 Two exit codes are followed by what RabbitMQ lacks of the objects that the command names, and by the error's words."""
 import re
 
