@@ -181,6 +181,12 @@ fuzz: ## build the fuzzers and run each for FUZZ_SECONDS on its corpus
 	@tools/install-deps build test
 	@tools/run-fuzzers $(BUILD)/fuzz $(FUZZ_SECONDS)
 
+.PHONY: docs
+docs: ## build/docs/site: the manual with navigation and search
+	@tools/install-deps docs
+	@tools/build-site $(BUILD)/docs
+	@echo 'To read it at http://localhost:8000/, run: python3 -m http.server -b localhost -d $(BUILD)/docs/site'
+
 format: ## rewrite the sources in the house's format
 	@tools/check-format --fix
 

@@ -20,10 +20,7 @@ endforeach
 install_symlink('tokkictl.8', pointing_to: 'rabbitmqctl.8', install_dir: man_dir)
 install_symlink('rabbitmq-server.8', pointing_to: 'tokkimq.8', install_dir: man_dir)
 
-doc_dir = share / 'doc/tokkimq'
-install_subdir('../docs', install_dir: doc_dir, strip_directory: true)
-install_data('examples/rabbitmq.conf', install_dir: doc_dir / 'examples')
-install_subdir('monitoring', install_dir: doc_dir / 'examples')
+meson.add_install_script('copy-manual', share / 'doc/tokkimq')
 
 # The launcher of the archive (packaging/bundle). It needs the static C library, which some distributions package apart.
 if sanitizers == 'none' and host_machine.cpu_family() in ['x86_64', 'aarch64'] and cc.links(

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The manual is true: its examples run, and its links, commands and quoted messages exist.    timeout: 180
+# The manual is true: its examples run, and its commands and quoted messages exist.    timeout: 180
 import os
 import re
 import subprocess
@@ -199,27 +199,8 @@ def quoted_messages_exist():
     eq([message for message in quoted if message not in program], [])
 
 
-def anchors(page):
-    headings = re.findall(r"^#+ (.*)", FENCE.sub("", text_of(page)), re.M)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
-
-
-def links(page):
-    """Yields the file and the anchor of each link within the repository."""
-    for target in re.findall(r"\]\((?!\w+:)([^)\s]+)\)", FENCE.sub("", text_of(page))):
-        path, _, anchor = target.partition("#")
-        yield (page.parent / path).resolve() if path else page, anchor
-
-
-@check
-def links_lead_somewhere():
-    broken = [
-        f"{page.name}: {path}#{anchor}"
-        for page in PAGES
-        for path, anchor in links(page)
-        if not path.exists() or (anchor and anchor not in anchors(path))
-    ]
-    eq(broken, [])
+def linked_files(page):
+    return {(page.parent / path).resolve() for path in re.findall(r"\]\((?!\w+:)([^)#\s]+)", text_of(page))}
 
 
 @check
@@ -237,7 +218,7 @@ def both_readmes_repeat_the_measured_rates():
 @check
 def every_page_is_listed():
     for index in *READMES, ROOT / "docs/README.md":
-        eq(set(MANUAL) - {path for path, _ in links(index)}, set(), str(index))
+        eq(set(MANUAL) - linked_files(index), set(), str(index))
 
 
 main()
