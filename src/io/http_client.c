@@ -301,6 +301,7 @@ static int send_once(struct http_client *client, const struct http_request *requ
     }
     if (code == CURLE_OK)
         return 0;
+    reply->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
     why = exchange.tls_error[0] ? exchange.tls_error : http_error_text(code, os_error);
     snprintf(reply->error, sizeof reply->error, "%.250s", why ? why : curl->why(code));
     return ERR_REFUSED;

@@ -51,6 +51,7 @@ struct http_reply {
     size_t len;
     size_t most; /* a longer one is an error */
     char error[HTTP_ERROR_MAX];
+    bool is_untrusted; /* the error is that the server's certificate was not accepted */
 };
 
 /* What is 0 or NULL is as usual. Borrowed for the call. */

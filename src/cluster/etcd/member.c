@@ -353,6 +353,25 @@ static void member_free(struct member *member)
     mem_free(member);
 }
 
+static int find_program_for(const char *name, char program[PATH_MAX], char error[MEMBER_ERROR_MAX])
+{
+    if (!member_find_program(program))
+        return complain(error, ERR_NOT_FOUND,
+                        "a cluster needs etcd, but it is neither beside tokkimq nor on the PATH: "
+                        "install the package etcd-server (Debian, Ubuntu) or etcd, or put the "
+                        "program etcd of a release from https://etcd.io beside tokkimq");
+    if (strpbrk(name, ",="))
+        return complain(error, ERR_USAGE, "a cluster's node cannot be named '%s'", name);
+    return 0;
+}
+
+int member_check(const char *name, char error[MEMBER_ERROR_MAX])
+{
+    char program[PATH_MAX];
+
+    return find_program_for(name, program, error);
+}
+
 int member_start(const struct member_setup *setup, struct member **out,
                  char error[MEMBER_ERROR_MAX])
 {
@@ -362,13 +381,9 @@ int member_start(const struct member_setup *setup, struct member **out,
     int rc;
 
     *out = NULL;
-    if (!member_find_program(program))
-        return complain(error, ERR_NOT_FOUND,
-                        "a cluster needs etcd, but it is neither beside tokkimq nor on the PATH: "
-                        "install the package etcd-server (Debian, Ubuntu) or etcd, or put the "
-                        "program etcd of a release from https://etcd.io beside tokkimq");
-    if (strpbrk(setup->name, ",="))
-        return complain(error, ERR_USAGE, "a cluster's node cannot be named '%s'", setup->name);
+    rc = find_program_for(setup->name, program, error);
+    if (rc != 0)
+        return rc;
     member = mem_alloc_zero(sizeof *member);
     member->log.fd = member->notices = member->stopping = -1;
     pthread_mutex_init(&member->mutex, NULL);

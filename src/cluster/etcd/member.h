@@ -53,6 +53,8 @@ struct member_access {
 
 struct member;
 
+/* Says what member_start would find wrong with this machine or the node's `name`. Errors: ERR_NOT_FOUND, ERR_USAGE. */
+MUST_CHECK int member_check(const char *name, char error[MEMBER_ERROR_MAX]);
 /* Start it, and again whenever it ends. Returns when its files are there, in a tenth of a second; member_state tells how it
  * goes on. `error` says what is wrong. Errors: ERR_NOT_FOUND (etcd is not installed), ERR_REFUSED, ERR_USAGE, -errno. */
 MUST_CHECK int member_start(const struct member_setup *setup, struct member **out,

@@ -52,20 +52,20 @@ static int find_note(const char *name, struct place *out)
     return ERR_NOT_FOUND;
 }
 
-static int find_place(const struct neighbour *neighbour, const char *path, struct place *out,
-                      char error[NEIGHBOUR_ERROR_MAX])
+static int find_place(const struct neighbour *neighbour, const char *path, bool uses_socket,
+                      struct place *out, char error[NEIGHBOUR_ERROR_MAX])
 {
     const char *host = neighbour->host ? neighbour->host : node_name_host(neighbour->name);
 
     *out = (struct place){.directory = -1};
-    if (find_note(neighbour->name, out) == 0) {
+    if (uses_socket && find_note(neighbour->name, out) == 0) {
         /* libcurl would else take an open connection to another node for one to this. */
         uint64_t hash = str_hash(str_from_c(neighbour->name), 0);
         snprintf(out->url, sizeof out->url, "http://node-%016llx%s", (unsigned long long)hash,
                  path);
         return 0;
     }
-    if (node_host_is_here(host)) {
+    if (uses_socket && node_host_is_here(host)) {
         snprintf(error, NEIGHBOUR_ERROR_MAX, "no node of this name runs on this machine");
         return ERR_NOT_FOUND;
     }
@@ -124,15 +124,16 @@ static void read_reply(const struct http_reply *got, struct neighbour_reply *rep
     snprintf(reply->error, sizeof reply->error, "%s", reason ? reason : "it answers with an error");
 }
 
-void neighbour_ask(struct neighbours *neighbours, const struct neighbour *neighbour,
-                   const struct neighbour_request *request, struct neighbour_reply *reply)
+static void send_request(struct neighbours *neighbours, const struct neighbour *neighbour,
+                         const struct neighbour_request *request, bool uses_socket,
+                         struct neighbour_reply *reply)
 {
     struct http_reply got = {.most = ANSWER_MAX};
     char *body = request->body ? json_dumps(request->body, JSON_COMPACT) : NULL;
     struct place place;
 
     *reply = (struct neighbour_reply){0};
-    if (find_place(neighbour, request->path, &place, reply->error) == 0) {
+    if (find_place(neighbour, request->path, uses_socket, &place, reply->error) == 0) {
         const struct http_request http = {
             .url = place.url,
             .socket = place.socket[0] ? place.socket : NULL,
@@ -143,12 +144,25 @@ void neighbour_ask(struct neighbours *neighbours, const struct neighbour *neighb
         if (http_client_send(neighbours->http, &http, &got) == 0)
             read_reply(&got, reply);
         else
-            snprintf(reply->error, sizeof reply->error, "%s", got.error);
+            snprintf(reply->error, sizeof reply->error, "%s",
+                     got.is_untrusted ? NEIGHBOUR_OTHER_COOKIE : got.error);
     }
     http_reply_fini(&got);
     if (place.directory >= 0)
         close(place.directory);
     free(body);
+}
+
+void neighbour_ask(struct neighbours *neighbours, const struct neighbour *neighbour,
+                   const struct neighbour_request *request, struct neighbour_reply *reply)
+{
+    send_request(neighbours, neighbour, request, true, reply);
+}
+
+void neighbour_ask_at_door(struct neighbours *neighbours, const struct neighbour *neighbour,
+                           const struct neighbour_request *request, struct neighbour_reply *reply)
+{
+    send_request(neighbours, neighbour, request, false, reply);
 }
 
 /* ---- many ---- */

@@ -11,6 +11,9 @@
 #include <stdint.h>
 
 #define NEIGHBOUR_ERROR_MAX 300U
+#define NEIGHBOUR_OTHER_COOKIE                                                                     \
+    "the Erlang cookie does not match; give both nodes the same cookie, and restart the one "      \
+    "whose cookie you change"
 
 /* Keeps connections for the next request. Owner: the program. Thread: any. Freed by: neighbours_free. */
 struct neighbours;
@@ -42,6 +45,9 @@ struct neighbour_reply {
 
 void neighbour_ask(struct neighbours *neighbours, const struct neighbour *neighbour,
                    const struct neighbour_request *request, struct neighbour_reply *reply);
+/* The same, but a node of this machine is asked at its distribution port too, where links and etcd reach it. */
+void neighbour_ask_at_door(struct neighbours *neighbours, const struct neighbour *neighbour,
+                           const struct neighbour_request *request, struct neighbour_reply *reply);
 /* Many at the same time; `replies` has one for each. */
 void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
                     const struct neighbour_request *request, struct neighbour_reply *replies);

@@ -241,6 +241,22 @@ static int read_version(const struct errand *errand, const char *name, uint32_t 
                           name, needed, needed);
 }
 
+/* The joining node erases its data once it is admitted, so its start must not fail for lack of a way back to it. Peer discovery
+ * joins only blank nodes, whose names may resolve later. */
+static int check_way_back(const struct errand *errand, const char *name, uint16_t port)
+{
+    const struct neighbour joiner = {name, errand_text(errand, "host"), port};
+    char error[MEMBER_ERROR_MAX];
+
+    if (!json_is_true(json_object_get(errand->order, "is_new")) ||
+        json_is_true(json_object_get(errand->order, "by_discovery")))
+        return 0;
+    if (life_check_door(errand->life, error) != 0)
+        return errand_decline(errand, ERR_REFUSED, "node %s cannot begin a cluster: %s",
+                              errand_own_name(errand), error);
+    return errand_check_reach(errand, &joiner);
+}
+
 int task_admit(const struct errand *errand)
 {
     json_int_t port = json_integer_value(json_object_get(errand->order, "port"));
@@ -261,7 +277,8 @@ int task_admit(const struct errand *errand)
         return errand_decline(
             errand, ERR_REFUSED,
             "cluster_formation.etcd.endpoints must be set on both nodes or on neither");
-    if ((rc = read_version(errand, name, &facts.version)) != 0)
+    if ((rc = read_version(errand, name, &facts.version)) != 0 ||
+        (rc = check_way_back(errand, name, facts.port)) != 0)
         return rc;
     rc = cluster_life_found(errand->life, errand->node, error);
     if (rc != 0)

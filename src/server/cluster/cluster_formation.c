@@ -116,7 +116,8 @@ static int join(struct search *search)
     int rc;
 
     log_info("peer discovery: this node joins a cluster", "node=%s", search->node);
-    if (life_ask_admission(search->life, search->node, search->settings->is_ram ? "ram" : "disc",
+    if (life_compare_cookies(search->life, search->node, search->reason) != 0 ||
+        life_ask_admission(search->life, search->node, search->settings->is_ram ? "ram" : "disc",
                            &roll, search->reason) != 0) {
         search->refusals++;
         return ERR_AGAIN;

@@ -3,6 +3,7 @@
 #include "server/cluster/cluster_tasks_internal.h"
 
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/state/peer_versions.h"
 
@@ -80,6 +81,8 @@ static int ask_roll(const struct errand *errand, const char *name, struct roll *
         rc = tell_unreachable(errand, name, reply.error);
     else if (!who || strcmp(who, name) != 0)
         rc = tell_unreachable(errand, name, "another node answers there");
+    else if (life_compare_cookies(errand->life, name, reply.error) != 0)
+        rc = tell_unreachable(errand, name, reply.error);
     else if (!json_is_true(json_object_get(reply.body, "running")))
         rc = errand_decline(errand, ERR_REFUSED, "mnesia_not_running");
     else
@@ -114,15 +117,74 @@ int life_ask_admission(const struct cluster_life *life, const char *name, const 
     return roll->count > 0 ? 0 : ERR_REFUSED;
 }
 
-/* The others know of it first: if this ends half-way, it can be done again. */
-static int join_at(const struct errand *errand, const char *name)
+/* Takes back an admission that this node cannot follow. */
+static void withdraw(const struct errand *errand, const struct roll *joined)
 {
-    struct roll roll;
-    int rc = life_ask_admission(errand->life, name, errand_text(errand, "type"), &roll,
-                                errand->answer->reason);
+    struct neighbour_reply reply;
 
+    if (!ask_any(errand, joined, "/api/cluster/dismiss",
+                 json_pack("{s:s}", "node", errand_own_name(errand)), &reply))
+        log_warn("the join has failed, but the other cluster still lists this node; run "
+                 "'rabbitmqctl forget_cluster_node' there",
+                 "error='%s'", reply.error);
+    json_decref(reply.body);
+}
+
+static int check_way_there(const struct errand *errand, const struct roll *joined, const char *name)
+{
+    const struct roll_node *other = roll_find(joined, name);
+
+    return other ? errand_check_reach(errand, &(struct neighbour){name, other->host, other->port})
+                 : 0;
+}
+
+static bool share_another_node(const struct errand *errand, const struct roll *ours,
+                               const struct roll *theirs)
+{
+    for (uint32_t i = 0; i < ours->count; i++)
+        if (strcmp(ours->nodes[i].name, errand_own_name(errand)) != 0 &&
+            roll_find(theirs, ours->nodes[i].name))
+            return true;
+    return false;
+}
+
+/* Fills `joined`. Leaving a cluster deletes this node's queues there, so it comes last. But a node that is on both lists would take
+ * the goodbye for one from the new cluster, so then it comes first. */
+static int change_cluster(const struct errand *errand, const char *name, const struct roll *ours,
+                          const struct roll *theirs, struct roll *joined)
+{
+    bool leaves_first = share_another_node(errand, ours, theirs);
+    int rc = leaves_first ? task_leave(errand) : 0;
+
+    if (rc == 0)
+        rc = life_ask_admission(errand->life, name, errand_text(errand, "type"), joined,
+                                errand->answer->reason);
     if (rc != 0)
         return rc;
+    rc = check_way_there(errand, joined, name);
+    if (rc == 0 && !leaves_first)
+        rc = task_leave(errand);
+    /* A node that was listed before has lost its disk, and its queues wait for it. */
+    if (rc != 0 && !roll_find(theirs, errand_own_name(errand)))
+        withdraw(errand, joined);
+    return rc;
+}
+
+/* The others know of it first: if this ends half-way, it can be done again. */
+static int join_at(const struct errand *errand, const char *name, const struct roll *ours,
+                   const struct roll *theirs)
+{
+    char error[MEMBER_ERROR_MAX];
+    struct roll roll = {0};
+    int rc;
+
+    if (!life_has_external_etcd(errand->life) && member_check(errand_own_name(errand), error) != 0)
+        return errand_decline(errand, ERR_REFUSED, "%s", error);
+    rc = change_cluster(errand, name, ours, theirs, &roll);
+    if (rc != 0) {
+        roll_fini(&roll);
+        return rc;
+    }
     rc = errand->erase(errand->life->context);
     if (rc == 0)
         rc = cluster_life_set_roll(errand->life, &roll);
@@ -169,10 +231,8 @@ int task_join(const struct errand *errand)
                 roll_find(&ours, name);
     if (is_member)
         errand->answer->json = json_pack("{s:b}", "already_member", 1);
-    else if (ours.count > 1) /* another cluster */
-        rc = task_leave(errand);
-    if (rc == 0 && !is_member)
-        rc = join_at(errand, name);
+    else
+        rc = join_at(errand, name, &ours, &theirs);
     roll_fini(&theirs);
     roll_fini(&ours);
     return rc;

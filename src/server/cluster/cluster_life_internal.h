@@ -44,6 +44,15 @@ MUST_CHECK int life_ask_admission(const struct cluster_life *life, const char *n
                                   const char *type, struct roll *roll,
                                   char error[NEIGHBOUR_ERROR_MAX]);
 
+/* ---- cluster_reach.c ---- */
+
+/* A node of this machine answers at its socket whatever its cookie is. ERR_REFUSED: it has another one, as `error` says. */
+MUST_CHECK int life_compare_cookies(const struct cluster_life *life, const char *name,
+                                    char error[NEIGHBOUR_ERROR_MAX]);
+/* Would links and etcd reach `other` from this node? ERR_REFUSED: no, and `error` says why. */
+MUST_CHECK int life_try_door(const struct cluster_life *life, const struct neighbour *other,
+                             char error[NEIGHBOUR_ERROR_MAX]);
+
 /* ---- cluster_history.c ---- */
 
 /* Make `roll` that of a new history. */

@@ -2,6 +2,8 @@
 /* Words are those of RabbitMQ's tools. The list of nodes is in the catalog, so only a node that runs can change it: others ask one. */
 #include "server/cluster/cluster_tasks_internal.h"
 
+#include "base/err.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -40,6 +42,17 @@ bool errand_node_name(const struct errand *errand, const char *what, char name[N
 bool errand_node_runs(const struct errand *errand)
 {
     return errand->life->configuration->node != NULL;
+}
+
+int errand_check_reach(const struct errand *errand, const struct neighbour *other)
+{
+    char error[NEIGHBOUR_ERROR_MAX];
+
+    if (life_try_door(errand->life, other, error) == 0)
+        return 0;
+    return errand_decline(errand, ERR_REFUSED,
+                          "node %s cannot connect to node %s at %s, port %u: %s",
+                          errand_own_name(errand), other->name, other->host, other->port, error);
 }
 
 int cluster_task_run(struct cluster_life *life, enum cluster_task task, struct node *node,

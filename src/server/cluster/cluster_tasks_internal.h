@@ -24,6 +24,8 @@ const char *errand_text(const struct errand *errand, const char *what);
 /* "rabbit" is the node of this machine. False: it is no name. */
 bool errand_node_name(const struct errand *errand, const char *what, char name[NODE_NAME_MAX]);
 bool errand_node_runs(const struct errand *errand);
+/* Declines with ERR_REFUSED unless links and etcd would reach `other` from this node. */
+int errand_check_reach(const struct errand *errand, const struct neighbour *other);
 
 /* ---- cluster_status.c ---- */
 
