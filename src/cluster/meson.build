@@ -18,6 +18,7 @@ sources += files(
   'etcd/membership_leave.c',
   'etcd/membership_repair.c',
   'etcd/membership_survey.c',
+  'etcd/membership_together.c',
   'etcd/requests.c',
   'etcd/roll.c',
   'etcd/space_alarm.c',

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 300
-# Nodes that stop at the same moment do not count on each other, in clusters of 2 to 6 nodes.
+# Nodes that stop at the same moment do not count on each other, in clusters of 2 to 6 nodes. If all stop, any majority starts.
 import signal
 
 from cluster import Node
@@ -48,12 +48,38 @@ def the_node_that_is_left_serves():
 
 
 @check
-def the_last_of_all_starts_alone():
+def any_majority_starts_after_all_have_stopped():
+    """The sixth node stops too, so no voter has to make room for it."""
+    names = nodes[0].status()["online_etcd_voters"]
+    voters = [node for node in nodes if node.name in names]
     stop_together(nodes)
-    (last,) = (node for node in nodes if b"last running etcd voter" in node.log()[node.log_begin:])
-    last.start()
-    await_change(last)
-    eq(last.halt(), [])
+    for node in voters[2:]:
+        node.start(wait=False)
+    for node in voters[2:]:
+        node.wait_ready()
+    await_change(voters[2])
+    stop_together(voters[2:])
+
+
+@check
+def each_two_of_three_serve_a_quorum_queue():
+    three = [Node(letter, options=["--shards", "1"]) for letter in "xyz"]
+    for node in three[1:]:
+        node.join(three[0])
+    three[0].declare("jobs", {"x-queue-type": "quorum"})
+    for absent in three:
+        until(lambda: three[0].tool("quorum_status", "jobs", tool="rabbitmq-queues")[1].count("follower") == 2, "replicas")
+        three[0].publish("jobs", absent.name.encode())
+        stop_together(three)
+        first, second = (node for node in three if node is not absent)
+        first.start(wait=False)
+        second.start()
+        first.wait_ready()
+        eq(first.take("jobs"), absent.name.encode())
+        second.publish("jobs", b"after")
+        eq(second.take("jobs"), b"after")
+        absent.start()
+    stop_together(three)
 
 
 main()

@@ -4,8 +4,9 @@
  *     start   with data it goes on where it was, and clears the record of its stop. Without, or if the others have removed
  *             it: take the lock - what is left of its old member goes - add it without a vote - start it -
  *             it has all data: it gets its vote - give the lock back
- *     stop    take the lock - voters that would leave the running ones without a majority go, perhaps its own, too -
+ *     stop    announce it - take the lock - voters that would leave the running ones without a majority go, perhaps its own, too -
  *             if it stays, record the stop - end etcd - give the lock back
+ *             If all nodes that run have announced their stops, nobody goes, and etcd ends when all have recorded them
  *     crash   it stays on the list, without a record
  *
  * All members are reached at the doors of their nodes, whose URLs are also their names here. */

@@ -64,6 +64,8 @@ MUST_CHECK int membership_forget(struct membership *membership, const char *door
  * Its certificates are made of `cookie` (copied) from then on, which keeps the others out. */
 void membership_go_alone(struct membership *membership, const struct cookie *cookie);
 
+/* The node begins an orderly stop, which other nodes that stop should know early. It does not wait. NULL is fine. */
+void membership_announce_stop(struct membership *membership);
 /* The node stops in good order: its member keeps its vote and its data, unless the nodes that run would have no
  * majority then. Frees the membership; NULL is fine. */
 void membership_leave(struct membership *membership);

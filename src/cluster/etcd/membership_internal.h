@@ -37,6 +37,10 @@ struct membership {
     struct chore chore;
     struct chore monitor;
     _Atomic bool stops;
+    struct chore announcer;   /* records that the node is stopping */
+    _Atomic bool is_stopping; /* the announcer was started */
+    _Atomic bool announcer_stops;
+    bool has_announced; /* the announcer's */
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -88,6 +92,13 @@ void membership_erase_data(const struct membership *self);
 bool membership_quarantine_data(const struct membership *self);
 /* struct chore.run */
 uint32_t membership_look(void *membership);
+
+/* ---- membership_together.c ---- */
+
+/* Ends what membership_announce_stop has started, if anything. */
+void membership_end_announcer(struct membership *self);
+/* Records the stop, and keeps the member running until the other nodes that stop have recorded theirs. Without the lock. */
+MUST_CHECK int membership_stop_together(struct membership *self, struct etcd *etcd, uint64_t id);
 
 /* ---- membership_repair.c ---- */
 

@@ -288,6 +288,8 @@ static bool may_get_seat(struct membership *self)
 
 static void seek_seat(struct membership *self)
 {
+    if (atomic_load(&self->is_stopping))
+        return;
     if (self->is_standby && !may_get_seat(self))
         membership_set_ready(self, true, "");
     else

@@ -18,6 +18,15 @@
 #define ELECTIONS_MS 12000U
 /* The last voter waits so long for a running node to take over. */
 #define SUCCESSOR_MS 10000U
+/* A stop that would remove voters waits so long for the remaining nodes to announce theirs. */
+#define TOGETHER_MS 1000U
+
+/* One node's stop, over all its turns with the lock. */
+struct leaving {
+    uint64_t first_turn_ms;
+    uint64_t waited_ms;   /* from then to the beginning of this turn */
+    uint64_t together_id; /* its member's, if all nodes stop together; else 0 */
+};
 
 static bool has_others(struct membership *self)
 {
@@ -135,8 +144,9 @@ static int follow_plan(struct membership *self, struct etcd *etcd, const struct 
     return 0;
 }
 
-/* The lock is held. ERR_AGAIN: it is the last voter, but need not stay so. */
-static int settle_vote(struct membership *self, struct etcd *etcd, uint64_t lock, bool may_wait)
+/* The lock is held. ERR_AGAIN: it is the last voter, but need not stay so, or the others may be about to stop too. */
+static int settle_vote(struct membership *self, struct etcd *etcd, uint64_t lock,
+                       struct leaving *leaving)
 {
     const struct voter *own;
     struct stop_plan plan;
@@ -147,9 +157,15 @@ static int settle_vote(struct membership *self, struct etcd *etcd, uint64_t lock
         return rc;
     ask_silent_again(self, etcd, lock, &voters);
     voters_plan_stop(&voters, self->url, &plan);
+    if (plan.is_together) {
+        leaving->together_id = own->id;
+        return 0;
+    }
+    if ((plan.gives_up_vote || plan.removal_count > 0) && leaving->waited_ms < TOGETHER_MS)
+        return ERR_AGAIN;
     if (plan.successor)
         return follow_plan(self, etcd, own, &plan, lock);
-    if (may_wait && expects_successor(&voters))
+    if (leaving->waited_ms < SUCCESSOR_MS && expects_successor(&voters))
         return ERR_AGAIN;
     log_info("this node is the last running etcd voter, and has to start first", "%s", "");
     return voters.standby_count > 0 ? voters_clear_standby(etcd, NULL) : 0;
@@ -158,22 +174,23 @@ static int settle_vote(struct membership *self, struct etcd *etcd, uint64_t lock
 static void stop_as_voter(struct membership *self, struct etcd *etcd)
 {
     uint64_t until_ms = clock_mono_ms() + LOCK_MS;
-    uint64_t wait_until_ms = 0;
+    struct leaving leaving = {0};
     uint64_t lock;
     int rc;
 
+    membership_announce_stop(self);
     while ((rc = lock_within(etcd, until_ms, &lock)) == 0) {
-        bool may_wait;
-
-        if (wait_until_ms == 0)
-            wait_until_ms = clock_mono_ms() + SUCCESSOR_MS;
-        may_wait = clock_mono_ms() < wait_until_ms;
-        rc = settle_vote(self, etcd, lock, may_wait);
+        if (leaving.first_turn_ms == 0)
+            leaving.first_turn_ms = clock_mono_ms();
+        leaving.waited_ms = clock_mono_ms() - leaving.first_turn_ms;
+        rc = settle_vote(self, etcd, lock, &leaving);
         voters_unlock(etcd, lock);
-        if (rc == 0 || !may_wait)
+        if (rc == 0 || leaving.waited_ms >= SUCCESSOR_MS)
             break;
         usleep(RETRY_MS * 1000);
     }
+    if (leaving.together_id != 0)
+        rc = membership_stop_together(self, etcd, leaving.together_id);
     if (rc != 0)
         log_warn("cannot record this node's stop in etcd; the others will treat it as a crash. "
                  "Check 'rabbitmqctl cluster_status' on another node",
@@ -201,6 +218,7 @@ void membership_leave(struct membership *self)
     else if (self->is_standby && caller_open_others(self, NULL, &caller))
         (void)!voters_clear_standby(caller.etcd, self->url);
     etcd_free(caller.etcd);
+    membership_end_announcer(self);
     membership_stop_member(self);
     membership_free(self);
 }
@@ -210,6 +228,7 @@ void membership_close(struct membership *self)
     if (!self)
         return;
     end_threads(self);
+    membership_end_announcer(self);
     membership_stop_member(self);
     membership_free(self);
 }

@@ -118,6 +118,11 @@ static struct key key_of_stop(uint64_t id)
     return key_of(RECORDS, "stopped/%016" PRIx64, id);
 }
 
+static struct key key_of_stopping(uint64_t id)
+{
+    return key_of(RECORDS, "stopping/%016" PRIx64, id);
+}
+
 /* A URL may be longer than a key. */
 static struct key key_of_standby(const char *url)
 {
@@ -139,6 +144,11 @@ int voters_record_stop(struct etcd *etcd, uint64_t id)
     return put_record(etcd, key_of_stop(id));
 }
 
+int voters_record_stopping(struct etcd *etcd, uint64_t id)
+{
+    return put_record(etcd, key_of_stopping(id));
+}
+
 int voters_record_standby(struct etcd *etcd, const char *url)
 {
     return put_record(etcd, key_of_standby(url));
@@ -146,7 +156,9 @@ int voters_record_standby(struct etcd *etcd, const char *url)
 
 int voters_clear_stop(struct etcd *etcd, uint64_t id)
 {
-    return delete_record(etcd, key_of_stop(id));
+    int rc = delete_record(etcd, key_of_stopping(id));
+
+    return rc == 0 ? delete_record(etcd, key_of_stop(id)) : rc;
 }
 
 int voters_clear_standby(struct etcd *etcd, const char *url)
@@ -181,7 +193,10 @@ static void read_record(struct str key, struct voters *voters)
     voters->standby_count += str_starts_with(key, STR(STANDBY));
     for (uint32_t i = 0; i < voters->count; i++) {
         struct key stop = key_of_stop(voters->all[i].id);
+        struct key stopping = key_of_stopping(voters->all[i].id);
+
         voters->all[i].is_stopped |= str_equals(key, key_str(&stop));
+        voters->all[i].is_stopping |= str_equals(key, key_str(&stopping));
     }
 }
 

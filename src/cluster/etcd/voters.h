@@ -27,6 +27,7 @@ struct voter {
     char url[MEMBER_URL_MAX];   /* member_url */
     bool is_learner;            /* it has no vote yet */
     bool is_stopped;            /* voters_read_records fills it */
+    bool is_stopping;           /* likewise: its node has begun to stop, and may have finished */
     struct voter_status status; /* a survey fills it (membership.h) */
 };
 
@@ -56,8 +57,11 @@ void voters_ask_status(struct etcd *etcd, struct voter_status *out);
 
 /* The node of this member stops and keeps its vote: nobody may count on it. */
 MUST_CHECK int voters_record_stop(struct etcd *etcd, uint64_t id);
+/* The node of this member has begun to stop. It still votes, and still counts as running. */
+MUST_CHECK int voters_record_stopping(struct etcd *etcd, uint64_t id);
 /* The node at `url` runs without a seat, and will take one that becomes free. */
 MUST_CHECK int voters_record_standby(struct etcd *etcd, const char *url);
+/* Removes both records of a stop. */
 MUST_CHECK int voters_clear_stop(struct etcd *etcd, uint64_t id);
 /* `url` NULL: the records of all nodes. */
 MUST_CHECK int voters_clear_standby(struct etcd *etcd, const char *url);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The invariant: after each orderly stop, the voters that still run are a majority of the list. So
- * the last node to stop is the only voter, and can start alone. */
+ * the last node to stop is the only voter, and can start alone. When the last nodes stop together,
+ * none needs a majority any more. They all keep their votes, and any majority can start again. */
 #include "cluster/etcd/voters_plan.h"
 
 #include <string.h>
@@ -47,11 +48,30 @@ static uint32_t plan_removals(const struct voters *voters, const char *url, bool
     return surplus;
 }
 
+/* Is another voter stopping right now, and does no node stay? A voter of an older release never says that it is stopping. */
+static bool do_all_stop(const struct voters *voters, const char *url)
+{
+    bool has_company = false;
+
+    for (uint32_t i = 0; i < voters->count; i++) {
+        const struct voter *voter = &voters->all[i];
+
+        if (strcmp(voter->url, url) == 0 || !voter->status.answers)
+            continue;
+        if (!voter->is_stopping && !voter->is_stopped)
+            return false;
+        has_company |= voter->is_stopping;
+    }
+    return has_company && voters->standby_count == 0;
+}
+
 void voters_plan_stop(const struct voters *voters, const char *url, struct stop_plan *out)
 {
     uint32_t surplus;
 
-    *out = (struct stop_plan){0};
+    *out = (struct stop_plan){.is_together = do_all_stop(voters, url)};
+    if (out->is_together)
+        return;
     for (uint32_t i = 0; i < voters->count && !out->successor; i++)
         if (is_other(&voters->all[i], url) && voter_is_running(&voters->all[i]))
             out->successor = &voters->all[i];

@@ -12,7 +12,8 @@
 #include <cmocka.h>
 
 /* One letter for each member: r runs, c crashed, s stopped, e records its stop but still answers,
- * l is a learner. The first one, whose URL is "0", is the node that stops. */
+ * l is a learner, b has begun to stop, w has stopped together with others and waits for them.
+ * The first one, whose URL is "0", is the node that stops. */
 static struct voters voters_of(const char *letters)
 {
     struct voters voters = {.count = (uint32_t)strlen(letters)};
@@ -20,8 +21,9 @@ static struct voters voters_of(const char *letters)
     for (uint32_t i = 0; i < voters.count; i++) {
         voters.all[i] = (struct voter){.id = i,
                                        .is_learner = letters[i] == 'l',
-                                       .is_stopped = strchr("se", letters[i]) != NULL,
-                                       .status.answers = strchr("rel", letters[i]) != NULL};
+                                       .is_stopped = strchr("sew", letters[i]) != NULL,
+                                       .is_stopping = strchr("bw", letters[i]) != NULL,
+                                       .status.answers = strchr("relbw", letters[i]) != NULL};
         (void)snprintf(voters.all[i].url, MEMBER_URL_MAX, "%u", i);
     }
     return voters;
@@ -50,6 +52,30 @@ static void a_stop_removes_as_few_as_it_can(void **state)
     char after[VOTERS_LIST_MAX];
 
     (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        stop_first(cases[i][0], after);
+        assert_string_equal(after, cases[i][1]);
+    }
+}
+
+static void nodes_that_stop_together_keep_all_votes(void **state)
+{
+    static const char *const together[] = {"rb", "rw", "rbb", "rbs", "rbc", "rww", "rbwss"};
+    /* One node stays, and the others make room for it one after another. */
+    static const char *const cases[][2] = {{"rbr", "sbr"}, {"rsr", "--r"}, {"rbl", "-bl"}};
+    char after[VOTERS_LIST_MAX];
+    struct stop_plan plan;
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(together); i++) {
+        struct voters voters = voters_of(together[i]);
+
+        voters_plan_stop(&voters, "0", &plan);
+        assert_true(plan.is_together && !plan.gives_up_vote && plan.removal_count == 0);
+        voters.standby_count = 1;
+        voters_plan_stop(&voters, "0", &plan);
+        assert_false(plan.is_together);
+    }
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         stop_first(cases[i][0], after);
         assert_string_equal(after, cases[i][1]);
@@ -92,6 +118,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stop_removes_as_few_as_it_can),
+        cmocka_unit_test(nodes_that_stop_together_keep_all_votes),
         cmocka_unit_test(those_that_run_keep_a_majority),
     };
 

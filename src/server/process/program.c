@@ -138,6 +138,7 @@ static int stop_node(struct program *program)
 {
     int rc;
 
+    membership_announce_stop(program->cluster.membership);
     served_node_limit_waiting(&program->served);
     door_set_peers(program->door, NULL, NULL);
     program->configuration->node = NULL;
