@@ -35,6 +35,8 @@ enum cluster_task {
     CLUSTER_SHOW,        /* who is in the cluster */
     CLUSTER_ADMIT,       /* {"name", "host", "port", "type"}: it joins, or changes its type */
     CLUSTER_DISMISS,     /* {"node"}: it leaves */
+    CLUSTER_SNAPSHOT,    /* the metadata that a stopped node has saved, for a forced start */
+    CLUSTER_FORCE,       /* {"forgotten"}: this waiting node starts in place of a forced one */
 };
 
 struct cluster_answer {

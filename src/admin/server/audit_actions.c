@@ -172,6 +172,7 @@ static const struct audit_action actions[] = {
     {NULL, "/api/backup/part/pin", .name = NULL},
     {"POST", "/api/cluster/admit", .name = NULL},
     {"POST", "/api/cluster/dismiss", .name = NULL},
+    {"POST", "/api/cluster/force", .name = NULL},
     {"POST", "/api/node/checkpoint", .name = NULL},
     {"POST", "/api/node/replica-orders", .name = NULL},
 };

@@ -182,16 +182,24 @@ static bool has_messages(const struct recovery *recovery, uint64_t incarnation)
     return false;
 }
 
+/* The cluster's queue of that name and incarnation, or NULL. */
+static const struct queue_record *find_agreed(const struct vhost *vhost,
+                                              const struct catalog_queue_declare *declare)
+{
+    const struct queue_record *queue =
+        vhost ? view_find_any_queue(catalog_working_view(vhost), declare->name) : NULL;
+
+    return queue && queue->ref.incarnation == declare->incarnation ? queue : NULL;
+}
+
 /* Would this node keep its messages of a queue that its log has? Those of a stream are not counted, so any stream may have some. */
 static bool is_kept(const struct recover *recover, struct str vhost_name,
                     const struct catalog_queue_declare *declare)
 {
     const struct node *node = recover->node;
     const struct vhost *vhost = catalog_find_working_vhost(agreed_first(node->agreed), vhost_name);
-    const struct queue_record *queue =
-        vhost ? view_find_any_queue(catalog_working_view(vhost), declare->name) : NULL;
-    bool is_same = queue && queue->ref.incarnation == declare->incarnation &&
-                   declare->incarnation <= recover->check->last_shared;
+    const struct queue_record *queue = find_agreed(vhost, declare);
+    bool is_same = queue && declare->incarnation <= recover->check->last_shared;
     const struct replicated_queue *replicated;
 
     if (queue_arguments_type(declare->arguments) == QUEUE_STREAM)
@@ -217,6 +225,20 @@ static void check_kept(void *context, const struct catalog_command *command)
              "the start would drop the messages of queue '%.*s' in vhost '%.*s'",
              STR_ARG(command->queue_declare.name), STR_ARG(command->vhost));
     recover->rc = ERR_EXISTS;
+}
+
+static void report_if_given_up(void *context, const struct catalog_command *command)
+{
+    const struct recover *recover = context;
+    const struct catalog *agreed = agreed_first(recover->node->agreed);
+    const struct catalog_queue_declare *declare = &command->queue_declare;
+
+    if (command->kind != CATALOG_QUEUE_DECLARE ||
+        find_agreed(catalog_find_working_vhost(agreed, command->vhost), declare))
+        return;
+    log_warn("a queue is given up with its messages, because the metadata lacks it after "
+             "force_boot; declare it again if you need it",
+             "vhost='%.*s' queue='%.*s'", STR_ARG(command->vhost), STR_ARG(declare->name));
 }
 
 /* ---- all of it ---- */
@@ -393,6 +415,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
         catalog_emit(recover.recovery.catalog, check_kept, &recover);
         rc = recover.rc;
     }
+    if (rc == 0 && check->is_after_force)
+        catalog_emit(recover.recovery.catalog, report_if_given_up, &recover);
     if (rc == 0) {
         restore_catalog(&recover);
         rc = recover.rc;

@@ -18,9 +18,10 @@ struct author_place {
 
 /* What a starting node has found out about the cluster's metadata. Owner: whoever starts the node. */
 struct metadata_check {
-    uint64_t history;             /* the generation of the cluster; 0: nothing can be checked */
-    bool has_gone_back;           /* the metadata lacks something that this node has seen */
-    uint64_t safe_place;          /* unless it has gone back, it has the entries up to here ... */
+    uint64_t history;    /* the generation of the cluster; 0: nothing can be checked */
+    bool has_gone_back;  /* the metadata lacks something that this node has seen */
+    bool is_after_force; /* a forced start has begun a new generation since this node ran */
+    uint64_t safe_place; /* unless it has gone back, it has the entries up to here ... */
     struct author_place *authors; /* ... and of later ones, those that these cover; heap */
     size_t author_count;
     uint64_t

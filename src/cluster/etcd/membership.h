@@ -66,9 +66,18 @@ void membership_go_alone(struct membership *membership, const struct cookie *coo
 
 /* The node begins an orderly stop, which other nodes that stop should know early. It does not wait. NULL is fine. */
 void membership_announce_stop(struct membership *membership);
+
+/* Where an orderly stop stands among those of the other nodes. */
+struct stop_order {
+    uint64_t index; /* of etcd's log, so a later stop has a higher one; 0: it is not known */
+    /* The doors of the voters that went on. The last voter names itself, and nodes that stop together name nobody. */
+    uint32_t count;
+    char outlived_by[VOTERS_LIST_MAX][MEMBER_URL_MAX];
+};
+
 /* The node stops in good order: its member keeps its vote and its data, unless the nodes that run would have no
- * majority then. Frees the membership; NULL is fine. */
-void membership_leave(struct membership *membership);
+ * majority then. Fills `order`. Frees the membership; NULL is fine. */
+void membership_leave(struct membership *membership, struct stop_order *order);
 /* Without a goodbye. NULL is fine. */
 void membership_close(struct membership *membership);
 

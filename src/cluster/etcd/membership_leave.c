@@ -23,6 +23,7 @@
 
 /* One node's stop, over all its turns with the lock. */
 struct leaving {
+    struct stop_order *order;
     uint64_t first_turn_ms;
     uint64_t waited_ms;   /* from then to the beginning of this turn */
     uint64_t together_id; /* its member's, if all nodes stop together; else 0 */
@@ -144,6 +145,18 @@ static int follow_plan(struct membership *self, struct etcd *etcd, const struct 
     return 0;
 }
 
+static void note_order(const struct voters *voters, const struct voter *own,
+                       const struct stop_plan *plan, struct stop_order *order)
+{
+    *order = (struct stop_order){.index = own->status.committed};
+    for (uint32_t i = 0; i < voters->count && !plan->is_together; i++) {
+        const struct voter *voter = &voters->all[i];
+
+        if (voter == own ? !plan->successor : voter_is_running(voter))
+            (void)snprintf(order->outlived_by[order->count++], MEMBER_URL_MAX, "%s", voter->url);
+    }
+}
+
 /* The lock is held. ERR_AGAIN: it is the last voter, but need not stay so, or the others may be about to stop too. */
 static int settle_vote(struct membership *self, struct etcd *etcd, uint64_t lock,
                        struct leaving *leaving)
@@ -157,6 +170,7 @@ static int settle_vote(struct membership *self, struct etcd *etcd, uint64_t lock
         return rc;
     ask_silent_again(self, etcd, lock, &voters);
     voters_plan_stop(&voters, self->url, &plan);
+    note_order(&voters, own, &plan, leaving->order);
     if (plan.is_together) {
         leaving->together_id = own->id;
         return 0;
@@ -171,10 +185,10 @@ static int settle_vote(struct membership *self, struct etcd *etcd, uint64_t lock
     return voters.standby_count > 0 ? voters_clear_standby(etcd, NULL) : 0;
 }
 
-static void stop_as_voter(struct membership *self, struct etcd *etcd)
+static void stop_as_voter(struct membership *self, struct etcd *etcd, struct stop_order *order)
 {
     uint64_t until_ms = clock_mono_ms() + LOCK_MS;
-    struct leaving leaving = {0};
+    struct leaving leaving = {.order = order};
     uint64_t lock;
     int rc;
 
@@ -204,17 +218,18 @@ static void end_threads(struct membership *self)
     chore_stop(&self->monitor);
 }
 
-void membership_leave(struct membership *self)
+void membership_leave(struct membership *self, struct stop_order *order)
 {
     struct caller caller = {0};
 
+    *order = (struct stop_order){0};
     if (!self)
         return;
     end_threads(self);
     /* Nobody counts on a member that does not serve. */
     if (self->member && member_state(self->member) == MEMBER_SERVES && has_others(self) &&
         caller_open_any(self, NULL, &caller))
-        stop_as_voter(self, caller.etcd);
+        stop_as_voter(self, caller.etcd, order);
     else if (self->is_standby && caller_open_others(self, NULL, &caller))
         (void)!voters_clear_standby(caller.etcd, self->url);
     etcd_free(caller.etcd);

@@ -106,7 +106,7 @@ static void crash(struct test_node *node)
 
 static void leave(struct test_node *node)
 {
-    membership_leave(node->membership);
+    membership_leave(node->membership, &(struct stop_order){0});
     node->membership = NULL;
 }
 

@@ -11,7 +11,8 @@
 #include <stdint.h>
 
 #define ROLL_HOST_MAX 256U
-/* With this file beside it, as with RabbitMQ's, a start does not wait for others. */
+/* With this file beside it, as with RabbitMQ's, a start does not wait for others. Each line of it is the home of a node that was
+ * forgotten offline. */
 #define CLUSTER_FORCE_FILE "force_load"
 /* More than a cluster can have. */
 #define ROLL_MAX 256U

@@ -9,11 +9,10 @@
 #include "server/node/cluster_state.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
-#define CANNOT_REJOIN "this node cannot rejoin its cluster: %s"
 #define ROUNDS 10U
 #define LOOK_MS 250U
 #define MARK_AGAIN_MS 5000U
@@ -31,30 +30,6 @@ static int disagree(const struct cluster_life *life, const char *other, struct l
     return ERR_NOT_FOUND;
 }
 
-static void force_path(const struct cluster_life *life, char path[PATH_MAX])
-{
-    (void)snprintf(path, PATH_MAX, "%s/" CLUSTER_FORCE_FILE, life_directory(life));
-}
-
-bool life_take_force(const struct cluster_life *life)
-{
-    char path[PATH_MAX];
-
-    force_path(life, path);
-    return unlink(path) == 0;
-}
-
-/* Nothing has to be forced while another node runs. */
-static bool is_forced(const struct cluster_life *life, const struct hearing *heard)
-{
-    char path[PATH_MAX];
-
-    force_path(life, path);
-    if (heard->does_any_run && unlink(path) == 0)
-        log_warn("force_boot is ignored, because another node of the cluster runs", "%s", "");
-    return !heard->does_any_run && access(path, F_OK) == 0;
-}
-
 struct waiting {
     struct cluster_life *life;
     const struct roll *roll;
@@ -63,9 +38,28 @@ struct waiting {
     uint32_t rounds_left;
     uint64_t ask_ms;
     bool has_news; /* what it waits for will never come: the start has to begin again */
+    bool defers;   /* another node makes the forced start, so this one keeps its etcd out of it */
+    char awaited[AWAITED_MAX]; /* as it was logged last */
 };
 
-static bool hears_news(struct waiting *waiting)
+static void tell_waiting(const struct waiting *waiting, const char *reason)
+{
+    log_warn("this node waits for other nodes of its cluster; start them, or use force_boot if "
+             "they are lost",
+             "waits_for='%s' reason='%s' retries_left=%u", waiting->awaited, reason,
+             waiting->rounds_left);
+}
+
+static void tell_failure(const struct waiting *waiting, const char *reason, struct lines *errors)
+{
+    if (waiting->has_news)
+        return;
+    lines_add(errors, "this node cannot rejoin its cluster: %s", reason);
+    if (waiting->awaited[0] != '\0')
+        lines_add(errors, "it has waited for %s", waiting->awaited);
+}
+
+static bool hears_news(struct waiting *waiting, const char *reason)
 {
     struct hearing heard;
 
@@ -74,14 +68,21 @@ static bool hears_news(struct waiting *waiting)
     history_ask(waiting->life, waiting->roll, &heard);
     waiting->ask_ms = clock_mono_ms() + ASK_AGAIN_MS;
     waiting->has_news = heard.cluster != waiting->roll->cluster || heard.forgotten_by[0] != '\0' ||
-                        is_forced(waiting->life, &heard);
-    return waiting->has_news;
+                        force_is_due(waiting->life, &heard) ||
+                        (waiting->defers && heard.does_any_run);
+    if (waiting->has_news || strcmp(heard.awaited, waiting->awaited) == 0)
+        return waiting->has_news;
+    memcpy(waiting->awaited, heard.awaited, sizeof heard.awaited);
+    /* While another node runs, a majority is usually only seconds away. */
+    if (heard.awaited[0] != '\0' && !heard.does_any_run && !waiting->defers)
+        tell_waiting(waiting, reason);
+    return false;
 }
 
 /* False: that was long enough. */
 static bool waits_on(struct waiting *waiting, const char *reason)
 {
-    if (!waiting->goes_on(waiting->life->context) || hears_news(waiting))
+    if (!waiting->goes_on(waiting->life->context) || hears_news(waiting, reason))
         return false;
     if (clock_mono_ms() < waiting->round_ends_ms)
         return true;
@@ -89,9 +90,7 @@ static bool waits_on(struct waiting *waiting, const char *reason)
         return false;
     waiting->rounds_left--;
     waiting->round_ends_ms = clock_mono_ms() + ROUND_MS;
-    log_warn("this node waits for other nodes of its cluster; start them, or use force_boot if "
-             "they are lost",
-             "reason='%s' retries_left=%u", reason, waiting->rounds_left);
+    tell_waiting(waiting, reason);
     return true;
 }
 
@@ -189,8 +188,7 @@ static int check_not_behind(struct cluster_life *life, struct waiting *waiting,
     life->first_incarnation = catalog_last_incarnation(agreed_first(seat->agreed));
     while (cluster_stamp_check(life, seat, reason) != 0) {
         if (!waits_on(waiting, reason)) {
-            if (!waiting->has_news)
-                lines_add(errors, CANNOT_REJOIN, reason);
+            tell_failure(waiting, reason, errors);
             return -ETIMEDOUT;
         }
         usleep(LOOK_MS * 1000);
@@ -218,8 +216,8 @@ static int take_seat(struct cluster_life *life, const struct roll *roll, struct 
         rc = life_open_agreed(life, &seat->agreed, reason);
     if (rc == 0)
         rc = wait_for_catalog(seat->agreed, waiting, reason);
-    if (rc != 0 && !waiting->has_news)
-        lines_add(errors, CANNOT_REJOIN, reason);
+    if (rc != 0)
+        tell_failure(waiting, reason, errors);
     seat->home = roll_find(roll, life_name(life))->home;
     seat->history = roll->cluster;
     if (rc == 0)
@@ -260,6 +258,20 @@ static int force_seat(struct cluster_life *life, struct roll *roll, struct waiti
     return rc == 0 ? cluster_life_set_roll(life, roll) : rc;
 }
 
+/* If this node's etcd ran meanwhile, the two could find a majority in the history that the other one is about to leave. */
+static int wait_for_forced(struct cluster_life *life, struct waiting *waiting, struct lines *errors)
+{
+    const char *reason = "the node with the newest metadata has not finished its forced start";
+
+    life->begins_again = false;
+    waiting->defers = true;
+    while (waits_on(waiting, reason))
+        usleep(LOOK_MS * 1000);
+    waiting->defers = false;
+    tell_failure(waiting, reason, errors);
+    return -ETIMEDOUT;
+}
+
 static int try_to_enter(struct cluster_life *life, struct roll *roll, struct waiting *waiting,
                         struct cluster_seat *seat, struct lines *errors)
 {
@@ -273,8 +285,11 @@ static int try_to_enter(struct cluster_life *life, struct roll *roll, struct wai
         return disagree(life, heard.forgotten_by, errors);
     log_info("this node takes part in its cluster", "nodes=%u generation=%u", roll->count,
              heard.generation);
-    life->begins_again = is_forced(life, &heard);
+    life->begins_again = force_is_due(life, &heard);
     if (life->begins_again && needs_new_history(life, roll)) {
+        rc = force_take_newest(life, roll, &heard, errors);
+        if (rc != 0)
+            return rc == ERR_AGAIN ? wait_for_forced(life, waiting, errors) : rc;
         roll->generation = heard.generation;
         return force_seat(life, roll, waiting, seat, errors);
     }
@@ -376,7 +391,6 @@ static int delete_forgotten(struct node *node, const struct roll *roll)
 
 void cluster_life_started(struct cluster_life *life, struct node *node)
 {
-    char path[PATH_MAX];
     struct roll roll;
     int rc = 0;
 
@@ -384,14 +398,14 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
         cluster_life_roll(life, &roll);
         rc = delete_forgotten(node, &roll);
         roll_fini(&roll);
-        force_path(life, path);
-        if (rc == 0 && unlink(path) != 0)
-            rc = -errno;
-        if (rc != 0)
-            log_error("cannot clear force_boot; the next start will be forced too. Check the disk "
-                      "and the data directory's permissions",
-                      "error='%s'", err_text(rc));
     }
+    /* An order that came while the node was waiting is done with too, if the others have come. */
+    if (rc == 0 && node->settings.agreed)
+        rc = force_clear(life);
+    if (rc != 0)
+        log_error("cannot clear force_boot; the next start will be forced too. Check the disk "
+                  "and the data directory's permissions",
+                  "error='%s'", err_text(rc));
     /* The log may have records of dropped queues, whose numbers the new history gives to others. */
     if (life->has_followed)
         atomic_store(&node->wants_checkpoint, true);
@@ -399,6 +413,9 @@ void cluster_life_started(struct cluster_life *life, struct node *node)
     cluster_life_set_starting(life, NULL);
     life->begins_again = false;
     cluster_state_forget(life_directory(life));
+    if (node->settings.agreed && (rc = cluster_life_forget_stop(life)) != 0)
+        log_warn("cannot delete the note of the last stop; check the disk of the data directory",
+                 "error='%s'", err_text(rc));
     cluster_life_follow(life, node);
     /* The stamp comes last, since it would make the snapshot of an earlier history count for this one. */
     if (node->settings.agreed)

@@ -168,9 +168,16 @@ bool life_await_etcd(const struct cluster_life *life, uint32_t timeout_ms,
     return false;
 }
 
-void life_close_etcd(struct cluster_life *life)
+void life_leave_etcd(struct cluster_life *life, struct stop_order *order)
 {
     life->takes_part = false;
-    membership_leave(life->membership);
+    membership_leave(life->membership, order);
     life->membership = NULL;
+}
+
+void life_close_etcd(struct cluster_life *life)
+{
+    struct stop_order order;
+
+    life_leave_etcd(life, &order);
 }

@@ -38,20 +38,22 @@ static bool lists_us(const struct roll *theirs, const struct roll *ours,
                      strcmp(found->name, own->name) == 0);
 }
 
-static void hear(const struct roll *ours, const struct roll_node *own, const char *who,
+/* Returns whether the other node is of this cluster, and lists this one. */
+static bool hear(const struct roll *ours, const struct roll_node *own, const char *who,
                  const json_t *answer, struct hearing *heard)
 {
     bool runs = json_is_true(json_object_get(answer, "running"));
+    bool knows_us = false;
     struct roll theirs;
 
     roll_read(answer, &theirs);
     if (theirs.cluster == ours->cluster || theirs.generation > ours->generation) {
-        bool knows_us = lists_us(&theirs, ours, own);
         /* Places of different histories cannot be compared, and older versions tell none. */
         uint64_t place = theirs.cluster == ours->cluster
                              ? (uint64_t)json_integer_value(json_object_get(answer, "place"))
                              : 0;
 
+        knows_us = lists_us(&theirs, ours, own);
         heard->does_any_run |= runs;
         if (runs && knows_us)
             heard->listed_at = MAX(heard->listed_at, place);
@@ -69,12 +71,14 @@ static void hear(const struct roll *ours, const struct roll_node *own, const cha
                         "node=%s", who);
     }
     roll_fini(&theirs);
+    return knows_us;
 }
 
 void history_ask(struct cluster_life *life, const struct roll *roll, struct hearing *out)
 {
     const struct neighbour_request request = {"GET", "/api/cluster/roll", NULL, ASK_MS};
     struct neighbour_reply *replies = mem_alloc_zero((roll->count + 1) * sizeof *replies);
+    const json_t **answers = mem_alloc_zero((roll->count + 1) * sizeof(const json_t *));
     const struct roll_node *own = roll_find(roll, life_name(life));
     uint32_t count;
     struct neighbour *others = cluster_life_others(life, roll, &count);
@@ -82,14 +86,17 @@ void history_ask(struct cluster_life *life, const struct roll *roll, struct hear
     *out = (struct hearing){.cluster = roll->cluster, .generation = roll->generation};
     if (life->neighbours)
         neighbours_ask(life->neighbours, others, count, &request, replies);
-    for (uint32_t i = 0; i < count; i++) {
-        hear(roll, own, others[i].name, replies[i].body, out);
+    for (uint32_t i = 0; i < count; i++)
+        if (hear(roll, own, others[i].name, replies[i].body, out))
+            answers[roll_find(roll, others[i].name) - roll->nodes] = replies[i].body;
+    standings_compare(life, roll, answers, out);
+    for (uint32_t i = 0; i < count; i++)
         json_decref(replies[i].body);
-    }
     /* A node that is cut off from etcd, or whose disk hangs, has not heard of later joins. */
     if (out->listed_at > out->missing_at)
         out->forgotten_by[0] = '\0';
     mem_free(others);
+    mem_free(answers);
     mem_free(replies);
 }
 

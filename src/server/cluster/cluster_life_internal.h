@@ -11,6 +11,7 @@
 #define ROUND_MS 30000U
 /* Timeout of a simple question to another node. */
 #define ASK_MS 5000U
+#define AWAITED_MAX 1000U
 
 /* ---- cluster_life.c ---- */
 
@@ -32,8 +33,6 @@ MUST_CHECK int life_delete_node(struct node *node, const struct roll_node *gone)
 
 /* ---- cluster_entry.c, cluster_formation.c, cluster_joining.c ---- */
 
-/* Has force_boot been called? It counts once. */
-bool life_take_force(const struct cluster_life *life);
 /* What the answer to GET /api/cluster/roll (NULL: none) says of the node `name`. */
 enum sighting sighting_of(const char *name, const json_t *answer);
 /* Returns when the node has a roll, or is to start alone. */
@@ -69,6 +68,11 @@ struct hearing {
     /* The newest places in the metadata at which a running node lacks this one, and lists it. */
     uint64_t missing_at;
     uint64_t listed_at;
+    char awaited[AWAITED_MAX]; /* names of the nodes that a start has to wait for, with commas */
+    /* The stopped or waiting node with the newest metadata; "": that is this one. */
+    char newest[NODE_NAME_MAX];
+    bool has_snapshot;            /* else that node has crashed, and only its etcd has them */
+    char unranked[NODE_NAME_MAX]; /* a node of an older release, which does not tell; "": none */
 };
 void history_ask(struct cluster_life *life, const struct roll *roll, struct hearing *out);
 /* Leave the history of `roll` for the newest one. Errors: -errno. */
@@ -77,6 +81,27 @@ MUST_CHECK int history_follow(struct cluster_life *life, struct roll *roll,
 /* A running node begins a new history without the others. ERR_REFUSED: `error` says why not. */
 MUST_CHECK int history_go_alone(struct cluster_life *life, struct node *node,
                                 char error[MEMBER_ERROR_MAX]);
+
+/* ---- cluster_standing.c ---- */
+
+/* What a node that does not run tells the others of its last stop and its metadata; the caller's. */
+json_t *standing_describe(const struct cluster_life *life, const struct roll *roll);
+/* Fills `awaited` and what follows it in `heard`. `answers` has the answer of each node of `roll` to GET /api/cluster/roll, or NULL. */
+void standings_compare(const struct cluster_life *life, const struct roll *roll,
+                       const json_t *const *answers, struct hearing *heard);
+
+/* ---- cluster_force.c ---- */
+
+/* Has force_boot been called? It counts once. */
+bool life_take_force(const struct cluster_life *life);
+/* Has it been called, and does it count? Nothing has to be forced while another node runs. */
+bool force_is_due(const struct cluster_life *life, const struct hearing *heard);
+/* The node serves, so its next start is not forced. Errors: -errno. */
+MUST_CHECK int force_clear(const struct cluster_life *life);
+/* Before a forced start: get the newest metadata that was heard of, and make `roll` fit it. ERR_AGAIN: the node that has it starts
+ * first, in place of this one. Other errors are told. */
+MUST_CHECK int force_take_newest(struct cluster_life *life, struct roll *roll,
+                                 const struct hearing *heard, struct lines *errors);
 
 /* ---- cluster_identity.c ---- */
 
@@ -99,6 +124,8 @@ int life_open_agreed(struct cluster_life *life, struct agreed **agreed,
 int life_open_etcd(struct cluster_life *life, const struct roll *roll, bool is_alone,
                    char error[MEMBER_ERROR_MAX]);
 void life_close_etcd(struct cluster_life *life);
+/* The same, and it fills `order`. */
+void life_leave_etcd(struct cluster_life *life, struct stop_order *order);
 /* As the configuration says. */
 bool life_has_external_etcd(const struct cluster_life *life);
 /* Does the external etcd have this cluster's catalog? ERR_NOT_FOUND: no. ERR_REFUSED: `error` says why it does not answer. */

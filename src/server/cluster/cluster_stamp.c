@@ -230,6 +230,18 @@ static uint64_t last_place_of(uint64_t revision)
     return revision * INDEX_MAX + INDEX_MAX - 1;
 }
 
+void cluster_stamp_read(const char *directory, uint64_t history, uint64_t *last_incarnation,
+                        uint64_t *place)
+{
+    json_t *json;
+    bool is_valid = json_file_load(directory, CLUSTER_STAMP_FILE, &json) == 0 &&
+                    number_in(json, "cluster") == history;
+
+    *last_incarnation = is_valid ? number_in(json, "last") : 0;
+    *place = is_valid ? last_place_of(number_in(json, "revision")) : 0;
+    json_decref(json);
+}
+
 /* Finds the authors that have written since the stamp. */
 static int find_authors(const struct cluster_life *life, struct etcd *etcd,
                         const struct stamp *stamp, struct metadata_check *check)
@@ -274,7 +286,8 @@ int cluster_stamp_check(const struct cluster_life *life, struct cluster_seat *se
         return ERR_REFUSED;
     }
     mem_free(check->authors);
-    *check = (struct metadata_check){0};
+    *check = (struct metadata_check){.is_after_force =
+                                         stamp.run_count > 0 && stamp.history != seat->history};
     if (!is_of(&stamp, seat->history, seat->home))
         return 0;
     check->history = stamp.history;

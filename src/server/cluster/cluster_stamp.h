@@ -17,6 +17,10 @@ void cluster_stamp_start(struct cluster_life *life, struct node *node);
 /* Must be called before that node stops. Without a start it does nothing. */
 void cluster_stamp_stop(struct cluster_life *life);
 
+/* How far the metadata of `history` was at the node's last stamp. Both are 0 if it has none. Thread: any. */
+void cluster_stamp_read(const char *directory, uint64_t history, uint64_t *last_incarnation,
+                        uint64_t *place);
+
 /* Removes the file. Errors: -errno. */
 MUST_CHECK int cluster_stamp_forget(const char *directory);
 

@@ -20,6 +20,9 @@ int task_show(const struct errand *errand)
                                      "node", errand_own_name(errand), "running",
                                      errand->node != NULL, "links",
                                      cluster_life_links(errand->life, errand->node)));
+    if (!errand->node && roll.count > 0)
+        json_object_set_new(errand->answer->json, "standing",
+                            standing_describe(errand->life, &roll));
     roll_fini(&roll);
     return 0;
 }

@@ -48,6 +48,11 @@ int task_admit(const struct errand *errand);
 int task_dismiss(const struct errand *errand);
 int task_forget(const struct errand *errand);
 
+/* ---- cluster_force.c ---- */
+
+int task_snapshot(const struct errand *errand);
+int task_force(const struct errand *errand);
+
 /* ---- cluster_joining.c ---- */
 
 int task_leave(const struct errand *errand);

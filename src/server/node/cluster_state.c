@@ -26,18 +26,23 @@ static void path_of(const char *directory, char path[PATH_MAX])
 
 /* ---- the file ---- */
 
+int cluster_state_write(const char *directory, struct str state)
+{
+    char path[PATH_MAX];
+
+    path_of(directory, path);
+    return file_replace(path, state, S_IRUSR | S_IWUSR);
+}
+
 void cluster_state_save(const char *directory, const struct node *node)
 {
     struct str state = catalog_state_write(node->catalog);
-    char path[PATH_MAX];
-    int rc;
+    int rc = cluster_state_write(directory, state);
 
-    path_of(directory, path);
-    rc = file_replace(path, state, S_IRUSR | S_IWUSR);
     if (rc != 0)
         log_warn("cannot save the cluster metadata snapshot: 'force_boot' will not work. Check the "
                  "disk",
-                 "file='%s' error='%s'", path, err_text(rc));
+                 "file='%s/" FILE_NAME "' error='%s'", directory, err_text(rc));
     mem_free((char *)(uintptr_t)state.data);
 }
 
@@ -60,8 +65,7 @@ bool cluster_state_exists(const char *directory)
     return access(path, F_OK) == 0;
 }
 
-/* The caller's (heap). */
-static int read_file(const char *directory, struct str *out)
+int cluster_state_read(const char *directory, struct str *out)
 {
     struct stat status;
     char path[PATH_MAX];
@@ -88,14 +92,19 @@ static int read_file(const char *directory, struct str *out)
     return rc;
 }
 
-bool cluster_state_is_ahead(const char *directory, const struct catalog *catalog)
+uint64_t cluster_state_last_incarnation(const char *directory)
 {
     struct str state = {0};
-    bool is_ahead = read_file(directory, &state) == 0 &&
-                    catalog_state_last_incarnation(state) > catalog_last_incarnation(catalog);
+    uint64_t last =
+        cluster_state_read(directory, &state) == 0 ? catalog_state_last_incarnation(state) : 0;
 
-    mem_free((char *)(uintptr_t)state.data);
-    return is_ahead;
+    str_free(state);
+    return last;
+}
+
+bool cluster_state_is_ahead(const char *directory, const struct catalog *catalog)
+{
+    return cluster_state_last_incarnation(directory) > catalog_last_incarnation(catalog);
 }
 
 /* ---- the agreement ---- */
@@ -170,7 +179,7 @@ int cluster_state_restore(const char *directory, const struct agreement_etcd_set
     char error[ETCD_ERROR_MAX];
     struct agreement *agreement;
     struct str state;
-    int rc = read_file(directory, &state);
+    int rc = cluster_state_read(directory, &state);
 
     if (rc != 0)
         return rc;

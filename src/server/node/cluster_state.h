@@ -10,6 +10,12 @@
 void cluster_state_save(const char *directory, const struct node *node);
 void cluster_state_forget(const char *directory);
 bool cluster_state_exists(const char *directory);
+/* The content of the file, the caller's (heap). Errors: ERR_NOT_FOUND, -errno. */
+MUST_CHECK int cluster_state_read(const char *directory, struct str *out);
+/* Replaces the file by the content of another node's. Errors: -errno. */
+MUST_CHECK int cluster_state_write(const char *directory, struct str state);
+/* The last incarnation of the catalog in the file; 0: there is none. */
+uint64_t cluster_state_last_incarnation(const char *directory);
 /* Does the file know of declarations that `catalog` has never had? */
 bool cluster_state_is_ahead(const char *directory, const struct catalog *catalog);
 

@@ -136,6 +136,7 @@ static int start_node(struct program *program, struct log *log, struct log *spil
 
 static int stop_node(struct program *program)
 {
+    uint64_t place = atomic_load(&program->served.node->catalog_place);
     int rc;
 
     membership_announce_stop(program->cluster.membership);
@@ -147,7 +148,7 @@ static int stop_node(struct program *program)
     cluster_cleanup_fini(&program->cleanup);
     cluster_stamp_stop(&program->cluster);
     rc = served_node_stop(&program->served, program->configuration->settings.data_dir);
-    cluster_life_leave(&program->cluster);
+    cluster_life_stopped(&program->cluster, place);
     return rc;
 }
 
@@ -249,6 +250,8 @@ static int reset(struct program *program)
     cluster_state_forget(program->configuration->settings.data_dir);
     if (rc == 0)
         rc = cluster_stamp_forget(program->configuration->settings.data_dir);
+    if (rc == 0)
+        rc = cluster_life_forget_stop(&program->cluster);
     if (rc == 0)
         rc = member_erase_all(program->configuration->settings.data_dir);
     return rc == 0 ? cluster_life_set_roll(&program->cluster, &(struct roll){0}) : rc;

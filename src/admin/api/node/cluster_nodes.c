@@ -85,6 +85,16 @@ static void dismiss_cluster_node(struct request *request)
     (void)run(request, CLUSTER_DISMISS);
 }
 
+static void get_cluster_snapshot(struct request *request)
+{
+    (void)run(request, CLUSTER_SNAPSHOT);
+}
+
+static void force_waiting_node(struct request *request)
+{
+    (void)run(request, CLUSTER_FORCE);
+}
+
 /* ---- the metadata store, with the columns that RabbitMQ has ---- */
 
 static json_t *describe_member(const json_t *member)
@@ -129,5 +139,8 @@ static const struct admin_operation cluster_membership_operations[] = {
     ROUTE("GET", "/api/cluster/roll", get_cluster_roll, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("POST", "/api/cluster/admit", admit_cluster_node, FOR_TOOLS),
     ROUTE("POST", "/api/cluster/dismiss", dismiss_cluster_node, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/snapshot", get_cluster_snapshot, FOR_TOOLS, .need = NEEDS_NOTHING),
+    ROUTE("POST", "/api/cluster/force", force_waiting_node, FOR_TOOLS, .need = NEEDS_NOTHING,
+          .is_parallel = true),
 };
 const struct route_table cluster_membership_routes = ROUTE_TABLE(cluster_membership_operations);

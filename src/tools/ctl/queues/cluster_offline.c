@@ -21,15 +21,17 @@ static int complain_of(const char *what, const char *why)
     return EXIT_UNAVAILABLE;
 }
 
-/* The next start of the node in `directory` does not wait for others. */
-static int force_start(const char *directory)
+/* The next start of the node in `directory` does not wait for others. `forgotten` may be NULL. */
+static int force_start(const char *directory, const struct roll_node *forgotten)
 {
     char path[PATH_MAX];
     FILE *file;
 
     if (snprintf(path, sizeof path, "%s/" CLUSTER_FORCE_FILE, directory) >= PATH_MAX)
         return complain_of(directory, strerror(ENAMETOOLONG));
-    file = fopen(path, "we");
+    file = fopen(path, "ae");
+    if (file && forgotten)
+        fprintf(file, "%u\n", forgotten->home);
     if (!file || fclose(file) != 0)
         return complain_of(path, strerror(errno));
     return EXIT_SUCCESS;
@@ -48,7 +50,7 @@ int force_boot(struct invocation *invocation, const struct command *command)
         return EXIT_USAGE;
     }
     client_find_place(invocation, &place);
-    return force_start(place.data_dir);
+    return force_start(place.data_dir, NULL);
 }
 
 /* For commands that need the whole program to be stopped. */
@@ -70,6 +72,7 @@ static int forget_offline(struct invocation *invocation, const struct command *c
 {
     struct client_place place;
     char name[NODE_NAME_MAX];
+    struct roll_node forgotten = {0};
     struct roll roll;
     int code = begin_offline(invocation, command, &place);
     int rc;
@@ -82,13 +85,14 @@ static int forget_offline(struct invocation *invocation, const struct command *c
         fprintf(stderr, "Error:\nThe node selected is not in the cluster.\n");
         code = EXIT_UNAVAILABLE;
     } else if (rc == 0) {
+        forgotten = *roll_find(&roll, name);
         roll_remove(&roll, name);
         rc = roll_save(place.data_dir, &roll);
     }
     roll_fini(&roll);
     if (rc != 0)
         return complain_of(place.data_dir, err_text(rc));
-    return code == EXIT_SUCCESS ? force_start(place.data_dir) : code;
+    return code == EXIT_SUCCESS ? force_start(place.data_dir, &forgotten) : code;
 }
 
 int forget_node(struct invocation *invocation, const struct command *command)

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 240
+# Waiting nodes name the node that stopped last. force_boot takes the newest metadata that it reaches, and losses are logged.
+from cluster import Node
+from harness import TOKKI, check, eq, main, skip
+from replicated import send
+
+if not TOKKI:
+    skip("starts TokkiMQ brokers")
+
+a, b, c = (Node(letter, options=["--shards", "1"]) for letter in "abc")
+QUORUM = {"x-queue-type": "quorum"}
+
+
+def force(node):
+    node.ctl("--data-dir", node.data, "force_boot")
+
+
+def given_up(node):
+    lines = node.log()[node.log_begin:].decode().splitlines()
+    return [line.split("queue=")[1].strip("'") for line in lines if "a queue is given up" in line]
+
+
+@check
+def waiting_nodes_name_the_one_that_stopped_last():
+    b.join(a)
+    c.join(a)
+    eq(a.halt(), [])
+    b.declare("without-a", QUORUM)
+    send(b, "without-a", [b"kept"])
+    eq(b.halt(), [])
+    c.declare("only-on-c")
+    eq(c.halt(), [])
+    a.start(wait=False)
+    a.await_log(f"waits_for='{b.name}, {c.name}'")
+    b.start(wait=False)
+    for node in a, b:
+        node.await_log(f"waits_for='{c.name}'")
+
+
+@check
+def a_forced_node_takes_the_snapshot_of_one_that_stopped_later():
+    force(a)
+    for node in a, b:
+        node.wait_ready()
+    eq(a.take("without-a"), b"kept")
+    eq(given_up(a) + given_up(b), [])
+
+
+@check
+def a_node_that_was_not_reached_names_what_it_gives_up():
+    c.start()
+    eq(given_up(c), ["only-on-c"])
+    eq(c.queues(), ["without-a"])
+
+
+@check
+def a_node_that_crashed_later_starts_first():
+    eq(a.halt(), [])
+    b.declare("before-the-crash")
+    b.publish("before-the-crash", b"kept")
+    b.ctl("add_vhost", "last")  # etcd writes down that a change is committed together with the next one
+    b.power_off()
+    c.power_off()
+    b.start(wait=False)
+    b.await_log("this node waits for")
+    a.ctl("--data-dir", a.data, "forget_cluster_node", "--offline", c.name)
+    a.start()
+    b.wait_ready()
+    eq(a.take("before-the-crash"), b"kept")
+    eq(b.nodes(), ("ab", "ab"))
+    eq(a.stop() + b.stop(), [])
+
+
+main()
