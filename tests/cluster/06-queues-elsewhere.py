@@ -177,12 +177,16 @@ def its_node_dies():
         ch.publish("", name, str(i), {"delivery_mode": 2})
     ch.confirms(20)
     consumer.deliveries(5)
+    with a.visit() as local:
+        transient = local.queue(unique("transient"), exclusive=False)
     a.kill()
     eq(consumer.wait("basic.cancel").consumer_tag, "tag")
     ch.publish("", name, "late")
     eq(ch.wait("basic.nack").delivery_tag, 21)
     text = f"NOT_FOUND - home node '{a.name}' of durable queue '{name}' in vhost '/' is down or inaccessible"
     consumer.refused(404, text, "basic.consume", queue=name)
+    # It makes publishes fail too, so the operator has to find it.
+    assert f"{transient}\tdown" in b.ctl("-s", "list_queues", "name", "state").splitlines()
     a.start()
     until(lambda: is_known(name, "is down or inaccessible"))
     eq(sorted(map(int, consumer.drain(name))), list(range(20)))

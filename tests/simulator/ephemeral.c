@@ -118,7 +118,8 @@ void subscribers_check_starts(const struct machine *machine)
             self->machine ? informed_link(machine, self->machine) : NULL;
 
         if (!client || client->has_left || self->is_busy || self->is_leaving || self->has_left ||
-            self->in_doubt || !self->machine->node || self->direct_ms >= machine->started_ms)
+            self->is_ended || self->in_doubt || !self->machine->node ||
+            self->direct_ms >= machine->started_ms)
             continue;
         for (uint32_t k = 0; k < STABLE_BINDINGS; k++) {
             if (!(self->bound_directly >> k & 1))
@@ -268,7 +269,7 @@ void subscribers_verify(const struct machine *machine)
             BUG_ON(queue && queue->is_ephemeral &&
                        !peer_find(machine->node, self->machine->index, &facts),
                    "%s has outlived its node on %s", self->name, machine->name);
-        } else if (self->has_left) {
+        } else if (self->has_left || self->is_ended) {
             BUG_ON(queue, "%s has outlived its connection on %s", self->name, machine->name);
         } else {
             BUG_ON(!queue, "%s is lost on %s", self->name, machine->name);

@@ -14,6 +14,8 @@
 #define QUICK_TICK_MS_MAX 40U
 /* Clients work on so many queues at a time, so that they meet. */
 #define WINDOW 4U
+/* One of so many histories ends with a long outage, which takes as many ticks as all the rest. */
+#define OUTAGE_EVERY 6U
 
 void world_tick(struct world *world)
 {
@@ -158,6 +160,15 @@ static void world_fini(struct world *world)
     store_fini(&world->store);
 }
 
+static void heal_and_verify(struct world *world)
+{
+    heal(world);
+    world->is_calm = true;
+    for (uint32_t i = 0; i < MACHINES; i++)
+        machine_start(&world->machines[i]);
+    world_verify(world);
+}
+
 void history_run(uint64_t seed, struct totals *totals)
 {
     struct world world = {.chance = {seed}, .now_ms = 1000000, .totals = totals};
@@ -166,11 +177,11 @@ void history_run(uint64_t seed, struct totals *totals)
     world_init(&world);
     for (uint32_t tick = 0; tick < TICKS; tick++)
         play(&world, tick);
-    heal(&world);
-    world.is_calm = true;
-    for (uint32_t i = 0; i < MACHINES; i++)
-        machine_start(&world.machines[i]);
-    world_verify(&world);
+    heal_and_verify(&world);
+    if (world_roll(&world, OUTAGE_EVERY) == 0) {
+        outage_play(&world);
+        heal_and_verify(&world);
+    }
     world_fini(&world);
     current_world = NULL;
 }

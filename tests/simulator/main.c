@@ -36,10 +36,10 @@ int main(int argc, char **argv)
     }
     printf("%lu histories: %lu requests answered, %lu refused; %lu messages confirmed, %lu nacked; "
            "%lu crashes, %lu joins, %lu forgets; %lu ephemeral binds, %lu queues promoted, "
-           "%lu bindings found in copies\n",
+           "%lu bindings found in copies, %lu queues ended with an absent node\n",
            count, totals.answered, totals.refused, totals.confirmed, totals.nacked, totals.crashes,
            totals.joins, totals.forgets, totals.ephemeral_binds, totals.promoted,
-           totals.copies_checked);
+           totals.copies_checked, totals.ended_in_absence);
     puts("1 passed, 0 failed, 0 skipped"); /* a history that fails ends the program */
     return EXIT_SUCCESS;
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Histories of a simulated cluster; the program is made in the root meson.build.
 
-simulator_sources = files('client.c', 'ephemeral.c', 'history.c', 'machine.c', 'main.c', 'network.c', 'store.c',
+simulator_sources = files('client.c', 'ephemeral.c', 'history.c', 'machine.c', 'main.c', 'network.c', 'outage.c', 'store.c',
   'system.c', 'verify.c')
 
 simulator_link_args = []

@@ -125,6 +125,7 @@ struct subscriber {
     bool is_busy;
     bool is_leaving;
     bool has_left;
+    bool is_ended;    /* the other nodes have deleted its queue during an outage */
     uint32_t binding; /* of its last request */
     uint32_t bound;
     uint32_t bound_directly; /* without the agreement */
@@ -173,7 +174,7 @@ void subscribers_verify(const struct machine *machine);
 /* Over all histories: shows that the interesting things have happened. */
 struct totals {
     unsigned long answered, refused, confirmed, nacked, crashes, joins, forgets;
-    unsigned long ephemeral_binds, promoted, copies_checked;
+    unsigned long ephemeral_binds, promoted, copies_checked, ended_in_absence;
 };
 
 /* Owner: history_run. */
@@ -196,6 +197,8 @@ extern struct world *current_world;
 void history_run(uint64_t seed, struct totals *totals);
 /* Time passes, and everything takes a step. */
 void world_tick(struct world *world);
+/* After world_verify: one long fault, which the caller ends. */
+void outage_play(struct world *world);
 /* After all faults have ended. */
 void world_verify(struct world *world);
 

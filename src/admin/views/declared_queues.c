@@ -104,9 +104,9 @@ static void add_if_missing(const struct visited_queue *queue, void *context)
     struct completion *all = context;
     const struct request *request = all->request;
     bool is_replicated = queue->copies.group.revision != 0;
-    bool is_wanted = queue->copies.has_leader
-                         ? all->wants_moving && is_replicated
-                         : all->wants_down && (is_replicated || queue->record->durable);
+    /* A transient queue that is down is listed too, because it makes publishes fail. */
+    bool is_wanted =
+        queue->copies.has_leader ? all->wants_moving && is_replicated : all->wants_down;
 
     if (is_wanted &&
         (!request->names[0].data || str_equals(request->names[0], queue->vhost->name)) &&

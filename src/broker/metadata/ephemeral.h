@@ -20,7 +20,7 @@
  *    finds it in etcd.
  * 4. A new link begins with the home's whole set, which replaces what the other node had of it. A node that starts waits
  *    for the sets of the nodes that it reaches, and for their copies of the other sets. When a link breaks the queues stay, so
- *    publishes to them are refused and not dropped.
+ *    publishes to them are refused and not dropped. They end when a majority has lost the home for long (proto/peer/absence.h).
  * 5. Before an agreed command names such a queue, the queue is *promoted*: it enters the agreed catalog and keeps its
  *    incarnation. Its bindings stay what they are, and new ones can be of either kind.
  *

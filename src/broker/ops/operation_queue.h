@@ -91,6 +91,10 @@ void queues_delete_by_others(struct broker_shard *here, const struct catalog_com
  * for good. Likewise. */
 void queues_forget_lost(struct broker_shard *here, uint32_t home);
 
+/* A majority has lost the node with this home for long. Delete its exclusive queues, and its auto-delete ones that are neither durable
+ * nor replicated. Nothing happens while etcd has no majority. Thread: any shard. */
+void queues_end_of_absent_start(struct broker_shard *here, uint32_t home);
+
 /* Delete a queue because nobody uses it (auto-delete, x-expires). Thread: its shard. */
 void queue_delete_idle(struct queue *queue);
 

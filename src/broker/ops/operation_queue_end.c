@@ -7,6 +7,7 @@
  *
  * A declare or delete that meets a queue in QUEUE_DELETING waits for step 3 (operation_after_queue). In a cluster
  * without a majority step 2 can take any time, so clients are detached from it (agreed_timeout.c). */
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
@@ -454,6 +455,24 @@ static void delete_lost(struct broker_shard *here, const struct lost_delete *los
     catalog_propose(&delete->operation, here, &command, lost_deleted);
 }
 
+/* Sends the batch when it is full. The caller sends the rest. */
+static void add_lost(struct broker_shard *here, struct lost_delete *lost,
+                     const struct queue_record *queue)
+{
+    lost->ids[lost->count++] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
+    if (lost->count < ARRAY_LEN(lost->ids))
+        return;
+    delete_lost(here, lost);
+    lost->count = 0;
+}
+
+static void log_given_up(const struct vhost *vhost, struct str queue)
+{
+    log_warn("a queue is given up with its messages, because the last node that had it is removed "
+             "from the cluster; declare it again if you need it",
+             "vhost='%.*s' queue='%.*s'", STR_ARG(vhost->name), STR_ARG(queue));
+}
+
 /* Of this node: the queue did not survive the restart. Of another `home`: all are lost. */
 static bool is_lost(const struct node *node, const struct queue_record *queue, uint32_t home)
 {
@@ -482,8 +501,10 @@ static void forget_replicated(struct node *node, const struct vhost *vhost,
                                       .vhost_incarnation = vhost->incarnation};
 
     command.queues_delete = (struct catalog_queues_delete){&id, 1};
-    if (home != node->home && is_last_member(node, &queue->group, home))
-        agreed_tell(node->agreed, &command);
+    if (home == node->home || !is_last_member(node, &queue->group, home))
+        return;
+    log_given_up(vhost, queue->name);
+    agreed_tell(node->agreed, &command);
 }
 
 static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint32_t home)
@@ -500,11 +521,9 @@ static void forget_lost_of(struct broker_shard *here, struct vhost *vhost, uint3
             forget_replicated(here->node, vhost, replicated, home);
         if (replicated || !is_lost(here->node, queue, home))
             continue;
-        lost.ids[lost.count++] = (struct catalog_queue_id){queue->name, queue->ref.incarnation};
-        if (lost.count < ARRAY_LEN(lost.ids))
-            continue;
-        delete_lost(here, &lost);
-        lost.count = 0;
+        if (queue->durable)
+            log_given_up(vhost, queue->name);
+        add_lost(here, &lost, queue);
     }
     if (lost.count > 0)
         delete_lost(here, &lost);
@@ -519,6 +538,72 @@ void queues_forget_lost(struct broker_shard *here, uint32_t home)
     hamt_iter_init(&iter, catalog_working_vhosts(here->node->catalog));
     while ((vhost = catalog_next_vhost(&iter)))
         forget_lost_of(here, vhost, home);
+}
+
+/* ---- of a node that is absent ---- */
+
+struct absent_end {
+    struct operation operation;
+    uint32_t home;
+};
+
+static bool ends_with_node(const struct vhost_view *view, const struct queue_record *queue)
+{
+    return !queue->durable && (queue->exclusive || queue->auto_delete) &&
+           !view_find_replicated(view, queue->ref.incarnation);
+}
+
+/* Returns how many queues end. */
+static uint32_t end_of_absent_in(struct broker_shard *here, struct vhost *vhost, uint32_t home)
+{
+    const struct vhost_view *view = catalog_working_view(vhost);
+    struct lost_delete lost = {.vhost = vhost};
+    const struct queue_record *queue;
+    struct hamt_iter iter;
+    uint32_t count = 0;
+
+    hamt_iter_init(&iter, &view->queues);
+    while ((queue = view_next_queue(&iter))) {
+        if (queue_home(queue) != home || !ends_with_node(view, queue))
+            continue;
+        add_lost(here, &lost, queue);
+        count++;
+    }
+    if (lost.count > 0)
+        delete_lost(here, &lost);
+    return count;
+}
+
+/* Without a majority the proposals would wait, and might end the queues of a node that is back by then. */
+static void end_of_absent(struct operation *operation, struct broker_shard *here)
+{
+    uint32_t home = CONTAINER_OF(operation, struct absent_end, operation)->home;
+    struct peer_facts facts;
+    struct hamt_iter iter;
+    struct vhost *vhost;
+    uint32_t count = 0;
+
+    if (here->shard->stopping || agreed_lacks_majority(here->node) ||
+        !peer_find(here->node, home, &facts)) {
+        operation_return(operation, here);
+        return;
+    }
+    hamt_iter_init(&iter, catalog_working_vhosts(here->node->catalog));
+    while ((vhost = catalog_next_vhost(&iter)))
+        count += end_of_absent_in(here, vhost, home);
+    if (count > 0)
+        log_warn("deleting the exclusive and auto-delete queues of a node that a majority cannot "
+                 "reach; check that node and the network",
+                 "node='%.*s' queues=%u", STR_ARG(facts.name), count);
+    operation_return(operation, here);
+}
+
+void queues_end_of_absent_start(struct broker_shard *here, uint32_t home)
+{
+    const struct absent_end request = {.home = home};
+    struct absent_end *end = operation_new(here, &request, sizeof request, 0);
+
+    operation_send(&end->operation, here, CATALOG_SHARD, end_of_absent);
 }
 
 /* ---- all exclusive queues of a connection ---- */

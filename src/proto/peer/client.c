@@ -278,8 +278,10 @@ static void on_dialled(void *context, int fd)
     struct transport *transport = NULL;
 
     client->dial = NULL;
-    if (fd == -ECONNREFUSED)
+    if (fd == -ECONNREFUSED) {
         client->is_cut_off = false;
+        absence_on_refusal(client);
+    }
     if (fd < 0)
         replication_set_reach(client, fd == -ECONNREFUSED ? REACH_GONE : REACH_DOWN);
     if (fd >= 0)
@@ -416,6 +418,7 @@ void clients_free(struct peer_links *links)
         if (client->dial)
             dial_give_up(client->dial);
         link_close(&client->wire, NULL);
+        absence_fini(&client->absence);
         outstanding_fini(&client->outstanding);
         mem_free((void *)(uintptr_t)client->name.data);
         mem_free(client);

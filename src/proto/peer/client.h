@@ -3,6 +3,7 @@
 #ifndef TOKKI_PROTO_PEER_CLIENT_H
 #define TOKKI_PROTO_PEER_CLIENT_H
 
+#include "proto/peer/absence.h"
 #include "proto/peer/ephemeral_links.h"
 #include "proto/peer/outstanding.h"
 #include "proto/peer/links_internal.h"
@@ -45,6 +46,7 @@ struct peer_client {
     uint64_t base;
     uint64_t last; /* the highest position so far */
     struct ephemeral_receiver ephemeral;
+    struct absence absence;
     /* replication.c: */
     enum peer_reach reach;
     uint64_t link_number; /* rises whenever `reach` changes */

@@ -156,6 +156,7 @@ static void on_timer(struct timer *timer)
     full_shares_send(links, true);
     LIST_FOR_EACH_SAFE (link, &links->servers)
         link_look(&CONTAINER_OF(link, struct peer_server, link)->wire);
+    absences_look(links);
     if (!timer_is_running(timer)) /* somebody may be dialled earlier */
         timer_start(&shard->timers, timer, shard->now_ms + LOOK_MS);
 }

@@ -241,6 +241,10 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         ephemeral_links_take_note(server, &note);
         return LINK_TAKEN;
     }
+    if (type == PEER_ABSENT) {
+        absence_take_report(server->links, server->home, note.consumer);
+        return LINK_TAKEN;
+    }
     if (type == PEER_EPHEMERAL_COPY) {
         ephemeral_copies_answer(server, note.consumer);
         return LINK_TAKEN;

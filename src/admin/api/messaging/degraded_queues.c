@@ -28,8 +28,7 @@ static void add_if_degraded(const struct visited_queue *queue, void *context)
 
     for (uint32_t i = 0; i < copies->group.count; i++)
         is_whole &= copies_can_lead(copies, i);
-    /* A transient queue has gone with its node. */
-    if (is_whole || (copies->kind == COPIES_PLAIN && !queue->record->durable))
+    if (is_whole)
         return;
     json_array_append_new(
         all->rows, json_pack("{s:o, s:o, s:b, s:o, s:o}", "vhost", json_of_text(queue->vhost->name),

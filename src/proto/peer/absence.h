@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Ends the queues that cannot outlive their node's connections, once a majority of the nodes has lost that node for long. Until then
+ * they make publishes fail, and their names are taken.
+ *
+ * 1. A node finds another one absent after ABSENT_REFUSED_MS without a link if its host refuses connections, or else after
+ *    ABSENT_SILENT_MS. Only time counts in which this node is linked with a majority. It reports that on its links once a second.
+ * 2. A node that finds the same, and has fresh reports of enough others for a majority, proposes the deletions. So neither a node
+ *    that is cut off nor a single broken link ends a queue.
+ * 3. The deletions name incarnations and go through the agreement. A node that was only cut off applies them when it is back, as any
+ *    deletion by another node, which cancels the consumers. */
+#ifndef TOKKI_PROTO_PEER_ABSENCE_H
+#define TOKKI_PROTO_PEER_ABSENCE_H
+
+#include "base/ring.h"
+
+#include <stdint.h>
+
+#define ABSENT_REFUSED_MS 15000U
+#define ABSENT_SILENT_MS 60000U
+
+struct peer_client;
+struct peer_links;
+
+/* In the struct peer_client of the node that may be absent. Thread: the link shard's. Freed by: absence_fini. */
+struct absence {
+    uint64_t since_ms;    /* the start of the time that counts; 0: it has not been looked at yet */
+    uint64_t next_end_ms; /* its queues are not looked for again before */
+    struct ring reports;  /* the latest of each other node */
+};
+
+/* At least once a second. */
+void absences_look(struct peer_links *links);
+/* The node's host has just refused a connection. */
+void absence_on_refusal(struct peer_client *client);
+/* The node with the home `reporter` finds the one with the home `absent` absent. */
+void absence_take_report(struct peer_links *links, uint32_t reporter, uint32_t absent);
+void absence_fini(struct absence *absence);
+
+#endif

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 400
+# The exclusive and auto-delete queues of a node that a majority has lost end after 15 s, or after 60 s of silence.
+# It waits for these times, so it runs only with TOKKI_LONG_WAITS=1, as in `make torture-cluster`.
+import os
+
+from harness import check, eq, main, skip, until
+from hosts import Network
+
+if not os.environ.get("TOKKI_LONG_WAITS"):
+    skip("waits for more than a minute: make torture-cluster")
+
+network = Network()
+a, b, c = network.cluster("abc", options=["--shards", "2"])
+
+
+def subscribe():
+    """Declares each kind of queue on c. Returns the channel, and the names of those that are to end."""
+    channel = c.connect().channel()
+    names = [channel.queue(), "exclusive", "auto-delete"]
+    channel.queue("exclusive", exclusive=True)
+    channel.queue("auto-delete", exclusive=False, auto_delete=True)
+    for name in names:
+        channel.bind(name, "amq.fanout")
+        channel.consume(name, name)
+    channel.queue("transient", exclusive=False)
+    channel.queue("durable", exclusive=False, durable=True, auto_delete=True)
+    return channel, names
+
+
+def answer(node):
+    with node.visit() as channel:
+        channel.rpc("confirm.select")
+        channel.publish("amq.fanout", "", "news")
+        return channel.wait("basic.ack", "basic.nack").name
+
+
+def await_end(seconds):
+    for node in a, b:
+        until(lambda: node.ctl("-s", "list_bindings", "source_name").split() == [], "the end of the queues", seconds)
+        eq(answer(node), "basic.ack")
+        eq(node.queues(), ["durable", "transient"])
+
+
+@check
+def those_of_a_crashed_node_end():
+    subscribe()
+    c.kill()
+    await_end(50)
+    c.start()
+    until(lambda: a.queues() == ["durable"], "the end of the transient queue")
+
+
+@check
+def a_node_that_was_cut_off_tells_its_clients_and_spares_newer_queues():
+    old, names = subscribe()
+    on_majority = b.connect().channel()
+    on_majority.queue("bystander", exclusive=True)
+    network.cut([c], [a, b])
+    # This request is in doubt, and waits for etcd until the node is back.
+    doubtful = old.c.channel()
+    doubtful.send("queue.unbind", queue="exclusive", exchange="amq.fanout", routing_key="")
+    until(lambda: a.ctl("-s", "list_bindings", "source_name").split() == [], "the end of the queues", 120)
+    on_majority.queue("exclusive", exclusive=True)
+    on_majority.queue("auto-delete", exclusive=False, auto_delete=True)
+    for name in names[1:]:
+        on_majority.bind(name, "amq.fanout")
+    network.heal()
+    until(lambda: c.tool("add_vhost", "back")[0] == 0, "the node's return", 60)
+    eq(sorted(old.wait("basic.cancel").consumer_tag for _ in names), sorted(names))
+    old.c.end()
+    until(lambda: answer(c) == "basic.ack", "the links", 60)
+    for name in names[1:]:
+        eq(on_majority.get(name).body, b"news")
+    for node in a, b, c:
+        eq(node.queues(), ["auto-delete", "bystander", "durable", "exclusive", "transient"])
+
+
+main()
