@@ -56,10 +56,10 @@ def a_node_that_was_cut_off_tells_its_clients_and_spares_newer_queues():
     old, names = subscribe()
     on_majority = b.connect().channel()
     on_majority.queue("bystander", exclusive=True)
+    doubtful = c.connect().channel()
     network.cut([c], [a, b])
-    # This request is in doubt, and waits for etcd until the node is back.
-    doubtful = old.c.channel()
-    doubtful.send("queue.unbind", queue="exclusive", exchange="amq.fanout", routing_key="")
+    # This request finds no majority, and must not reach the newer queue of that name later.
+    doubtful.send("queue.unbind", queue="auto-delete", exchange="amq.fanout", routing_key="")
     until(lambda: a.ctl("-s", "list_bindings", "source_name").split() == [], "the end of the queues", 120)
     on_majority.queue("exclusive", exclusive=True)
     on_majority.queue("auto-delete", exclusive=False, auto_delete=True)

@@ -39,6 +39,15 @@ static uint64_t seat_add(struct agreement *agreement, struct str bytes)
     return seat->numbers;
 }
 
+static void seat_withdraw(struct agreement *agreement, uint64_t number)
+{
+    struct ring *unsent = &CONTAINER_OF(agreement, struct seat, agreement)->unsent;
+
+    for (uint32_t i = 0; i < unsent->count; i++)
+        if (RING_AT(unsent, struct agreed_entry, i)->number == number)
+            RING_AT(unsent, struct agreed_entry, i)->bytes.len = 0;
+}
+
 static void seat_save(struct agreement *agreement, uint64_t place, struct str state)
 {
     store_save(CONTAINER_OF(agreement, struct seat, agreement)->store, place, str_dup(state));
@@ -55,7 +64,7 @@ static void seat_close(struct agreement *agreement)
 struct seat *seat_open(struct store *store, uint64_t author, const struct agreement_events *events)
 {
     static const struct agreement_ops ops = {
-        .add = seat_add, .save = seat_save, .close = seat_close};
+        .add = seat_add, .save = seat_save, .close = seat_close, .withdraw = seat_withdraw};
     struct seat *seat = mem_alloc(sizeof *seat);
 
     *seat = (struct seat){.agreement.ops = &ops,

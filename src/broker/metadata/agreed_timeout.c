@@ -3,7 +3,10 @@
  *
  * A proposal cannot be taken back: etcd may have it already. If it is agreed later, this node applies it like the
  * change of another node. Deletions of queues differ, because their queues have begun to end: they stay pending, and
- * only their clients stop waiting (operation.detach). */
+ * only their clients stop waiting (operation.detach).
+ *
+ * Binds and unbinds are withdrawn as far as that is possible. They find their queue by name, and after a long partition
+ * the name may belong to a newer queue (proto/peer/absence.h). */
 #include "base/clock.h"
 #include "broker/metadata/agreed_internal.h"
 
@@ -88,6 +91,8 @@ static void answer_clients(struct broker_shard *here, struct agreed *agreed)
     for (uint32_t i = 0; i < agreed->proposals.count; i++) {
         struct own_proposal own = *proposal_at(agreed, i);
         agreed->timed_out = own.number;
+        if (own.kind == CATALOG_BIND || own.kind == CATALOG_UNBIND)
+            agreement_withdraw(agreed->agreement, own.number);
         if (own.kind != CATALOG_QUEUES_DELETE) {
             refuse_proposal(here, own);
         } else if (own.operation && own.operation->detach) {

@@ -47,6 +47,7 @@ struct agreement_ops {
     void (*save)(struct agreement *agreement, uint64_t place, struct str state);
     void (*close)(struct agreement *agreement);
     void (*trouble)(struct agreement *agreement, struct agreement_trouble *out); /* may be NULL */
+    void (*withdraw)(struct agreement *agreement, uint64_t number);              /* likewise */
 };
 
 /* Each implementation's struct begins with it. Owner: the node. Freed by: agreement_close. */
@@ -61,6 +62,14 @@ struct agreement {
 static inline uint64_t agreement_add(struct agreement *agreement, struct str bytes)
 {
     return agreement->ops->add(agreement, bytes);
+}
+
+/* The entry comes back without its bytes, unless the store has it already or a request with it still gets through. Numbers must
+ * rise from call to call. Never waits. Thread: any. */
+static inline void agreement_withdraw(struct agreement *agreement, uint64_t number)
+{
+    if (agreement->ops->withdraw)
+        agreement->ops->withdraw(agreement, number);
 }
 
 /* Keep `state`, which holds all entries up to `place`: older ones can go. Any node may do it, several at once, too. Never

@@ -42,6 +42,15 @@ static uint64_t add(struct agreement *base, struct str bytes)
     return number;
 }
 
+static void withdraw(struct agreement *base, uint64_t number)
+{
+    struct agreement_etcd *agreement = agreement_of(base);
+
+    pthread_mutex_lock(&agreement->mutex);
+    *RING_PUSH(&agreement->withdrawn, uint64_t) = number;
+    pthread_mutex_unlock(&agreement->mutex);
+}
+
 static void save(struct agreement *base, uint64_t place, struct str state)
 {
     struct agreement_etcd *agreement = agreement_of(base);
@@ -84,6 +93,7 @@ static void free_all(struct agreement_etcd *agreement)
 {
     free_entries(&agreement->waiting);
     free_entries(&agreement->batch);
+    mem_free(agreement->withdrawn.items);
     mem_free(agreement->next_saving);
     mem_free(agreement->saving);
     etcd_free(agreement->writes);
@@ -112,7 +122,7 @@ static void close_agreement(struct agreement *base)
 }
 
 static const struct agreement_ops ops = {
-    .add = add, .save = save, .close = close_agreement, .trouble = trouble};
+    .add = add, .save = save, .close = close_agreement, .trouble = trouble, .withdraw = withdraw};
 
 static bool start(struct agreement_etcd *agreement)
 {

@@ -351,6 +351,33 @@ static void stopped_for_a_while(void **state)
     close_all(nodes);
 }
 
+/* The first entry is in etcd already, the second in the transaction under way, and the last one behind it. */
+static void withdrawn_entries_come_back_empty(void **state)
+{
+    const uint64_t empty = str_hash(STR(""), 0);
+    struct node node;
+
+    (void)state;
+    need_etcd();
+    open_node(&node, "/test/withdrawn/");
+    add(&node, 1, 100);
+    UNTIL(READ(&node, count) == 1);
+    kill_etcd();
+    for (uint64_t number = 2; number <= 200; number++)
+        add(&node, number, 100);
+    agreement_withdraw(node.agreement, 1);
+    agreement_withdraw(node.agreement, 2);
+    agreement_withdraw(node.agreement, 200);
+    UNTIL(READ(&node, lost) > READ(&node, found));
+    start_etcd();
+    UNTIL(READ(&node, count) == 200);
+    for (uint64_t number = 1; number <= 200; number++) {
+        assert_int_equal(node.seen[number - 1].number, number);
+        assert_int_equal(node.seen[number - 1].hash == empty, number == 2 || number == 200);
+    }
+    close_node(&node);
+}
+
 static void begins_from_a_saved_state(void **state)
 {
     struct node nodes[NODES];
@@ -414,7 +441,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_see_one_order),   cmocka_unit_test(killed_under_load),
         cmocka_unit_test(stopped_for_a_while), cmocka_unit_test(begins_from_a_saved_state),
-        cmocka_unit_test(too_slow_to_follow),
+        cmocka_unit_test(too_slow_to_follow),  cmocka_unit_test(withdrawn_entries_come_back_empty),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

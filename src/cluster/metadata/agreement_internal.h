@@ -12,6 +12,7 @@
 #include "cluster/metadata/agreement_etcd.h"
 #include "cluster/metadata/agreement_keys.h"
 #include "base/list.h"
+#include "base/ring.h"
 
 #include <pthread.h>
 
@@ -46,7 +47,8 @@ struct agreement_etcd {
     pthread_cond_t changed;
 
     /* Under the mutex. */
-    struct list waiting; /* struct added */
+    struct list waiting;   /* struct added */
+    struct ring withdrawn; /* uint64_t: rising numbers of entries that the writer is to empty */
     uint64_t last_number;
     uint64_t waiting_bytes; /* also of those under way */
     struct saving *next_saving;

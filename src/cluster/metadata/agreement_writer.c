@@ -56,9 +56,30 @@ static void take_batch(struct agreement_etcd *agreement)
     }
 }
 
+/* With the mutex. A transaction may differ from its earlier copies, since only one goes in and all have the same numbers. */
+static void empty_withdrawn(struct agreement_etcd *agreement, struct list *entries)
+{
+    struct ring *numbers = &agreement->withdrawn;
+
+    for (struct list *link = entries->next; link != entries && numbers->count > 0;
+         link = link->next) {
+        struct added *added = CONTAINER_OF(link, struct added, link);
+
+        while (numbers->count > 0 && *RING_AT(numbers, uint64_t, 0) <= added->number) {
+            if (*RING_AT(numbers, uint64_t, 0) == added->number) {
+                agreement->waiting_bytes -= added->len;
+                added->len = 0;
+            }
+            ring_pop(numbers);
+        }
+    }
+}
+
 static void take_work(struct agreement_etcd *agreement)
 {
     pthread_mutex_lock(&agreement->mutex);
+    empty_withdrawn(agreement, &agreement->batch);
+    empty_withdrawn(agreement, &agreement->waiting);
     if (list_is_empty(&agreement->batch) && !agreement->saving)
         wait_for(agreement, LOOK_MS, false);
     if (list_is_empty(&agreement->batch))
