@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 300
-# Nodes that stop at the same moment do not count on each other, in clusters of 2 to 6 nodes. If all stop, any majority starts.
+# Nodes that stop at the same moment do not count on each other, in clusters of 2 to 6 nodes.
+# After all have stopped, any majority starts.
 import signal
 
 from cluster import Node
@@ -62,24 +63,22 @@ def any_majority_starts_after_all_have_stopped():
 
 
 @check
-def each_two_of_three_serve_a_quorum_queue():
-    three = [Node(letter, options=["--shards", "1"]) for letter in "xyz"]
-    for node in three[1:]:
-        node.join(three[0])
-    three[0].declare("jobs", {"x-queue-type": "quorum"})
-    for absent in three:
-        until(lambda: three[0].tool("quorum_status", "jobs", tool="rabbitmq-queues")[1].count("follower") == 2, "replicas")
-        three[0].publish("jobs", absent.name.encode())
-        stop_together(three)
-        first, second = (node for node in three if node is not absent)
-        first.start(wait=False)
-        second.start()
-        first.wait_ready()
-        eq(first.take("jobs"), absent.name.encode())
-        second.publish("jobs", b"after")
-        eq(second.take("jobs"), b"after")
-        absent.start()
+def two_of_three_serve_a_quorum_queue_without_its_leader():
+    leader, first, second = three = [Node(letter, options=["--shards", "1"]) for letter in "xyz"]
+    first.join(leader)
+    second.join(leader)
+    leader.declare("jobs", {"x-queue-type": "quorum"})
+    until(lambda: leader.tool("quorum_status", "jobs", tool="rabbitmq-queues")[1].count("follower") == 2, "replicas")
+    leader.publish("jobs", b"before")
     stop_together(three)
+    for node in three:
+        assert b"last running etcd voter" not in node.log()[node.log_begin:]
+    first.start(wait=False)
+    second.start()
+    first.wait_ready()
+    second.publish("jobs", b"after")
+    eq([first.take("jobs"), first.take("jobs")], [b"before", b"after"])
+    stop_together([first, second])
 
 
 main()

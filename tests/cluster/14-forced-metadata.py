@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 240
-# Waiting nodes name the node that stopped last. force_boot takes the newest metadata that it reaches, and losses are logged.
+# Waiting nodes name the node that stopped last.
+# force_boot takes the newest metadata that it reaches, and losses are logged.
 from cluster import Node
 from harness import TOKKI, check, eq, main, skip
 from replicated import send
