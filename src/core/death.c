@@ -79,6 +79,14 @@ static size_t read_all_earlier(struct str deaths, const struct death *death, str
     return count;
 }
 
+/* Returns how many of the entries remain. */
+static size_t forget_oldest(const struct earlier *all, size_t count, size_t excess_bytes)
+{
+    for (size_t saved_bytes = 0; count > 0 && saved_bytes < excess_bytes; count--)
+        saved_bytes += all[count - 1].entry.len;
+    return count;
+}
+
 /* Returns the entry of an earlier death in the same queue for the same reason, or NULL. */
 static const struct earlier *find_same(const struct earlier *all, size_t count,
                                        const struct death *death)
@@ -141,7 +149,7 @@ static uint32_t write_deaths(struct writer *w, struct str headers, struct str de
                              const struct death *death)
 {
     struct earlier *all = mem_alloc((deaths.len / ENTRY_BYTES_MIN + 1) * sizeof *all);
-    size_t count = read_all_earlier(deaths, death, all);
+    size_t count = forget_oldest(all, read_all_earlier(deaths, death, all), death->excess_bytes);
     const struct earlier *same = find_same(all, count, death);
     size_t mark = table_begin_nested(w, STR("x-death"), 'A');
     size_t entry_mark = array_begin_nested(w, 'F');

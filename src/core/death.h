@@ -16,6 +16,7 @@ struct death {
     uint32_t own_deaths; /* how many entries of x-death, from the first, no client has sent */
     bool forgets_others; /* the other entries are left out, as if the message had not died before */
     bool omits_copies;   /* the new entry does not repeat the keys of the CC header */
+    uint32_t excess_bytes; /* the oldest entries are left out until so many bytes are saved */
 };
 
 /* The new headers are at most so much longer than twice the old ones. */

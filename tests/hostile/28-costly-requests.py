@@ -5,7 +5,7 @@ import contextlib
 import socket
 
 from amqp10_client import Peer, Session
-from amqp10_codec import message as amqp10_message
+from amqp10_codec import message as amqp10_message, symbols
 from broker import cpu_ns
 from configured import Configured
 from harness import PATIENCE, TOKKI, check, connect, eq, main, memory_below, skip, until
@@ -184,7 +184,7 @@ def properties_that_no_record_of_the_log_holds():
 
 @check
 def dead_letters_that_grow_with_each_queue():
-    """CC, which each death repeats, is left out first. Only names of more than a hundred queues are too much."""
+    """CC, which each death repeats, is left out first. After a hundred queues, the oldest deaths are, too."""
 
     def name(i):
         return f"{i:q>255}"
@@ -201,10 +201,88 @@ def dead_letters_that_grow_with_each_queue():
         properties = {"delivery_mode": 2, "headers": {"k": "x" * 910_000}}
         message = {"routing_key": "k", "properties": properties, "payload": "", "payload_encoding": "string"}
         api.post(f"/exchanges/%2F/{name(21)}/publish", message)
-        until(lambda: b"headers have grown too large" in broker.log(), "the warning")
+        until(lambda: ch.count(name(200)), "the end of the long chain")
+        ch.queue("back", False, durable=True)
+        broker.ctl("move_messages", name(200), "back")
         broker.kill()
         broker.start()
         eq(connect(port=broker.port).channel().get(name(20)).body, b"body")
+        ask = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
+        headers = Api(broker.http_port()).post("/queues/%2F/back/get", ask)[0]["properties"]["headers"]
+        queues = [death["queue"] for death in headers["x-death"]]
+        assert 50 < len(queues) < 179, len(queues)
+        eq(queues, [name(199 - i) for i in range(len(queues))])
+        eq([headers["x-first-death-queue"], len(headers["k"])], [name(21), 910_000])
+
+
+@check
+def dead_letters_that_consumers_annotate():
+    with tenant() as (broker, api):
+        ch, session = connect(port=broker.port).channel(), Session(Peer(broker.port).sasl().open())
+        for i in range(25):
+            dies = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": f"q{i + 1}"}
+            ch.queue(f"q{i}", False, durable=True, arguments={"x-queue-type": "quorum", **dies})
+        properties = {"delivery_mode": 2, "headers": {"k": "x" * 915_000}}
+        message = {"routing_key": "q0", "properties": properties, "payload": "", "payload_encoding": "string"}
+        api.post("/exchanges/%2F/amq.default/publish", message)
+        for i in range(24):
+            got = session.receiver(f"/queues/q{i}").get()
+            session.settle(got, "modified", undeliverable=True, annotations=symbols({f"x-{i}": "x" * 4000}))
+        until(lambda: ch.count("q24"), "the end of the chain")
+        until(lambda: b"without the last annotations" in broker.log(), "the warning")
+
+
+COSTLY = {"delivery_mode": 2, "headers": {"CC": [""] * 20000}}
+
+
+def make_costly(broker, exchange):
+    """Each of the keys in COSTLY finds a thousand bindings."""
+    declare(broker, [f"q{i}" for i in range(1000)], (), [(exchange, f"q{i}", "") for i in range(1000)])
+
+
+@check
+def a_dead_letter_and_a_due_message_that_are_costly_to_route_are_kept():
+    with tenant() as (broker, api):
+        ch = connect(port=broker.port).channel()
+        ch.rpc("confirm.select")
+        ch.exchange("costly", "direct", durable=True)
+        ch.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
+        ch.rpc("exchange.bind", source="later", destination="costly")
+        ch.queue("dying", False, durable=True, arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "costly"})
+        ch.queue("end", False, durable=True)
+        ch.bind("end", "costly", "")
+        make_costly(broker, "costly")
+        ch.publish("", "dying", b"dead", COSTLY)
+        ch.publish("later", "", b"due", {**COSTLY, "headers": {**COSTLY["headers"], "x-delay": 1}})
+        ch.publish("", "dying", b"cheap", {"headers": {"CC": [""]}})
+        ch.confirms(3)
+        until(lambda: ch.count("end"), "the letter behind the costly one")
+        until(lambda: TOO_COSTLY.encode() in broker.log(), "the warning")
+        eq([ch.get("end").body, ch.count("end")], [b"cheap", 0])
+        broker.kill()
+        broker.start()
+        ch = connect(port=broker.port).channel()
+        for i in range(1000):
+            ch.send("queue.delete", queue=f"q{i}", nowait=True)
+        until(lambda: ch.count("end") == 2, "both messages")
+        eq({ch.get("end").body for _ in range(2)}, {b"dead", b"due"})
+
+
+@check
+def a_costly_way_behind_an_exchange_that_remembers():
+    with tenant() as (broker, api):
+        ch = connect(port=broker.port).channel()
+        ch.rpc("confirm.select")
+        ch.exchange("costly", "direct")
+        ch.exchange("recent", "x-recent-history")
+        ch.publish("recent", "", b"", COSTLY)
+        ch.confirms(1)
+        make_costly(broker, "costly")
+        ch.rpc("exchange.bind", source="recent", destination="costly")
+        until(lambda: b"reason=too_costly" in broker.log(), "the replay to be given up")
+        ch.publish("recent", "", b"", COSTLY)
+        ch.closed(406, "PRECONDITION_FAILED - " + TOO_COSTLY, "basic.publish")
+        eq(ch.count("q0"), 0)
 
 
 @check

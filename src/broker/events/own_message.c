@@ -54,8 +54,8 @@ static void find_queues(struct session *session, const struct vhost *vhost,
     const struct exchange *found = view_find_exchange(view, publication->exchange);
 
     here->route.count = 0;
-    if (found)
-        publication_route(here, view, found, publication);
+    if (found && !publication_route(here, view, found, publication))
+        drops_note(here->node, DROP_TOO_COSTLY, vhost->name, publication->exchange);
     session_set_route(session, NULL, here->route.queues, here->route.count);
 }
 
@@ -196,7 +196,8 @@ void own_messages_publish(struct broker_shard *here)
         struct waiting_message waiting = *RING_AT(&own->waiting, struct waiting_message, 0);
         ring_pop(&own->waiting);
         publish(own, &waiting);
-        if (done % MESSAGES_PER_LOOK == 0 && clock_mono_ns() >= until_ns)
+        if ((done % MESSAGES_PER_LOOK == 0 || here->route.steps > ROUTE_STEPS_PER_MS) &&
+            clock_mono_ns() >= until_ns)
             break;
     }
     tell_lost(here->node, own);

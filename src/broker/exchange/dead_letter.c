@@ -26,6 +26,16 @@
 /* Then letters that no queue took are tried again. */
 #define AGAIN_MS 2000U
 
+/* After a letter whose routing took a millisecond or more, the shard does other work for so many times as long. */
+#define PAUSE_FACTOR 9U
+
+/* Queues with costly letters go on one at a time, so that their number does not multiply what the shard spends on them. */
+struct rota {
+    struct list queues;
+    struct timer timer;
+    struct shard *shard;
+};
+
 /* Where the original is. */
 struct origin {
     struct queue_ref queue;
@@ -45,6 +55,8 @@ struct dead_letters {
     uint32_t capacity;   /* power of two */
     struct list put_off; /* queues whose dead letters nobody takes now */
     struct timer again;
+    struct rota costly; /* their last letter has gone on */
+    struct rota stuck;  /* their last letter could not */
 };
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -100,6 +112,54 @@ static void settle_range(struct dead_letters *letters, uint64_t from, uint64_t t
         count = 1;
     }
     settle(letters->session.broker, &run, count);
+}
+
+/* ---- costly letters ---- */
+
+static void rota_wait(struct rota *rota, uint64_t pause_ms)
+{
+    timer_stop(&rota->shard->timers, &rota->timer);
+    timer_start(&rota->shard->timers, &rota->timer, clock_mono_ms() + pause_ms);
+}
+
+/* The next one follows soon, unless this one has a costly letter again. */
+static void on_rota_timer(struct timer *timer)
+{
+    struct rota *rota = CONTAINER_OF(timer, struct rota, timer);
+
+    if (list_is_empty(&rota->queues))
+        return;
+    dead_resume_first(&rota->queues);
+    rota_wait(rota, PAUSE_FACTOR);
+}
+
+static void rota_init(struct rota *rota, struct shard *shard)
+{
+    list_init(&rota->queues);
+    timer_init(&rota->timer, on_rota_timer);
+    rota->shard = shard;
+}
+
+static COLD void pause_after(struct dead_letters *letters, struct queue *queue, uint64_t steps)
+{
+    if (queue->dead->is_put_off)
+        return;
+    dead_pause(queue, &letters->costly.queues);
+    rota_wait(&letters->costly, PAUSE_FACTOR * steps / ROUTE_STEPS_PER_MS);
+}
+
+/* A limit of this broker is no reason to lose a message, whatever the queue's dead-letter strategy is. */
+static COLD void keep_stuck(struct dead_letters *letters, struct queue *queue,
+                            const struct origin *origin, const char *cause)
+{
+    struct str exchange = queue->settings.effective.dead_letter_exchange;
+
+    log_warn_rarely("a dead letter or a delayed message cannot go on, so it is kept and retried; "
+                    "remove the cause, or delete its queue or delayed exchange",
+                    "queue='%.*s' exchange='%.*s' vhost='%.*s' cause=\"%s\"", STR_ARG(queue->name),
+                    STR_ARG(exchange), STR_ARG(queue->vhost), cause);
+    dead_put_off(queue, origin->position, origin->reason, &letters->stuck.queues);
+    rota_wait(&letters->stuck, AGAIN_MS);
 }
 
 /* ---- not taken ---- */
@@ -187,6 +247,8 @@ static struct dead_letters *letters_of(struct broker_shard *here)
     letters->first = letters->session.confirms.next;
     list_init(&letters->put_off);
     timer_init(&letters->again, on_again);
+    rota_init(&letters->costly, here->shard);
+    rota_init(&letters->stuck, here->shard);
     service_of(here)->letters = letters;
     return letters;
 }
@@ -203,6 +265,8 @@ void dead_letters_free(struct broker_shard *here)
     if (!letters)
         return;
     timer_stop(&here->shard->timers, &letters->again);
+    timer_stop(&here->shard->timers, &letters->costly.timer);
+    timer_stop(&here->shard->timers, &letters->stuck.timer);
     session_end(&letters->session);
     letter_form_fini(&letters->form);
     mem_free(letters->origins);
@@ -241,13 +305,14 @@ static uint32_t write_letter(struct dead_letters *letters, const struct queue *q
     struct broker_shard *here = letters->session.broker;
 
     *headers = NULL;
+    here->route.steps = 0; /* the form may know the targets already */
     if (LIKELY(reason != DEATH_DUE)) {
         *is_new = letter_form_fill(&letters->form, queue, message, reason, letter);
         return letters->form.target_count;
     }
     letters->form.queue = 0; /* the session's route is not the form's any more */
     *is_new = true;
-    *headers = delayed_route(here, queue, message, letter);
+    *headers = delayed_route(here, queue, message, letter, &letters->form.is_too_costly);
     return here->route.count;
 }
 
@@ -259,28 +324,10 @@ static bool is_only_for_later(const struct route_result *route)
     return true;
 }
 
-/* The message has died in so many queues that the log could not keep it with one more entry in x-death. */
+/* The log could not keep the letter. Only a release before 0.12.0 has admitted a message that is so large. */
 static bool has_outgrown(const struct letter_form *form, const struct message *message)
 {
     return message->length - form->old_headers.len + form->headers.len > IMAGE_DEAD_LETTER_MAX;
-}
-
-static COLD void refuse_outgrown(struct dead_letters *letters, struct queue *queue,
-                                 const struct origin *origin)
-{
-    bool is_kept = must_arrive(queue);
-
-    letters->form.queue = 0; /* the session has not got the form's route */
-    log_warn_rarely("a dead letter's headers have grown too large to go on; shorten the chain of "
-                    "dead-letter exchanges, or the headers",
-                    "queue='%.*s' vhost='%.*s' kept=%s", STR_ARG(queue->name),
-                    STR_ARG(queue->vhost), is_kept ? "yes" : "no");
-    if (is_kept) {
-        try_later(letters, queue, origin);
-        return;
-    }
-    note_drop(letters->session.broker, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
-    queue_settle(queue, origin->position, 1, QUEUE_SETTLE_DEAD, NULL);
 }
 
 void dead_letter_publish(struct queue *queue, struct message *message, uint64_t position,
@@ -294,9 +341,14 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     bool is_new;
     uint32_t targets = write_letter(letters, queue, message, reason, &letter, &is_new, &headers);
     bool has_cycle = reason != DEATH_DUE && letters->form.has_cycle;
+    uint64_t steps = here->route.steps;
 
-    if (targets > 0 && reason != DEATH_DUE && UNLIKELY(has_outgrown(&letters->form, message))) {
-        refuse_outgrown(letters, queue, &origin);
+    if (UNLIKELY(letters->form.is_too_costly)) {
+        keep_stuck(letters, queue, &origin, ROUTE_TOO_COSTLY);
+    } else if (targets > 0 && reason != DEATH_DUE &&
+               UNLIKELY(has_outgrown(&letters->form, message))) {
+        letters->form.queue = 0; /* the session has not got the form's route */
+        keep_stuck(letters, queue, &origin, "its properties leave no room for x-death");
     } else if (targets > 0) {
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
@@ -316,6 +368,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
                   has_cycle ? DROP_DEAD_LETTER_CYCLE : DROP_DEAD_LETTER_UNROUTABLE);
         queue_settle(queue, position, 1, QUEUE_SETTLE_DEAD, NULL);
     }
+    if (UNLIKELY(steps > ROUTE_STEPS_PER_MS))
+        pause_after(letters, queue, steps);
     mem_free(headers);
 }
 
@@ -364,4 +418,5 @@ void dead_letters_send(struct broker_shard *here)
            dead_hand_over(&here->queues, LETTERS_PER_LOOK) == LETTERS_PER_LOOK &&
            clock_mono_ns() < until_ns)
         ;
+    dead_take_turns(&here->queues);
 }

@@ -52,8 +52,8 @@ static struct str write_headers(struct writer *w, struct str headers, uint32_t d
     return str_of(w->start, writer_len(w));
 }
 
-/* By all keys that the message had. */
-static void find_targets(struct broker_shard *here, const struct queue *queue,
+/* By all keys that the message had. False: that takes too many steps. */
+static bool find_targets(struct broker_shard *here, const struct queue *queue,
                          const struct publication *letter)
 {
     struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
@@ -61,12 +61,12 @@ static void find_targets(struct broker_shard *here, const struct queue *queue,
     const struct exchange *exchange = view ? exchange_of(view, queue) : NULL;
 
     here->route.count = 0;
-    if (exchange)
-        publication_route(here, view, exchange, letter);
+    return !exchange || publication_route(here, view, exchange, letter);
 }
 
 uint8_t *delayed_route(struct broker_shard *here, const struct queue *queue,
-                       const struct message *message, struct publication *letter)
+                       const struct message *message, struct publication *letter,
+                       bool *is_too_costly)
 {
     size_t size;
     uint8_t *table;
@@ -78,6 +78,6 @@ uint8_t *delayed_route(struct broker_shard *here, const struct queue *queue,
     w = writer_of(table, size);
     letter->props.headers = write_headers(&w, letter->props.headers, letter->delay_ms);
     letter->delay_ms = 0;
-    find_targets(here, queue, letter);
+    *is_too_costly = !find_targets(here, queue, letter);
     return table;
 }

@@ -23,8 +23,9 @@
 bool delayed_queue_is_needed(const struct queue *queue);
 
 /* For dead_letter.c: what is published of `message` now that its time has come, and `here->route`, the queues that get it.
- * Its headers are in a table on the heap, which is returned. */
+ * Its headers are in a table on the heap, which is returned. `*is_too_costly`: routing gave up. */
 uint8_t *delayed_route(struct broker_shard *here, const struct queue *queue,
-                       const struct message *message, struct publication *letter);
+                       const struct message *message, struct publication *letter,
+                       bool *is_too_costly);
 
 #endif

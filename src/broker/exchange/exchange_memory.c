@@ -12,6 +12,7 @@
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/session/overflow.h"
+#include "broker/state/drops.h"
 #include "core/table.h"
 
 /* ---- which memory ---- */
@@ -316,17 +317,37 @@ static void drop(struct broker_shard *here, const struct message *message)
     message_unref(here->shard, &here->queues.descriptors, message);
 }
 
+/* So many steps of routing take as long as one copy of a message. */
+#define STEPS_PER_COPY 4U
+
+/* Its way was tried when it was published (broker_route), so the bindings have changed since. Its publisher gets a nack. */
+static COLD void refuse_relayed(struct broker_shard *here, const struct relayed *one,
+                                struct message *message)
+{
+    struct exchange_memories *memories = memories_of(here);
+
+    add_relayed(memories, one);
+    session_publish_refused(&memories->session, message);
+}
+
 void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   const struct vhost_view *view, const struct exchange *exchange, uint64_t position,
                   struct message *message)
 {
     const struct relayed one = {.incarnation = exchange->incarnation, .position = position};
     struct publication publication;
+    bool is_routed;
 
     read_relayed(message, &publication);
     here->route.passes_memories = true;
-    publication_route(here, view, exchange, &publication);
+    is_routed = publication_route(here, view, exchange, &publication);
     here->route.passes_memories = false;
+    memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;
+    if (UNLIKELY(!is_routed)) {
+        drops_note(here->node, DROP_TOO_COSTLY, vhost->name, publication.exchange);
+        refuse_relayed(here, &one, message);
+        return;
+    }
     set_route(here, vhost, here->route.queues, here->route.count);
     send_on(here, &one, &publication, message);
 }

@@ -22,14 +22,15 @@ static const struct origin_rules {
     enum throttling throttling;
     bool is_new;    /* the broker sees it first now, so interceptors and the firehose apply */
     bool is_stored; /* it comes from a queue: its user-id was checked, its other keys served */
+    bool has_grown; /* the broker may have added to its properties since it was admitted */
     const char *publisher; /* in traces, if its session has no connection */
 } origins[] = {
     [ORIGIN_CLIENT] = {.throttling = THROTTLE_WAITS, .is_new = true},
-    [ORIGIN_COMMIT] = {.throttling = THROTTLE_PASSES},
+    [ORIGIN_COMMIT] = {.throttling = THROTTLE_PASSES, .has_grown = true},
     [ORIGIN_API] = {.throttling = THROTTLE_REFUSES, .is_new = true, .publisher = BIOGRAPHY_BY_API},
     [ORIGIN_LINK] = {.throttling = THROTTLE_FOLLOWS, .is_new = true},
     [ORIGIN_WILL] = {.throttling = THROTTLE_PASSES, .is_new = true, .publisher = "MQTT will"},
-    [ORIGIN_JOB] = {.throttling = THROTTLE_PASSES, .is_stored = true},
+    [ORIGIN_JOB] = {.throttling = THROTTLE_PASSES, .is_stored = true, .has_grown = true},
 };
 
 /* ---- checking ---- */
@@ -44,7 +45,8 @@ static int read_message(const struct session *session, struct intake *intake,
 
     if (UNLIKELY(rc == ERR_CORRUPT))
         return refuse(refusal, REFUSAL_SYNTAX_ERROR, "malformed content properties");
-    if (UNLIKELY(message->length > IMAGE_PUBLISHED_MAX))
+    if (UNLIKELY(message->length > IMAGE_PUBLISHED_MAX) &&
+        (!origins[intake->origin].has_grown || message->length > IMAGE_DEAD_LETTER_MAX))
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                       "the properties of the message are too large: with a body of up to 256 KiB "
                       "they may take %u bytes",

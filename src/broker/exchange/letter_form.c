@@ -29,6 +29,12 @@ static bool has_room_for_copies(const struct message *message, const struct cont
     return message->length + props->headers.len <= IMAGE_PUBLISHED_MAX;
 }
 
+/* By so much one more death could make the message too large for the log. */
+static uint32_t excess_bytes(const struct message *message)
+{
+    return MAX(message->length + DEATH_HEADERS_MORE, IMAGE_DEAD_LETTER_MAX) - IMAGE_DEAD_LETTER_MAX;
+}
+
 static void write_headers(struct writer *w, struct letter_form *form, const struct queue *queue,
                           const struct message *message, const struct content_props *props)
 {
@@ -41,12 +47,14 @@ static void write_headers(struct writer *w, struct letter_form *form, const stru
         .time_s = form->time_s,
         .own_deaths = image_own_deaths(message),
         .omits_copies = !has_room_for_copies(message, props),
+        .excess_bytes = excess_bytes(message),
         .forgets_others =
             !node_compatibility(broker_of(queue->host->shard)->node)->keeps_client_deaths,
     };
 
     form->old_own_deaths = death.own_deaths;
     form->omits_copies = death.omits_copies;
+    form->excess_bytes = death.excess_bytes;
     form->own_deaths = death_write_headers(w, props->headers, &death);
     form->headers = str_of(w->start, writer_len(w));
 }
@@ -120,11 +128,12 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
 
     here->route.count = 0;
     form->has_cycle = false;
+    form->is_too_costly = false;
     /* A policy may have taken the exchange away since the message died. */
     if (!exchange || !effective->dead_letter_exchange.data)
         return;
     publication_read_address(letter, !effective->dead_letter_key.data);
-    publication_route(here, view, exchange, letter);
+    form->is_too_costly = !publication_route(here, view, exchange, letter);
     drop_cycles(form, view, &here->route);
 }
 
@@ -159,6 +168,7 @@ static bool is_same_message(const struct letter_form *form, const struct message
     return str_equals(form->names, names_of(message)) &&
            form->old_own_deaths == image_own_deaths(message) &&
            form->omits_copies != has_room_for_copies(message, props) &&
+           form->excess_bytes == excess_bytes(message) &&
            str_equals(form->old_headers, props->headers) &&
            str_equals(form->expiration, props->expiration);
 }
@@ -226,7 +236,7 @@ bool letter_form_fill(struct letter_form *form, const struct queue *queue,
     letter->props.flags &= (uint16_t)~CONTENT_HAS_EXPIRATION;
     if (is_new) {
         find_targets(form, here, queue, view, letter);
-        form->target_count = here->route.count + letter->has_replies;
+        form->target_count = form->is_too_costly ? 0 : here->route.count + letter->has_replies;
         if (here->route.depends_on_message || letter->has_replies || letter->has_bcc)
             form->queue = 0; /* the next one may go elsewhere */
     }

@@ -21,6 +21,8 @@ struct letter_form {
     uint32_t target_count;
     bool has_cycle;          /* a target was left out, because the letter would go round for ever */
     bool omits_copies;       /* as in struct death */
+    bool is_too_costly;      /* routing gave up, so it has no targets */
+    uint32_t excess_bytes;   /* as in struct death */
     uint32_t old_own_deaths; /* image_own_deaths of the message */
     uint32_t own_deaths;     /* and of the letter */
     uint8_t *bytes;          /* heap, with all strings below */

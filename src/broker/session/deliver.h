@@ -22,6 +22,8 @@ void receive_activity(struct subscription *subscription, bool is_active);
 /* A direct reply; takes the message's reference, also when nobody waits for it. */
 void deliver_reply(struct broker_shard *here, const struct reply_address *to,
                    struct message *message);
+/* Like session_publish_done, but the publish gets a nack. */
+void session_publish_refused(struct session *session, struct message *message);
 /* Settle deliveries of a queue of this shard. */
 void settle_here(struct broker_shard *here, const struct ledger_run *run,
                  enum queue_settle_how how);

@@ -262,14 +262,54 @@ int publication_input(const struct publication *publication, struct route_input 
     return rc;
 }
 
-void publication_route(struct broker_shard *here, const struct vhost_view *view,
+#define ROUTE_STEPS_PER_WORK 4U
+
+static bool route_within_limit(struct broker_shard *here, const struct vhost_view *view,
+                               const struct exchange *exchange, const struct route_input *input)
+{
+    struct route_result *out = &here->route;
+
+    route(view, exchange, input, out);
+    here->work += out->steps / ROUTE_STEPS_PER_WORK;
+    if (LIKELY(!route_gave_up(out)))
+        return true;
+    out->count = 0;
+    out->memories = 0;
+    return false;
+}
+
+/* An exchange that remembers routes the message once more, when a publisher without confirms can no longer be told. So the
+ * whole way is tried now. */
+static COLD bool route_behind_memories(struct broker_shard *here, const struct vhost_view *view,
+                                       const struct exchange *exchange,
+                                       const struct route_input *input)
+{
+    bool is_within_limit;
+
+    here->route.passes_memories = true;
+    is_within_limit = route_within_limit(here, view, exchange, input);
+    here->route.passes_memories = false;
+    return is_within_limit && route_within_limit(here, view, exchange, input);
+}
+
+bool broker_route(struct broker_shard *here, const struct vhost_view *view,
+                  const struct exchange *exchange, const struct route_input *input)
+{
+    return route_within_limit(here, view, exchange, input) &&
+           (LIKELY(here->route.memories == 0) || here->route.passes_memories ||
+            route_behind_memories(here, view, exchange, input));
+}
+
+bool publication_route(struct broker_shard *here, const struct vhost_view *view,
                        const struct exchange *exchange, const struct publication *publication)
 {
+    bool is_routed;
     struct route_input input;
     struct refusal refusal;
 
     if (publication_input(publication, &input, &refusal) != 0)
         input.more_key_count = 0; /* nobody could be told, so its own key routes it */
-    route(view, exchange, &input, &here->route);
+    is_routed = broker_route(here, view, exchange, &input);
     mem_free((void *)(uintptr_t)input.more_keys);
+    return is_routed;
 }

@@ -42,9 +42,15 @@ void publication_read_address(struct publication *publication, bool uses_copies)
 /* `message` may have got another image, with a further header: let `publication` borrow from that one. */
 void publication_follow(struct publication *publication, const struct message *message);
 
-/* Route a message that the broker has already, without permissions. The targets are in here->route. */
-void publication_route(struct broker_shard *here, const struct vhost_view *view,
-                       const struct exchange *exchange, const struct publication *publication);
+/* Route a message that the broker has already, without permissions. The targets are in here->route. The result is that of
+ * broker_route. */
+MUST_CHECK bool publication_route(struct broker_shard *here, const struct vhost_view *view,
+                                  const struct exchange *exchange,
+                                  const struct publication *publication);
+/* Every message is routed by this function, into here->route. False: that takes more than ROUTE_STEPS_MAX, and there are no
+ * targets. The shard serves other tenants, too, so the message must be refused or kept. */
+MUST_CHECK bool broker_route(struct broker_shard *here, const struct vhost_view *view,
+                             const struct exchange *exchange, const struct route_input *input);
 /* What `publication` is routed by. The caller frees input->more_keys. The error is that of publication_copies, and leaves
  * an input without further keys. */
 MUST_CHECK int publication_input(const struct publication *publication, struct route_input *input,

@@ -49,6 +49,13 @@ void session_publish_done(struct session *session, struct message *message)
     (void)count_confirm(session, 0);
 }
 
+void session_publish_refused(struct session *session, struct message *message)
+{
+    struct publish_part part = part_of(session, count_confirm(session, 1));
+
+    publish_part_drop(session->broker, &part, message, true);
+}
+
 /* Does the message stay in this queue over a restart? */
 static inline bool keeps(const struct queue_ref *target, const struct message *message)
 {

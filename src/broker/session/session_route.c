@@ -180,34 +180,17 @@ static int check_keys(const struct session *session, const struct exchange *exch
     return rc;
 }
 
-#define ROUTE_STEPS_PER_WORK 4U
-
-/* The shard serves other tenants, too, so a message that would hold it for long is refused. */
-static int route_or_refuse(struct broker_shard *broker, const struct vhost_view *view,
-                           const struct exchange *exchange, const struct route_input *input,
-                           struct route_result *out, struct refusal *refusal)
-{
-    bool gave_up;
-
-    out->is_bounded = true;
-    route(view, exchange, input, out);
-    gave_up = route_gave_up(out);
-    out->is_bounded = false;
-    broker->work += out->steps / ROUTE_STEPS_PER_WORK;
-    return gave_up ? refuse(refusal, REFUSAL_PRECONDITION_FAILED, ROUTE_TOO_COSTLY) : 0;
-}
-
 static int find_queues(const struct session *session, const struct vhost_view *view,
                        const struct exchange *exchange, const struct publication *publication,
-                       struct route_result *out, struct refusal *refusal)
+                       struct refusal *refusal)
 {
     struct route_input input;
     int rc = publication_input(publication, &input, refusal);
 
     if (rc == 0)
         rc = check_keys(session, exchange, &input, refusal);
-    if (rc == 0)
-        rc = route_or_refuse(session->broker, view, exchange, &input, out, refusal);
+    if (rc == 0 && !broker_route(session->broker, view, exchange, &input))
+        rc = refuse(refusal, REFUSAL_PRECONDITION_FAILED, ROUTE_TOO_COSTLY);
     mem_free((void *)(uintptr_t)input.more_keys);
     return rc;
 }
@@ -216,12 +199,14 @@ static int find_queues(const struct session *session, const struct vhost_view *v
 static bool leads_nowhere(struct broker_shard *broker, const struct vhost_view *view,
                           const struct exchange *exchange, const struct publication *publication)
 {
+    bool is_routed;
+
     if (!publication->mandatory)
         return false;
     broker->route.passes_memories = true;
-    publication_route(broker, view, exchange, publication);
+    is_routed = publication_route(broker, view, exchange, publication);
     broker->route.passes_memories = false;
-    return broker->route.count == 0;
+    return is_routed && broker->route.count == 0;
 }
 
 #define SELECTOR_WORK 4U
@@ -246,7 +231,7 @@ static int compute(struct session *session, const struct publication *publicatio
     struct route_result *out = &broker->route;
 
     if (find_exchange(session, publication, view, &exchange, refusal) != 0 ||
-        find_queues(session, view, exchange, publication, out, refusal) != 0)
+        find_queues(session, view, exchange, publication, refusal) != 0)
         return ERR_REFUSED;
     broker->work += work_of_bindings(exchange);
     set_targets(cache, out->queues, out->count);

@@ -15,6 +15,7 @@ enum drop_reason {
     DROP_DEAD_LETTER_REFUSED,    /* likewise */
     DROP_DELIVERY_LIMIT,         /* likewise */
     DROP_DELAYED_UNDELIVERABLE,  /* the delayed message exchange */
+    DROP_TOO_COSTLY,             /* the exchange */
     DROP_MQTT_TOO_LARGE,         /* the client id */
     DROP_MQTT_INVALID_TOPIC,     /* likewise */
     DROP_MQTT_WILL,              /* the reason of the failure */

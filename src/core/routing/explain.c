@@ -107,7 +107,6 @@ bool route_explain(const struct vhost_view *view, const struct exchange *exchang
     route_result_init(&e.alone);
     /* One that remembers (x-recent-history ...) is explained as the fanout that it is in the end. */
     e.alone.passes_memories = route->passes_memories = true;
-    e.alone.is_bounded = route->is_bounded = true;
     route->steps = 0;
     hops->count = 0;
     explain_one(&e, exchange, HOP_NONE);
@@ -122,7 +121,7 @@ bool route_explain(const struct vhost_view *view, const struct exchange *exchang
             explain_one(&e, next, i);
     }
     is_complete = !gave_up(&e);
-    route->passes_memories = route->is_bounded = false;
+    route->passes_memories = false;
     route_result_fini(&e.alone);
     reclaim_free(e.edit.reclaim);
     mem_free(e.entered);

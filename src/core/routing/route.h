@@ -14,6 +14,7 @@ struct route_scratch;
 /* The time to route a message is the product of what a client controls: its keys and headers, and the bindings. A step
  * takes about 10 ns. */
 #define ROUTE_STEPS_MAX 10000000U
+#define ROUTE_STEPS_PER_MS 100000U
 #define ROUTE_TOO_COSTLY                                                                           \
     "routing the message takes too many steps; use fewer CC keys, headers or bindings"
 
@@ -41,8 +42,6 @@ struct route_result {
 
     /* What the answer has cost beyond a look at each matching binding. */
     uint64_t steps;
-    /* The caller's: routing may give up (route_gave_up). Only a caller that can refuse the message sets it. */
-    bool is_bounded;
 
     /* The caller's, too: where random choices begin. Another number for each thread. */
     uint64_t chance;
@@ -77,7 +76,7 @@ void route(const struct vhost_view *view, const struct exchange *exchange,
 /* If so, the answer is incomplete and must not be used. */
 static inline bool route_gave_up(const struct route_result *out)
 {
-    return UNLIKELY(out->steps > ROUTE_STEPS_MAX) && out->is_bounded;
+    return UNLIKELY(out->steps > ROUTE_STEPS_MAX);
 }
 
 /* For exchange_ops.route(): the message goes to the memory of this exchange, as if that was a queue. */

@@ -3,6 +3,8 @@
 #include "core/queue/classic/dead_hand_over.h"
 
 #include "base/err.h"
+#include "base/log.h"
+#include "core/image_limits.h"
 #include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/paging/load.h"
@@ -109,7 +111,14 @@ static COLD void hand_over_annotated(struct lane *lane, struct message *message,
     struct message copy = message_reference(host->shard, message);
 
     lane_apply_annotations(lane, run->first & LANE_REST, &copy);
-    host->events->dead_letter(lane->queue, &copy, run->first, run->reason);
+    if (copy.length > MAX(message->length, IMAGE_ANNOTATED_MAX))
+        log_warn_rarely("a dead letter goes on without the last annotations of its consumers, "
+                        "because its properties would become too large",
+                        "queue='%.*s' vhost='%.*s'", STR_ARG(lane->queue->name),
+                        STR_ARG(lane->queue->vhost));
+    else
+        message = &copy;
+    host->events->dead_letter(lane->queue, message, run->first, run->reason);
     message_unref(host->shard, &host->descriptors, &copy);
 }
 
@@ -161,6 +170,14 @@ static uint32_t hand_over(struct dead_queue *dead, uint32_t budget)
     if (dead->runs.count == 0)
         list_remove(&dead->link);
     return done;
+}
+
+void dead_take_turns(struct queue_host *host)
+{
+    struct list *first = list_pop_front(&host->dead);
+
+    if (first)
+        list_push_back(&host->dead, first);
 }
 
 uint32_t dead_hand_over(struct queue_host *host, uint32_t budget)

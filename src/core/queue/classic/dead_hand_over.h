@@ -10,5 +10,7 @@ void dead_restore(struct queue *queue);
 
 /* Hand over at most `budget` dead messages of this host's queues. Returns their number. */
 uint32_t dead_hand_over(struct queue_host *host, uint32_t budget);
+/* The queue that was served last goes behind the others, so that a long backlog does not keep them waiting. */
+void dead_take_turns(struct queue_host *host);
 
 #endif

@@ -169,9 +169,14 @@ void dead_loaded(struct queue *queue)
 void dead_put_off(struct queue *queue, uint64_t position, enum queue_death reason,
                   struct list *until)
 {
+    add_run(queue->dead, position, 1, reason);
+    dead_pause(queue, until);
+}
+
+void dead_pause(struct queue *queue, struct list *until)
+{
     struct dead_queue *dead = queue->dead;
 
-    add_run(dead, position, 1, reason);
     if (dead->is_put_off)
         return;
     dead->is_put_off = true;
@@ -180,13 +185,16 @@ void dead_put_off(struct queue *queue, uint64_t position, enum queue_death reaso
     list_push_back(until, &dead->link);
 }
 
+void dead_resume_first(struct list *until)
+{
+    struct dead_queue *dead = CONTAINER_OF(list_pop_front(until), struct dead_queue, link);
+
+    dead->is_put_off = false;
+    list_push_back(&dead->queue->host->dead, &dead->link);
+}
+
 void dead_resume(struct list *until)
 {
-    struct list *link;
-
-    while ((link = list_pop_front(until))) {
-        struct dead_queue *dead = CONTAINER_OF(link, struct dead_queue, link);
-        dead->is_put_off = false;
-        list_push_back(&dead->queue->host->dead, link);
-    }
+    while (!list_is_empty(until))
+        dead_resume_first(until);
 }

@@ -79,7 +79,11 @@ void dead_drop_first(struct dead_queue *dead);
  * them. */
 void dead_put_off(struct queue *queue, uint64_t position, enum queue_death reason,
                   struct list *until);
+/* The same after a message that was taken. */
+void dead_pause(struct queue *queue, struct list *until);
 void dead_resume(struct list *until);
+/* Only the queue that has waited longest goes on. The list is not empty. */
+void dead_resume_first(struct list *until);
 
 /* Something was read back from the disk for this queue. */
 void dead_loaded(struct queue *queue);
