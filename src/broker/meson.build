@@ -55,6 +55,8 @@ sources += files(
   'limits/meter.c',
   'limits/room.c',
   'limits/share.c',
+  'limits/share_buffers.c',
+  'limits/share_growth.c',
   'limits/throttle.c',
   'metadata/agreed.c',
   'metadata/agreed_answers.c',

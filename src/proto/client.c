@@ -95,6 +95,7 @@ static void leave(struct client *client)
 {
     wake_at(client, UINT64_MAX);
     atomic_fetch_sub(&client->base.port->clients, 1);
+    share_buffers_fini(&client->flow.buffers);
     broker_remove_connection(client->broker, &client->base);
     shard_defer(client->broker->shard, &client->step, free_client);
 }
@@ -106,6 +107,7 @@ static bool take_end_step(struct client *client)
     case END_SESSIONS:
         client_free_input(client);
         client->ops->end(client);
+        flow_count_input(&client->flow, 0);
         return true;
     case END_QUEUES:
         delete_exclusive_queues(client);

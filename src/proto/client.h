@@ -207,6 +207,9 @@ MUST_CHECK int client_check(struct client *client, struct session *session, stru
 /* client_check, then publish. Takes `message`, also on failure. Returns the number of queues, or an error as above. */
 MUST_CHECK int client_publish(struct client *client, struct session *session,
                               struct message *message, struct refusal *refusal);
+/* ops->unfinished_bytes has fallen, perhaps without any input. */
+void client_count_input(struct client *client);
+
 /* Write the body of a delivery to the output. Call flow_note_output when the frame is complete. */
 void client_write_body(struct client *client, struct message *message);
 

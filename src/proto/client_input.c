@@ -132,7 +132,12 @@ static void close_at_input_end(struct client *client)
 
 static void parse(struct client *client)
 {
-    keep(client, parse_frames(client, unparsed(client)));
+    struct str left = parse_frames(client, unparsed(client));
+
+    keep(client, left);
+    flow_count_input(
+        &client->flow,
+        left.len + (client->ops->unfinished_bytes ? client->ops->unfinished_bytes(client) : 0));
     if (UNLIKELY(client->flow.stops & STOP_ALARM))
         input_release_block(&client->input, client->broker->shard);
     if (client->ops->parsed)
@@ -148,6 +153,13 @@ static void parse(struct client *client)
         client_depart(client);
     else if (client->has_input_end && !client->is_step_due && client->flow.stops == 0)
         close_at_input_end(client);
+}
+
+/* The next parse counts. */
+void client_count_input(struct client *client)
+{
+    if (client->flow.buffers.incoming_bytes > 0 && client->state <= CLIENT_OPEN)
+        client_schedule(client);
 }
 
 void client_parse_leftover(struct client *client)
@@ -204,6 +216,7 @@ static void on_sent(struct stream *stream)
     struct client *client = CONTAINER_OF(stream, struct client, stream);
 
     connection_note_traffic(client->broker, &client->base);
+    flow_count_output(&client->flow);
     if (client->state > CLIENT_OPEN) {
         client_schedule(client);
     } else if (stream->out_bytes < CONN_OUTPUT_LOW) {

@@ -15,6 +15,8 @@
  * (bench/README.md). */
 #define READ_WHEN_BEHIND 128U
 #define READ_MIN (4U * 1024U)
+/* Of a connection that finishes its message (share_buffers.h). What it reads of the next one is too little to count. */
+#define READ_IN_TURN (SHARE_INCOMING_MIN / 2)
 
 static struct broker_shard *flow_broker(const struct flow *flow)
 {
@@ -122,12 +124,29 @@ static uint64_t recent_bytes(struct flow *flow)
     return recent;
 }
 
+/* Returns the alarms that hold a frame which passes these. */
+static uint32_t alarms_beyond(struct flow *flow, uint32_t passes)
+{
+    uint32_t all = flow_alarms(flow);
+    uint32_t alarms = all & ~passes;
+
+    if (flow->buffers.incoming_bytes == 0 || !(all & ALARM_SHARE) ||
+        (alarms & ~(uint32_t)ALARM_SHARE))
+        return alarms;
+    return share_buffers_may_finish(&flow->buffers, passes != 0) ? 0 : ALARM_SHARE;
+}
+
+uint32_t flow_alarms_for_rest(struct flow *flow)
+{
+    return alarms_beyond(flow, 0);
+}
+
 /* A memory alarm blocks those who fill the memory first. Light publishers go on while the headroom lasts. */
 static uint32_t alarms_for(struct flow *flow)
 {
     const struct node *node = flow_broker(flow)->node;
     const struct limits *limits = node_limits(node);
-    uint32_t alarms = flow_alarms(flow) & ~(uint32_t)flow->passes;
+    uint32_t alarms = alarms_beyond(flow, flow->passes);
     uint64_t headroom = limits->alarm_headroom_bytes;
 
     if (UNLIKELY(headroom > 0) && recent_bytes(flow) < headroom / LIGHT_PART &&
@@ -240,7 +259,7 @@ void flow_unblock(struct flow *flow)
 {
     struct broker_shard *broker = flow_broker(flow);
 
-    if ((flow->stops & STOP_ALARM) && (flow_alarms(flow) & ~(uint32_t)flow->passes) == 0) {
+    if ((flow->stops & STOP_ALARM) && alarms_beyond(flow, flow->passes) == 0) {
         tell_alarms(flow, 0);
         flow_go_on(flow, STOP_ALARM);
     }
@@ -250,6 +269,12 @@ void flow_unblock(struct flow *flow)
         review_reading_on(flow);
     if (flow->stops & (STOP_ALARM | STOP_CONGESTION))
         broker_block(broker, flow->connection);
+}
+
+static bool has_turn(const struct flow *flow)
+{
+    return flow_alarms(flow) == ALARM_SHARE &&
+           (flow->buffers.turn_bytes[false] != 0 || flow->buffers.turn_bytes[true] != 0);
 }
 
 /* While consumers wait for their own acks (their prefetch is used up),
@@ -266,7 +291,7 @@ uint32_t flow_read_limit(const struct flow *flow)
     uint64_t part = (uint64_t)queues->behind_length * READ_WHEN_BEHIND;
 
     if (UNLIKELY(flow_may_hold(flow)))
-        return READ_MIN;
+        return has_turn(flow) ? READ_IN_TURN : READ_MIN;
     return is_behind ? (uint32_t)MIN(MAX(part, (uint64_t)READ_MIN), (uint64_t)INPUT_READ_MAX)
                      : INPUT_READ_MAX;
 }

@@ -3,6 +3,7 @@
 #ifndef TOKKI_PROTO_FLOW_H
 #define TOKKI_PROTO_FLOW_H
 
+#include "broker/limits/share_buffers.h"
 #include "broker/session/session.h"
 #include "broker/state/description.h"
 
@@ -36,12 +37,13 @@ struct flow_ops {
 };
 
 /* Owner: the connection that embeds it and sets the first three fields. Thread: the stream's shard.
- * Freed by: its owner, through shard_defer, which runs after a pending `rest`. */
+ * Freed by: its owner, after share_buffers_fini and through shard_defer, which runs after a pending `rest`. */
 struct flow {
     const struct flow_ops *ops;
     struct connection *connection;
     struct stream *stream;
     struct deferred rest;
+    struct share_buffers buffers;
     uint64_t blocked_ms; /* when STOP_ALARM was set */
     uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
     uint64_t aged_ms;    /* ... as of then */
@@ -96,6 +98,27 @@ static inline bool flow_holds_transaction(struct flow *flow)
  * stays in the input, and is parsed again with more bytes or after flow_ops.resume. */
 bool flow_read_on(struct flow *flow, bool is_wanted);
 
+/* The alarms that hold the rest of a message, for a protocol that declines it instead of blocking. */
+uint32_t flow_alarms_for_rest(struct flow *flow);
+
+/* After a parse, and when it has changed otherwise: the connection holds so many bytes of input that no queue or
+ * transaction has taken. They count for the vhost's max-bytes. */
+static inline void flow_count_input(struct flow *flow, uint64_t bytes)
+{
+    if (UNLIKELY(bytes >= SHARE_INCOMING_MIN || flow->buffers.incoming_bytes > 0))
+        share_buffers_count_incoming(&flow->buffers, flow->connection->vhost, bytes);
+}
+
+/* Output above CONN_OUTPUT_HIGH counts, too. Call this when some was sent. */
+static inline void flow_count_output(struct flow *flow)
+{
+    uint64_t bytes =
+        MAX((uint64_t)flow->stream->out_bytes, (uint64_t)CONN_OUTPUT_HIGH) - CONN_OUTPUT_HIGH;
+
+    if (UNLIKELY(bytes != flow->buffers.outgoing_bytes))
+        share_buffers_count_outgoing(&flow->buffers, flow->connection->vhost, bytes);
+}
+
 /* The client of an open connection has closed its socket while an alarm holds its next frame. True: the connection stays
  * until its input can be read (broker/limits/departed.h). It gets no more deliveries, and the protocol must release its
  * consumers and exclusive queues. False: the node keeps too many such connections, and the protocol must close this one.
@@ -125,8 +148,10 @@ void flow_describe(const struct flow *flow, struct connection_description *out);
 /* After each delivery. */
 static inline void flow_note_output(struct flow *flow, const struct stream *stream)
 {
-    if (UNLIKELY(stream->out_bytes > CONN_OUTPUT_HIGH))
+    if (UNLIKELY(stream->out_bytes > CONN_OUTPUT_HIGH)) {
         flow_set_output_full(flow, true);
+        flow_count_output(flow);
+    }
 }
 
 #endif

@@ -8,7 +8,7 @@ from wire import PATIENCE, connect
 
 KIB, MIB = 1 << 10, 1 << 20
 PERSISTENT = {"delivery_mode": 2}
-KINDS = "queues streams delayed retained histories undo exchanges transactions".split()
+KINDS = "queues streams delayed retained histories undo exchanges transactions incoming outgoing definitions".split()
 REASON = "vhost limit max-bytes is reached"
 
 

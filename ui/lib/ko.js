@@ -1057,6 +1057,8 @@ export default {
   "Kept for undo": "되돌리기용 보관",
   "Kept by exchanges": "익스체인지 보관",
   "Open transactions": "열린 트랜잭션",
+  "Unfinished input": "수신 중인 입력",
+  "Unread output": "읽지 않은 출력",
   "The longest time for which a purge or a deletion can be undone.": "비우기나 삭제를 되돌릴 수 있는 최대 시간입니다.",
   "Maximum total size of the delayed messages in a queue or an exchange.": "큐나 익스체인지에 있는 지연 메시지의 최대 총 크기입니다.",
   "x-recent-history: the maximum number of messages to keep.": "x-recent-history: 보관할 메시지의 최대 개수입니다.",

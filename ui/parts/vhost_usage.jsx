@@ -14,6 +14,9 @@ const kinds = () => ({
   undo: t("Kept for undo"),
   exchanges: t("Kept by exchanges"),
   transactions: t("Open transactions"),
+  incoming: t("Unfinished input"),
+  outgoing: t("Unread output"),
+  definitions: t("Definitions"),
 });
 
 const holders = (row) =>

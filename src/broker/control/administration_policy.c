@@ -46,6 +46,21 @@ static bool has_room(const struct node *node, struct str vhost,
     return count < limit;
 }
 
+/* A change is checked like a new setting, since it may make an old one larger. */
+static int check_share(struct node *node, struct str name, const struct catalog_setting *wanted,
+                       struct refusal *refusal)
+{
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    int rc;
+
+    reclaim_pin(node->reclaim, &pin);
+    vhost = catalog_find_vhost(node->catalog, name);
+    rc = vhost ? share_check_definition(vhost, catalog_view(vhost), wanted->value.len, refusal) : 0;
+    reclaim_unpin(node->reclaim, &pin);
+    return rc;
+}
+
 int parameters_check_count(struct node *node, struct str vhost,
                            const struct catalog_setting *wanted, uint64_t limit,
                            struct refusal *refusal)
@@ -57,6 +72,9 @@ int parameters_check_count(struct node *node, struct str vhost,
     struct reclaim_pin pin;
     bool fits;
 
+    if ((wanted->kind == SETTING_PARAMETER || wanted->kind == SETTING_POLICY) &&
+        check_share(node, vhost, wanted, refusal) != 0)
+        return ERR_REFUSED;
     if (limit == NO_LIMIT)
         return 0;
     reclaim_pin(node->reclaim, &pin);

@@ -9,6 +9,8 @@
 #include "base/seq_ring.h"
 #include "broker/exchange/delayed.h"
 #include "broker/exchange/letter_form.h"
+#include "broker/limits/meter.h"
+#include "broker/limits/share_growth.h"
 #include "broker/remote/replicas.h"
 #include "broker/session/session.h"
 #include "broker/state/drops.h"
@@ -63,6 +65,12 @@ struct dead_letters {
 struct dead_letter_service {
     struct dead_letters *letters; /* NULL: there were none */
     bool told_behind;             /* this shard's bit in node->shards_behind */
+    uint64_t told_changes;        /* host->dead_behind_changes, as the shares have it */
+};
+
+/* Owner: the node. Thread: any shard. */
+struct node_letters {
+    _Atomic uint64_t shards_behind; /* as in struct share, for all vhosts together */
 };
 
 static struct dead_letter_service *service_of(const struct broker_shard *here)
@@ -253,6 +261,11 @@ static struct dead_letters *letters_of(struct broker_shard *here)
     return letters;
 }
 
+void dead_letters_node_init(struct node *node)
+{
+    node_service_new(node, SERVICE_DEAD_LETTERS, sizeof(struct node_letters));
+}
+
 void dead_letters_init(struct broker_shard *here)
 {
     shard_service_new(here, SERVICE_DEAD_LETTERS, sizeof(struct dead_letter_service));
@@ -330,6 +343,41 @@ static bool has_outgrown(const struct letter_form *form, const struct message *m
     return message->length - form->old_headers.len + form->headers.len > IMAGE_DEAD_LETTER_MAX;
 }
 
+/* A letter for one queue only moves. One for several makes the vhost grow, in a loop or a chain without end. Returns why it
+ * has to wait, or NULL. */
+static const char *check_share(struct dead_letters *letters, const struct queue *queue,
+                               const struct message *message, bool is_new)
+{
+    struct broker_shard *here = letters->session.broker;
+    const struct route_cache *known = letters->session.route;
+    const struct queue_ref *targets = is_new ? here->route.queues : known->targets;
+    uint32_t count = is_new ? here->route.count : known->count;
+    const struct vhost *vhost;
+    uint64_t further;
+
+    /* An exchange that remembers may keep the letter, and passes it on. */
+    further = count == 0 ? 0 : count - 1 + (targets[0].slot == MEMORY_SLOT);
+    vhost = further > 0 ? catalog_find_vhost(here->node->catalog, queue->vhost) : NULL;
+    if (!vhost)
+        return NULL;
+    if (!share_copies_fit(vhost, message, share_count_copies(here->node, targets, count)))
+        return COPIES_DO_NOT_FIT;
+    if (!share_lets_pass(vhost, further * entry_bytes(message)) &&
+        share_is_full_without(vhost, meter_bytes(queue)))
+        return "copies of dead letters have taken the vhost far beyond max-bytes";
+    return NULL;
+}
+
+/* Returns why the letter cannot go to its targets now, or NULL. */
+static const char *find_obstacle(struct dead_letters *letters, const struct queue *queue,
+                                 const struct message *message, enum queue_death reason,
+                                 bool is_new)
+{
+    if (reason != DEATH_DUE && UNLIKELY(has_outgrown(&letters->form, message)))
+        return "its properties leave no room for x-death";
+    return UNLIKELY(queue->gauge != NULL) ? check_share(letters, queue, message, is_new) : NULL;
+}
+
 void dead_letter_publish(struct queue *queue, struct message *message, uint64_t position,
                          enum queue_death reason)
 {
@@ -342,13 +390,13 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     uint32_t targets = write_letter(letters, queue, message, reason, &letter, &is_new, &headers);
     bool has_cycle = reason != DEATH_DUE && letters->form.has_cycle;
     uint64_t steps = here->route.steps;
+    const char *obstacle = letters->form.is_too_costly ? ROUTE_TOO_COSTLY : NULL;
 
-    if (UNLIKELY(letters->form.is_too_costly)) {
-        keep_stuck(letters, queue, &origin, ROUTE_TOO_COSTLY);
-    } else if (targets > 0 && reason != DEATH_DUE &&
-               UNLIKELY(has_outgrown(&letters->form, message))) {
+    if (!obstacle && targets > 0)
+        obstacle = find_obstacle(letters, queue, message, reason, is_new);
+    if (UNLIKELY(obstacle != NULL)) {
         letters->form.queue = 0; /* the session has not got the form's route */
-        keep_stuck(letters, queue, &origin, "its properties leave no room for x-death");
+        keep_stuck(letters, queue, &origin, obstacle);
     } else if (targets > 0) {
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
@@ -382,13 +430,45 @@ bool dead_letters_are_due(const struct broker_shard *here)
     return !service_of(here)->letters || service_of(here)->letters->count < WAITING_MAX;
 }
 
+/* A link from another node has no vhost, and waits for the queues of all. */
+static bool are_letters_behind(const struct session *session)
+{
+    const struct broker_shard *here = session->broker;
+    uint64_t shards = session->touched | 1ULL << here->shard->id;
+    const struct share *share = session->vhost ? session->vhost->share : NULL;
+    const struct node_letters *all = here->node->services[SERVICE_DEAD_LETTERS];
+
+    if (session->vhost)
+        return share && (share->shards_behind & shards) != 0;
+    return (all->shards_behind & shards) != 0;
+}
+
 bool dead_letters_are_behind(const struct session *session)
 {
     const struct broker_shard *here = session->broker;
 
-    return here->queues.queues_behind > 0 ||
+    return here->queues.queues_behind > 0 || are_letters_behind(session) ||
            (atomic_load_explicit(&here->node->shards_behind, memory_order_relaxed) &
             session->touched) != 0;
+}
+
+static COLD void tell_vhosts(struct broker_shard *here)
+{
+    struct node_letters *all = here->node->services[SERVICE_DEAD_LETTERS];
+    uint64_t bit = 1ULL << here->shard->id;
+
+    service_of(here)->told_changes = here->queues.dead_behind_changes;
+    all->shards_behind &= ~bit;
+    for (struct share *share = shares_first(here->node); share; share = share->next)
+        if (share->shards_behind & bit)
+            share->shards_behind &= ~bit;
+    LIST_FOR_EACH (link, &here->queues.dead_behind) {
+        const struct queue *queue = CONTAINER_OF(link, struct dead_queue, behind)->queue;
+        const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
+        all->shards_behind |= bit;
+        if (vhost)
+            share_of(here->node, vhost)->shards_behind |= bit;
+    }
 }
 
 /* Publishers on other shards look at it when they have published, and every 20 ms while they wait. */
@@ -397,6 +477,8 @@ static void tell_shards(struct broker_shard *here)
     uint64_t bit = 1ULL << here->shard->id;
     bool is_behind = here->queues.queues_behind > 0;
 
+    if (UNLIKELY(here->queues.dead_behind_changes != service_of(here)->told_changes))
+        tell_vhosts(here);
     if (LIKELY(is_behind == service_of(here)->told_behind))
         return;
     service_of(here)->told_behind = is_behind;
@@ -419,4 +501,5 @@ void dead_letters_send(struct broker_shard *here)
            clock_mono_ns() < until_ns)
         ;
     dead_take_turns(&here->queues);
+    tell_shards(here);
 }

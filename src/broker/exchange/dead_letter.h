@@ -18,10 +18,11 @@ void dead_letters_send(struct broker_shard *here);
 /* Is there more to publish? */
 bool dead_letters_are_due(const struct broker_shard *here);
 
-/* Does a shard that `session` publishes to wait for room? Queues there give up messages faster than they are published
+/* Does a shard that `session` publishes to wait for room? Queues of its vhost there give up messages faster than they are published
  * once more. */
 bool dead_letters_are_behind(const struct session *session);
 
+void dead_letters_node_init(struct node *node);
 void dead_letters_init(struct broker_shard *here);
 /* No thread runs any more. */
 void dead_letters_free(struct broker_shard *here);

@@ -8,7 +8,7 @@
 #include "broker/commit/durable.h"
 #include "broker/commit/late_publish.h"
 #include "broker/exchange/exchange_memory_internal.h"
-#include "broker/limits/share.h"
+#include "broker/limits/share_growth.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/session/overflow.h"
@@ -320,7 +320,7 @@ static void drop(struct broker_shard *here, const struct message *message)
 /* So many steps of routing take as long as one copy of a message. */
 #define STEPS_PER_COPY 4U
 
-/* Its way was tried when it was published (broker_route), so the bindings have changed since. Its publisher gets a nack. */
+/* The publisher gets a nack. */
 static COLD void refuse_relayed(struct broker_shard *here, const struct relayed *one,
                                 struct message *message)
 {
@@ -343,7 +343,9 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
     is_routed = publication_route(here, view, exchange, &publication);
     here->route.passes_memories = false;
     memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;
-    if (UNLIKELY(!is_routed)) {
+    if (UNLIKELY(!is_routed) ||
+        !share_copies_fit(vhost, message,
+                          share_count_copies(here->node, here->route.queues, here->route.count))) {
         drops_note(here->node, DROP_TOO_COSTLY, vhost->name, publication.exchange);
         refuse_relayed(here, &one, message);
         return;

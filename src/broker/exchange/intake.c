@@ -7,6 +7,7 @@
 #include "broker/events/trace.h"
 #include "broker/exchange/delayed_entry.h"
 #include "broker/exchange/interceptors.h"
+#include "broker/limits/share_growth.h"
 #include "broker/limits/throttle.h"
 #include "core/image_limits.h"
 
@@ -80,6 +81,22 @@ static COLD int route_to_queue(struct session *session, struct intake *intake,
     return 0;
 }
 
+static int check_copies(struct session *session, const struct message *message,
+                        struct refusal *refusal)
+{
+    struct route_cache *route = session->route;
+    uint32_t copies;
+
+    if (LIKELY(!share_if_limited(session->vhost)))
+        return 0;
+    copies = share_count_copies(session->broker->node, route->targets, route->count);
+    route->copies = copies;
+    if (!share_copies_fit(session->vhost, message, copies))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED, COPIES_DO_NOT_FIT);
+    session->broker->work += share_work_of_copies(session->vhost, message, copies);
+    return 0;
+}
+
 static enum intake_verdict check_throttle(struct session *session, enum throttling throttling,
                                           struct refusal *refusal)
 {
@@ -114,6 +131,8 @@ enum intake_verdict intake_check(struct session *session, struct intake *intake,
              ? route_to_queue(session, intake, refusal)
              : session_route(session, publication, &intake->result, refusal);
     if (UNLIKELY(rc != 0))
+        return INTAKE_REFUSED;
+    if (session->route->count > 1 && check_copies(session, message, refusal) != 0)
         return INTAKE_REFUSED;
     if (UNLIKELY(publication->delay_ms != 0) && intake->origin == ORIGIN_CLIENT) {
         intake->without_queue = delayed_exchange_without_queue(session);
@@ -171,5 +190,5 @@ bool intake_is_repeatable(const struct session *session, const struct intake *in
 
     return !publication->has_replies && !publication->has_copies && !publication->wants_reply &&
            !publication->mandatory && publication->due_ms == 0 && session->route->is_valid &&
-           !interceptors_are_on(session->broker->node);
+           session->route->copies == 1 && !interceptors_are_on(session->broker->node);
 }

@@ -26,6 +26,7 @@ struct meter {
 /* Owner: the broker_shard. Thread: its shard. */
 struct meters {
     struct list changed;
+    uint64_t watermark_bytes; /* as the shard saw it last */
 };
 
 static struct meters *meters_of(const struct broker_shard *here)
@@ -79,10 +80,25 @@ static void on_changed(struct gauge *gauge, uint64_t added_bytes)
 
 void meters_report(struct broker_shard *here)
 {
+    uint64_t watermark_bytes = node_limits(here->node)->memory_bytes;
     struct list *link;
 
+    if (UNLIKELY(watermark_bytes != meters_of(here)->watermark_bytes)) {
+        meters_of(here)->watermark_bytes = watermark_bytes;
+        shares_follow_watermark(here->node);
+    }
     while ((link = list_pop_front(&meters_of(here)->changed)))
         report(CONTAINER_OF(link, struct meter, changed));
+}
+
+uint64_t meter_bytes(const struct queue *queue)
+{
+    const struct share_bytes *reported;
+
+    if (!queue->gauge)
+        return 0;
+    reported = &CONTAINER_OF(queue->gauge, struct meter, gauge)->reported;
+    return reported->of[SHARE_QUEUES] + reported->of[SHARE_DELAYED];
 }
 
 bool meters_are_due(const struct broker_shard *here)

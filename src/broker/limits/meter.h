@@ -10,6 +10,8 @@ bool meter_is_needed(const struct vhost *vhost, const struct queue_effective *ef
 /* Give the queue a meter if it needs one, and else take its meter away. This is
  * queue_host_events.configured. */
 void meter_follow(struct queue *queue);
+/* What the share counts for the queue's messages, without its history. */
+uint64_t meter_bytes(const struct queue *queue);
 
 /* ---- for node/services.c ---- */
 

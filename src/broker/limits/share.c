@@ -13,6 +13,11 @@
 /* Open transactions may exceed the limit while together they hold less than this part of it. So a publisher of small
  * transactions is blocked between two of them, and is not refused in the middle of one. */
 #define TRANSACTIONS_PART 8U
+/* A vhost may keep this part of the memory watermark in what cannot be paged out, however high its max-bytes is. */
+#define WATERMARK_PART 4U
+#define ALLOWANCE_MIN ((uint64_t)1 << 20)
+/* Definitions count beyond this size, so that the ordinary ones of an application never meet a small limit. */
+#define DEFINITIONS_FREE_BYTES ((uint64_t)1 << 20)
 
 /* Owner: the node. Thread: any. */
 struct shares {
@@ -30,10 +35,12 @@ static struct shares *shares_of(const struct node *node)
 const char *share_kind_name(enum share_kind kind)
 {
     static const char *const names[SHARE_KINDS] = {
-        [SHARE_QUEUES] = "queues",       [SHARE_STREAMS] = "streams",
-        [SHARE_DELAYED] = "delayed",     [SHARE_RETAINED] = "retained",
-        [SHARE_HISTORIES] = "histories", [SHARE_UNDO] = "undo",
-        [SHARE_EXCHANGES] = "exchanges", [SHARE_TRANSACTIONS] = "transactions"};
+        [SHARE_QUEUES] = "queues",          [SHARE_STREAMS] = "streams",
+        [SHARE_DELAYED] = "delayed",        [SHARE_RETAINED] = "retained",
+        [SHARE_HISTORIES] = "histories",    [SHARE_UNDO] = "undo",
+        [SHARE_EXCHANGES] = "exchanges",    [SHARE_TRANSACTIONS] = "transactions",
+        [SHARE_INCOMING] = "incoming",      [SHARE_OUTGOING] = "outgoing",
+        [SHARE_DEFINITIONS] = "definitions"};
 
     return names[kind];
 }
@@ -108,30 +115,72 @@ static bool change_alarm(struct share *share, enum alarm alarm, bool on)
     if (((before & bit) != 0) == on)
         return false;
     share->periods += on;
+    if (!on && before == bit)
+        share->passed_bytes = 0;
     shares_of(share->node)->changes++;
     alarm_wake_shards(share->node);
     return true;
+}
+
+static uint64_t memory_limit(const struct share *share)
+{
+    uint64_t part = MAX(node_limits(share->node)->memory_bytes / WATERMARK_PART, ALLOWANCE_MIN);
+    uint64_t limit_bytes = share->limit_bytes;
+
+    return limit_bytes == SHARE_NO_LIMIT ? limit_bytes : MIN(limit_bytes, part);
+}
+
+uint64_t share_allowance(const struct share *share)
+{
+    return MAX(memory_limit(share), ALLOWANCE_MIN);
+}
+
+/* Is a limit reached with so many more bytes in memory? */
+static bool is_full_with(const struct share *share, uint64_t bytes)
+{
+    return share->firm_bytes + bytes >= share->limit_bytes ||
+           share->memory_bytes + bytes >= memory_limit(share);
+}
+
+static void log_blocked(const struct share *share, uint64_t incoming_bytes)
+{
+    uint64_t limit_bytes = share->limit_bytes;
+    uint64_t bytes = share->firm_bytes + incoming_bytes;
+
+    if (bytes < limit_bytes && memory_limit(share) < limit_bytes)
+        log_warn_rarely("a vhost with max-bytes holds a quarter of the memory watermark in what "
+                        "cannot be paged out, so its publishers are blocked; list_vhost_usage "
+                        "shows what holds the bytes",
+                        "vhost='%.*s' limit=%llu", STR_ARG(share->vhost->name),
+                        (unsigned long long)memory_limit(share));
+    else
+        log_warn_rarely("a vhost has reached max-bytes, so its publishers are blocked. Consume "
+                        "or purge messages, or raise the limit; list_vhost_usage shows what "
+                        "holds the bytes",
+                        "vhost='%.*s' bytes=%llu limit=%llu", STR_ARG(share->vhost->name),
+                        (unsigned long long)bytes, (unsigned long long)limit_bytes);
 }
 
 /* Two threads may act on different sums at once. Each looks again after its change, so the last one leaves the truth. */
 static void compare_with_limit(struct share *share)
 {
     while (!shares_of(share->node)->is_stopping) {
-        uint64_t limit_bytes = share->limit_bytes;
-        uint64_t firm_bytes = share->firm_bytes;
-        bool is_full = firm_bytes >= limit_bytes;
-        bool forbids_undo = firm_bytes + share->bytes[SHARE_UNDO] >= limit_bytes;
+        uint64_t incoming_bytes = share->bytes[SHARE_INCOMING];
+        bool is_full = is_full_with(share, 0);
+        bool is_blocked = is_full_with(share, incoming_bytes);
+        bool forbids_undo = share->firm_bytes + share->bytes[SHARE_UNDO] >= share->limit_bytes;
 
-        if (forbids_undo != share->forbids_undo)
+        if (forbids_undo != share->forbids_undo) {
             share->forbids_undo = forbids_undo;
-        else if (is_full == ((share->vhost->alarms & ALARM_SHARE) != 0))
+        } else if (is_full != share->is_full) {
+            share->is_full = is_full;
+            shares_of(share->node)->changes++;
+            alarm_wake_shards(share->node);
+        } else if (is_blocked == ((share->vhost->alarms & ALARM_SHARE) != 0)) {
             return;
-        else if (change_alarm(share, ALARM_SHARE, is_full) && is_full)
-            log_warn_rarely("a vhost has reached max-bytes, so its publishers are blocked. Consume "
-                            "or purge messages, or raise the limit; list_vhost_usage shows what "
-                            "holds the bytes",
-                            "vhost='%.*s' bytes=%llu limit=%llu", STR_ARG(share->vhost->name),
-                            (unsigned long long)firm_bytes, (unsigned long long)limit_bytes);
+        } else if (change_alarm(share, ALARM_SHARE, is_blocked) && is_blocked) {
+            log_blocked(share, incoming_bytes);
+        }
     }
 }
 
@@ -159,6 +208,12 @@ uint32_t vhost_alarms_by_name(struct node *node, struct str vhost)
 
 /* ---- counting ---- */
 
+static bool stays_in_memory(enum share_kind kind)
+{
+    return kind == SHARE_RETAINED || kind == SHARE_EXCHANGES || kind == SHARE_TRANSACTIONS ||
+           kind == SHARE_OUTGOING || kind == SHARE_DEFINITIONS;
+}
+
 /* The differences wrap around, and so subtract. */
 void share_recount(struct share *share, const struct share_bytes *old,
                    const struct share_bytes *now)
@@ -169,8 +224,10 @@ void share_recount(struct share *share, const struct share_bytes *old,
         uint64_t more_bytes = now->of[kind] - old->of[kind];
         if (more_bytes != 0)
             share->bytes[kind] += more_bytes;
-        if (kind != SHARE_UNDO)
+        if (kind != SHARE_UNDO && kind != SHARE_INCOMING)
             more_firm_bytes += more_bytes;
+        if (more_bytes != 0 && stays_in_memory(kind))
+            share->memory_bytes += more_bytes;
     }
     if (more_firm_bytes != 0)
         share->firm_bytes += more_firm_bytes;
@@ -188,6 +245,43 @@ void share_recount_kind(struct share *share, enum share_kind kind, uint64_t old_
     share_recount(share, &old, &now);
 }
 
+/* ---- definitions ---- */
+
+static uint64_t counted_definitions(uint64_t bytes)
+{
+    return MAX(bytes, DEFINITIONS_FREE_BYTES) - DEFINITIONS_FREE_BYTES;
+}
+
+static void count_definitions(struct share *share)
+{
+    const struct vhost_view *view = catalog_view(share->vhost);
+    uint64_t old_bytes = share->bytes[SHARE_DEFINITIONS];
+    uint64_t new_bytes = view->deleted ? 0 : counted_definitions(view->definition_bytes);
+
+    if (new_bytes != old_bytes)
+        share_recount_kind(share, SHARE_DEFINITIONS, old_bytes, new_bytes);
+}
+
+void shares_count_definitions(const struct node *node)
+{
+    for (struct share *share = shares_first(node); share; share = share->next)
+        count_definitions(share);
+}
+
+int share_check_definition(const struct vhost *vhost, const struct vhost_view *view, uint64_t bytes,
+                           struct refusal *refusal)
+{
+    const struct share *share = share_if_limited(vhost);
+
+    if (LIKELY(!share) || counted_definitions(view->definition_bytes + DEFINITION_BYTES + bytes) <=
+                              memory_limit(share) / 2)
+        return 0;
+    return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                  "the definitions of vhost '%.*s' take their part of max-bytes (%llu); delete "
+                  "queues, exchanges, bindings, policies or parameters first",
+                  STR_ARG(vhost->name), (unsigned long long)(memory_limit(share) / 2));
+}
+
 /* ---- the limit ---- */
 
 void share_follow_limit(struct node *node, const struct vhost *vhost)
@@ -198,7 +292,14 @@ void share_follow_limit(struct node *node, const struct vhost *vhost)
     if (!share)
         return;
     share->limit_bytes = limit_bytes;
+    count_definitions(share);
     compare_with_limit(share);
+}
+
+void shares_follow_watermark(const struct node *node)
+{
+    for (struct share *share = shares_first(node); share; share = share->next)
+        compare_with_limit(share);
 }
 
 int share_check_limit(const struct node *node, int64_t limit_bytes, struct refusal *refusal)
@@ -222,12 +323,14 @@ int share_take_for_transaction(struct share_claim *claim, const struct vhost *vh
 
     if (LIKELY(!share))
         return 0;
-    limit_bytes = share->limit_bytes;
-    is_full = share->firm_bytes + bytes >= limit_bytes || (vhost->alarms & ALARM_FAR_SHARE);
+    limit_bytes = memory_limit(share);
+    is_full = is_full_with(share, bytes) || (vhost->alarms & ALARM_FAR_SHARE);
     if (is_full && share->bytes[SHARE_TRANSACTIONS] + bytes > limit_bytes / TRANSACTIONS_PART)
-        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
-                      "the transaction does not fit into max-bytes (%llu) of vhost '%.*s'",
-                      (unsigned long long)limit_bytes, STR_ARG(vhost->name));
+        return refuse(
+            refusal, REFUSAL_PRECONDITION_FAILED,
+            "the transaction does not fit into max-bytes (%llu) of vhost '%.*s'%s",
+            (unsigned long long)share->limit_bytes, STR_ARG(vhost->name),
+            limit_bytes < share->limit_bytes ? ", or into a quarter of the memory watermark" : "");
     claim->share = share;
     claim->bytes += bytes;
     share_recount_kind(share, SHARE_TRANSACTIONS, 0, bytes);

@@ -15,7 +15,10 @@
  *     all bytes reach the limit                 purges and deleted queues are not kept for undo any more
  *     all but those kept for undo reach it      the vhost has ALARM_SHARE, which blocks its publishers like any alarm
  *
- * The limit never drops a message, and never holds one that the broker has already: a replica, a dead letter, a due message.
+ * The kinds that cannot be paged out have a second limit, a part of the memory watermark, with the same alarm.
+ *
+ * The limit never drops a message. What the broker has already goes on: a replica, a dead letter, a due message. Only what
+ * multiplies has a bound there (share_growth.h).
  * A publisher on any node may feed this node's queues, so the other nodes raise ALARM_FAR_SHARE (proto/peer/full_shares.h). */
 enum share_kind {
     SHARE_QUEUES,
@@ -26,6 +29,9 @@ enum share_kind {
     SHARE_UNDO,
     SHARE_EXCHANGES, /* recent messages, and keys for deduplication */
     SHARE_TRANSACTIONS,
+    SHARE_INCOMING,    /* input of connections that no queue has taken yet (share_buffers.h) */
+    SHARE_OUTGOING,    /* output that clients do not read */
+    SHARE_DEFINITIONS, /* queues, exchanges, bindings, policies and parameters, beyond a free amount */
     SHARE_KINDS,
 };
 
@@ -40,9 +46,15 @@ struct share {
     struct vhost *vhost;
     _Atomic uint64_t limit_bytes; /* written by the catalog's shard */
     _Atomic uint64_t bytes[SHARE_KINDS];
-    _Atomic uint64_t firm_bytes; /* the sum of all kinds but SHARE_UNDO */
-    _Atomic uint64_t periods;    /* how often one of the vhost's alarms was set */
+    _Atomic uint64_t firm_bytes;   /* the sum of all kinds but SHARE_UNDO and SHARE_INCOMING */
+    _Atomic uint64_t memory_bytes; /* those of them that cannot be paged out */
+    _Atomic uint64_t passed_bytes; /* by share_lets_pass, since the vhost had no alarm */
+    _Atomic uint64_t
+        shards_behind;        /* bit i: its queues on shard i are behind with their dead letters */
+    _Atomic uint64_t periods; /* how often one of the vhost's alarms was set */
     _Atomic bool forbids_undo;
+    _Atomic bool is_full; /* even without SHARE_INCOMING; the other nodes are told of this */
+    _Atomic bool is_turn_taken[2]; /* share_buffers.h */
 
     /* The link shard's. */
     uint32_t full_peers; /* other nodes on which the vhost is at its limit */
@@ -68,6 +80,10 @@ void share_recount_kind(struct share *share, enum share_kind kind, uint64_t old_
 
 /* The vhost's limits may have changed. Thread: the catalog's writer, after its commit. */
 void share_follow_limit(struct node *node, const struct vhost *vhost);
+/* What may go beyond the limit, in each of the few ways that there are: the lower of both limits, and at least 1 MiB. */
+uint64_t share_allowance(const struct share *share);
+/* The memory watermark has changed. Thread: any. */
+void shares_follow_watermark(const struct node *node);
 /* May max-bytes get this value? ERR_REFUSED: the cluster has an older node, which would not keep to it. */
 MUST_CHECK int share_check_limit(const struct node *node, int64_t limit_bytes,
                                  struct refusal *refusal);
@@ -78,6 +94,15 @@ void share_count_peer(struct share *share, bool is_full);
 uint64_t shares_changes(const struct node *node);
 /* vhost_alarms for a thread that is no shard. */
 uint32_t vhost_alarms_by_name(struct node *node, struct str vhost);
+
+/* ---- definitions ---- */
+
+/* Thread: the catalog's writer, after its commit. */
+void shares_count_definitions(const struct node *node);
+/* May the vhost, which has this view, get a definition whose names and arguments take `bytes`? Definitions take at most
+ * half of the limit, because consumers cannot free them. Thread: any. */
+MUST_CHECK int share_check_definition(const struct vhost *vhost, const struct vhost_view *view,
+                                      uint64_t bytes, struct refusal *refusal);
 
 /* ---- open transactions ---- */
 

@@ -3,6 +3,7 @@
 #include "broker/node/catalog_turn.h"
 
 #include "broker/commit/durable.h"
+#include "broker/limits/share.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/ops/remote_changes.h"
 #include "broker/state/service.h"
@@ -14,6 +15,7 @@ static void commit(struct broker_shard *broker)
     (void)durable_hand_over(broker, false);
     agreed_committing(broker);
     catalog_commit(broker->node->catalog);
+    shares_count_definitions(broker->node);
     atomic_fetch_add(&broker->node->catalog_commits, 1);
     agreed_committed(broker);
     node_tell_watcher(broker->node);

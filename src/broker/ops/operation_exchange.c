@@ -9,6 +9,7 @@
 #include "broker/exchange/divided.h"
 #include "broker/exchange/exchange_memory.h"
 #include "broker/limits/room.h"
+#include "broker/limits/share.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
 #include "broker/ops/operation_audit.h"
@@ -88,6 +89,19 @@ static int check_type_is_allowed(struct exchange_declare *declare, const struct 
         "exchange type 'x-jms-topic' needs TokkiMQ 0.8.0 or later on all nodes of the cluster");
 }
 
+static int check_room(struct exchange_declare *declare, const struct node *node)
+{
+    const struct vhost_view *view = catalog_working_view(declare->vhost);
+    struct refusal *refusal = &declare->operation.refusal;
+
+    if (view_find_exchange(view, declare->name))
+        return 0;
+    if (check_room_for_exchange(node, declare->vhost->name, declare->name, refusal) != 0)
+        return ERR_REFUSED;
+    return share_check_definition(declare->vhost, view, declare->name.len + declare->arguments.len,
+                                  refusal);
+}
+
 static void declare_propose(struct operation *operation, struct broker_shard *here)
 {
     struct exchange_declare *declare = CONTAINER_OF(operation, struct exchange_declare, operation);
@@ -96,9 +110,7 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
                                       .vhost_incarnation = declare->vhost->incarnation};
 
     operation->is_audited = declare->durable;
-    if (!view_find_exchange(catalog_working_view(declare->vhost), declare->name) &&
-        check_room_for_exchange(here->node, declare->vhost->name, declare->name,
-                                &operation->refusal) != 0) {
+    if (check_room(declare, here->node) != 0) {
         operation_return(operation, here);
         return;
     }
@@ -446,6 +458,20 @@ static bool is_bound_everywhere(const struct node *node, const struct vhost *vho
     return binding && (!binding->is_ephemeral || ephemeral_bindings_are_known(node));
 }
 
+/* Only a vhost that has no room pays for the search. */
+static int check_bind_room(struct bind *bind, const struct node *node,
+                           const struct catalog_binding *wanted)
+{
+    struct refusal refusal;
+
+    if (share_check_definition(bind->vhost, catalog_working_view(bind->vhost),
+                               bind->routing_key.len + bind->arguments.len, &refusal) == 0 ||
+        catalog_find_binding(node->catalog, bind->vhost, wanted))
+        return 0;
+    bind->operation.refusal = refusal;
+    return ERR_REFUSED;
+}
+
 static void bind_propose(struct operation *operation, struct broker_shard *here)
 {
     struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
@@ -453,6 +479,10 @@ static void bind_propose(struct operation *operation, struct broker_shard *here)
 
     /* An auto-delete source may be gone once the unbind is applied. */
     operation->is_audited = bind->is_unbind && bind_is_durable(bind);
+    if (!bind->is_unbind && check_bind_room(bind, here->node, &command.binding) != 0) {
+        operation_return(operation, here);
+        return;
+    }
     /* Clients that reconnect bind again, and what is declared must keep working without a majority. */
     if (!bind->is_unbind && agreed_lacks_majority(here->node) &&
         is_bound_everywhere(here->node, bind->vhost, &command.binding)) {

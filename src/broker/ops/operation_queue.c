@@ -20,6 +20,7 @@
 #include "broker/metadata/propose.h"
 #include "broker/remote/replicas.h"
 #include "broker/limits/room.h"
+#include "broker/limits/share.h"
 #include "broker/metadata/slots.h"
 #include "broker/ops/streams.h"
 #include "broker/events/biography.h"
@@ -62,6 +63,9 @@ static int check_room(struct queue_declare *declare, const struct node *node)
 
     if (queue_name_is_hidden(declare->name) || view_find_queue(view, declare->name))
         return 0;
+    if (share_check_definition(declare->vhost, view, declare->name.len + declare->arguments.len,
+                               &declare->operation.refusal) != 0)
+        return ERR_REFUSED;
     if (view_queue_count(view) < limit)
         return check_room_for_queue(node, declare->name, &declare->operation.refusal);
     return refuse(&declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,

@@ -110,6 +110,7 @@ static void set_targets(struct route_cache *cache, const struct queue_ref *targe
     if (count > 0)
         memcpy(cache->targets, targets, count * sizeof *targets);
     cache->count = count;
+    cache->copies = 1;
     cache->kept_on[0] = cache->kept_on[1] = 0;
     cache->has_stream = false;
     for (uint32_t i = 0; i < count; i++) {

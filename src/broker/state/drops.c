@@ -35,7 +35,8 @@ static const struct {
     [DROP_TOO_COSTLY] =
         {"too_costly", "exchange",
          "an event, a trace or a message from an exchange that remembers is not passed on, because "
-         "routing it takes too many steps; use fewer CC keys, headers or bindings"},
+         "routing it takes too many steps or its copies do not fit into max-bytes; use fewer CC "
+         "keys, headers or bindings"},
     [DROP_MQTT_TOO_LARGE] = {"mqtt_too_large", "client_id",
                              "a message is too large for an MQTT client and is dropped; raise the "
                              "client's Maximum Packet Size, or publish smaller messages"},

@@ -203,6 +203,7 @@ const struct binding *catalog_find_binding(struct catalog *catalog, const struct
 static void binding_link(struct catalog *catalog, struct vhost *vhost, struct binding *binding)
 {
     hamt_put(bindings_to_own(catalog, vhost, binding), &catalog->edit, &binding->item);
+    vhost_own(catalog, vhost)->definition_bytes += DEFINITION_BYTES + binding->item.key.len;
     struct exchange *source = source_own(catalog, vhost, binding);
     hamt_put(&source->bindings_from, &catalog->edit, &binding->item);
     source->ops->bind(source, &catalog->edit, binding);
@@ -214,6 +215,7 @@ static void leave_destination(struct catalog *catalog, struct vhost *vhost,
 {
     struct hamt *to = bindings_to_own(catalog, vhost, binding);
     hamt_remove(to, &catalog->edit, binding->item.hash, binding->item.key);
+    vhost_own(catalog, vhost)->definition_bytes -= DEFINITION_BYTES + binding->item.key.len;
 }
 
 static void leave_source(const struct edit *edit, struct exchange *source,

@@ -47,6 +47,7 @@ static struct exchange *exchange_add(struct catalog *catalog, struct vhost *vhos
     exchange->generation = ++catalog->last_generation;
     exchange->stamp = catalog->edit.stamp;
     hamt_put(&view->exchanges, &catalog->edit, &exchange->item);
+    view->definition_bytes += DEFINITION_BYTES + exchange->name.len + exchange->arguments.len;
     view->mark_limit = vhost->marks->next;
     return exchange;
 }
@@ -104,6 +105,7 @@ static void exchange_remove(struct catalog *catalog, struct vhost *vhost,
     struct exchange *exchange =
         (struct exchange *)hamt_remove(&view->exchanges, &catalog->edit, name->hash, name->key);
     BUG_ON(!exchange || exchange->bindings_to.count, "exchange to remove is missing or bound");
+    view->definition_bytes -= DEFINITION_BYTES + exchange->name.len + exchange->arguments.len;
     sweep_take_exchange(catalog, vhost, exchange);
 }
 

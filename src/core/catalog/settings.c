@@ -129,6 +129,17 @@ static enum catalog_status check_put(const struct catalog *catalog,
     return CATALOG_DONE;
 }
 
+/* Of the kinds that a vhost's users can add at will. Either setting may be NULL. */
+static void count_definition(struct catalog *catalog, struct vhost *vhost, enum setting_kind kind,
+                             const struct setting *old, const struct setting *now)
+{
+    if (kind != SETTING_POLICY && kind != SETTING_PARAMETER)
+        return;
+    struct vhost_view *view = vhost_own(catalog, vhost);
+    view->definition_bytes += now ? DEFINITION_BYTES + now->item.key.len + now->value.len : 0;
+    view->definition_bytes -= old ? DEFINITION_BYTES + old->item.key.len + old->value.len : 0;
+}
+
 void apply_setting_put(struct catalog *catalog, struct vhost *vhost,
                        const struct catalog_setting *command, struct catalog_result *out)
 {
@@ -142,6 +153,7 @@ void apply_setting_put(struct catalog *catalog, struct vhost *vhost,
     struct setting *setting = setting_new(catalog, command);
     struct hamt_item *old =
         hamt_put(entries_own(catalog, vhost, command->kind), &catalog->edit, &setting->item);
+    count_definition(catalog, vhost, command->kind, out->setting, setting);
     setting->birth = old ? out->setting->birth : catalog->last_generation;
     if (old)
         setting_drop(&catalog->edit, old);
@@ -155,6 +167,7 @@ static void setting_remove(struct catalog *catalog, struct vhost *vhost, enum se
     struct hamt_item *old = hamt_remove(entries_own(catalog, vhost, kind), &catalog->edit,
                                         setting->item.hash, setting->item.key);
     BUG_ON(old != &setting->item, "setting to remove is missing");
+    count_definition(catalog, vhost, kind, setting, NULL);
     setting_drop(&catalog->edit, old);
 }
 

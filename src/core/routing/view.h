@@ -36,6 +36,9 @@ struct queue_record {
     uint64_t stamp;          /* the catalog's */
 };
 
+/* What a queue, an exchange, a binding or a setting is taken to cost beside its names and arguments. */
+#define DEFINITION_BYTES 256U
+
 /* All of one vhost at one moment. */
 struct vhost_view {
     uint64_t version;             /* rises with each commit that changed this vhost */
@@ -46,6 +49,7 @@ struct vhost_view {
     struct hamt queues;           /* struct queue_record by name */
     size_t hidden_queues;         /* of them */
     size_t unswept_exchanges;     /* deleted ones that still have bindings (catalog_sweep) */
+    uint64_t definition_bytes;    /* of its queues, exchanges, bindings, policies and parameters */
     struct hamt replicated;       /* struct replicated_queue by incarnation (replicated.h) */
     struct setting_set *settings; /* the vhost's */
     uint64_t stamp;               /* the catalog's */

@@ -34,6 +34,7 @@ void publish_assembly_free(struct amqp_channel *channel)
 
     if (!assembly)
         return;
+    channel->conn->pending_bytes -= assembly->header_len + assembly->received;
     if (assembly->image)
         block_unref(shard, assembly->image, 1);
     for (uint32_t i = 0; i < assembly->chunk_count; i++)
@@ -132,6 +133,7 @@ void publish_header(struct amqp_channel *channel, struct str payload)
     assembly->has_header = true;
     assembly->body_size = header.body_size;
     assembly->header_len = (uint32_t)payload.len + AMQP_FRAME_OVERHEAD;
+    channel->conn->pending_bytes += assembly->header_len;
     assembly->image = block_new(channel->conn->stream.shard, names + assembly->header_len);
     w = writer_of(assembly->image->data, assembly->image->capacity);
     writer_bytes(&w, assembly->names, names);
@@ -175,6 +177,7 @@ void publish_body(struct amqp_channel *channel, struct str payload)
                   (unsigned long long)assembly->body_size);
         return;
     }
+    channel->conn->pending_bytes += payload.len;
     while (payload.len > 0) {
         struct message_chunk *chunk = last_chunk(channel, payload.len);
         size_t part = MIN(payload.len, (size_t)(chunk->block->capacity - chunk->length));

@@ -113,6 +113,7 @@ static void channel_maybe_free(struct amqp_channel *channel)
     if (channel->has_session || channel->awaits_close_ok)
         return;
     conn->broker->other_bytes -= channel->parked_capacity;
+    conn->pending_bytes -= channel->parked_capacity;
     conn->base.safety.held_back -= channel->parked_capacity > 0;
     if (channel->owed_close_oks > 0)
         conn->close_ok_received = conn->stream.received_total;
@@ -144,6 +145,7 @@ void channel_end_session(struct amqp_channel *channel)
         return;
     channel->session_ending = true;
     publish_assembly_free(channel);
+    conn_count_input(channel->conn);
     publish_template_free(channel);
     transaction_free(channel);
     session_close(&channel->session, on_session_closed, channel);

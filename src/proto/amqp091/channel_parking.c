@@ -22,6 +22,7 @@ void channel_park(struct amqp_channel *channel, const struct amqp_frame *frame)
     if (channel->parked_len + size > channel->parked_capacity) {
         size_t capacity = MAX(channel->parked_capacity * 2, channel->parked_len + size);
         channel->session.broker->other_bytes += capacity - channel->parked_capacity;
+        channel->conn->pending_bytes += capacity - channel->parked_capacity;
         channel->conn->base.safety.held_back += channel->parked_capacity == 0;
         channel->parked = mem_resize(channel->parked, capacity);
         channel->parked_capacity = capacity;
@@ -44,6 +45,7 @@ void channel_drop_parked(struct amqp_channel *channel)
     }
     list_remove(&channel->crowded);
     channel->session.broker->other_bytes -= channel->parked_capacity;
+    channel->conn->pending_bytes -= channel->parked_capacity;
     channel->conn->base.safety.held_back -= channel->parked_capacity > 0;
     mem_free(channel->parked);
     channel->parked = NULL;
@@ -204,9 +206,12 @@ void channel_stop_asking(struct amqp_channel *channel)
 
 static void go_on(struct amqp_channel *channel)
 {
+    struct amqp_conn *conn = channel->conn; /* the channel may end */
+
     if (channel->state == CHANNEL_OPEN && !channel->is_unparking &&
         channel->parked_start < channel->parked_len)
         unpark(channel);
+    conn_count_input(conn);
 }
 
 static void on_pipeline_moved(struct pipeline *pipeline)

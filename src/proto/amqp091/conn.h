@@ -74,6 +74,8 @@ struct amqp_conn {
     struct list crowded; /* channels whose parked frames have been more than CHANNEL_PARKED_HIGH */
     struct list held;    /* channels with parked frames that wait until the output is taken */
     uint32_t gets;       /* under way */
+    uint32_t unparsed_bytes; /* what the last parse has left */
+    uint64_t pending_bytes;  /* in its channels: unfinished and postponed messages, parked frames */
     struct channel_page **pages; /* channels by number */
     uint32_t page_count;
     uint32_t channel_count;
@@ -165,5 +167,8 @@ void conn_fail_frame(struct amqp_conn *conn, enum refusal_code code, const struc
                      const char *what);
 /* The text of a close method, "NAME - detail", cut to 255 bytes. */
 struct str refusal_format(const struct refusal *refusal, char *text, size_t cap);
+
+/* `pending_bytes` may have changed without any input. */
+void conn_count_input(struct amqp_conn *conn);
 
 #endif

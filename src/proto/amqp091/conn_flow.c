@@ -42,6 +42,14 @@ const struct flow_ops amqp_flow_ops = {
     .tell_alarms = tell_alarms,
 };
 
+/* Within a parse bytes move between the two counts, and only the sum after it means something. */
+void conn_count_input(struct amqp_conn *conn)
+{
+    if (!conn->is_parsing)
+        flow_count_input(&conn->flow,
+                         conn->state == CONN_OPEN ? conn->unparsed_bytes + conn->pending_bytes : 0);
+}
+
 void conn_flow_unblock(struct connection *base)
 {
     struct amqp_conn *conn = CONTAINER_OF(base, struct amqp_conn, base);
@@ -56,6 +64,7 @@ void conn_flow_sent(struct stream *stream)
     struct amqp_conn *conn = CONTAINER_OF(stream, struct amqp_conn, stream);
 
     connection_note_traffic(conn->broker, &conn->base);
+    flow_count_output(&conn->flow);
     if (stream->out_bytes >= CONN_OUTPUT_LOW)
         return;
     if (conn->flow.is_output_full)

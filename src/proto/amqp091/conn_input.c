@@ -264,6 +264,13 @@ static HOT void parse(struct amqp_conn *conn)
     }
     conn->is_parsing = false;
     conn->flow.is_overworked = conn->broker->work >= work_limit;
+    conn->unparsed_bytes = input->end - input->start;
+    conn_count_input(conn);
+    if (UNLIKELY(conn->flow.buffers.incoming_bytes > 0) && !conn->is_moving &&
+        share_buffers_are_excessive(&conn->flow.buffers))
+        conn_fail(
+            conn, REFUSAL_RESOURCE_ERROR, 0,
+            "the unfinished messages of the connection do not fit into max-bytes of its vhost");
 }
 
 /* The client has left, and these reasons can keep the end of its input away for long. */

@@ -251,6 +251,7 @@ static void send_message(struct amqp_channel *channel, struct get *get)
         trace_delivery(session, get->queue_name, message);
     channel_send(channel, AMQP_BASIC_GET_OK, &ok);
     content_write(channel->conn, channel->number, message);
+    flow_count_output(&channel->conn->flow);
 }
 
 static void on_got(struct operation *operation, struct broker_shard *here)

@@ -36,6 +36,7 @@ static void keep(struct amqp_channel *channel, const struct message *message,
                  const struct intake *intake)
 {
     channel->conn->base.safety.held_back++;
+    channel->conn->pending_bytes += entry_bytes(message);
     channel->postponed = mem_alloc(sizeof *channel->postponed);
     *channel->postponed = (struct postponed){*message, intake->mandatory};
 }
@@ -47,6 +48,7 @@ void publish_postponed(struct amqp_channel *channel)
     if (!postponed)
         return;
     channel->conn->base.safety.held_back--;
+    channel->conn->pending_bytes -= entry_bytes(&postponed->message);
     channel->postponed = NULL; /* it may have to wait once more */
     publish_message(channel, &postponed->message, postponed->mandatory, PUBLISH_FROM_ASSEMBLY);
     mem_free(postponed);
@@ -57,6 +59,7 @@ void publish_postponed_drop(struct amqp_channel *channel)
     if (!channel->postponed)
         return;
     channel->conn->base.safety.held_back--;
+    channel->conn->pending_bytes -= entry_bytes(&channel->postponed->message);
     drop_message(channel, &channel->postponed->message);
     mem_free(channel->postponed);
     channel->postponed = NULL;

@@ -66,8 +66,8 @@ int transaction_publish(struct amqp_channel *channel, const struct message *mess
                         struct refusal *refusal)
 {
     struct transaction *tx = channel->transaction;
-    int rc = share_take_for_transaction(&tx->claim, channel->session.vhost, entry_bytes(message),
-                                        refusal);
+    uint64_t bytes = (uint64_t)entry_bytes(message) * channel->session.route->copies;
+    int rc = share_take_for_transaction(&tx->claim, channel->session.vhost, bytes, refusal);
 
     if (rc != 0)
         return rc;

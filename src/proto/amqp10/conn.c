@@ -200,13 +200,7 @@ static void stop_consuming(struct client *client)
 
 static uint64_t unfinished_bytes(struct client *client)
 {
-    uint64_t bytes = 0;
-
-    LIST_FOR_EACH (at, &CONN_OF(client, client)->sessions)
-        LIST_FOR_EACH (each, &SESSION_OF(at, in_conn)->links)
-            if (!LINK_OF(each, in_session)->is_outgoing)
-                bytes += writer_len(&LINK_OF(each, in_session)->in.partial.bytes);
-    return bytes;
+    return CONN_OF(client, client)->gathered_bytes;
 }
 
 static void on_end(struct client *client)

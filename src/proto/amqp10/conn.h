@@ -67,8 +67,9 @@ struct amqp10_conn {
 
     struct blockade blockade;
     struct filter_budget filter_budget;
-    size_t partial_bytes; /* of messages that have not arrived completely */
-    uint32_t unconfirmed; /* messages of the client that wait for their outcome */
+    size_t partial_bytes;  /* room for messages that have not arrived completely */
+    size_t gathered_bytes; /* what has arrived of them */
+    uint32_t unconfirmed;  /* messages of the client that wait for their outcome */
 };
 
 /*            amqp10_session_fail         amqp10_session_release            the client's end

@@ -18,6 +18,7 @@ void incoming_drop_partial(struct amqp10_link *link)
     if (!link->in.partial.block)
         return;
     link->conn->partial_bytes -= partial_room(&link->in.partial);
+    link->conn->gathered_bytes -= writer_len(&link->in.partial.bytes);
     partial_drop(&link->in.partial, link->conn->client.broker->shard);
 }
 
@@ -28,6 +29,7 @@ static void gather(struct amqp10_link *link, struct str payload)
     conn->partial_bytes -= partial_room(&link->in.partial);
     partial_add(&link->in.partial, conn->client.broker->shard, payload, link->message_max);
     conn->partial_bytes += partial_room(&link->in.partial);
+    conn->gathered_bytes += payload.len;
     if (conn->partial_bytes >
         2 * node_limits(conn->client.broker->node)->message_max_bytes + PARTIAL_MORE_BYTES)
         amqp10_fail(conn, "amqp:resource-limit-exceeded", "too many large messages are unfinished");
@@ -272,11 +274,14 @@ static bool must_wait_for_alarm(struct amqp10_link *link)
 {
     struct client *client = &link->conn->client;
 
-    if (link->node == NODE_MANAGEMENT || client->state != CLIENT_OPEN || link->in.is_declined)
+    if (client->state != CLIENT_OPEN || link->in.is_declined)
         return false;
+    if (link->node == NODE_MANAGEMENT) /* only requests that pile up wait */
+        return link->in.partial.block && client->flow.buffers.incoming_bytes > 0 &&
+               flow_holds_publish(&client->flow);
     if (link->in.is_settled)
         return flow_holds_publish(&client->flow);
-    if (UNLIKELY(flow_alarms(&client->flow) != 0)) {
+    if (UNLIKELY(flow_alarms(&client->flow) != 0) && flow_alarms_for_rest(&client->flow) != 0) {
         link->in.is_declined = true;
         incoming_drop_partial(link);
     }

@@ -121,6 +121,7 @@ void amqp10_link_free(struct amqp10_link *link)
         mem_free(link->out.acks.items);
     } else {
         incoming_drop_partial(link);
+        client_count_input(&link->conn->client);
         incoming_forget_confirms(link);
     }
     link->session->by_handle[link->handle] = NULL;

@@ -37,7 +37,7 @@ void full_shares_send(struct peer_links *links, bool is_timer)
         return;
     links->told_share_changes = changes;
     for (struct share *share = shares_first(links->node); share; share = share->next) {
-        bool is_full = (share->vhost->alarms & ALARM_SHARE) != 0;
+        bool is_full = share->is_full;
         if (is_full == share->was_told_full && !(is_full && is_timer))
             continue;
         share->was_told_full = is_full;

@@ -163,6 +163,19 @@ enum stomp_result stomp_defer_settlement(struct stomp_conn *conn,
 
 /* ---- its end ---- */
 
+/* Only now is it routed, so only now do its further copies count for max-bytes. */
+static int check_send(struct stomp_conn *conn, struct stomp_transaction *transaction,
+                      struct message *message, struct refusal *refusal)
+{
+    int rc = client_check(&conn->client, &conn->session, message, refusal);
+    uint32_t further = rc == 0 ? conn->session.route->copies - 1 : 0;
+
+    if (further == 0)
+        return rc;
+    return share_take_for_transaction(&transaction->claim, conn->session.vhost,
+                                      further * entry_bytes(message), refusal);
+}
+
 /* Before anything is applied: may every message be published? Errors as of client_check. */
 static int check(struct stomp_conn *conn, struct stomp_transaction *transaction,
                  struct refusal *refusal)
@@ -170,7 +183,7 @@ static int check(struct stomp_conn *conn, struct stomp_transaction *transaction,
     for (; transaction->checked < transaction->actions.count; transaction->checked++) {
         struct action *action = action_at(transaction, transaction->checked);
         int rc = action->kind == ACTION_SEND
-                     ? client_check(&conn->client, &conn->session, &action->message, refusal)
+                     ? check_send(conn, transaction, &action->message, refusal)
                      : 0;
         if (rc != 0)
             return rc;

@@ -16,6 +16,7 @@ static struct dead_queue *dead_of(struct queue *queue)
     queue->dead = mem_alloc_zero(sizeof *queue->dead);
     queue->dead->queue = queue;
     list_init(&queue->dead->link);
+    list_init(&queue->dead->behind);
     return queue->dead;
 }
 
@@ -41,13 +42,13 @@ static void check_behind(struct dead_queue *dead)
     uint64_t came = dead->queue->stats.published - dead->paid;
     bool is_behind = !dead->is_put_off && MIN(came, dead->waiting) > DEAD_WAITING_MAX;
 
-    if (is_behind == dead->is_behind)
+    if (is_behind == list_is_linked(&dead->behind))
         return;
-    dead->is_behind = is_behind;
+    dead->queue->host->dead_behind_changes++;
     if (is_behind)
-        dead->queue->host->queues_behind++;
+        list_push_back(&dead->queue->host->dead_behind, &dead->behind);
     else
-        dead->queue->host->queues_behind--;
+        list_remove(&dead->behind);
 }
 
 void dead_drop_first(struct dead_queue *dead)

@@ -35,11 +35,11 @@ struct dead_queue {
     uint64_t waiting;  /* messages in `runs` */
     uint64_t
         paid; /* stats.published when they began to wait, and one more for each handed over since */
-    bool is_behind; /* it counts in host->queues_behind */
+    struct list behind; /* on host->dead_behind */
 };
 
 /* A queue that is flooded may give up messages faster than they are published once more. When so many wait of those that
- * came since the first of them, publishers wait (host->queues_behind). The rest does not count: a million messages
+ * came since the first of them, its vhost's publishers wait. The rest does not count: a million messages
  * that expire at once hold up nobody. */
 #define DEAD_WAITING_MAX 32768U
 

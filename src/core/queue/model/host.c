@@ -17,6 +17,7 @@ void queue_host_init(struct queue_host *host, struct shard *shard, struct stage 
     list_init(&host->dirty);
     list_init(&host->changed);
     list_init(&host->dead);
+    list_init(&host->dead_behind);
     list_init(&host->unmoved);
     list_init(&host->unconfirmed);
     list_init(&host->on_disk);

@@ -111,7 +111,10 @@ struct queue_host {
     struct list dirty;       /* queues that may have something to dispatch */
     struct list changed;     /* queues whose counters have changed since somebody sampled them */
     struct list dead;        /* queues with dead letters to hand over (dead.h) */
-    uint32_t queues_behind;  /* with these: publishers wait */
+    struct list dead_behind; /* those that are behind with them: their vhosts' publishers wait */
+    uint64_t dead_behind_changes; /* it rises whenever that list changes */
+    uint32_t
+        queues_behind; /* not 0: the streams are behind with their files, and all publishers wait */
     struct list unmoved;     /* queues with entries in receive blocks, longest waiting first */
     struct list unconfirmed; /* lanes that keep tickets (lane/unconfirmed.h) ... */
     struct list on_disk;     /* ... and those of them that wait for the log, ... */

@@ -134,6 +134,16 @@ static COLD size_t overtake_held(struct mqtt_conn *conn, struct str input)
     return handled;
 }
 
+/* Nothing else frees what retained messages take of max-bytes, so their deletion passes that limit like a commit. */
+static COLD bool is_held(struct mqtt_conn *conn, const struct mqtt_packet *packet, bool is_complete)
+{
+    struct flow *flow = &conn->client.flow;
+
+    return is_complete && conn->client.state == CLIENT_OPEN && mqtt_deletes_retained(conn, packet)
+               ? flow_holds_transaction(flow)
+               : flow_holds_publish(flow);
+}
+
 static HOT size_t on_parse(struct client *client, struct str input)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
@@ -154,7 +164,8 @@ static HOT size_t on_parse(struct client *client, struct str input)
                        packet.size, max_bytes);
     /* An unfinished packet takes memory, too. */
     if (packet.type == MQTT_PUBLISH || (rc != 0 && input.len > CONTROL_ALARM_BYTES)) {
-        if (client->state <= CLIENT_OPEN && flow_holds_publish(&client->flow))
+        if (client->state <= CLIENT_OPEN && UNLIKELY(flow_may_hold(&client->flow)) &&
+            is_held(conn, &packet, rc == 0))
             return overtake_held(conn, input);
         conn->held_bytes = 0;
         client->flow.has_published = true;

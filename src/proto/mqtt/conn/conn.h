@@ -128,6 +128,8 @@ enum mqtt_reason mqtt_reason_of(const struct refusal *refusal);
 
 int mqtt_on_connect(struct mqtt_conn *conn, const struct mqtt_packet *packet);
 int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet);
+/* Does this complete packet delete a retained message that exists? */
+bool mqtt_deletes_retained(const struct mqtt_conn *conn, const struct mqtt_packet *packet);
 int mqtt_on_subscribe(struct mqtt_conn *conn,
                       const struct mqtt_packet *packet); /* and UNSUBSCRIBE */
 

@@ -149,6 +149,19 @@ static int take(struct mqtt_conn *conn, const struct mqtt_publish *publish, stru
     return acknowledge(conn, publish, queues > 0 ? MQTT_SUCCESS : MQTT_NO_SUBSCRIBERS);
 }
 
+bool mqtt_deletes_retained(const struct mqtt_conn *conn, const struct mqtt_packet *packet)
+{
+    struct mqtt_publish publish;
+    struct mqtt_name key;
+
+    if (packet->type != MQTT_PUBLISH || mqtt_read_publish(packet, conn->version, &publish) ||
+        !publish.message.retain || publish.message.payload.len > 0 ||
+        mqtt_check_message(conn, &publish.message, &key))
+        return false;
+    return conn->has_retained ||
+           retained_exists(conn->client.broker, conn->channel.vhost, mqtt_name_str(&key));
+}
+
 HOT int mqtt_on_publish(struct mqtt_conn *conn, const struct mqtt_packet *packet)
 {
     struct mqtt_publish publish;

@@ -229,6 +229,11 @@ static uint64_t time_left_ms(const struct node *node, const struct vhost_view *v
     return end_ms - MIN(end_ms, now_ms);
 }
 
+bool retained_exists(struct broker_shard *here, const struct vhost *vhost, struct str key)
+{
+    return read_piece(broker_view(here, vhost), key, STR("")).facts.size_bytes > 0;
+}
+
 struct str retained_get(struct broker_shard *here, const struct vhost *vhost, struct str key,
                         uint64_t *ttl_ms)
 {

@@ -12,6 +12,7 @@ bool retained_has_room(struct mqtt_shard *shard, const struct vhost *vhost, stru
 /* Store `message` (borrowed); an empty payload deletes. `operation` ends before the change is durable. */
 void retained_put(struct broker_shard *here, const struct vhost *vhost, struct str key,
                   const struct mqtt_message *message, const struct operation *operation);
+bool retained_exists(struct broker_shard *here, const struct vhost *vhost, struct str key);
 /* The packed message (message.h) on the heap, and its time left (0: no limit). No data: there is none. */
 MUST_CHECK struct str retained_get(struct broker_shard *here, const struct vhost *vhost,
                                    struct str key, uint64_t *ttl_ms);

@@ -130,9 +130,9 @@ static const struct command commands[] = {
      .path = "/api/vhost-usage",
      .columns =
          "vhost node bytes max_bytes limit_reached queues streams delayed retained histories "
-         "undo exchanges transactions",
+         "undo exchanges transactions incoming outgoing definitions",
      .more_columns = "vhost node bytes max_bytes limit_reached queues streams delayed retained "
-                     "histories undo exchanges transactions",
+                     "histories undo exchanges transactions incoming outgoing definitions",
      .help =
          "show what virtual hosts use of their max-bytes on each node, and what holds the bytes"},
     {.name = "extend_lease",

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each bound follows from share_allowance, so a vhost exceeds max-bytes by no more than a small multiple of that. */
+#include "broker/limits/share_growth.h"
+
+#include "core/queue/index/entries.h"
+
+/* A connection's parse ends after this much work. */
+#define WORK_PER_ALLOWANCE 65536U
+/* All messages of a full vhost can then die into an exchange with two queues, and most with three. */
+#define PASSING_ALLOWANCES 2U
+
+/* ---- copies ---- */
+
+uint32_t share_count_copies(const struct node *node, const struct queue_ref *targets,
+                            uint32_t count)
+{
+    uint32_t own = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        own += targets[i].type != QUEUE_CLASSIC || targets[i].shard == node_link_shard(node);
+    return own + (own < count);
+}
+
+static uint64_t further_bytes(const struct message *message, uint32_t copies)
+{
+    return copies > 1 ? (copies - 1) * (uint64_t)entry_bytes(message) : 0;
+}
+
+bool share_copies_fit(const struct vhost *vhost, const struct message *message, uint32_t copies)
+{
+    const struct share *share = vhost ? share_if_limited(vhost) : NULL;
+
+    return !share || further_bytes(message, copies) <= share_allowance(share);
+}
+
+uint64_t share_work_of_copies(const struct vhost *vhost, const struct message *message,
+                              uint32_t copies)
+{
+    const struct share *share = share_if_limited(vhost);
+
+    return share ? further_bytes(message, copies) / (share_allowance(share) / WORK_PER_ALLOWANCE)
+                 : 0;
+}
+
+/* ---- what passes the limit ---- */
+
+bool share_lets_pass(const struct vhost *vhost, uint64_t bytes)
+{
+    struct share *share = vhost->share;
+
+    if (LIKELY(!(vhost->alarms & ALARMS_OF_VHOST)))
+        return true;
+    if (share->passed_bytes >= PASSING_ALLOWANCES * share_allowance(share))
+        return false;
+    share->passed_bytes += bytes;
+    return true;
+}
+
+bool share_is_full_without(const struct vhost *vhost, uint64_t bytes)
+{
+    const struct share *share = share_if_limited(vhost);
+
+    return share &&
+           ((vhost->alarms & ALARM_FAR_SHARE) || share->firm_bytes >= share->limit_bytes + bytes);
+}

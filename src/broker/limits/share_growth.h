@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Bounds on what can take a vhost far beyond max-bytes, although its publishers are blocked there. */
+#ifndef TOKKI_BROKER_SHARE_GROWTH_H
+#define TOKKI_BROKER_SHARE_GROWTH_H
+
+#include "broker/limits/share.h"
+#include "core/message.h"
+
+#define COPIES_DO_NOT_FIT                                                                          \
+    "the copies of the message for streams, replicated and remote queues do not fit into "         \
+    "max-bytes of the vhost"
+
+/* Returns how many of these targets store a copy of their own. Classic queues of this node share one. */
+uint32_t share_count_copies(const struct node *node, const struct queue_ref *targets,
+                            uint32_t count);
+/* One message is admitted whole, however little room is left. So its further copies may take no more than
+ * share_allowance. `vhost` may be NULL. */
+bool share_copies_fit(const struct vhost *vhost, const struct message *message, uint32_t copies);
+/* Returns what these copies count in broker_shard.work, so that one read does not publish many times the limit. */
+uint64_t share_work_of_copies(const struct vhost *vhost, const struct message *message,
+                              uint32_t copies);
+
+/* A full vhost still takes consumers' offsets, and dead letters for several queues. Counts so many bytes of these.
+ * False: several times share_allowance has passed since its publishers were blocked, and nothing was counted. */
+bool share_lets_pass(const struct vhost *vhost, uint64_t bytes);
+/* Would the vhost be full even without so many of its bytes on this node? */
+bool share_is_full_without(const struct vhost *vhost, uint64_t bytes);
+
+#endif
