@@ -232,6 +232,21 @@ def dead_letters_that_multiply_wait():
 
 
 @check
+def a_dead_letter_whose_copies_behind_a_recent_history_do_not_fit_is_kept():
+    tenant = Tenant(broker)
+    streams, channel = fanout_to_streams(tenant, 5), tenant.channel()
+    recent = tenant.exchange("x-recent-history", {"x-recent-history-length": 1})
+    channel.rpc("exchange.bind", destination=streams, source=recent)
+    queue = tenant.queue({"x-dead-letter-exchange": recent})
+    eq(offer(channel, "", queue, bytes(300 * KIB)), "ack")
+    channel.send("basic.reject", delivery_tag=channel.get(queue, no_ack=False).delivery_tag, requeue=False)
+    channel.count(queue)
+    assert tenant.usage()["streams"] < 10 * KIB
+    tenant.set_limit(100 * MIB)
+    until(lambda: tenant.usage()["streams"] > 5 * 300 * KIB, "the letter in all streams")
+
+
+@check
 def offsets_are_stored_beyond_the_limit_but_not_without_end():
     tenant = Tenant(broker)
     stream, client = tenant.queue(A_STREAM), stream_client_of(tenant)

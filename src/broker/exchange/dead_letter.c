@@ -57,8 +57,9 @@ struct dead_letters {
     uint32_t capacity;   /* power of two */
     struct list put_off; /* queues whose dead letters nobody takes now */
     struct timer again;
-    struct rota costly; /* their last letter has gone on */
-    struct rota stuck;  /* their last letter could not */
+    struct rota costly;              /* their last letter has gone on */
+    struct rota stuck;               /* their last letter could not */
+    uint32_t copies_behind_memories; /* of the last route that was computed */
 };
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -360,7 +361,9 @@ static const char *check_share(struct dead_letters *letters, const struct queue 
     vhost = further > 0 ? catalog_find_vhost(here->node->catalog, queue->vhost) : NULL;
     if (!vhost)
         return NULL;
-    if (!share_copies_fit(vhost, message, share_count_copies(here->node, targets, count)))
+    if (!share_copies_fit(
+            vhost, message,
+            MAX(route_count_copies(here->node, targets, count), letters->copies_behind_memories)))
         return COPIES_DO_NOT_FIT;
     if (!share_lets_pass(vhost, further * entry_bytes(message)) &&
         share_is_full_without(vhost, meter_bytes(queue)))
@@ -392,6 +395,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
     uint64_t steps = here->route.steps;
     const char *obstacle = letters->form.is_too_costly ? ROUTE_TOO_COSTLY : NULL;
 
+    if (is_new)
+        letters->copies_behind_memories = here->route.copies_behind_memories;
     if (!obstacle && targets > 0)
         obstacle = find_obstacle(letters, queue, message, reason, is_new);
     if (UNLIKELY(obstacle != NULL)) {

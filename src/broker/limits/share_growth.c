@@ -11,16 +11,6 @@
 
 /* ---- copies ---- */
 
-uint32_t share_count_copies(const struct node *node, const struct queue_ref *targets,
-                            uint32_t count)
-{
-    uint32_t own = 0;
-
-    for (uint32_t i = 0; i < count; i++)
-        own += targets[i].type != QUEUE_CLASSIC || targets[i].shard == node_link_shard(node);
-    return own + (own < count);
-}
-
 static uint64_t further_bytes(const struct message *message, uint32_t copies)
 {
     return copies > 1 ? (copies - 1) * (uint64_t)entry_bytes(message) : 0;

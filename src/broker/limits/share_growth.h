@@ -10,9 +10,6 @@
     "the copies of the message for streams, replicated and remote queues do not fit into "         \
     "max-bytes of the vhost"
 
-/* Returns how many of these targets store a copy of their own. Classic queues of this node share one. */
-uint32_t share_count_copies(const struct node *node, const struct queue_ref *targets,
-                            uint32_t count);
 /* One message is admitted whole, however little room is left. So its further copies may take no more than
  * share_allowance. `vhost` may be NULL. */
 bool share_copies_fit(const struct vhost *vhost, const struct message *message, uint32_t copies);

@@ -278,6 +278,16 @@ static bool route_within_limit(struct broker_shard *here, const struct vhost_vie
     return false;
 }
 
+uint32_t route_count_copies(const struct node *node, const struct queue_ref *targets,
+                            uint32_t count)
+{
+    uint32_t own = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        own += targets[i].type != QUEUE_CLASSIC || targets[i].shard == node_link_shard(node);
+    return own + (own < count);
+}
+
 /* An exchange that remembers routes the message once more, when a publisher without confirms can no longer be told. So the
  * whole way is tried now. */
 static COLD bool route_behind_memories(struct broker_shard *here, const struct vhost_view *view,
@@ -289,12 +299,15 @@ static COLD bool route_behind_memories(struct broker_shard *here, const struct v
     here->route.passes_memories = true;
     is_within_limit = route_within_limit(here, view, exchange, input);
     here->route.passes_memories = false;
+    here->route.copies_behind_memories =
+        route_count_copies(here->node, here->route.queues, here->route.count);
     return is_within_limit && route_within_limit(here, view, exchange, input);
 }
 
 bool broker_route(struct broker_shard *here, const struct vhost_view *view,
                   const struct exchange *exchange, const struct route_input *input)
 {
+    here->route.copies_behind_memories = 0;
     return route_within_limit(here, view, exchange, input) &&
            (LIKELY(here->route.memories == 0) || here->route.passes_memories ||
             route_behind_memories(here, view, exchange, input));

@@ -144,7 +144,7 @@ struct route_cache {
     uint8_t exchange_len;
     uint8_t key_len;
     uint32_t count;
-    uint32_t copies; /* share_count_copies, if the vhost has max-bytes; else 1 */
+    uint32_t copies; /* route_count_copies, if the vhost has max-bytes; else 1 */
     uint32_t capacity;
     struct queue_ref *targets; /* heap, or &single */
     struct queue_ref single;

@@ -49,6 +49,9 @@ struct route_result {
     bool
         passes_memories; /* the message comes from one: all exchanges that remember are fanouts now */
 
+    /* The caller's note: how many copies the memories of this answer will make of the message. */
+    uint32_t copies_behind_memories;
+
     /* Private to routing. */
     uint32_t capacity;
     uint32_t *marks; /* by mark: the round that saw it last */
