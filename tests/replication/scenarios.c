@@ -207,6 +207,19 @@ static const struct scenario scenarios[] = {
     /* The same, but the leader's disk is older than the mirror's. */
     {"old-upgrade", .script = "older, synced 01; publish 0; snapshot 0; publish 0; kill 01, "
                               "restore 0; upgraded, heal 0; serves; heal 1"},
+    /* The snapshot is from before the mirror was synchronised, so it has a newer message and lacks an older one. */
+    {"unsynced-snapshot",
+     .script = "synced 0 manual; publish 0; add 0 1; publish 0; snapshot 1; sync 0; wait 1000; "
+               "kill 01, restore 1; heal 1; serves; heal 0"},
+    /* The same, but the mirror was away for one message, and has those before and behind it. */
+    {"snapshot-with-hole",
+     .script = "synced 01 manual; publish 0; kill 1; publish 0; heal 1; wait 1000; publish 0; "
+               "snapshot 1; sync 0; wait 1000; kill 01, restore 1; heal 1; serves; heal 0"},
+    /* The same, but the mirror had stored its first round when its synchronisation was cancelled. */
+    {"cancelled-snapshot",
+     .script = "synced 0 manual; flood 0; wait 1000; add 0 1; stall 1, sync 0; flood 0; wait 1000; "
+               "heal 1, recorded 1, cancel-sync 0; publish 0; wait 1000; snapshot 1; sync 0; "
+               "wait 3000; kill 01, restore 1; heal 1; serves; heal 0"},
     /* The mark of an unchecked mirror outlives the leader that has made it. */
     {"unchecked-twice",
      .script = "synced 01; publish 0; snapshot 0; publish 0; kill 01, restore 0; heal 0; serves; "

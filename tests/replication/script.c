@@ -155,8 +155,8 @@ static bool act_as_client(struct sim_copy *copy, const char *verb)
         client_settle(copy, 1, QUEUE_SETTLE_REQUEUE);
     else if (is(verb, "commit"))
         client_commit(copy, 1);
-    else if (is(verb, "sync"))
-        (void)replica_sync(replica_of(copy->queue), true);
+    else if (is(verb, "sync") || is(verb, "cancel-sync"))
+        (void)replica_sync(replica_of(copy->queue), is(verb, "sync"));
     else
         return false;
     return true;
@@ -209,6 +209,14 @@ static void await_confirm(struct sim *sim)
     }
 }
 
+static void await_history(struct sim *sim, const struct sim_copy *copy)
+{
+    for (uint32_t ms = 0; copy_history_of(copy->queue)->reached.epoch == 0; ms++) {
+        CHECK(sim, ms < FOUNDING_MS, "(d) the copy reaches no round");
+        sim_wait(sim, 1);
+    }
+}
+
 static void check_leader_delivers(struct sim *sim, const struct sim_queue *queue)
 {
     struct sim_copy *leader = &sim->nodes[queue->group.leader].copies[queue->id];
@@ -229,6 +237,8 @@ static void play(struct sim *sim, const char *step)
         sim_wait(sim, strtoull(nodes, NULL, 10));
     else if (is(verb, "confirmed"))
         await_confirm(sim);
+    else if (is(verb, "recorded"))
+        await_history(sim, &sim->nodes[*nodes - '0'].copies[0]);
     else if (is(verb, "serves"))
         ending_expect_service(sim, &sim->queues[0]);
     else if (is(verb, "delivers"))

@@ -179,6 +179,7 @@ void feed_pass_over(struct feed *feed, const struct lane *lane)
 {
     struct feed_lane *at = &feed->lanes[lane->number];
 
+    history_take_back(feed);
     at->next = at->missing_below = lane->entries.tail;
     feed->has_caught_up = false;
     feed->requests = 0;

@@ -108,13 +108,10 @@ void history_look(struct leader *leader)
             history_send_committed(leader->feeds[i]);
 }
 
-/* A member that is not in sync may be cut below the round that it has reached. */
-void history_send(struct feed *feed)
+static void send_gaps(struct feed *feed)
 {
     const struct copy_history *history = copy_history_of(feed->replica->queue);
 
-    if (!feed->is_needed && feed->member.reached.epoch != 0)
-        feed_send(feed, (struct replica_note){.kind = NOTE_FORGET});
     for (uint32_t i = 0; i < history->gap_count; i++) {
         const struct history_gap *gap = &history->gaps[i];
 
@@ -128,6 +125,23 @@ void history_send(struct feed *feed)
                                               .end = gap->after.round,
                                               .value = gap->next_epoch});
     }
+}
+
+/* A member that is not in sync may be cut below the round that it has reached. */
+void history_send(struct feed *feed)
+{
+    if (!feed->is_needed && feed->member.reached.epoch != 0)
+        feed_send(feed, (struct replica_note){.kind = NOTE_FORGET});
+    send_gaps(feed);
+}
+
+void history_take_back(struct feed *feed)
+{
+    if (feed->sent_recorded == 0)
+        return;
+    feed->sent_recorded = feed->told_committed = 0;
+    feed_send(feed, (struct replica_note){.kind = NOTE_FORGET});
+    send_gaps(feed);
 }
 
 void history_take_answer(struct feed *feed, const struct replica_note *note)

@@ -4,7 +4,7 @@
  * Up to the *common* sequence both got the same messages. What the member has behind it is cut off. Before it, the two differ only
  * in what they have dropped since:
  *
- *     only the member has a message    the leader tells it to drop that one
+ *     only the member has a message    a *surplus*: the leader tells it to drop that one
  *     only the leader has it           a *hole*
  *
  * A copy in sync got every message, so its holes are settles of an earlier leader that this one has missed. It takes them over
@@ -13,6 +13,7 @@
 #include "core/queue/features/past.h"
 
 #define NO_HOLE UINT64_MAX
+#define NO_SURPLUS UINT64_MAX
 /* A member may be so much ahead in the time of a message: notes are under way for a while, and clocks drift. */
 #define TIME_TOLERANCE_MS 10000U
 
@@ -24,7 +25,9 @@ struct comparison {
     uint32_t end;
     uint64_t common;
     bool takes_holes;
+    bool drops_surplus;
     uint64_t first_hole;
+    uint64_t first_surplus;
 };
 
 static const struct replica_note *note_at(const struct feed *feed, uint32_t i)
@@ -73,6 +76,9 @@ static void on_hole(struct comparison *c, uint64_t first, uint64_t end)
 
 static void on_surplus(struct comparison *c, uint64_t first, uint64_t end)
 {
+    c->first_surplus = MIN(c->first_surplus, first);
+    if (!c->drops_surplus)
+        return;
     feed_send(c->feed, (struct replica_note){.kind = NOTE_DROP,
                                              .lane = (uint16_t)c->lane->number,
                                              .first = first,
@@ -104,6 +110,8 @@ static void compare_runs(struct comparison *c)
     uint64_t position = 0;
     uint32_t i = c->first;
 
+    c->first_hole = NO_HOLE;
+    c->first_surplus = NO_SURPLUS;
     for (uint64_t at = 0, end; at < c->common; at = end) {
         if (ours.end <= at && !lane_copy_next_run(c->lane, &position, &ours))
             ours = no_run;
@@ -236,13 +244,27 @@ static uint64_t first_doubtful(const struct feed *feed, uint32_t lane)
                member_end(feed, lane));
 }
 
+/* A surplus is normally a message that the leader has settled. But a disk may go back to a time when its mirror was not
+ * synchronised yet, and then the leader never had that message. It cannot tell the two apart, so the rescue may make duplicates. */
+static uint64_t first_doubtful_surplus(struct comparison *c)
+{
+    const struct replica *replica = c->feed->replica;
+
+    if (!copy_history_may_have_holes(copy_history_of(replica->queue), c->feed->member.reached,
+                                     replica->epoch))
+        return NO_SURPLUS;
+    compare_runs(c);
+    return c->first_surplus;
+}
+
 /* The common sequence is 0 once the leader has forgotten the term, so the gap's border keeps consumed messages out of the rescue. */
 static uint64_t first_to_rescue(struct comparison *c, uint32_t lane, bool is_committed)
 {
     uint64_t common;
 
     if (next_lane(c, lane))
-        return is_committed ? c->common : MAX(c->common, first_doubtful(c->feed, lane));
+        return MIN(first_doubtful_surplus(c),
+                   is_committed ? c->common : MAX(c->common, first_doubtful(c->feed, lane)));
     common = stream_copy_common(c->feed);
     return is_committed || common != 0 ? common : first_doubtful(c->feed, lane);
 }
@@ -253,9 +275,13 @@ bool match_has_doubtful(struct feed *feed)
 
     if (copy_history_of(feed->replica->queue)->gap_count == 0)
         return false;
-    for (uint32_t i = 0; i < replica_lane_count(feed->replica); i++)
-        if (MAX(first_to_rescue(&c, i, false), first_doubtful(feed, i)) < member_end(feed, i))
+    for (uint32_t i = 0; i < replica_lane_count(feed->replica); i++) {
+        uint64_t first = first_to_rescue(&c, i, false);
+
+        /* Only a surplus makes the rescue begin before the common sequence. */
+        if (first < c.common || MAX(first, first_doubtful(feed, i)) < member_end(feed, i))
             return true;
+    }
     return false;
 }
 
@@ -275,7 +301,8 @@ void match_copies(struct feed *feed, const struct replica_note *state)
     const struct replica *replica = feed->replica;
     bool syncs = feed->is_needed || feed->may_sync || replica->policy.syncs_by_itself ||
                  !(state->flags & NOTE_IS_NEWCOMER);
-    struct comparison c = {.feed = feed, .takes_holes = trusts_holes(feed, state)};
+    struct comparison c = {
+        .feed = feed, .takes_holes = trusts_holes(feed, state), .drops_surplus = true};
 
     feed->state = FEED_UNFIT;
     history_send(feed);
@@ -287,7 +314,6 @@ void match_copies(struct feed *feed, const struct replica_note *state)
         return;
     }
     for (uint32_t i = 0; next_lane(&c, i); i++) {
-        c.first_hole = NO_HOLE;
         compare_runs(&c);
         /* It gets all messages again, with their times. A member in sync is not cut, because a majority may need it. */
         if (!feed->is_needed && has_early_times(&c))

@@ -330,6 +330,8 @@ void history_look(struct leader *leader);
 void history_send_committed(struct feed *feed);
 /* What a member must know before it is cut. */
 void history_send(struct feed *feed);
+/* A member that will lack messages forgets the round that it has reached. Else its holes would look like settles (rule 32). */
+void history_take_back(struct feed *feed);
 void history_take_answer(struct feed *feed, const struct replica_note *note);
 void history_describe(struct replica *replica);
 /* For COMMITTED, FORGET, GAP, and a SEAL with NOTE_HAS_ROUND. */

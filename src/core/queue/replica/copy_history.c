@@ -88,7 +88,8 @@ bool copy_history_lacks(const struct copy_history *history, struct round_id comm
 }
 
 /* Within one epoch the shorter copy of a lane is the beginning of the longer one. A later epoch may have cut any part of it.
- * If the leader had no history, the gap's end is where its oldest term begins, and all earlier messages were settled. */
+ * If the leader had no history, the gap's end is where its oldest term begins. Earlier messages were settled, unless
+ * copy_history_may_have_holes is true. */
 uint64_t copy_history_first_doubtful(const struct copy_history *history, struct round_id reached,
                                      uint32_t lane, uint32_t epoch)
 {
@@ -104,6 +105,15 @@ uint64_t copy_history_first_doubtful(const struct copy_history *history, struct 
         first = MIN(first, gap->ends[lane]);
     }
     return first;
+}
+
+bool copy_history_may_have_holes(const struct copy_history *history, struct round_id reached,
+                                 uint32_t epoch)
+{
+    for (uint32_t i = 0; i < history->gap_count; i++)
+        if (history->gaps[i].after.epoch == 0 && lies_in(history->gaps[i], reached, epoch))
+            return true;
+    return false;
 }
 
 /* ---- records ---- */

@@ -55,6 +55,10 @@ bool copy_history_lacks(const struct copy_history *history, struct round_id comm
  * that the queue lacks, or UINT64_MAX if it has none. Only unwitnessed gaps count. */
 uint64_t copy_history_first_doubtful(const struct copy_history *history, struct round_id reached,
                                      uint32_t lane, uint32_t epoch);
+/* Does `reached` lie in a gap whose leader had no history? That leader's copy may never have been whole, so a message that it
+ * lacked before the gap's end need not be settled. */
+bool copy_history_may_have_holes(const struct copy_history *history, struct round_id reached,
+                                 uint32_t epoch);
 
 /* Each change stages a record. The caller decides whether anybody waits for it. */
 void copy_history_set_rounds(struct queue *queue, struct round_id reached,
