@@ -195,6 +195,21 @@ def megabytes_are_kept_only_for_a_client_without_confirms():
 
 
 @check
+def a_request_with_direct_reply_to_outlives_its_client():
+    with Site() as site:
+        ch = site.amqp()
+        ch.consume("amq.rabbitmq.reply-to", no_ack=True)
+        site.set_alarm()
+        ch.publish("", "q", b"request", {"reply_to": "amq.rabbitmq.reply-to"})
+        ch.publish("", "q", b"next")
+        site.await_blocked(1)
+        close(ch.c.sock)
+        await_departed(site, 1)
+        site.clear_alarm()
+        until(lambda: site.taken() == 2, "both messages")
+
+
+@check
 def a_script_that_never_reads_loses_nothing():
     with Site() as site:
         site.set_alarm()

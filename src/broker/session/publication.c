@@ -114,7 +114,9 @@ static int read_properties(const struct session *session, const struct identity 
     out->has_replies = has_replies(out);
     out->wants_reply =
         (props->flags & CONTENT_HAS_REPLY_TO) && str_equals(props->reply_to, STR(REPLY_TO_NAME));
-    if (out->wants_reply && !session->reply)
+    /* A client that has left during an alarm has lost its consumers, but its messages still count. */
+    if (out->wants_reply && !session->reply &&
+        !(session->connection && session->connection->has_departed))
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "fast reply consumer does not exist");
     return 0;
 }
