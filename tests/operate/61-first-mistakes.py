@@ -72,6 +72,13 @@ def a_mistyped_key_that_may_restrict_access_stops_the_start():
         assert f":1: there is no setting '{line.split()[0]}'" in said, said
     code, said = checked(terms='[{rabbitmq_management, [{tcp_config, [{pi, "127.0.0.1"}]}]}].')
     assert code == 2 and "did you mean 'management.tcp.ip'" in said, said
+    for term in ('rabbit, [{tcp_listener, [{"127.0.0.1", 5672}]}]', 'rabbit, [{loopback_user, [<<"anna">>]}]',
+                 "rabbit, [{auth_backend, [rabbit_auth_backend_http]}]", "rabbitmq_mqtt, [{allow_anonymus, false}]"):
+        code, said = checked(terms=f"[{{{term}}}].")
+        assert code == 2 and "did you mean" in said, said
+    for rule in "auth_backends.1", "http_dispatch.auth_backends.1", "auth_cache.cached_backend":
+        code, said = checked(f"{rule}.authn = internal\n{rule}.auhtz = internal\n")
+        assert code == 2 and f":2: there is no setting '{rule}.auhtz'" in said, said
 
 
 @check

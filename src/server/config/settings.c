@@ -555,7 +555,14 @@ static void cap_message_size(struct config_items *items, struct config_item *ite
                 item->key.data, item->value.data);
 }
 
-/* Afterwards each item that is a term has a row, so no later reader has to ask. */
+/* Erlang may know more terms than we do, so only one that looks like a mistyped restriction of access is refused. */
+static bool is_ignored_term(const struct config_item *item)
+{
+    return setting_is_unknown_term(item) &&
+           (setting_key_find(item->key) || !key_spelling_is_near_access(item->key));
+}
+
+/* Afterwards each item that is a term has a row or stops the start, so no later reader has to ask. */
 static void drop_idle_terms(struct settings *settings)
 {
     struct config_items *items = &settings->items;
@@ -566,7 +573,7 @@ static void drop_idle_terms(struct settings *settings)
         cap_message_size(items, &items->all[i]);
         if (says_nothing(&items->all[i]) || warn_if_odd(items, &items->all[i]))
             continue;
-        if (setting_is_unknown_term(&items->all[i]))
+        if (is_ignored_term(&items->all[i]))
             settings->unknown_terms[settings->unknown_term_count++] = items->all[i];
         else
             items->all[kept++] = items->all[i];

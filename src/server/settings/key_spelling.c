@@ -143,6 +143,20 @@ bool key_spelling_is_near_a_key(struct str name)
     return key_spelling_hint(name, &spelling)[0] != '\0';
 }
 
+bool key_spelling_is_near_access(struct str name)
+{
+    static const char *const words[] = {"listeners", "auth_",        "loopback_users", "anonymous",
+                                        "ssl_",      "default_user", "default_pass"};
+    struct spelling spelling;
+
+    if (key_spelling_hint(name, &spelling)[0] == '\0')
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (strstr(spelling.best, words[i]))
+            return true;
+    return false;
+}
+
 static bool fits_member(struct str begin, struct str member, const char *more, struct str name)
 {
     char pattern[SETTING_NAME_MAX];

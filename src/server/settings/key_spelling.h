@@ -9,6 +9,8 @@
 /* Returns "; did you mean 'KEY'?" or "". Fills `spelling`, which holds the text. */
 const char *key_spelling_hint(struct str name, struct spelling *spelling);
 bool key_spelling_is_near_a_key(struct str name);
+/* Is it near a key that says who may connect, or where? */
+bool key_spelling_is_near_access(struct str name);
 
 enum key_spelling {
     KEY_SPELLING_KNOWN,

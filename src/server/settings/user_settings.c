@@ -4,6 +4,7 @@
 
 #include "auth/user/sasl.h"
 #include "base/err.h"
+#include "base/text.h"
 #include "core/table.h"
 
 #include <ctype.h>
@@ -262,6 +263,17 @@ static void take_ldap(struct settings *settings)
         ldap->other.kind = NULL;
 }
 
+/* Any other ending would pass for a whole rule, and so replace the backend that checks the password. */
+static int check_way(const struct config_item *item, struct str way, struct lines *errors)
+{
+    if (item->is_term || way.len == 0 || str_has_word(STR("authn authz"), way))
+        return 0;
+    config_complain(errors, item->file, item->line,
+                    "there is no setting '%s'; its last part can be 'authn' or 'authz'",
+                    item->key.data);
+    return ERR_USAGE;
+}
+
 static int take_rule_list(const struct settings *settings, struct str key, struct rule_list *list,
                           struct lines *errors)
 {
@@ -272,6 +284,10 @@ static int take_rule_list(const struct settings *settings, struct str key, struc
 
     while ((item = settings_list_next(settings, key, &i, &part))) {
         struct auth_rule_setting *rule = rule_of(list, part, numbers);
+        struct str way = part;
+        (void)text_cut(&way, '.');
+        if (check_way(item, way, errors) != 0)
+            return ERR_USAGE;
         if (!rule) {
             config_complain(errors, item->file, item->line, "at most %u backends are allowed",
                             AUTH_RULES_MAX);
@@ -335,8 +351,11 @@ static int take_backends(struct settings *settings, struct lines *errors)
     drop_idle_rules(settings, &of_http);
     backends->rule_count = of_protocols.rule_count;
     backends->http_rule_count = of_http.rule_count;
-    while ((item = settings_list_next(settings, STR("auth_cache.cached_backend"), &i, &part)))
+    while ((item = settings_list_next(settings, STR("auth_cache.cached_backend"), &i, &part))) {
+        if (check_way(item, part, errors) != 0)
+            return ERR_USAGE;
         set_rule(&backends->cached, part, item->value);
+    }
     return 0;
 }
 

@@ -282,7 +282,9 @@ static int store(const struct invocation *invocation, const struct plugin_file *
         bool needs_sudo = rc == -EACCES || node_is_forbidden(invocation->node_name);
 
         print_errorf("%s cannot be written: %s%s", file->path, err_text(rc),
-                     needs_sudo ? "; run this command with sudo" : "");
+                     needs_sudo      ? "; run this command with sudo"
+                     : rc == -ENOENT ? "; create its directory, or name the node's with --data-dir"
+                                     : "");
         return EXIT_UNAVAILABLE;
     }
     if (!invocation->is_silent && invocation->format == FORMAT_TABLE)
