@@ -62,6 +62,9 @@ struct marked_segment *marker_segment(const struct log_marker *marker, uint32_t 
 MUST_CHECK bool marker_end_pass(struct log_marker *marker);
 /* Fill in what is live of each segment. Returns the sum. */
 uint64_t marker_sum(struct log_marker *marker);
+/* As log_mark_read. Without `checks_records` a record comes only if all of its part has the right checksum. */
+const struct log_fetched *marker_read(struct log_marker *marker, const uint64_t *ids,
+                                      uint32_t count, bool checks_records);
 /* The identities, sorted, each once. */
 void marker_sort(struct log_marker *marker);
 void marker_free(struct log_marker *marker);

@@ -238,8 +238,8 @@ uint64_t *log_mark_progress(struct log_marker *marker)
     return &marker->progress;
 }
 
-const struct log_fetched *log_mark_read(struct log_marker *marker, const uint64_t *ids,
-                                        uint32_t count)
+const struct log_fetched *marker_read(struct log_marker *marker, const uint64_t *ids,
+                                      uint32_t count, bool checks_records)
 {
     struct log_fetch *fetch = &marker->fetch;
 
@@ -248,6 +248,13 @@ const struct log_fetched *log_mark_read(struct log_marker *marker, const uint64_
     for (uint32_t i = 0; i < count; i++)
         fetch->records[i] = (struct log_fetched){.id = ids[i]};
     fetch->count = count;
+    fetch->checks_records = checks_records;
     fetch_for_helper(marker->log, fetch);
     return fetch->records;
+}
+
+const struct log_fetched *log_mark_read(struct log_marker *marker, const uint64_t *ids,
+                                        uint32_t count)
+{
+    return marker_read(marker, ids, count, true);
 }

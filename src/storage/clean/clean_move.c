@@ -13,6 +13,8 @@
  * by what was read, a gigabyte with 2 % live took 3 s. */
 #define STEP_BYTES (256U * 1024U)
 #define STEP_RECORDS 4096U
+/* Their parts are read whole, for the checksums, and are in memory until the step ends. */
+#define STEP_READ_BYTES (8U * 1024U * 1024U)
 /* A pause behind each step, so that no more than this is moved per second. */
 #define MOVE_RATE (32U * 1024U * 1024U)
 
@@ -33,6 +35,7 @@ static size_t choose_ids(struct log *log)
     const uint64_t *ids = marker->ids + log->cleaner->next_id;
     size_t left = marker->id_count - log->cleaner->next_id;
     uint64_t bytes = 0;
+    uint64_t read = 0;
     uint64_t each = 0;
     uint64_t part = 0;
     size_t n;
@@ -41,12 +44,14 @@ static size_t choose_ids(struct log *log)
     for (n = 0; n < left; n++) {
         struct part_place place;
         if (record_id_part(ids[n]) != part) {
-            if (bytes >= STEP_BYTES || n >= STEP_RECORDS)
+            if (bytes >= STEP_BYTES || n >= STEP_RECORDS || read >= STEP_READ_BYTES)
                 break;
             part = record_id_part(ids[n]);
-            each = part_places_find(&log->places, part, &place)
-                       ? usual_bytes(marker_segment(marker, place.segment))
-                       : 0;
+            each = 0;
+            if (part_places_find(&log->places, part, &place)) {
+                each = usual_bytes(marker_segment(marker, place.segment));
+                read += place.bytes;
+            }
         }
         bytes += each;
     }
@@ -125,7 +130,6 @@ void clean_move(struct log *log)
 {
     struct cleaner *cleaner = log->cleaner;
     size_t count = choose_ids(log);
-    const struct log_fetched *records;
     uint64_t bytes;
     int rc;
 
@@ -133,9 +137,8 @@ void clean_move(struct log *log)
         clean_end_moves(log);
         return;
     }
-    records =
-        log_mark_read(&cleaner->marker, cleaner->marker.ids + cleaner->next_id, (uint32_t)count);
-    (void)records;
+    (void)marker_read(&cleaner->marker, cleaner->marker.ids + cleaner->next_id, (uint32_t)count,
+                      false);
     rc = move_all(log, &cleaner->marker.fetch, &bytes);
     log_fetch_release(&cleaner->marker.fetch);
     if (rc != 0) {

@@ -71,7 +71,8 @@ struct fetch_want {
     uint64_t end;   /* read up to here at least */
     uint64_t part;  /* header of their part */
     uint64_t limit; /* end of their part */
-    bool is_packed; /* the part has a directory: all of it is read, from `start` = `part` */
+    bool is_packed; /* the part has a directory */
+    bool is_whole;  /* all of the part is read, from `start` = `part`, and must have its checksum */
     bool is_alone;  /* a read of several has failed: this one is read by itself */
 };
 

@@ -47,7 +47,7 @@ uint32_t fetch_gap(const struct segment *segment)
 /* Does the next record of the fetch, at `start` of the same part, belong to the last want? */
 static bool goes_on(const struct fetch_want *want, uint64_t start)
 {
-    if (want->is_packed)
+    if (want->is_whole)
         return true;
     return start > want->last && start - want->last <= fetch_gap(want->segment) &&
            start - want->start <= FETCH_WANT_BYTES;
@@ -67,11 +67,18 @@ struct looking {
     int give_up;
 };
 
+/* Compaction gives the records that it moves a new checksum, so it must have seen the old one. */
+static bool is_for_compaction(const struct log *log, const struct log_fetch *fetch)
+{
+    return fetch->stream == &log->fetcher->helper_stream && !fetch->checks_records;
+}
+
 static void add_record(struct log *log, struct looking *looking, uint32_t i, uint64_t offset)
 {
     struct fetch_round *round = &log->fetcher->round;
     const struct part_place *place = &looking->place;
-    uint64_t start = place->is_packed ? place->offset : place->offset + PART_HEADER_BYTES + offset;
+    bool is_whole = place->is_packed || is_for_compaction(log, looking->fetch);
+    uint64_t start = is_whole ? place->offset : place->offset + PART_HEADER_BYTES + offset;
 
     round->records++;
     if (!looking->is_new) {
@@ -93,6 +100,7 @@ static void add_record(struct log *log, struct looking *looking, uint32_t i, uin
                               .part = place->offset,
                               .limit = place->offset + PART_HEADER_BYTES + place->bytes,
                               .is_packed = place->is_packed,
+                              .is_whole = is_whole,
                           });
     log->slots[place->segment]->read_in = log->fetcher->round_number;
 }

@@ -43,7 +43,7 @@ static void guess_ends(struct fetch_round *round)
         struct fetch_want *want = &round->wants[i];
         const struct fetch_want *next = i + 1 < round->count ? want + 1 : NULL;
         want->end = MIN(want->limit, want->last + round->guess);
-        if (want->is_packed) {
+        if (want->is_whole) {
             want->end = want->limit;
             continue;
         }
@@ -73,6 +73,7 @@ struct run {
     uint64_t end;
     uint64_t checked; /* part whose checksum was looked at last */
     int checked_rc;
+    bool is_checked_moved;
 };
 
 /* Where at least half of a part is wanted all of it is read: one checksum of a part costs less
@@ -153,7 +154,7 @@ static int check_part(struct run *run, const struct fetch_want *want, bool *is_c
 
     *is_checked = want->part >= run->begin && want->limit <= run->end;
     if (!*is_checked)
-        return want->is_packed ? ERR_CORRUPT : 0;
+        return want->is_whole ? ERR_CORRUPT : 0;
     if (run->checked == number)
         return run->checked_rc;
     run->checked = number;
@@ -163,6 +164,7 @@ static int check_part(struct run *run, const struct fetch_want *want, bool *is_c
     if (run->checked_rc == 0 &&
         (header.number != number || want->is_packed != ((header.flags & PART_PACKED) != 0)))
         run->checked_rc = ERR_CORRUPT;
+    run->is_checked_moved = run->checked_rc == 0 && (header.flags & PART_MOVED) != 0;
     return run->checked_rc;
 }
 
@@ -226,6 +228,8 @@ static uint32_t answer_want(struct log *log, struct run *run, struct fetch_want 
         rc = 0;
         is_checked = false;
     }
+    /* Programs before 0.12.0 may have moved a damaged record, so only its own checksum counts there. */
+    is_checked &= !run->is_checked_moved;
     for (; want->count > 0; want->first++, want->count--) {
         struct log_fetched *record = &fetch->records[want->first];
         record->rc = rc;
@@ -251,13 +255,13 @@ static uint32_t answer_want(struct log *log, struct run *run, struct fetch_want 
 /* The records of a want, which could not be read together with others, one by one. */
 static void read_alone(struct fetch_round *round, struct fetch_want want)
 {
-    uint32_t count = want.is_packed ? 1 : want.count;
+    uint32_t count = want.is_whole ? 1 : want.count;
 
     want.is_alone = true;
     want.fetch->left += count - 1;
     for (uint32_t i = 0; i < count; i++) {
         struct fetch_want one = want;
-        if (!want.is_packed) {
+        if (!want.is_whole) {
             one.first = want.first + i;
             one.count = 1;
             one.start = record_start(&want, i);
