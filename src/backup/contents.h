@@ -51,6 +51,8 @@ struct contents {
     bool lacks_records; /* it was opened with contents_recover, and some are lost */
     bool skips_damage;  /* reading.h: what is damaged is left out ... */
     uint64_t skipped;   /* ... so often */
+    /* reading.h: a walk ends with ERR_STOPPED when this is set. Borrowed; or NULL. */
+    const _Atomic bool *must_stop;
 };
 
 /* Replays the directory, and writes nothing. Takes `disk`, also on an error. Errors: those of log_open. */

@@ -8,9 +8,10 @@
 
 /* What other threads see of a copier, and how they stop it. */
 struct backup_progress {
-    _Atomic uint64_t total_bytes;   /* 0: not known yet */
-    _Atomic uint64_t done_bytes;    /* of those: copied, or there already */
-    _Atomic uint64_t written_bytes; /* copied */
+    _Atomic uint64_t total_bytes;    /* 0: not known yet */
+    _Atomic uint64_t done_bytes;     /* of those: copied, or there already */
+    _Atomic uint64_t written_bytes;  /* copied */
+    _Atomic uint64_t damaged_queues; /* whose messages the node's own disk has damaged */
     _Atomic bool must_stop;
 };
 

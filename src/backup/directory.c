@@ -343,6 +343,23 @@ static int read_manifests(struct backup_directory *directory)
     return rc;
 }
 
+static void look_for_format_piece(void *is_found, const char *name)
+{
+    struct own_file file = {.generation = generation_of(name)};
+
+    (void)snprintf(file.name, sizeof file.name, "%s", name);
+    *(bool *)is_found |= file.generation != 0 && is_called(&file, FORMAT_FILE);
+}
+
+/* The marker is empty, so a copy may have left it out. Only a writer needs it, as the proof that the files are ours. */
+static bool is_of_node(const char *path, bool writes)
+{
+    bool is_found = false;
+
+    return directory_has(path, NODE_MARKER) ||
+           (!writes && directory_each(path, look_for_format_piece, &is_found) == 0 && is_found);
+}
+
 /* The directory itself is locked, because a medium that cannot be written has no room for a lock file. A file system that
  * knows no locks does without. */
 static int lock(struct backup_directory *directory, bool writes)
@@ -353,7 +370,7 @@ static int lock(struct backup_directory *directory, bool writes)
     if (flock(directory->lock_fd, (writes ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 &&
         errno == EWOULDBLOCK)
         return ERR_IN_USE;
-    return directory_has(directory->path, NODE_MARKER) ? 0 : ERR_NOT_FOUND;
+    return is_of_node(directory->path, writes) ? 0 : ERR_NOT_FOUND;
 }
 
 int directory_open(const char *path, bool writes, struct backup_directory *out,

@@ -32,6 +32,13 @@ static int complain(struct contents *contents, uint64_t id, const char *what,
     return skip_or_fail(contents);
 }
 
+static int check_stop(const struct contents *contents, struct backup_failure *failure)
+{
+    return contents->must_stop && *contents->must_stop
+               ? backup_fail(failure, ERR_STOPPED, "it was interrupted")
+               : 0;
+}
+
 /* ---- entries ---- */
 
 static int read_page(struct contents *contents, const struct recovered_queue *lane,
@@ -124,7 +131,7 @@ static int read_batch(struct message_reader *reader)
         mem_free(reader->batch[i].copy);
     reader->count = 0;
     reader->bytes = 0;
-    return rc;
+    return rc == 0 ? check_stop(reader->contents, reader->failure) : rc;
 }
 
 static int compare_holds(const void *left, const void *right)
@@ -221,6 +228,8 @@ static int read_file(struct contents *contents, struct archive_read *read, readi
             rc = each(context, (const uint8_t *)rest.data);
             at += chunk_claimed_bytes(rest);
         }
+        if (rc == 0)
+            rc = check_stop(contents, failure);
     }
     return rc;
 }

@@ -466,7 +466,28 @@ static int add_definitions(struct taking *taking)
     return rc;
 }
 
-/* A difference may also mean that the node's disk has damaged a file. Then the last backup has the only good copy. */
+/* A difference may also mean that the node's disk has damaged a file. Then the last backup has the only good copy.
+ * Without a difference no better copy is given up, and a backup that lacks a message is better than none. */
+static int check_queue(struct taking *taking, struct contents *contents,
+                       const struct stored_queue *queue)
+{
+    int rc = read_queue(contents, queue, taking->failure);
+
+    if (rc != ERR_CORRUPT || taking->has_found_difference)
+        return rc;
+    log_warn("the node's data is damaged, and so is its backup. Check the disk", "reason=\"%s\"",
+             taking->failure->text);
+    taking->copier.progress->damaged_queues++;
+    return 0;
+}
+
+/* Reading all messages costs as much as a full copy, so a backup that only adds to the last one does without. */
+static bool must_check_messages(const struct taking *taking)
+{
+    return taking->has_found_difference || taking->order->verifies || !taking->base ||
+           !is_same_run(taking);
+}
+
 static int check_new_messages(struct taking *taking)
 {
     const struct manifest *manifest = &taking->manifest;
@@ -474,11 +495,13 @@ static int check_new_messages(struct taking *taking)
     int rc = contents_open(view_new(taking->directory.disk, DISK_READ_ONLY, manifest), &contents,
                            taking->failure);
 
+    if (rc == 0)
+        contents->must_stop = &taking->copier.progress->must_stop;
     for (size_t i = 0; rc == 0 && i < contents->count; i++) {
         if (taking->copier.progress->must_stop)
             rc = backup_fail(taking->failure, ERR_STOPPED, "it was interrupted");
         else if (!manifest_of_queue(manifest, "left_out", contents->queues[i].incarnation))
-            rc = read_queue(contents, &contents->queues[i], taking->failure);
+            rc = check_queue(taking, contents, &contents->queues[i]);
     }
     contents_free(contents);
     if (rc == ERR_CORRUPT)
@@ -534,7 +557,7 @@ static int take_into(struct taking *taking, json_t **claims)
     if (taking->base)
         taking->is_due = plan_checks(taking->base, taking->order->verifies);
     rc = take_state(taking);
-    if (rc == 0 && taking->has_found_difference)
+    if (rc == 0 && must_check_messages(taking))
         rc = check_new_messages(taking);
     if (rc == 0)
         rc = directory_add(directory, &taking->manifest, taking->failure);

@@ -121,7 +121,7 @@ bool backup_cluster_is_try_of(const char *id, const json_t *description)
 void backup_cluster_add_figures(const struct program_access *program, const json_t *nodes,
                                 json_t *description)
 {
-    static const char *const figures[] = {"bytes", "bytes_done", "bytes_copied"};
+    static const char *const figures[] = {"bytes", "bytes_done", "bytes_copied", "damaged_queues"};
     struct backup_failure failure;
 
     for (size_t i = 1; i < json_array_size(nodes); i++) {

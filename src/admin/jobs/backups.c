@@ -293,6 +293,8 @@ static json_t *describe(const struct backups *backups)
     json_object_set_new(description, "bytes_done", json_integer((json_int_t)progress->done_bytes));
     json_object_set_new(description, "bytes_copied",
                         json_integer((json_int_t)progress->written_bytes));
+    json_object_set_new(description, "damaged_queues",
+                        json_integer((json_int_t)progress->damaged_queues));
     json_object_set_new(description, "started_at", json_integer((json_int_t)backups->started_s));
     if (!backups->is_running)
         json_object_set_new(description, "ended_at", json_integer((json_int_t)backups->ended_s));
@@ -316,6 +318,7 @@ static void begin(struct backups *backups, struct node *node, enum backup_scope 
     backups->progress.total_bytes = 0;
     backups->progress.done_bytes = 0;
     backups->progress.written_bytes = 0;
+    backups->progress.damaged_queues = 0;
     backups->progress.must_stop = false;
     if (scope != BACKUP_OF_PART)
         json_object_set_new(backups->order, "id",

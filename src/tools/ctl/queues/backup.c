@@ -176,7 +176,11 @@ static int tell_end(const struct invocation *invocation, const json_t *backup)
         printf(
             "Each of the %zu nodes has written its part into that directory on its own machine.\n",
             nodes);
-    return EXIT_SUCCESS;
+    if (json_count(backup, "damaged_queues") == 0)
+        return EXIT_SUCCESS;
+    print_error("the backup was made, but some messages were already damaged on the node's disk. "
+                "verify-backup lists them by queue, and 'restore --recover' takes all others");
+    return EXIT_DATA;
 }
 
 int run_backup(struct invocation *invocation, const struct command *command)

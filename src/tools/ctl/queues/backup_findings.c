@@ -25,7 +25,8 @@ int findings_examine(struct findings *findings, const struct backup_part *part,
     findings->has_loss = true;
     lines_add(&findings->lines,
               "records of node %s are lost: any of its queues may lack messages that are not "
-              "counted here, and acknowledged ones may be back",
+              "counted here, and acknowledged ones may be back. Check users, permissions and "
+              "other definitions after a restore",
               manifest_text(part->manifest, "node"));
     lines_append(&findings->lines, &out->lost_queues);
     return 0;
