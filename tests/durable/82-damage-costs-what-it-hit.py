@@ -4,6 +4,8 @@
 import json
 import re
 import shutil
+import time
+from datetime import datetime
 from pathlib import Path
 
 import streams
@@ -125,6 +127,60 @@ def greater_damage_is_reported_by_queue():
 
 
 @check
+def compaction_leaves_a_damaged_message_where_it_is():
+    with Node(["--log-segment-size=1MiB", "--shards=1"]) as node:
+        channel, texts = node.channel(), TEXTS["logs"]
+        channel.queue("logs", exclusive=False, durable=True)
+        channel.rpc("tx.select")  # many messages in one write, of which compaction needs only one
+        for i, text in enumerate(texts):
+            channel.publish("", "logs", text, {"delivery_mode": 2})
+            if i % 100 == 99:
+                channel.rpc("tx.commit")
+        node.halt()
+        flip_in(node.broker.data, "[sc][eo]*", b"<logs 5>")
+        eq(node.up().drain("logs"), texts[:5] + texts[6:])
+        publisher = Publisher(node)
+        for name in "passing", "staying":
+            publisher.ch.queue(name, exclusive=False, durable=True)
+
+        def has_compaction_met_it():
+            """Adds a segment that only compaction can free, and in which more is live than in the damaged one."""
+            publisher.put("passing", *["x" * 50_000] * 20)
+            publisher.put("staying", "x" * 50_000)
+            publisher.ch.drain("passing")
+            is_moved = any(b"<logs 5>" in file.read_bytes() for file in Path(node.broker.data).glob("cold-*"))
+            return is_moved or b"cannot move live records" in node.broker.log()
+
+        until(has_compaction_met_it, "compaction")
+        node.halt()
+        eq(node.up().drain("logs"), [])
+        node.halt()
+        assert "No message was lost" in recover(node)
+        eq(node.channel().drain("logs"), [texts[5]])
+
+
+@check
+def lost_records_are_reported_with_the_definitions_that_they_may_undo():
+    with Node(SMALL_FILES) as node:
+        began, publisher = int(time.time()), Publisher(node)
+        publisher.ch.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
+        publisher.put("", "tomorrow", exchange="later", headers={"x-delay": 86_400_000})
+        node.halt()
+        node.up()
+        fill(node)
+        ctl(node.broker.data, "add_user", "ada", "secret")
+        node.kill()
+        ended = time.time()
+        max(Path(node.broker.data).glob("segment-*")).unlink()
+        assert "may undo changes to users, permissions" in refusal(node)
+        report = recover(node)
+        since = re.search(r"Since (.*) UTC, changes to users, .* may be undone.* Check them", report)
+        assert since and began <= datetime.fromisoformat(f"{since[1]}+00:00").timestamp() <= ended, report
+        assert f'Check them since="{since[1]} UTC"'.encode() in node.broker.log()
+        assert "delayed exchange 'later' in vhost '/': 1 messages" in report and "amq.delayed" not in report, report
+
+
+@check
 def a_stream_keeps_its_files_when_their_records_are_lost():
     with Node(["--log-segment-size=2MiB"]) as node:
         data, channel = Path(node.broker.data), node.channel()
@@ -220,6 +276,7 @@ def a_restore_takes_what_is_whole():
         flip_in(backup, "[sc][eo]*", b"<logs 500>", 3)
         flip_in(backup, "stream-*", b"<2>", 3)
         largest(backup, "manifest.*").write_bytes(b"")
+        (backup / "tokkimq.backup").unlink()
         losses = ["'logs' in vhost '/': 1 of 1500 messages are lost", f"'events' in vhost '/': 1 of {ENTRIES} messages"]
         for words in ["verify-backup"], ["restore"]:
             said = ctl(f"{data}.new", *words, backup, code=65)

@@ -15,8 +15,10 @@
 #include "broker/metadata/slots.h"
 #include "broker/node/life.h"
 #include "core/catalog/replicated.h"
+#include "core/recovery/mend.h"
 #include "core/recovery/restore.h"
 #include "core/stream/stream.h"
+#include "storage/log/report.h"
 
 #include <stdio.h>
 #include "broker/ops/undo.h"
@@ -375,10 +377,25 @@ static void report_queues(const struct node *node)
             const struct queue *queue = queue_table_get(node->brokers[i]->queues.table, slot);
 
             if (queue)
-                log_report_line(node->log, "queue '%.*s' in vhost '%.*s': %llu messages",
-                                STR_ARG(queue->name), STR_ARG(queue->vhost),
+                log_report_line(node->log, "%s: %llu messages", mend_title_of(queue).text,
                                 (unsigned long long)count_kept(queue));
         }
+}
+
+/* A lost record leaves no trace either if it deleted a user or took a permission away. */
+static void report_definitions(const struct node *node)
+{
+    static const char warning[] =
+        "changes to users, passwords, permissions and other definitions may be undone, so deleted "
+        "users may be back. Check them";
+    time_t seconds = (time_t)(log_whole_until_ms(node->log) / 1000);
+    char since[40] = "the node's first start";
+    struct tm utc;
+
+    if (seconds != 0 && gmtime_r(&seconds, &utc))
+        (void)strftime(since, sizeof since, "%Y-%m-%d %H:%M:%S UTC", &utc);
+    log_report_line(node->log, "Since %s, %s.", since, warning);
+    log_warn(warning, "since=\"%s\"", since);
 }
 
 static bool has_users(const struct node *node)
@@ -425,6 +442,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
             rc = undo_restore(node, &recover.recovery, error);
         memories_restore(node, &recover.recovery);
     }
+    if (rc == 0 && log_has_dropped(node->log) && !node->agreed)
+        report_definitions(node);
     if (rc == 0 && log_report_name(node->log))
         report_queues(node);
     shard_current = NULL;

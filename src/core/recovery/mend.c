@@ -2,6 +2,8 @@
 /* --recover: catalog records whose predecessors were lost, and what is known of queues. */
 #include "core/recovery/mend.h"
 
+#include "core/queue/model/queue.h"
+
 #include <stdio.h>
 
 /* How far a number that is made up here lies above all that were seen: records behind the damage carry numbers
@@ -149,6 +151,18 @@ struct queue_title mend_name_queue(const struct recovery *recovery,
                    recovery_number(lane));
     catalog_emit(recovery->catalog, take_name, &naming);
     return naming.title;
+}
+
+struct queue_title mend_title_of(const struct queue *queue)
+{
+    struct str exchange = queue->settings.effective.dead_letter_exchange;
+    bool is_delayed = queue_name_is_hidden(queue->name) && exchange.len > 0;
+    struct str name = is_delayed ? exchange : queue->name;
+    struct queue_title title;
+
+    (void)snprintf(title.text, sizeof title.text, "%s '%.*s' in vhost '%.*s'",
+                   is_delayed ? "delayed exchange" : "queue", STR_ARG(name), STR_ARG(queue->vhost));
+    return title;
 }
 
 uint64_t mend_count_lost(const struct recovery *recovery, uint64_t incarnation)

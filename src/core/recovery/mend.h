@@ -20,6 +20,9 @@ struct queue_title {
 /* "queue 'q' in vhost '/'", or its number if the catalog does not have it. It walks the catalog. */
 struct queue_title mend_name_queue(const struct recovery *recovery,
                                    const struct recovered_queue *lane);
+struct queue;
+/* The same for a queue that was made. The hidden queue of a delayed exchange goes by the exchange's name. */
+struct queue_title mend_title_of(const struct queue *queue);
 /* At most so many messages of the queue were in records that are missing between those that were replayed. */
 uint64_t mend_count_lost(const struct recovery *recovery, uint64_t incarnation);
 

@@ -48,9 +48,8 @@ static void report_loss(const struct queue *queue, const struct loss *loss, uint
         return;
     if (loss->messages > 0)
         log_locate(log, loss->first, &error);
-    snprintf(error.reason, sizeof error.reason,
-             "queue '%.*s' in vhost '%.*s': %s%llu messages are lost", STR_ARG(queue->name),
-             STR_ARG(queue->vhost), unsure > 0 ? "up to " : "",
+    snprintf(error.reason, sizeof error.reason, "%s: %s%llu messages are lost",
+             mend_title_of(queue).text, unsure > 0 ? "up to " : "",
              (unsigned long long)(loss->messages + unsure));
     log_report(log, &error);
 }

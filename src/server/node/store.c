@@ -100,7 +100,9 @@ void store_complain(const struct settings *settings, const struct log_error *err
     if (code == ERR_CORRUPT)
         lines_add(errors, "nothing was changed. Put a missing file back if you have it, restore a "
                           "backup, or start with --recover to keep everything readable; "
-                          "what is dropped is written to a report there");
+                          "what is dropped is written to a report there. If records are lost, "
+                          "--recover may undo changes to users, permissions and other "
+                          "definitions: the report says since when, so check them");
     if (code == -ENOSPC)
         complain_of_room(settings, errors);
 }

@@ -206,6 +206,7 @@ static int take_head(struct frame_reader *from, const struct frame_header *frame
     struct log_position replay;
     uint64_t directory;
     uint64_t next_part;
+    uint64_t written_ms;
 
     from->is_clean = cursor_u32(&in) != 0;
     directory = cursor_u64(&in);
@@ -213,7 +214,7 @@ static int take_head(struct frame_reader *from, const struct frame_header *frame
     replay.offset = cursor_u64(&in);
     replay.sequence = cursor_u64(&in);
     next_part = cursor_u64(&in);
-    (void)cursor_u64(&in); /* when it was written, for people */
+    written_ms = cursor_u64(&in);
     if (version > LAYOUT_VERSION)
         return format_is_newer(from->error, from->name, version, "");
     if (!cursor_is_done(&in))
@@ -221,6 +222,7 @@ static int take_head(struct frame_reader *from, const struct frame_header *frame
     if (directory != log->directory_id)
         return frame_error(from, "the checkpoint belongs to another data directory");
     log->replay = replay;
+    log->whole_until_ms = written_ms;
     atomic_store(&log->next_part, MAX(next_part, atomic_load(&log->next_part)));
     return 0;
 }
@@ -355,6 +357,8 @@ static void report_lost(struct frame_reader *from)
         log_report_repair(from->log, from->error);
     }
     if (has_lost(from)) {
+        from->log->has_gap = true;
+        from->log->whole_until_ms = 0;
         (void)log_error_set(from->error, 0, from->name, 0,
                             "the lists of some queues are lost, and with them their messages");
         log_report(from->log, from->error);

@@ -213,6 +213,8 @@ struct log {
     struct segment_reader reader;
     struct found_copies copies;
     bool has_dropped;
+    bool has_gap;            /* the replay has passed over something that is lost ... */
+    uint64_t whole_until_ms; /* ... and what came before is of this time, by the wall clock; or 0 */
     struct disk_file *report;
     uint64_t report_end;
 

@@ -34,6 +34,7 @@ static int report_damage(struct replay *replay, uint64_t offset, const char *rea
     log_error_set(replay->error, ERR_CORRUPT, name, offset, "%s", reason);
     if (!replay->log->settings.recovers)
         return ERR_CORRUPT;
+    replay->log->has_gap = true;
     log_report(replay->log, replay->error);
     return 0;
 }
@@ -343,6 +344,8 @@ static int replay_segments(struct replay *replay)
             continue;
         }
         rc = walk_parts(replay, &batch);
+        if (!log->has_gap)
+            log->whole_until_ms = batch.wall_ms;
         log->replayed = replay->at.offset;
         step_over(replay, &batch);
     }
@@ -377,6 +380,7 @@ static int find_beginning(struct replay *replay)
     }
     if (!log->settings.recovers)
         return ERR_CORRUPT;
+    log->has_gap = true;
     log_report(log, replay->error);
     if (first)
         go_to_segment(replay, first);
@@ -423,6 +427,8 @@ static int read_checkpoint(struct log *log, log_replay_fn fn, void *context,
     rc = checkpoint_read(log, fn, context, error);
     if (rc != ERR_CORRUPT || !log->settings.recovers)
         return rc;
+    log->has_gap = true;
+    log->whole_until_ms = 0;
     log_report(log, error);
     return 0;
 }

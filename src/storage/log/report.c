@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The report of --recover: what was damaged, and what that has cost. */
+#include "storage/log/report.h"
+
 #include "base/log.h"
 #include "storage/log/log_internal.h"
 
@@ -70,6 +72,11 @@ void log_report_repair(struct log *log, const struct log_error *error)
 bool log_has_dropped(const struct log *log)
 {
     return log->has_dropped;
+}
+
+uint64_t log_whole_until_ms(const struct log *log)
+{
+    return log->whole_until_ms;
 }
 
 const char *log_report_name(const struct log *log)
