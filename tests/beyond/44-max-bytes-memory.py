@@ -247,6 +247,25 @@ def a_dead_letter_whose_copies_behind_a_recent_history_do_not_fit_is_kept():
 
 
 @check
+def dead_letters_on_their_way_survive_a_binding_that_makes_them_too_costly():
+    """The many queues make the exchange pass the letters on over many turns, so the binding comes in between."""
+    tenant = Tenant(broker, 4 * MIB)
+    streams, channel = fanout_to_streams(tenant, 220), tenant.channel()
+    recent, witness = tenant.exchange("x-recent-history", {"x-recent-history-length": 1}), tenant.queue()
+    for bound in witness, *(tenant.queue({"x-max-length": 0}) for _ in range(2000)):
+        channel.bind(bound, recent)
+    queue = tenant.queue({"x-dead-letter-exchange": recent})
+    for _ in range(90):
+        eq(offer(channel, "", queue, bytes(20 * KIB)), "ack")
+    last = [channel.get(queue, no_ack=False) for _ in range(90)][-1]
+    channel.send("basic.nack", delivery_tag=last.delivery_tag, multiple=True, requeue=False)
+    channel.rpc("exchange.bind", destination=streams, source=recent)
+    channel.rpc("exchange.unbind", destination=streams, source=recent)
+    tenant.set_limit(10_000 * MIB)
+    until(lambda: channel.count(witness) >= 90, "all letters")
+
+
+@check
 def offsets_are_stored_beyond_the_limit_but_not_without_end():
     tenant = Tenant(broker)
     stream, client = tenant.queue(A_STREAM), stream_client_of(tenant)

@@ -44,7 +44,8 @@ struct origin {
     uint64_t position;
     enum queue_death reason;
     bool is_settled;
-    bool is_for_later; /* only delayed exchanges get it, which refuse only while a node is down */
+    bool is_for_later;   /* only delayed exchanges get it, which refuse only while a node is down */
+    uint64_t conditions; /* of its way through an exchange that remembers; 0 if it passes none */
 };
 
 /* Owner: the shard. Thread: the shard's. Freed by: dead_letters_free. */
@@ -209,8 +210,20 @@ static void on_again(struct timer *timer)
     dead_resume(&CONTAINER_OF(timer, struct dead_letters, again)->put_off);
 }
 
+/* An exchange that remembers routes a letter later, and refuses it if its way has become too costly by then. That depends
+ * on the vhost's bindings and limits, so this returns a number that changes with them. It is never 0. */
+static uint64_t conditions_of(struct broker_shard *here, const struct queue *queue)
+{
+    const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
+    const struct share *share = vhost ? share_if_limited(vhost) : NULL;
+    const uint64_t conditions[] = {vhost ? broker_route_view(here, vhost)->version : 0,
+                                   share ? share_allowance(share) : 0};
+
+    return str_hash(str_of(conditions, sizeof conditions), 0) | 1;
+}
+
 /* A node that stops refuses all letters that wait for other nodes. Their originals must stay for the next start. After a
- * failover the target's next leader takes them. */
+ * failover the target's next leader takes them. Under changed conditions the next try finds out whether one must be kept. */
 static void on_refused(struct dead_letters *letters, struct origin *origin)
 {
     struct broker_shard *here = letters->session.broker;
@@ -219,7 +232,8 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
     if (!queue)
         return;
     if (!must_arrive(queue) && !origin->is_for_later && !replicas_are_failing_over(here) &&
-        !atomic_load(&here->shard->stop_requested)) {
+        !atomic_load(&here->shard->stop_requested) &&
+        (origin->conditions == 0 || origin->conditions == conditions_of(here, queue))) {
         note_drop(here, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
         return;
     }
@@ -406,6 +420,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);
+        if (UNLIKELY(letters->copies_behind_memories > 0))
+            origin.conditions = conditions_of(here, queue);
         add_origin(letters, &origin);
         send_letter(here, &letter, is_new, message,
                     reason == DEATH_DUE ? image_own_deaths(message) : letters->form.own_deaths);
