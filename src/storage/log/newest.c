@@ -47,7 +47,8 @@ static int complain(struct log *log, const char *name, const char *reason, struc
     return 0;
 }
 
-/* A crash may leave the copy of a checkpoint that never got its name, but not that of a later one. */
+/* A crash may leave the copy of a checkpoint that never got its name, but not that of a later one. --recover takes even
+ * that copy: it is whole, and if its checkpoint did get a name, the older one may lack its segments by now. */
 static int check_checkpoint(struct log *log, struct log_error *error)
 {
     uint64_t copy = log->copies.newest;
@@ -55,7 +56,7 @@ static int check_checkpoint(struct log *log, struct log_error *error)
     bool is_missing = log->checkpoint < wanted;
     char name[DISK_NAME_MAX];
 
-    if (log->settings.recovers && copy > log->checkpoint && (is_missing || log->checkpoint == 0)) {
+    if (log->settings.recovers && copy > log->checkpoint) {
         log->checkpoint = copy;
         checkpoint_copy_use(log);
     }
