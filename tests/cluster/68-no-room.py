@@ -39,14 +39,14 @@ def etcd_of(node):
 
 
 def restart_fails_on_a_full_disk(node, mount):
-    """The message store frees a little room when the alarm begins, and sometimes that is enough for etcd."""
+    """The disk is filled again and again, because the message store frees a little room when the alarm begins."""
     os.kill(etcd_of(node), signal.SIGSTOP)
     for spare in Path(mount.outside, "data/etcd/data/member/wal").glob("*.tmp"):
         os.truncate(spare, 0)
     mount.fill(0)
     os.kill(etcd_of(node), signal.SIGKILL)
     with contextlib.suppress(AssertionError):
-        until(lambda: b"no space left on device" in node.log(), patience=10)
+        until(lambda: mount.fill(0) or b"no space left on device" in node.log())
     return b"no space left on device" in node.log()
 
 
@@ -62,8 +62,8 @@ def a_full_disk_and_a_full_database():
 
         # etcd needs room to start, and one of two voters is no majority.
         until(lambda: len(a.status()["online_etcd_voters"]) == 2, "two voters", 3 * PATIENCE)
-        if not any(restart_fails_on_a_full_disk(b, mount) for _ in range(5)):
-            skip("etcd has survived five starts on a full disk")
+        if not any(restart_fails_on_a_full_disk(b, mount) for _ in range(2)):
+            skip("etcd has survived two starts on a full disk")
         eq(b.take("kept"), b"one")
         mount.give_back()
         await_change(b)
