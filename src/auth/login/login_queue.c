@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A tree of groups. A group that has had its turn goes to the end of its parent's list. */
+/* Waiting logins form a tree, by way in, address and user name. Each level is served round-robin. */
 #include "auth/login/login_queue.h"
 
 #include "base/mem.h"

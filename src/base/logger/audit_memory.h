@@ -17,7 +17,7 @@ struct audit_memory {
 
 #define AUDIT_MEMORY_BYTES (1U << 20)
 
-/* Copies `line`. `owner` and `action` are hashes. */
+/* Keeps a copy of one audit record. `owner` is a hash of who caused it, and `action` a hash of what was done. */
 void audit_memory_add(struct audit_memory *memory, uint64_t owner, uint64_t action,
                       struct str line);
 /* Writes `memory->bytes` bytes at `*at`, and advances it. The lines come in no particular order. */

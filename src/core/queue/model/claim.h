@@ -33,7 +33,7 @@ struct delivery_claim {
     struct message_name name;
     bool was_redelivered;
 
-    /* The leader's answer. */
+    /* The queue's new leader fills in these two when it decides the claim. */
     uint8_t outcome;   /* enum claim_outcome */
     uint64_t position; /* when it is granted: for settling the message */
 };
