@@ -16,6 +16,13 @@ struct fixture {
     struct queue *queue;
 };
 
+/* The shard does nothing else for so long. */
+static void pass(struct fixture *f, uint64_t ms)
+{
+    f->here->shard->now_ms += ms;
+    timer_wheel_advance(&f->here->shard->timers, f->here->shard->now_ms);
+}
+
 static int set_up(void **state)
 {
     struct node_settings settings = {
@@ -25,9 +32,9 @@ static int set_up(void **state)
     assert_int_equal(node_new(&settings, &f->node), 0);
     f->here = f->node->brokers[0];
     shard_current = f->here->shard;
-    /* A tick has just begun. */
-    f->node->steady_offset_ms +=
-        TICK_MS - (f->here->shard->now_ms + f->node->steady_offset_ms) % TICK_MS;
+    /* The tests begin with a tick. The shard's clock moves there, since a changed offset would look like a step of the
+     * wall clock. */
+    pass(f, TICK_MS - node_steady_ms(f->node, f->here->shard->now_ms) % TICK_MS);
     f->queue = queue_new(&f->here->queues, (struct queue_ref){.incarnation = 7}, STR("/"), STR("q"),
                          &(struct queue_settings){.effective = QUEUE_EFFECTIVE_DEFAULTS});
     *state = f;
@@ -51,13 +58,6 @@ static void publish(struct fixture *f, uint64_t count)
     f->queue->stats.published += count;
     queue_note_change(f->queue);
     sampler_turn(f->here);
-}
-
-/* The shard does nothing else for so long. */
-static void pass(struct fixture *f, uint64_t ms)
-{
-    f->here->shard->now_ms += ms;
-    timer_wheel_advance(&f->here->shard->timers, f->here->shard->now_ms);
 }
 
 static double rate(const struct fixture *f)
@@ -291,9 +291,9 @@ int main(void)
         CASE(a_rate_is_that_of_the_last_5_s),         CASE(nothing_is_looked_at_while_nobody_works),
         CASE(a_shard_that_was_late_counts_its_time),  CASE(a_counter_that_begins_anew_has_a_rate),
         CASE(samples_may_be_further_apart),           CASE(ranges_are_checked),
-        CASE(a_level_is_0_before_its_first_sample),   CASE(ranges_are_checked),
-        CASE(sums_outlive_what_is_in_them),           CASE(lengths_leave_the_sum_with_their_queue),
-        CASE(sums_of_what_was_deleted_are_forgotten), CASE(a_listing_takes_so_many_samples),
+        CASE(a_level_is_0_before_its_first_sample),   CASE(sums_outlive_what_is_in_them),
+        CASE(lengths_leave_the_sum_with_their_queue), CASE(sums_of_what_was_deleted_are_forgotten),
+        CASE(a_listing_takes_so_many_samples),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
