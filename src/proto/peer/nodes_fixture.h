@@ -13,6 +13,7 @@
 #include "broker/ops/session_close.h"
 #include "broker/state/peer_versions.h"
 #include "core/message_fixture.h"
+#include "proto/peer/links_internal.h"
 #include "proto/peer/peers.h"
 
 #include <arpa/inet.h>
@@ -470,6 +471,7 @@ struct new_queue {
     struct queue_ref ref;
     uint32_t home;
     _Atomic bool is_there;
+    bool is_served; /* the link shard of its node knows it */
     int code;
     bool is_durable;
 };
@@ -528,6 +530,12 @@ static inline void find_here(struct broker_shard *here, void *context)
     client->ref = view_find_queue(broker_view(here, vhost_of(here)), client->queue)->ref;
 }
 
+static inline void find_on_link_shard(struct broker_shard *here, void *context)
+{
+    struct new_queue *queue = context;
+    queue->is_served = homes_find(&links_of(here)->homes, queue->ref.incarnation) != NULL;
+}
+
 /* A queue on the first node that the second one knows; the client uses it. */
 static inline struct new_queue make_queue(const struct member *members, struct client *client,
                                           struct str name)
@@ -538,6 +546,11 @@ static inline struct new_queue make_queue(const struct member *members, struct c
     while (!queue.is_there)
         (void)sched_yield();
     assert_int_equal(queue.code, 0);
+    /* In a cluster, a frame waits until the link shard has seen the metadata that its sender saw (links_know). These nodes
+     * share no metadata log, so a publish could overtake the news of the queue, and find it gone. */
+    while (!queue.is_served)
+        assert_true(on_shard(members[0].node, node_link_shard(members[0].node), find_on_link_shard,
+                             &queue));
     assert_true(on_shard(members[1].node, CATALOG_SHARD, note_here, &queue));
     client->queue = name;
     run(client, find_here);
