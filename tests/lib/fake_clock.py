@@ -19,7 +19,7 @@ class FakeClock:
         libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1") or lacks("needs libfaketime")
         # TSan must come first. Else libfaketime takes the waits on condition variables from it, and it reports races.
         linked = subprocess.run(["ldd", broker.binary], capture_output=True, text=True).stdout
-        preloaded = [*re.findall(r"/\S+/libtsan\S+", linked), libraries[0]]
+        preloaded = [*re.findall(r"/\S+/libtsan\S+", linked), libraries[0], *os.environ.get("LD_PRELOAD", "").split()]
         self.broker, self.path = broker, f"{broker.directory}/clock"
         self.set(seconds)
         self.variables = [
