@@ -55,11 +55,13 @@ def retained(node, topic="state"):
 def mqtt_times_are_the_same_on_a_node_that_is_ahead():
     a.client().publish("state", "kept", retain=True, expiry=HOUR)
     until(lambda: retained(b) == b"kept", "the retained message")
-    for seconds in 0, -2 * HOUR:
-        a.clock.step(seconds)
-        a.client().publish("mark", str(seconds), retain=True)  # b applies this after what the step has written
-        until(lambda: retained(b, "mark") == b"%d" % seconds, "the mark")
+    # News of a step reaches b by the metadata and by the link, in either order. The message is there all the while.
+    for number, seconds in enumerate((0, -2 * HOUR) * 3):
+        a.clock.set(seconds)
+        a.client().publish("mark", str(number), retain=True)  # b applies this after what the step has written
+        until(lambda: eq(retained(b), b"kept") or retained(b, "mark") == b"%d" % number, "the mark")
         eq(retained(b), b"kept")
+        until(lambda: a.clock.steps_logged() > number, "the log line about the step")
     for name in "roamer", "orphan":
         a.lasting(name, session_expiry=HOUR).disconnect()
     assert b.lasting("roamer", session_expiry=HOUR).connack.present

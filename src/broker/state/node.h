@@ -38,6 +38,13 @@ enum alarm {
 
 #define PEERS_MAX 255U
 
+/* What another node has last said of its clocks. Thread: the link shard writes, all shards read. */
+struct peer_clock {
+    _Atomic uint64_t wall_offset_ms; /* its wall clock minus our monotonic one; 0: unknown */
+    _Atomic uint64_t mono_offset_ms; /* its monotonic clock minus ours ... */
+    _Atomic uint64_t run;            /* ... in this run of it; 0 while the two do not match */
+};
+
 /* Homes of other nodes of the cluster, by their numbers here (peers.h). Thread: the catalog's writer adds, all shards read. */
 struct peers {
     /* The cluster's number (cluster/etcd/roll.h); 0: none. Only nodes with the same number link. Set by the program. */
@@ -50,8 +57,7 @@ struct peers {
     _Atomic bool is_up[PEERS_MAX]; /* this node can use its queues: the link shard says so */
     _Atomic uint64_t changed_s;    /* by the steady clock: when one of these changed last */
     _Atomic bool has_disk_alarm[PEERS_MAX]; /* the link shard says so */
-    _Atomic uint64_t
-        wall_offset_ms[PEERS_MAX]; /* its wall clock minus our monotonic one; 0: unknown */
+    struct peer_clock clocks[PEERS_MAX];
     _Atomic uint64_t seen
         [PEERS_MAX]; /* the newest place of the agreement that its clients see; UINT64_MAX: it is away */
 };

@@ -101,19 +101,45 @@ bool peer_has_disk_alarm(const struct node *node, uint32_t home)
     return find_number(node, home, &number) && atomic_load(&node->peers.has_disk_alarm[number]);
 }
 
-void peer_set_clock(struct node *node, uint32_t home, uint64_t wall_ms)
+void peer_set_clock(struct node *node, uint32_t home, const struct peer_time *time)
 {
+    uint64_t now_ms = clock_mono_ms();
+    struct peer_clock *clock;
     uint32_t number;
 
-    if (find_number(node, home, &number))
-        atomic_store(&node->peers.wall_offset_ms[number], wall_ms - clock_mono_ms());
+    if (!find_number(node, home, &number))
+        return;
+    clock = &node->peers.clocks[number];
+    atomic_store(&clock->wall_offset_ms, time->wall_ms - now_ms);
+    if (atomic_load(&clock->run) != time->run)
+        atomic_store(&clock->run, 0);
+    atomic_store(&clock->mono_offset_ms, time->mono_ms - now_ms);
+    atomic_store(&clock->run, time->run);
+}
+
+uint64_t peer_mono_ms(const struct node *node, uint32_t home, uint64_t *run)
+{
+    const struct peer_clock *clock;
+    uint64_t offset_ms;
+    uint32_t number;
+
+    *run = 0;
+    if (!find_number(node, home, &number))
+        return 0;
+    clock = &node->peers.clocks[number];
+    *run = atomic_load(&clock->run);
+    offset_ms = atomic_load(&clock->mono_offset_ms);
+    if (atomic_load(&clock->run) != *run)
+        *run = 0;
+    return clock_mono_ms() + offset_ms;
 }
 
 uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms)
 {
     uint32_t number;
-    uint64_t offset_ms =
-        find_number(node, home, &number) ? atomic_load(&node->peers.wall_offset_ms[number]) : 0;
+    uint64_t offset_ms = find_number(node, home, &number)
+                             ? atomic_load(&node->peers.clocks[number].wall_offset_ms)
+                             : 0;
     int64_t ahead_ms = offset_ms ? (int64_t)offset_ms - clock_wall_offset_ms() : 0;
 
     if (ahead_ms > -CLOCKS_EQUAL_MS && ahead_ms < CLOCKS_EQUAL_MS)

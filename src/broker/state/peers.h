@@ -49,7 +49,15 @@ uint32_t peer_of(struct node *node, uint32_t home);
 void peer_set_up(struct node *node, uint32_t home, bool is_up);
 void peer_set_disk_alarm(struct node *node, uint32_t home, bool is_on);
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place);
-void peer_set_clock(struct node *node, uint32_t home, uint64_t wall_ms);
+struct peer_time {
+    uint64_t run;
+    uint64_t mono_ms;
+    uint64_t wall_ms;
+};
+void peer_set_clock(struct node *node, uint32_t home, const struct peer_time *time);
+/* What that node's monotonic clock shows now, and the last run of it that this node has heard from. `run` is 0 when there is
+ * none. Thread: any. */
+uint64_t peer_mono_ms(const struct node *node, uint32_t home, uint64_t *run);
 /* What this node's wall clock calls a date of that node's. It is unchanged while that node has not told its time, which
  * releases before 0.12.0 never do. Thread: any. */
 uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms);

@@ -19,7 +19,8 @@
  *
  *     HELLO     <-> "TOKKI" lowest version:16 highest:16 start:64 node's number:32 name history:64
  *     NOTE      how:8 consumer:32 count:32 number:64, for these types:
- *       BEAT      <-> I live. number: my wall clock in ms; before version 9 it is 0, and ignored
+ *       BEAT      <-> I live. number: my wall clock in ms; consumer, count: the upper and the lower half of my
+ *                     monotonic clock in ms. Before version 9 they are 0, and ignored
  *       PLACE     ->  number: what follows was decided when the catalog was there
  *       SEEN      ->  number: clients of the other node see all that was decided up to there
  *       STATE     <-  how: enum peer_state bits

@@ -95,7 +95,10 @@ static enum link_progress take_beat(const struct peer_link *link, struct cursor 
     struct peer_note note;
 
     if (peer_note_read(in, &note) == 0 && note.number != 0)
-        peer_set_clock(link->links->node, link->home, note.number);
+        peer_set_clock(link->links->node, link->home,
+                       &(struct peer_time){.run = link->start,
+                                           .mono_ms = (uint64_t)note.consumer << 32 | note.count,
+                                           .wall_ms = note.number});
     return LINK_TAKEN;
 }
 
@@ -172,7 +175,7 @@ static void send_hello(struct peer_link *link)
     const struct peer_hello hello = {
         .lowest = PEER_VERSION_LOWEST,
         .highest = PEER_VERSION_HIGHEST,
-        .start = link->links->start,
+        .start = link->links->node->run,
         .home = node->home,
         .name = node->settings.name,
         .history = atomic_load(&node->peers.history),
@@ -264,6 +267,16 @@ bool link_is_silent(const struct peer_link *link)
     return link->links->here->shard->now_ms - link->stream.last_received_ms > SILENCE_MS - BEAT_MS;
 }
 
+static void send_beat(struct peer_link *link)
+{
+    uint64_t mono_ms = clock_mono_ms();
+
+    link_send_note(link, PEER_BEAT,
+                   &(struct peer_note){.consumer = (uint32_t)(mono_ms >> 32),
+                                       .count = (uint32_t)mono_ms,
+                                       .number = clock_wall_ms()});
+}
+
 void link_look(struct peer_link *link)
 {
     uint64_t now_ms;
@@ -274,7 +287,7 @@ void link_look(struct peer_link *link)
     if (now_ms - link->stream.last_received_ms > SILENCE_MS && !link->stream.is_paused)
         link_close(link, "the remote node does not answer");
     else if (link->is_greeted && link->stream.out_bytes == 0)
-        link_send_note(link, PEER_BEAT, &(struct peer_note){.number = clock_wall_ms()});
+        send_beat(link);
 }
 
 void link_send_note(struct peer_link *link, enum peer_frame type, const struct peer_note *note)

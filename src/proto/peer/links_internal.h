@@ -20,7 +20,6 @@ struct peer_links {
     struct node *node;
     struct broker_shard *here;
     struct tls_context *tls;
-    uint64_t start; /* random */
     struct timer timer;
     struct list clients; /* to each other node; they stay when it leaves */
     struct peer_client *by_number[PEERS_MAX];

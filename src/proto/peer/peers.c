@@ -228,7 +228,6 @@ void peers_start(struct node *node, const struct cookie *cookie)
     links->far.ops = &peer_ops;
     links->node = node;
     links->here = here;
-    links->start = token_generate();
     links->tls = tls_context_new_late(equip, (void *)(uintptr_t)cookie);
     list_init(&links->clients);
     list_init(&links->servers);

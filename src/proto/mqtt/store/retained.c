@@ -91,9 +91,14 @@ static void delete_piece(struct broker_shard *here, const struct vhost *vhost, s
 }
 
 /* It is never 0, and fits a signed field. */
+static uint64_t stored_run(uint64_t run)
+{
+    return run >> 1 | 1;
+}
+
 static uint64_t run_of(const struct node *node)
 {
-    return node->run >> 1 | 1;
+    return stored_run(node->run);
 }
 
 static void put_piece(struct broker_shard *here, struct setting_change *change,
@@ -217,15 +222,20 @@ void retained_put(struct broker_shard *here, const struct vhost *vhost, struct s
     str_free(packed);
 }
 
-/* For a message that has an expiry. While the node that wrote it runs, that node needs no date. */
+/* For a message that has an expiry. Whoever knows the monotonic clock of the run that wrote it needs no date. A date would be
+ * wrong for a moment after each step, because the note of the step and the writer's new time arrive by different ways. */
 static uint64_t time_left_ms(const struct node *node, const struct vhost_view *view,
                              const struct piece *head)
 {
-    bool is_own = head->run == run_of(node);
-    uint64_t now_ms = is_own ? clock_mono_ms() : clock_wall_ms();
-    uint64_t end_ms =
-        is_own ? head->due_ms : peer_date_ms(node, head->home, expiry_date_ms(view, head));
+    uint64_t run = node->run;
+    uint64_t now_ms =
+        head->run == run_of(node) ? clock_mono_ms() : peer_mono_ms(node, head->home, &run);
+    uint64_t end_ms = head->due_ms;
 
+    if (run == 0 || stored_run(run) != head->run) {
+        now_ms = clock_wall_ms();
+        end_ms = peer_date_ms(node, head->home, expiry_date_ms(view, head));
+    }
     return end_ms - MIN(end_ms, now_ms);
 }
 
