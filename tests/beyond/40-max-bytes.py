@@ -288,7 +288,9 @@ def a_start_counts_the_same_bytes():
         offer(publisher, "", queue, bytes(10 * KIB))
     offer(publisher, tenant.exchange(*DELAYED), "", bytes(10 * KIB), {"x-delay": 3_600_000})
     retain(tenant, 1).ping()
-    publisher.drain(history)
+    consumer = tenant.channel("tx.select")  # Only a commit tells that an ack is on the disk.
+    consumer.ack(consumer.get(history, no_ack=False).delivery_tag)
+    consumer.rpc("tx.commit")
     publisher.rpc("queue.purge", queue=purged)
     before = until(lambda: (row := tenant.usage()) and all(row[kind] for kind in KINDS[:6]) and row)
     assert before["queues"] > 3_000_000, before
