@@ -281,6 +281,8 @@ if not fuzzing
   executable('replication', replication_sources, include_directories: inc, dependencies: test_deps,
     build_by_default: false)
 
+  shared_module('lag', 'tests/lag/lag.c', build_by_default: false)
+
   cmocka = dependency('cmocka', required: get_option('tests'))
   if cmocka.found()
     # cmocka's asserts end a test by longjmp, which gcc's flow analysis cannot know.
