@@ -154,9 +154,12 @@ def an_alarm_rewrites_no_backlog_of_which_nothing_has_gone():
             site.ch.rpc("queue.delete", queue="brief")
             return max((int(file.name.split("-")[1], 16) for file in data.glob("checkpoint-*")), default=0)
 
+        # The older segments have padding, and the newest one gets the dead records of the changes.
+        older = set(data.glob("segment-*"))
         for _ in range(20):
             site.put("work", [os.urandom(850_000)])
-        backlog = set(sorted(data.glob("segment-*"))[1:])  # the first has dead records
+        backlog = set(sorted(set(data.glob("segment-*")) - older)[:-1])
+        assert len(backlog) >= 3, backlog
         site.ctl("set_disk_free_limit", "1GB")
         until(site.has_alarm, "the alarm")
         first = checkpoints_after_a_change()
