@@ -328,7 +328,7 @@ def the_volume_of_the_streams_is_full():
             streams.declare(site.ch, "s", segment=400_000)
             site.take_all_room()
             if limit == "0":
-                site.put("s", [body(number) for number in range(3)])
+                site.put("s", [3 * body(0)])  # a second publish could meet the alarm
             until(site.has_alarm, "the alarm")
             until(lambda: f"{site.mount.path}/streams free_bytes=".encode() in site.broker.log(), "the cause")
             site.mount.give_back()
