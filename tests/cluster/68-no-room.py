@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import ssl
+import subprocess
 import urllib.request
 from pathlib import Path
 
@@ -32,8 +33,7 @@ def ask_etcd(node, files, call, **request):
 
 
 def etcd_of(node):
-    tasks = Path(f"/proc/{node.pid}/task").iterdir()
-    children = [pid for task in tasks for pid in (task / "children").read_text().split()]
+    children = subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(node.pid)]).split()
     eq(len(children), 1)
     return int(children[0])
 
