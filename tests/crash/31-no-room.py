@@ -195,6 +195,8 @@ def acknowledgements_go_on_while_another_program_takes_all_that_is_freed():
         del site.kept[:800]
         site.mount.give_back()
         site.is_served_again()
+        site.kept.append(b"last")
+        site.put("kept", [b"last"])  # With its confirm, the acknowledgements are on the disk.
 
 
 @check
