@@ -234,6 +234,8 @@ def each_protocol_and_a_backup_while_the_disk_is_full():
         subscriber = mqtt_wire.Client(MQTT_PORT).connect("sub", clean=False)
         subscriber.subscribe("t")
         site.fill()
+        # The message store's own alarm may come first, and may end when it has freed a file.
+        until(lambda: b"Free disk space is insufficient" in site.broker.log(), "the alarm that lasts")
 
         stomp = site.client()
         stomp.subscribe("/amq/queue/work", ack="client-individual", **{"prefetch-count": 1})
