@@ -573,6 +573,7 @@ static int take_into(struct taking *taking, json_t **claims)
 int backup_take(struct node *node, const struct backup_order *order,
                 struct backup_progress *progress, json_t **claims, struct backup_failure *failure)
 {
+    const uint32_t disk_alarms = ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE;
     struct taking taking = {.node = node, .order = order, .failure = failure};
     int rc;
 
@@ -585,9 +586,10 @@ int backup_take(struct node *node, const struct backup_order *order,
     if (rc != 0)
         return rc;
     copier_init(&taking.copier, order->rate, progress);
-    /* The files that are held for the backup must not stop publishers. An alarm that is on already has other causes. */
+    /* The files that are held for the backup must not stop publishers. If a disk alarm is on already, they are stopped for
+     * other causes, and on a full disk the other kinds come and go. */
     taking.copier.alarms = &node->alarms;
-    taking.copier.ending_alarms = (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE) & ~node_alarms(node);
+    taking.copier.ending_alarms = node_alarms(node) & disk_alarms ? 0 : disk_alarms;
     rc = take_into(&taking, claims);
     free(taking.definitions);
     mem_free(taking.is_due);
