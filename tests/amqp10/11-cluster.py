@@ -88,6 +88,8 @@ def links_go_on_after_a_failover():
     eq(stranded.outcome(b"1").error.info, {"queue": name_of(plain), "reason": "unavailable"})
     model.has_failed_over = True
     model.run(1000).finish()
+    s.sender(address).put(b"2")  # Each queue has an election of its own, and a delivery shows that this one's is over.
+    eq(bodies([single.get(), single.get()]), [b"1", b"2"])
     eq(single.flow(1, echo=True).wait("flow").properties["rabbitmq:active"], True)
     draining.wait("flow", credit=0)
     eq(set(bodies(draining.arrived())), {b"5"})
