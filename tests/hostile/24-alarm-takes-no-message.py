@@ -270,6 +270,7 @@ def only_the_publishes_of_a_client_that_left_wait():
 def the_transaction_of_a_client_that_left_counts_whole_or_not_at_all():
     with Site() as site:
         site.watcher.publish("", site.watcher.queue("jobs", exclusive=False), b"job")
+        eq(site.watcher.count("jobs"), 1)
         worker, sender = site.amqp(), site.amqp()
         for ch, body in (worker, b"result"), (sender, b"alone"):
             ch.rpc("tx.select")
