@@ -210,14 +210,23 @@ static void on_again(struct timer *timer)
     dead_resume(&CONTAINER_OF(timer, struct dead_letters, again)->put_off);
 }
 
+static uint64_t current_version(struct broker_shard *here, const struct queue *queue)
+{
+    const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
+
+    return vhost ? broker_route_view(here, vhost)->version : 0;
+}
+
 /* An exchange that remembers routes a letter later, and refuses it if its way has become too costly by then. That depends
- * on the vhost's bindings and limits, so this returns a number that changes with them. It is never 0. */
-static uint64_t conditions_of(struct broker_shard *here, const struct queue *queue)
+ * on the vhost's bindings and limits, so this returns a number that changes with them. It is never 0.
+ * Another shard may change them at any moment. A letter must not note newer ones than its way was checked under, or it
+ * would be dropped when they refuse it. So `version` is that of the view that routed it, or an older one. */
+static uint64_t conditions_of(const struct broker_shard *here, const struct queue *queue,
+                              uint64_t version)
 {
     const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
     const struct share *share = vhost ? share_if_limited(vhost) : NULL;
-    const uint64_t conditions[] = {vhost ? broker_route_view(here, vhost)->version : 0,
-                                   share ? share_allowance(share) : 0};
+    const uint64_t conditions[] = {version, share ? share_allowance(share) : 0};
 
     return str_hash(str_of(conditions, sizeof conditions), 0) | 1;
 }
@@ -233,7 +242,8 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
         return;
     if (!must_arrive(queue) && !origin->is_for_later && !replicas_are_failing_over(here) &&
         !atomic_load(&here->shard->stop_requested) &&
-        (origin->conditions == 0 || origin->conditions == conditions_of(here, queue))) {
+        (origin->conditions == 0 ||
+         origin->conditions == conditions_of(here, queue, current_version(here, queue)))) {
         note_drop(here, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
         return;
     }
@@ -339,6 +349,7 @@ static uint32_t write_letter(struct dead_letters *letters, const struct queue *q
         return letters->form.target_count;
     }
     letters->form.queue = 0; /* the session's route is not the form's any more */
+    letters->form.version = current_version(here, queue);
     *is_new = true;
     *headers = delayed_route(here, queue, message, letter, &letters->form.is_too_costly);
     return here->route.count;
@@ -411,6 +422,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
 
     if (is_new)
         letters->copies_behind_memories = here->route.copies_behind_memories;
+    if (UNLIKELY(letters->copies_behind_memories > 0))
+        origin.conditions = conditions_of(here, queue, letters->form.version);
     if (!obstacle && targets > 0)
         obstacle = find_obstacle(letters, queue, message, reason, is_new);
     if (UNLIKELY(obstacle != NULL)) {
@@ -420,8 +433,6 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         if (has_cycle)
             note_drop(here, queue, reason, DROP_DEAD_LETTER_CYCLE);
         origin.is_for_later = letter.delay_ms != 0 && is_only_for_later(&here->route);
-        if (UNLIKELY(letters->copies_behind_memories > 0))
-            origin.conditions = conditions_of(here, queue);
         add_origin(letters, &origin);
         send_letter(here, &letter, is_new, message,
                     reason == DEATH_DUE ? image_own_deaths(message) : letters->form.own_deaths);
