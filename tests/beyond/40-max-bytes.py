@@ -200,7 +200,10 @@ def commits_and_rollbacks_pass():
     for channel in committed, rolled_back:
         channel.publish("", queue, bytes(32 * KIB))
     until(lambda: tenant.usage()["transactions"] > 64 * KIB)
-    eq(fill(tenant.channel(), "", queue), 30)
+    filler = tenant.channel()
+    eq([offer(filler, "", queue, bytes(32 * KIB)) for _ in range(30)], ["ack"] * 30)
+    # This one may get in while the committed messages travel to their queue, so it has another address.
+    eq(offer(filler, "", "nowhere", b""), "blocked")
     committed.publish("", queue, bytes(32 * KIB))
     committed.rpc("tx.commit")
     rolled_back.rpc("tx.rollback")
