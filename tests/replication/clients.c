@@ -320,9 +320,11 @@ void client_bury_letters(struct sim_copy *copy)
 
 static void on_set_aside(struct queue *queue, uint32_t count, uint64_t id, int rc)
 {
-    torture_fail(copy_of(queue)->node->sim,
-                 "q%u n%u cannot read %u messages: record %llx, error %d", queue->ref.slot,
-                 copy_of(queue)->node->id, count, U(id), rc);
+    const struct sim_node *node = copy_of(queue)->node;
+
+    CHECK(node->sim, node->had_read_errors,
+          "q%u n%u cannot read %u messages: record %llx, error %d", queue->ref.slot, node->id,
+          count, U(id), rc);
 }
 
 static uint64_t on_undo_window(const struct queue_host *host)

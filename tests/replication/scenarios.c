@@ -220,6 +220,31 @@ static const struct scenario scenarios[] = {
      .script = "synced 0 manual; flood 0; wait 1000; add 0 1; stall 1, sync 0; flood 0; wait 1000; "
                "heal 1, recorded 1, cancel-sync 0; publish 0; wait 1000; snapshot 1; sync 0; "
                "wait 3000; kill 01, restore 1; heal 1; serves; heal 0"},
+    /* The same, but after that round the leader could not read some messages, and skipped them. */
+    {"skipped-snapshot",
+     .script = "synced 0 manual; flood 0; wait 1000; add 0 1; stall 1, sync 0; flood 0; wait 1000; "
+               "heal 1, recorded 1, unreadable 0; wait 3000; readable 0; wait 3000; snapshot 1; "
+               "sync 0; wait 3000; kill 01, restore 1; heal 1; serves; heal 0"},
+    /* The snapshot lacks an older message. The first mirror that returns with it was not in sync, so it has no history. */
+    {"no-histories",
+     .script = "synced 02 manual; publish 0; add 0 1; publish 0; snapshot 1; kill 2; publish 0; "
+               "heal 2; wait 1000; kill 2; sync 0; wait 1000; kill 01, restore 1; heal 1; serves; "
+               "heal 2; wait 3000; heal 0"},
+    /* The same, but that mirror has never been in sync. */
+    {"never-in-sync",
+     .script = "synced 0 manual; publish 0; add 0 2; publish 0; add 0 1; publish 0; snapshot 1; "
+               "kill 2; sync 0; wait 1000; kill 01, restore 1; heal 1; serves; heal 2; wait 3000; "
+               "heal 0"},
+    /* The same, but the queue has been emptied since, so the two copies have no term in common. */
+    {"no-common-term",
+     .script = "synced 0 manual; publish 0; add 0 2; publish 0; add 0 1; publish 0; snapshot 1; "
+               "kill 2; sync 0; wait 1000; kill 01, restore 1; heal 1; serves; purge 1; wait 1000; "
+               "kill 1, heal 1; serves; heal 2; wait 3000; heal 0"},
+    /* A mirror that was catching up has messages behind the round that it has reached, which is that of the snapshot. */
+    {"behind-its-round",
+     .script = "synced 02 manual; flood 0; wait 1000; add 0 1; stall 1, sync 0; wait 500; "
+               "snapshot 0; flood 0; wait 1000; heal 1, recorded 1, hold 0 1; kill 012, restore 0, "
+               "free 0 1; heal 0; serves; heal 1; wait 3000; heal 2"},
     /* The mark of an unchecked mirror outlives the leader that has made it. */
     {"unchecked-twice",
      .script = "synced 01; publish 0; snapshot 0; publish 0; kill 01, restore 0; heal 0; serves; "

@@ -2,6 +2,10 @@
 /* Plays a script on four nodes and one queue. README.md has the words. */
 #include "sim.h"
 
+#include "base/err.h"
+#include "core/queue/paging/paging.h"
+#include "storage/sim/disk_memory.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -51,6 +55,15 @@ static void damage(struct sim_node *node)
     lane_copy_edit(lane, &(struct lane_edit){LANE_DROPPED, 0, lane->entries.tail, 0});
 }
 
+/* Its messages leave the memory, so that they must be read. A read that finds damage is not retried. */
+static void fail_reads(struct sim_node *node)
+{
+    node->had_read_errors = node_enter(node);
+    node->queues.page_pause = 0;
+    queue_host_page_out(&node->queues, UINT64_MAX);
+    disk_memory_fail(node->disk, DISK_CALL_READ, 0, ERR_CORRUPT, DISK_FAULT_FOR_EVER);
+}
+
 static void leave(struct sim_node *node)
 {
     node_leave(node);
@@ -82,6 +95,10 @@ static bool change_node(struct sim_node *node, const char *verb)
         node->until_ms[NODE_DOWN] = 0;
     else if (is(verb, "damage"))
         damage(node);
+    else if (is(verb, "unreadable"))
+        fail_reads(node);
+    else if (is(verb, "readable"))
+        disk_memory_fail(node->disk, 0, 0, ERR_CORRUPT, DISK_FAULT_ONCE);
     else if (is(verb, "snapshot"))
         old_disk_take_snapshot(node);
     else if (is(verb, "restore"))
@@ -153,6 +170,8 @@ static bool act_as_client(struct sim_copy *copy, const char *verb)
         client_cancel(copy);
     else if (is(verb, "requeue"))
         client_settle(copy, 1, QUEUE_SETTLE_REQUEUE);
+    else if (is(verb, "purge"))
+        client_purge(copy);
     else if (is(verb, "commit"))
         client_commit(copy, 1);
     else if (is(verb, "sync") || is(verb, "cancel-sync"))

@@ -163,6 +163,7 @@ struct sim_node {
     struct life_span span;
     bool is_silent; /* the machine is off: nothing refuses connections */
     bool was_wiped;
+    bool had_read_errors;
     bool was_damaged; /* it starts with --recover */
     bool is_forgotten;
 

@@ -175,14 +175,18 @@ bool feed_is_fresh(const struct feed *feed)
 
 /* ---- messages that it does not get ---- */
 
-void feed_pass_over(struct feed *feed, const struct lane *lane)
+/* This is the only way to leave a hole in a copy, because a copy with a hole must have no round in its history. */
+static void skip_to(struct feed *feed, struct feed_lane *at, uint64_t position)
 {
-    struct feed_lane *at = &feed->lanes[lane->number];
-
     history_take_back(feed);
-    at->next = at->missing_below = lane->entries.tail;
+    at->next = at->missing_below = position;
     feed->has_caught_up = false;
     feed->requests = 0;
+}
+
+void feed_pass_over(struct feed *feed, const struct lane *lane)
+{
+    skip_to(feed, &feed->lanes[lane->number], lane->entries.tail);
 }
 
 bool feed_misses_messages(const struct feed *feed)
@@ -208,8 +212,7 @@ static COLD void skip_unreadable(struct feed *feed, struct feed_lane *at)
         feed->state = FEED_UNFIT;
         return;
     }
-    at->missing_below = ++at->next;
-    feed->has_caught_up = false;
+    skip_to(feed, at, at->next + 1);
     feed->is_cancelled = true;
 }
 

@@ -144,6 +144,8 @@ static void on_seal(struct replica *replica, const struct replica_note *note)
 
     if (note->flags & NOTE_HAS_ROUND)
         history_obey(replica, note);
+    else
+        history_begin_empty(replica);
     lsn = replica_sync_log(replica);
     ack.kind = NOTE_ACK;
     host_send_when_durable(replica->host, replica->following.peer->node, &ack,
@@ -223,6 +225,7 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
     switch (note->kind) {
     case NOTE_CUT:
         lane_copy_cut(lane, note->first); /* rule 7 */
+        history_begin_empty(replica);
         break;
     case NOTE_DROP:
         on_edit(lane, LANE_DROPPED, note, note->value);

@@ -146,6 +146,7 @@ void history_take_back(struct feed *feed)
 
 void history_take_answer(struct feed *feed, const struct replica_note *note)
 {
+    feed->member.keeps_history = true;
     feed->member.reached = (struct round_id){(uint32_t)(note->value >> 32), note->first};
     feed->member.committed = (struct round_id){(uint32_t)note->value, note->end};
 }
@@ -159,13 +160,20 @@ void history_describe(struct replica *replica)
 
     if (!replica->following.asks_history)
         copy_history_forget(replica->queue);
-    if (history->reached.epoch != 0)
+    else if (copy_history_exists(replica->queue))
         follower_answer(replica,
                         (struct replica_note){.kind = NOTE_ROUNDS,
                                               .first = history->reached.round,
                                               .end = history->committed.round,
                                               .value = (uint64_t)history->reached.epoch << 32 |
                                                        history->committed.epoch});
+}
+
+/* An empty history tells a copy that was never whole from one that an upgrade has left without a history (match.c). */
+void history_begin_empty(struct replica *replica)
+{
+    if (replica->following.asks_history && history_may_keep(replica))
+        copy_history_begin(replica->queue);
 }
 
 void history_forget_announced_gap(struct replica *replica)

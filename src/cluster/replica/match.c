@@ -221,40 +221,45 @@ static uint64_t member_end(const struct feed *feed, uint32_t lane)
     return end;
 }
 
-/* A member that is not in sync keeps no history, but its messages name their epochs. */
-static struct round_id member_reached(const struct feed *feed)
+/* How far the member may have come at most. A member that is not in sync has no round in its history, or has messages behind
+ * that round. But its messages name their epochs. */
+static struct round_id reached_by_terms(const struct feed *feed)
 {
-    struct round_id by_terms = {.round = UINT64_MAX};
+    struct round_id reached = {.round = UINT64_MAX};
 
-    if (feed->member.reached.epoch != 0)
-        return feed->member.reached;
     for (uint32_t i = 0; i < feed->answer.count; i++)
         if (note_at(feed, i)->kind == NOTE_SPAN)
-            by_terms.epoch = MAX(by_terms.epoch, epoch_of_term(note_at(feed, i)->value));
-    return by_terms;
+            reached.epoch = MAX(reached.epoch, epoch_of_term(note_at(feed, i)->value));
+    return reached;
 }
 
 /* Each lane has a border of its own: a member that was catching up can be ahead in one lane and behind in another. */
 static uint64_t first_doubtful(const struct feed *feed, uint32_t lane)
 {
     const struct replica *replica = feed->replica;
+    const struct copy_history *history = copy_history_of(replica->queue);
+    const struct round_id by_terms = reached_by_terms(feed);
+    uint64_t first =
+        copy_history_first_doubtful(history, feed->member.reached, lane, replica->epoch);
 
-    return MIN(copy_history_first_doubtful(copy_history_of(replica->queue), member_reached(feed),
-                                           lane, replica->epoch),
-               member_end(feed, lane));
+    if (first == UINT64_MAX && round_is_before(feed->member.reached, by_terms))
+        first = copy_history_first_doubtful(history, by_terms, lane, replica->epoch);
+    return MIN(first, member_end(feed, lane));
 }
 
 /* A surplus is normally a message that the leader has settled. But a disk may go back to a time when its mirror was not
- * synchronised yet, and then the leader never had that message. It cannot tell the two apart, so the rescue may make duplicates. */
-static uint64_t first_doubtful_surplus(struct comparison *c)
+ * synchronised yet, and then the leader never had that message. It cannot tell the two apart, so the rescue may make duplicates.
+ * After an upgrade from a version without histories, neither copy has one, and a surplus counts as settled. */
+static bool is_surplus_doubtful(const struct feed *feed)
 {
-    const struct replica *replica = c->feed->replica;
+    const struct replica *replica = feed->replica;
+    const struct member_answer *member = &feed->member;
 
-    if (!copy_history_may_have_holes(copy_history_of(replica->queue), c->feed->member.reached,
-                                     replica->epoch))
-        return NO_SURPLUS;
-    compare_runs(c);
-    return c->first_surplus;
+    return member->keeps_history &&
+           copy_history_may_have_holes(copy_history_of(replica->queue),
+                                       member->reached.epoch != 0 ? member->reached
+                                                                  : reached_by_terms(feed),
+                                       replica->epoch);
 }
 
 /* The common sequence is 0 once the leader has forgotten the term, so the gap's border keeps consumed messages out of the rescue. */
@@ -262,11 +267,15 @@ static uint64_t first_to_rescue(struct comparison *c, uint32_t lane, bool is_com
 {
     uint64_t common;
 
-    if (next_lane(c, lane))
-        return MIN(first_doubtful_surplus(c),
-                   is_committed ? c->common : MAX(c->common, first_doubtful(c->feed, lane)));
-    common = stream_copy_common(c->feed);
-    return is_committed || common != 0 ? common : first_doubtful(c->feed, lane);
+    if (!next_lane(c, lane)) {
+        common = stream_copy_common(c->feed);
+        return is_committed || common != 0 ? common : first_doubtful(c->feed, lane);
+    }
+    if (is_surplus_doubtful(c->feed)) {
+        compare_runs(c);
+        return MIN(c->first_surplus, c->common);
+    }
+    return is_committed ? c->common : MAX(c->common, first_doubtful(c->feed, lane));
 }
 
 bool match_has_doubtful(struct feed *feed)
@@ -278,8 +287,9 @@ bool match_has_doubtful(struct feed *feed)
     for (uint32_t i = 0; i < replica_lane_count(feed->replica); i++) {
         uint64_t first = first_to_rescue(&c, i, false);
 
-        /* Only a surplus makes the rescue begin before the common sequence. */
-        if (first < c.common || MAX(first, first_doubtful(feed, i)) < member_end(feed, i))
+        if (stream_of(feed->replica->queue))
+            first = MAX(first, first_doubtful(feed, i));
+        if (first < member_end(feed, i))
             return true;
     }
     return false;

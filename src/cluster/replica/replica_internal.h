@@ -41,6 +41,7 @@ struct feed_lane {
 /* What a member has answered to HELLO, beside its lanes. */
 struct member_answer {
     struct replica_note state; /* all zero until NOTE_STATE has come */
+    bool keeps_history;        /* its copy has a history, although that may have no round */
     struct round_id reached;
     struct round_id committed;
 };
@@ -334,6 +335,8 @@ void history_send(struct feed *feed);
 void history_take_back(struct feed *feed);
 void history_take_answer(struct feed *feed, const struct replica_note *note);
 void history_describe(struct replica *replica);
+/* The follower gets messages that may come without a round. */
+void history_begin_empty(struct replica *replica);
 /* For COMMITTED, FORGET, GAP, and a SEAL with NOTE_HAS_ROUND. */
 void history_obey(struct replica *replica, const struct replica_note *note);
 /* A new leader repeats what NOTE_UNWITNESSED has said. */

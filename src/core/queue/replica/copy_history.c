@@ -259,6 +259,14 @@ static bool is_same(struct round_id a, struct round_id b)
     return a.epoch == b.epoch && a.round == b.round;
 }
 
+void copy_history_begin(struct queue *queue)
+{
+    if (copy_history_exists(queue))
+        return;
+    (void)own_history(queue);
+    stage_record(queue, RECORD_COPY_ROUNDS);
+}
+
 void copy_history_set_rounds(struct queue *queue, struct round_id reached,
                              struct round_id committed)
 {

@@ -61,6 +61,9 @@ bool copy_history_may_have_holes(const struct copy_history *history, struct roun
                                  uint32_t epoch);
 
 /* Each change stages a record. The caller decides whether anybody waits for it. */
+
+/* A queue that has no history gets one without a round. */
+void copy_history_begin(struct queue *queue);
 void copy_history_set_rounds(struct queue *queue, struct round_id reached,
                              struct round_id committed);
 /* The history takes over `gap.ends`. A gap that is known is ignored. When there is no room, the two oldest become one. */
