@@ -124,6 +124,7 @@ sources += files(
   'remote/replicas_rescue.c',
   'remote/replicas_transaction.c',
   'remote/senders.c',
+  'remote/zones.c',
   'session/access.c',
   'session/client_ack.c',
   'session/commit_waits.c',

@@ -812,6 +812,7 @@ export default {
   "Whether a new mirror syncs existing messages automatically.": "새 미러가 기존 메시지를 자동으로 받을지 정합니다.",
   "Which mirrors can be promoted after a clean shutdown.": "정상 종료 후 어떤 미러가 리더가 될 수 있는지 정합니다.",
   "Which mirrors can be promoted after a failure.": "장애 후 어떤 미러가 리더가 될 수 있는지 정합니다.",
+  "New replicas are spread over the values of this node tag.": "새 복제본을 이 노드 태그의 값별로 고르게 분산합니다.",
   "Quorum queues add replicas until they have this many.": "쿼럼 큐가 이 개수가 될 때까지 복제본을 추가합니다.",
   "More": "기타",
   "Maximum number of ready messages.": "대기 메시지의 최대 개수입니다.",

@@ -179,8 +179,8 @@ static void visit_vhost(const struct node *node, const struct vhost *vhost,
                         const struct pattern *names, copies_visitor *visit, void *context)
 {
     const struct vhost_view *view = catalog_view(vhost);
-    struct visited_queue queue = {.vhost = vhost};
     struct policy_cache policies = {0};
+    struct visited_queue queue = {.vhost = vhost, .view = view, .policies = &policies};
     struct hamt_iter iter;
 
     hamt_iter_init(&iter, &view->queues);

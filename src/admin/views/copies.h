@@ -42,6 +42,8 @@ void row_add_copies(const struct request *request, json_t *row, const struct cop
 /* Valid during the visit, which runs under a pin. */
 struct visited_queue {
     const struct vhost *vhost;
+    const struct vhost_view *view;
+    struct policy_cache *policies;
     const struct queue_record *record;
     struct copies copies;
 };

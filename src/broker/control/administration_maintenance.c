@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a node tells the cluster of itself while it runs: maintenance mode, its ports for streams, and its version. */
+/* What a node tells the cluster of itself while it runs: maintenance mode, its tags, its ports for streams, and its version. */
 #include "base/mem.h"
 #include "broker/control/administration.h"
 #include "broker/state/peer_versions.h"
@@ -17,9 +17,11 @@ static bool update(const struct node *node, struct peer_facts *facts,
     bool has_new_version = peer_versions_state(node, facts);
 
     facts->is_drained = node->is_drained;
+    facts->tags = node->settings.tags;
     if (streams)
         facts->streams = *streams;
     return has_new_version || old.is_drained != facts->is_drained ||
+           !str_equals(old.tags, facts->tags) ||
            !is_same(old.streams.plain, facts->streams.plain) ||
            !is_same(old.streams.tls, facts->streams.tls);
 }

@@ -104,6 +104,13 @@ const struct argument_rule queue_rules[] = {
      WORD("client-local balanced random least-leaders"), WRONG("invalid_queue_locator_arg"),
      PAGE(.group = "More", .place = 2, .words = "client-local balanced",
           .help = "How the node for a new queue is chosen.")},
+    {ARGUMENT("x-member-placement-tag", TYPE_ALL),
+     POLICY("member-placement-tag", TYPE_ALL,
+            "member-placement-tag value. Must be a non-empty string"),
+     OPERATOR, TEXT, .least = 1, WRONG("invalid_member_placement_tag_arg"), .policy_wins = true,
+     .is_not_compared = true,
+     PAGE(.group = "Replicas", .place = 7,
+          .help = "New replicas are spread over the values of this node tag.")},
     {ARGUMENT("x-consumer-timeout", TYPE_BOTH),
      POLICY("consumer-timeout", TYPE_ALL, "consumer timeout"), NUMBER(0, INT64_MAX),
      FIELD(ack_timeout_ms),
@@ -347,7 +354,7 @@ bool rule_check_policy(const struct argument_rule *rule, const struct table_valu
     case VALUE_TIME:
         return table_tag_is_integer(value->tag) && value->integer >= rule->least;
     case VALUE_TEXT:
-        return value->tag == 'S';
+        return value->tag == 'S' && (int64_t)value->bytes.len >= rule->least;
     case VALUE_WORD:
         return value->tag == 'S' && find_word(rule->words, value->bytes) >= 0;
     case VALUE_AGE:

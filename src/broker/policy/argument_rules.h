@@ -21,10 +21,10 @@ enum type_bit {
 
 enum rule_value {
     VALUE_ANY,
-    VALUE_NUMBER, /* a whole one from `least` to `most` */
-    VALUE_TIME,   /* ms from `least` on; arguments give ten years at most */
-    VALUE_AGE,    /* "7D": stream_parse_age */
-    VALUE_TEXT,
+    VALUE_NUMBER,    /* a whole one from `least` to `most` */
+    VALUE_TIME,      /* ms from `least` on; arguments give ten years at most */
+    VALUE_AGE,       /* "7D": stream_parse_age */
+    VALUE_TEXT,      /* of at least `least` bytes */
     VALUE_WORD,      /* one of `words` */
     VALUE_FLAG,      /* true or false */
     VALUE_RETENTION, /* ms, or a text with a time or a size: "2h", "500MB" */

@@ -40,6 +40,12 @@ static inline struct replicas *replicas_here(const struct broker_shard *here)
     return here->services[SERVICE_REPLICAS];
 }
 
+/* All shards have the same. Thread: any. */
+static inline const struct replicas_settings *replicas_settings_of(const struct node *node)
+{
+    return &replicas_here(node->brokers[CATALOG_SHARD])->settings;
+}
+
 static inline struct replicas *replicas_of(struct replica_host *host)
 {
     return CONTAINER_OF(host, struct replicas, host);

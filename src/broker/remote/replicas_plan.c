@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which nodes should have a copy of a queue: RabbitMQ's ha-* policies, and the size of a quorum queue's group. */
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/session/far.h"
 #include "broker/remote/replicas_internal.h"
+#include "broker/remote/zones.h"
 #include "broker/state/peers.h"
 #include "core/table.h"
 
@@ -121,15 +123,10 @@ static uint32_t stream_size(struct str arguments, struct str definition, uint32_
                      number_or(arguments, STR("x-initial-cluster-size"), otherwise));
 }
 
-static const struct replicas_settings *settings_of(const struct node *node)
-{
-    return &replicas_here(node->brokers[CATALOG_SHARD])->settings;
-}
-
 /* How many members a quorum queue or stream has asked for. */
 static uint32_t wanted_size(const struct node *node, struct str arguments, struct str definition)
 {
-    const struct replicas_settings *settings = settings_of(node);
+    const struct replicas_settings *settings = replicas_settings_of(node);
     uint32_t size =
         queue_arguments_type(arguments) == QUEUE_STREAM
             ? stream_size(arguments, definition, MAX(settings->size_hint, STREAM_GROWTH_SIZE))
@@ -183,12 +180,12 @@ static bool is_growing(const struct queue_record *queue, const struct replica_gr
 
 uint32_t replicas_size_hint(const struct node *node)
 {
-    return settings_of(node)->size_hint;
+    return replicas_settings_of(node)->size_hint;
 }
 
 bool replicas_expect_nodes(const struct node *node)
 {
-    return settings_of(node)->size_hint > 1;
+    return replicas_settings_of(node)->size_hint > 1;
 }
 
 bool replicas_are_missing(const struct node *node, struct policy_cache *policies,
@@ -196,7 +193,7 @@ bool replicas_are_missing(const struct node *node, struct policy_cache *policies
                           const struct replica_group *group)
 {
     return is_growing(queue, group) &&
-           group->count < count_places(node, settings_of(node)->size_hint) &&
+           group->count < count_places(node, replicas_settings_of(node)->size_hint) &&
            group->count < find_wanted_size(node, policies, view, queue->name, queue->arguments);
 }
 
@@ -207,6 +204,7 @@ struct plan {
     struct replica_group *next;
     const struct node *node;
     struct candidates candidates;
+    struct zones zones;
 };
 
 enum node_fitness { NODE_IS_READY, NODE_IS_DRAINED, NODE_IS_DOWN };
@@ -220,18 +218,76 @@ static enum node_fitness fitness(const struct plan *plan, uint32_t node)
     return host->events->is_drained(host, node) ? NODE_IS_DRAINED : NODE_IS_READY;
 }
 
-/* The fittest first. Each queue begins at another node, so that copies spread. */
-static void grow_to(struct plan *plan, uint32_t size, enum node_fitness worst, bool is_joining)
+/* The members that count for a zone. A mirror that is down does not, because it is being replaced. */
+static struct replica_group lasting_members(const struct plan *plan)
 {
+    struct replica_group lasting = *plan->next;
+
+    for (uint32_t i = 0; i < plan->next->count; i++)
+        if (plan->replica->queue->ref.type == QUEUE_CLASSIC &&
+            fitness(plan, plan->next->members[i].node) == NODE_IS_DOWN)
+            group_remove(&lasting, plan->next->members[i].node);
+    return lasting;
+}
+
+/* Finds a node in the zone with the fewest members, and there the fittest. Each queue begins at another node, so that copies
+ * spread. False: no node is fit enough. */
+static bool choose_node(const struct plan *plan, enum node_fitness worst, uint32_t *out)
+{
+    const struct replica_group lasting = lasting_members(plan);
     const struct candidates *candidates = &plan->candidates;
     uint64_t start = plan->replica->queue->ref.incarnation;
+    uint32_t best = UINT32_MAX;
 
-    for (enum node_fitness wanted = NODE_IS_READY; wanted <= worst; wanted++)
-        for (uint32_t i = 0; i < candidates->count && plan->next->count < size; i++) {
-            uint32_t node = candidates->nodes[(start + i) % candidates->count];
-            if (fitness(plan, node) == wanted)
-                (void)group_add(plan->next, node, is_joining);
+    for (uint32_t i = 0; i < candidates->count; i++) {
+        uint32_t node = candidates->nodes[(start + i) % candidates->count];
+        uint32_t rank;
+
+        if (group_find(plan->next, node) || fitness(plan, node) > worst)
+            continue;
+        rank = zones_count_members(&plan->zones, &lasting, node) * (NODE_IS_DOWN + 1U) +
+               fitness(plan, node);
+        if (rank < best) {
+            best = rank;
+            *out = node;
         }
+    }
+    return best != UINT32_MAX;
+}
+
+static uint32_t count_down(const struct plan *plan)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < plan->next->count; i++)
+        count += fitness(plan, plan->next->members[i].node) == NODE_IS_DOWN;
+    return count;
+}
+
+static void warn_of_unknown_tag(const struct plan *plan)
+{
+    if (plan->zones.tag.len > 0 && plan->zones.count == 0)
+        log_warn_rarely("no node has the tag that member-placement-tag names, so replicas are not "
+                        "spread over zones. Set node_tags.NAME on each node",
+                        "queue='%.*s' tag='%.*s'", STR_ARG(plan->replica->queue->name),
+                        STR_ARG(plan->zones.tag));
+}
+
+/* A node that is down is preferred for its zone only while the other members still make a majority. */
+static void grow_to(struct plan *plan, uint32_t size, enum node_fitness worst, bool is_joining)
+{
+    uint32_t node;
+
+    size = MIN(size, MIN(plan->candidates.count + 1, GROUP_MEMBERS_MAX));
+    while (plan->next->count < size) {
+        bool needs_running = worst == NODE_IS_DOWN && 2 * (count_down(plan) + 1) >= size;
+
+        if (!(needs_running && choose_node(plan, NODE_IS_DRAINED, &node)) &&
+            !choose_node(plan, worst, &node))
+            return;
+        (void)group_add(plan->next, node, is_joining);
+        warn_of_unknown_tag(plan);
+    }
 }
 
 enum member_state { MEMBER_IS_DOWN, MEMBER_IS_BEHIND, MEMBER_IS_IN_SYNC };
@@ -243,29 +299,81 @@ static enum member_state state_of(const struct plan *plan, const struct group_me
     return member->copy != 0 ? MEMBER_IS_IN_SYNC : MEMBER_IS_BEHIND;
 }
 
+/* Finds the mirror that is missed least: one in the zone with the most members, there one that is behind, and then the
+ * youngest. Mirrors that are down are left out. Returns NULL if there is no other. */
+static const struct group_member *choose_spare(const struct plan *plan)
+{
+    const struct replica_group lasting = lasting_members(plan);
+    const struct group_member *spare = NULL;
+    uint32_t best = 0;
+
+    for (uint32_t i = 0; i < plan->next->count; i++) {
+        const struct group_member *member = &plan->next->members[i];
+        enum member_state state = state_of(plan, member);
+        uint32_t rank = 2 * zones_count_members(&plan->zones, &lasting, member->node) +
+                        (state == MEMBER_IS_BEHIND);
+
+        if (member->node != plan->next->leader && state != MEMBER_IS_DOWN && rank >= best) {
+            best = rank;
+            spare = member;
+        }
+    }
+    return spare;
+}
+
+/* Restarts make mirrors move, so a zone that has lost its mirror in this way must get one again. */
+static void add_in_emptier_zone(struct plan *plan)
+{
+    const struct replica_group lasting = lasting_members(plan);
+    const struct group_member *spare = choose_spare(plan);
+    uint32_t node;
+
+    if (spare && choose_node(plan, NODE_IS_READY, &node) &&
+        zones_count_members(&plan->zones, &lasting, node) + 1 <
+            zones_count_members(&plan->zones, &lasting, spare->node))
+        (void)group_add(plan->next, node, false);
+}
+
+static uint32_t count_in_state(const struct plan *plan, enum member_state state)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < plan->next->count; i++)
+        count += state_of(plan, &plan->next->members[i]) == state;
+    return count;
+}
+
+/* A mirror in sync stays until `size` others are in sync. */
+static void remove_spares(struct plan *plan, uint32_t size)
+{
+    const struct group_member *spare;
+
+    while (plan->next->count > size + count_down(plan) && (spare = choose_spare(plan)) &&
+           (spare->copy == 0 || count_in_state(plan, MEMBER_IS_IN_SYNC) > size))
+        group_remove(plan->next, spare->node);
+}
+
 /* The youngest first. */
-static void shrink_to(struct plan *plan, uint32_t size, enum member_state state)
+static void remove_down(struct plan *plan, uint32_t size)
 {
     struct replica_group *next = plan->next;
 
     for (uint32_t i = next->count; i-- > 0 && next->count > size;)
-        if (next->members[i].node != next->leader && state_of(plan, &next->members[i]) == state)
+        if (next->members[i].node != next->leader &&
+            state_of(plan, &next->members[i]) == MEMBER_IS_DOWN)
             group_remove(next, next->members[i].node);
 }
 
 /* Another node takes the place of one that is down. That one keeps its copy until the new one is in sync. */
 static void plan_exactly(struct plan *plan, uint32_t size)
 {
-    uint32_t down = 0;
-
     size = MIN(size, GROUP_MEMBERS_MAX);
-    for (uint32_t i = 0; i < plan->next->count; i++)
-        down += state_of(plan, &plan->next->members[i]) == MEMBER_IS_DOWN;
-    grow_to(plan, size + down, NODE_IS_DRAINED, false);
-    shrink_to(plan, size + down, MEMBER_IS_BEHIND);
-    shrink_to(plan, size + down, MEMBER_IS_IN_SYNC);
+    grow_to(plan, size + count_down(plan), NODE_IS_DRAINED, false);
+    if (plan->zones.count > 0 && plan->next->count == size + count_down(plan))
+        add_in_emptier_zone(plan);
+    remove_spares(plan, size);
     if (group_in_sync_count(plan->next) >= size)
-        shrink_to(plan, size, MEMBER_IS_DOWN);
+        remove_down(plan, size);
 }
 
 static bool is_listed(const struct plan *plan, struct str names, uint32_t node)
@@ -351,6 +459,7 @@ void replicas_plan(struct replica *replica, struct replica_group *next)
     if (!record)
         return;
     find_candidates(here->node, &plan.candidates);
+    zones_read(here->node, &here->policies, view, record, &plan.zones);
     definition = find_definition(&here->policies, view, queue->name, queue->ref.type);
     if (queue->ref.type == QUEUE_STREAM)
         plan_stream(&plan, record->arguments, definition);

@@ -15,6 +15,7 @@ struct replicas_settings {
     uint32_t target_group_size;  /* ... to so many members */
     uint32_t sync_batch;         /* struct replica_policy */
     uint64_t sync_bytes_per_s;   /* likewise */
+    const char *placement_tag;   /* zones.h; NULL: none */
     uint32_t size_hint;          /* nodes that the cluster will have; 0: not known */
 };
 #define REPLICAS_SETTINGS_DEFAULT                                                                  \

@@ -202,7 +202,11 @@ static void put_endpoint(struct writer *w, struct str host, struct str port,
 
 void peer_facts_read(const struct setting *setting, struct peer_facts *out)
 {
+    struct table_value tags;
+
     *out = (struct peer_facts){.name = setting->name};
+    if (table_find(setting->value, STR("tags"), &tags) && tags.tag == 'F')
+        out->tags = tags.bytes;
     if (!table_find_longstr(setting->value, STR("host"), &out->host))
         out->host = STR("");
     out->port = (uint16_t)table_number(setting->value, STR("port"));
@@ -257,8 +261,8 @@ bool peer_is_witness(const struct node *node, uint32_t home)
 
 struct str peer_facts_write(const struct peer_facts *facts)
 {
-    size_t size =
-        facts->host.len + facts->streams.plain.host.len + facts->streams.tls.host.len + 340;
+    size_t size = facts->host.len + facts->streams.plain.host.len + facts->streams.tls.host.len +
+                  facts->tags.len + 360;
     struct writer w = writer_of(mem_alloc(size), size);
 
     table_put_longstr(&w, STR("host"), facts->host);
@@ -272,6 +276,8 @@ struct str peer_facts_write(const struct peer_facts *facts)
     table_put_i64(&w, STR("lowest_heard"), facts->lowest_heard);
     put_endpoint(&w, STR("stream_host"), STR("stream_port"), facts->streams.plain);
     put_endpoint(&w, STR("stream_tls_host"), STR("stream_tls_port"), facts->streams.tls);
+    if (facts->tags.len > 0)
+        table_put(&w, STR("tags"), &(struct table_value){.tag = 'F', .bytes = facts->tags});
     BUG_ON(w.failed, "facts of a node do not fit in %zu bytes", size);
     return str_of(w.start, writer_len(&w));
 }

@@ -36,6 +36,7 @@ struct peer_facts {
     bool is_drained; /* under maintenance: it gets no new queues */
     bool is_ram;     /* as it was added: a word for listings */
     bool is_witness; /* it only votes: no queue or replica is placed there */
+    struct str tags; /* a table: its node_tags.*; releases before 0.12.0 state none */
     struct stream_endpoints streams;
     uint32_t version; /* of the protocol between nodes; 0: not stated (peer_versions.h) */
     enum compatibility_level level; /* as it is configured there */

@@ -2,11 +2,13 @@
 /* A running node changes the list of nodes: it admits, dismisses and forgets others. */
 #include "server/cluster/cluster_tasks_internal.h"
 
+#include "admin/json/json.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "broker/metadata/agreed.h"
 #include "broker/state/peer_versions.h"
+#include "server/settings/cluster_settings.h"
 
 #include <string.h>
 #include <sys/random.h>
@@ -257,6 +259,18 @@ static int check_way_back(const struct errand *errand, const char *name, uint16_
     return errand_check_reach(errand, &joiner);
 }
 
+/* Queues grow as soon as the new node can be reached, which is before it has stated its tags itself. That also repairs
+ * tags that cannot be read here. */
+static struct str read_tags(const struct errand *errand, uint8_t room[TAGS_BYTES_MAX])
+{
+    const json_t *tags = json_object_get(errand->order, "tags");
+    struct writer table = writer_of(room, TAGS_BYTES_MAX);
+
+    if (!json_is_object(tags) || json_write_table(tags, &table) != 0)
+        return STR("");
+    return str_of(room, writer_len(&table));
+}
+
 int task_admit(const struct errand *errand)
 {
     json_int_t port = json_integer_value(json_object_get(errand->order, "port"));
@@ -266,6 +280,7 @@ int task_admit(const struct errand *errand)
                                .is_witness = strcmp(errand_text(errand, "type"), "witness") == 0};
     char error[MEMBER_ERROR_MAX] = "";
     char name[NODE_NAME_MAX];
+    uint8_t tags[TAGS_BYTES_MAX];
     struct roll_node before;
     int rc;
 
@@ -286,6 +301,7 @@ int task_admit(const struct errand *errand)
                               errand_own_name(errand), error);
     facts.name = str_from_c(name);
     facts.home = new_home();
+    facts.tags = read_tags(errand, tags);
     facts.level = compatibility_from_number(
         (uint64_t)json_integer_value(json_object_get(errand->order, "level")));
     if (find_peer(errand->node, name, &before)) {

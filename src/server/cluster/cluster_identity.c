@@ -36,6 +36,7 @@ static int put_own_node(struct cluster_life *life, struct node *node, bool is_ra
         .home = node->home,
         .is_ram = is_ram,
         .is_witness = node->settings.is_witness,
+        .tags = node->settings.tags,
         .version = PEER_VERSION_OWN,
         .level = node->settings.level,
     };

@@ -2,6 +2,7 @@
 /* A stopped node joins or leaves a cluster by asking a running one. */
 #include "server/cluster/cluster_tasks_internal.h"
 
+#include "admin/json/json.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -93,12 +94,13 @@ static int ask_roll(const struct errand *errand, const char *name, struct roll *
 
 static json_t *describe_self(const struct cluster_life *life, const char *type, bool is_new)
 {
-    return json_pack("{s:s, s:s, s:i, s:s, s:b, s:b, s:b, s:i, s:i}", "name", life_name(life),
+    return json_pack("{s:s, s:s, s:i, s:s, s:b, s:b, s:b, s:i, s:i, s:o}", "name", life_name(life),
                      "host", life_host(life), "port", door_port(life->door), "type",
                      life->configuration->settings.node.is_witness ? "witness" : type, "is_new",
                      is_new, "external_etcd", life_has_external_etcd(life), "by_discovery",
                      life->seeking != SEEKING_NOT, "version", PEER_VERSION_OWN, "level",
-                     (int)life->configuration->settings.node.level);
+                     (int)life->configuration->settings.node.level, "tags",
+                     json_of_table(life->configuration->settings.node.tags));
 }
 
 int life_ask_admission(const struct cluster_life *life, const char *name, const char *type,

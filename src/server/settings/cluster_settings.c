@@ -9,7 +9,6 @@
 
 #include <string.h>
 
-#define TAGS_BYTES_MAX 4096U
 #define FORMATION "cluster_formation."
 #define SERVICE_ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount/"
 #define REQUEST_MS 5000U

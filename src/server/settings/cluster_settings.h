@@ -5,6 +5,9 @@
 
 #include "server/settings/settings.h"
 
+/* Of node_tags.* or cluster_tags.*, as a table. */
+#define TAGS_BYTES_MAX 4096U
+
 extern const struct discovery_settings formation_defaults;
 
 /* ERR_USAGE: `errors` has got a line for each mistake. */

@@ -229,6 +229,8 @@ const struct setting_key setting_keys[] = {
     TERMS("classic_queue.*", "rabbit.classic_queue_*"),
     WORKS("quorum_queue.initial_cluster_size", SETTING_NUMBER32, replicas.initial_group_size, 1,
           UINT32_MAX, .term = "rabbit.quorum_cluster_size"),
+    WORKS("quorum_queue.member_placement_tag", SETTING_TEXT, replicas.placement_tag, 0, 0,
+          .term = "rabbit.quorum_queue_member_placement_tag"),
     TERMS(RECONCILIATION "*", "rabbit.quorum_membership_reconciliation_*"),
     WORKS(RECONCILIATION "enabled", SETTING_BOOL, replicas.reconciles, 0, 0),
     WORKS(RECONCILIATION "target_group_size", SETTING_NUMBER32, replicas.target_group_size, 1,

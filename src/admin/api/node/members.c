@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "admin/jobs/orders.h"
 #include "admin/views/stream_copies.h"
+#include "broker/remote/zones.h"
 #include "broker/state/peers.h"
 
 static struct str body_text(const struct request *request, const char *name)
@@ -51,6 +52,7 @@ static bool read_membership(struct request *request, struct orders *orders)
 
 struct status {
     struct copies copies;
+    struct zones zones;
     bool has_progress;
     struct member_progress progress[GROUP_MEMBERS_MAX];
 };
@@ -81,11 +83,15 @@ static json_t *describe_as_raft(const struct status *status, uint32_t i, struct 
 {
     const struct copies *copies = &status->copies;
     bool is_known = status->has_progress && copies->is_online[i];
-    json_t *row = json_pack("{s:o, s:s}", "Node Name", json_of_text(name), "Raft State",
-                            leads(copies, i)       ? "leader"
-                            : copies->is_online[i] ? "follower"
-                                                   : "noproc");
+    json_t *row = json_pack("{s:o}", "Node Name", json_of_text(name));
 
+    if (status->zones.tag.len > 0)
+        json_object_set_new(
+            row, "AZ", json_of_text(zones_name(&status->zones, copies->group.members[i].node)));
+    json_object_set_new(row, "Raft State",
+                        json_string(leads(copies, i)       ? "leader"
+                                    : copies->is_online[i] ? "follower"
+                                                           : "noproc"));
     if (copies->group.revision != 0)
         json_object_set_new(
             row, "Membership",
@@ -96,6 +102,19 @@ static json_t *describe_as_raft(const struct status *status, uint32_t i, struct 
     json_object_set_new(row, "Term", position(is_known, copies->group.epoch));
     json_object_set_new(row, "Machine Version", position(false, 0));
     return row;
+}
+
+/* Under a pin. `out` stays as it is if the queue is gone. */
+static void read_zones(const struct request *request, struct zones *out)
+{
+    const struct vhost *vhost = catalog_find_vhost(request->node->catalog, request->names[0]);
+    const struct vhost_view *view = vhost ? catalog_view(vhost) : NULL;
+    const struct queue_record *record = view ? view_find_queue(view, request->names[1]) : NULL;
+    struct policy_cache policies = {0};
+
+    if (record)
+        zones_read(request->node, &policies, view, record, out);
+    policy_cache_fini(&policies);
 }
 
 static void answer_status(struct request *request, const char *if_classic,
@@ -111,6 +130,7 @@ static void answer_status(struct request *request, const char *if_classic,
                                                  request->names[1], group, status.progress);
     request_answer(request, json_array());
     reclaim_pin(request->node->reclaim, &pin);
+    read_zones(request, &status.zones);
     for (uint32_t i = 0; i < group->count; i++) {
         struct str name = home_name(request->node, group->members[i].node);
         if (name.data)
@@ -233,27 +253,49 @@ static void choose(const struct visited_queue *queue, void *context)
         orders_add(&all->orders, &order, &queue->copies);
 }
 
-/* Each queue begins at another node, so that copies spread. */
+/* Finds a node that is no member, in the zone with the fewest members. Each queue begins at another node, so that copies
+ * spread. False: all `count` nodes are members. */
+static bool choose_node(const uint32_t *nodes, uint32_t count, uint64_t start,
+                        const struct zones *zones, const struct replica_group *group, uint32_t *out)
+{
+    uint32_t fewest = UINT32_MAX;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t node = nodes[(start + i) % count];
+        uint32_t members = zones_count_members(zones, group, node);
+
+        if (members < fewest && !group_find(group, node)) {
+            fewest = members;
+            *out = node;
+        }
+    }
+    return fewest != UINT32_MAX;
+}
+
 static void choose_up_to_size(const struct visited_queue *queue, void *context)
 {
     struct resizing *all = context;
-    const struct replica_group *group = &queue->copies.group;
+    struct replica_group group = queue->copies.group;
     struct replica_order order = {ORDER_ADD_MEMBER, queue->vhost->name, queue->record->name, 0};
     uint32_t nodes[PEERS_MAX + 1];
     uint32_t count = 0;
     struct peer_facts facts;
     struct hamt_iter iter;
+    struct zones zones;
 
-    if (queue->record->ref.type != QUEUE_QUORUM || (all->only_even && group->count % 2 != 0))
+    if (queue->record->ref.type != QUEUE_QUORUM || (all->only_even && group.count % 2 != 0))
         return;
+    zones_read(all->here, queue->policies, queue->view, queue->record, &zones);
     peers_iter_init(&iter, all->here);
     while (peer_next(&iter, &facts) && count < ARRAY_LEN(nodes))
         if (!facts.is_witness && home_is_online(all->here, facts.home) &&
-            !group_find(group, facts.home))
+            !group_find(&group, facts.home))
             nodes[count++] = facts.home;
-    for (uint32_t i = 0; i < count && group->count + i < all->size; i++) {
-        order.node = nodes[(queue->record->ref.incarnation + i) % count];
+    while (group.count < all->size &&
+           choose_node(nodes, count, queue->record->ref.incarnation, &zones, &group, &order.node)) {
         orders_add(&all->orders, &order, &queue->copies);
+        if (!group_add(&group, order.node, true))
+            return; /* the order fails, and tells the operator that the group is full */
     }
 }
 
