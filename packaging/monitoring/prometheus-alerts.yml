@@ -67,6 +67,14 @@ groups:
           summary: "{{ $value }} replicas of the queues that {{ $labels.instance }} leads are down or behind."
           description: "Run `rabbitmq-queues check_if_node_is_quorum_critical` before you stop a node."
 
+      - alert: TokkiMQReplicasMissing
+        expr: tokkimq_replicated_queues_degraded > 0 and tokkimq_replicas_out_of_sync == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} queues that {{ $labels.instance }} leads have fewer replicas than they asked for."
+          description: "`/api/degraded-queues` names them. Add replicas with `rabbitmq-queues grow_to_count` or `rabbitmq-streams add_replica`."
+
       - alert: TokkiMQUnsyncedElection
         expr: increase(tokkimq_queue_unsynced_elections_total[1h]) > 0
         labels: {severity: critical}

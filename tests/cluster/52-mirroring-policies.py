@@ -32,6 +32,7 @@ def older_messages_are_sent_on_request():
     mirror(a, "manual", sync_batch_size=7)
     shows(a, "manual.tool", slave_nodes="bc", synchronised_slave_nodes="")
     behind = {"vhost": "/", "name": "manual.tool", "available": True, "down": [], "out_of_sync": [b.name, c.name]}
+    behind["missing_replicas"] = 0
 
     def degraded():
         rows = Api(c.http_port()).get("/degraded-queues")

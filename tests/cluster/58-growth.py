@@ -62,7 +62,7 @@ def they_grow_when_a_node_arrives():
     await_in_sync(early="ab", shrunk="ab", five="ab", log="ab")
     assert "defined" not in a.queues()
     tool(a, "queues", "delete_member", "shrunk", b.name)
-    until(lambda: degraded() == 3, "three degraded queues")
+    until(lambda: degraded() == 4, "four degraded queues")
 
 
 @check
@@ -70,7 +70,7 @@ def the_definitions_are_imported_with_the_third_node():
     add(c)
     until(lambda: "defined" in a.ctl("list_bindings", "source_name", "destination_name").partition("orders")[2])
     await_in_sync(defined="abc", early="abc", five="abc", log="abc")
-    until(lambda: degraded() == 0)
+    until(lambda: degraded() == 1, "that only the shrunk queue is degraded")
     until(lambda: "feed" in a.ctl("list_parameters"), "the shovel")
 
 

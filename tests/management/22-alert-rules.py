@@ -27,6 +27,7 @@ CAUSES = {
     "EtcdVoterMissing": ("tokkimq_etcd_voters_missing", STEP, 5),
     "QueuesUnavailable": ("tokkimq_replicated_queues_unavailable", STEP, 1),
     "ReplicasOutOfSync": ("tokkimq_replicas_out_of_sync", STEP, 15),
+    "ReplicasMissing": ("tokkimq_replicated_queues_degraded", STEP, 15),
     "UnsyncedElection": ("tokkimq_queue_unsynced_elections_total", STEP, 0),
     "MessagesRescued": ("tokkimq_queue_messages_rescued_total", STEP, 0),
     "MessagesUnreadable": ("tokkimq_messages_set_aside_total", STEP, 0),

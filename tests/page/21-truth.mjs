@@ -108,6 +108,22 @@ check("what needs attention, the worst first", async ({ open, api }) => {
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
+check("a queue with too few replicas is shown as degraded everywhere", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/short", { durable: true, arguments: { "x-queue-type": "quorum" } });
+  const page = await open();
+  const lacking = (queue) => (queue.name === "short" ? { ...queue, missing_replicas: 2 } : queue);
+  await amend(page, "degraded-queues", () => [lacking({ vhost: "/", name: "short", available: true, down: [], out_of_sync: [] })]);
+  await amend(page, "queues/%2F/short?*", lacking);
+  await page.goto("/");
+  await page.getByText("short has too few replicas").waitFor();
+  await page.goto("/#/queues?view=unhealthy");
+  assert.equal(await words(section(page, "Unhealthy queues").locator("tbody")), "short / too few replicas");
+  await page.getByRole("link", { name: "short" }).click();
+  await page.getByText("2 replicas are missing.").waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  await api("DELETE", "queues/%2F/short");
+});
+
 check("what could not be checked needs attention, and a queue is named with its virtual host", async ({ open, api, atEnd }) => {
   await api("PUT", "vhosts/second", {});
   atEnd(() => api("DELETE", "vhosts/second"));

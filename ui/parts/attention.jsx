@@ -109,6 +109,8 @@ function replicaTroubles(degraded, nameOf) {
       (n) => t("{n} queues have a replica down", { n }), t("Redundancy is reduced until {nodes} {n:is|are} back.", nodes("down"))),
     ...row("replica", serving.filter(({ out_of_sync: behind }) => behind.length), (queue) => t("{queue} has a replica out of sync", { queue }),
       (n) => t("{n} queues have a replica out of sync", { n }), t("The {n:replica|replicas} on {nodes} {n:does|do} not have all messages yet.", nodes("out_of_sync"))),
+    ...row("replica", serving.filter(({ missing_replicas: missing }) => missing), (queue) => t("{queue} has too few replicas", { queue }),
+      (n) => t("{n} queues have too few replicas", { n }), t("Redundancy is reduced until replicas are added.")),
   ];
 }
 

@@ -11,7 +11,8 @@ const MOST = 100;
 
 function State({ queue }) {
   if (!queue.available) return <Chip kind="need">{t("unavailable")}</Chip>;
-  return <Chip kind="watch">{queue.down.length ? t("a replica is down") : t("not in sync")}</Chip>;
+  if (queue.down.length) return <Chip kind="watch">{t("a replica is down")}</Chip>;
+  return <Chip kind="watch">{queue.out_of_sync.length ? t("not in sync") : t("too few replicas")}</Chip>;
 }
 
 // Props: title, empty (what to say without rows), takes(row)

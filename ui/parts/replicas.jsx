@@ -17,7 +17,8 @@ export function replicaTrouble(queue) {
   const all = queue.members || queue.recoverable_slaves || [];
   const online = queue.online || queue.slave_nodes || [];
   if (online.length < all.length) return <Chip kind="watch">{t("a replica is down")}</Chip>;
-  return (queue.synchronised_slave_nodes || online).length < online.length ? <Chip kind="watch">{t("not in sync")}</Chip> : null;
+  if ((queue.synchronised_slave_nodes || online).length < online.length) return <Chip kind="watch">{t("not in sync")}</Chip>;
+  return queue.missing_replicas ? <Chip kind="watch">{t("too few replicas")}</Chip> : null;
 }
 
 // For the top of a queue's page, since the table of replicas stands far below.
@@ -30,6 +31,9 @@ export function ReplicaWarning({ queue, replicas }) {
     return warn("need", t("This queue is unavailable."), t("Publishing and consuming resume when the nodes that are down are back."));
   }
   if (down.length) return warn("watch", t("{n:A replica is|{n} replicas are} down.", named(down)), t("Redundancy is reduced until {nodes} {n:is|are} back.", named(down)));
+  if (!behind.length && queue.missing_replicas) {
+    return warn("watch", t("{n:A replica is|{n} replicas are} missing.", { n: queue.missing_replicas }), t("Redundancy is reduced until replicas are added."));
+  }
   if (!behind.length) return null;
   return warn("watch", t("{n:A replica is|{n} replicas are} out of sync.", named(behind)), t("The {n:replica|replicas} on {nodes} {n:does|do} not have all messages yet.", named(behind)));
 }

@@ -361,7 +361,7 @@ const struct metric metrics[] = {
     OURS("replicated_queues_unavailable", "gauge", unavailable_queues,
          "Replicated queues without a leader or a majority, as this node sees it"),
     OURS("replicated_queues_degraded", "gauge", degraded_queues,
-         "Queues led by this node with a member that is down or not in sync"),
+         "Queues led by this node with a member that is down, not in sync or missing"),
     OURS("replicas_out_of_sync", "gauge", unsynced_replicas,
          "Members of the queues led by this node that are down or not in sync"),
     OURS("etcd_voters_online", "gauge", etcd_voters_online,

@@ -70,7 +70,7 @@ void copies_read(const struct node *node, struct policy_cache *policies,
         out->kind = COPIES_MIRRORED;
     for (uint32_t i = 0; i < out->group.count; i++)
         out->is_online[i] = home_is_online(node, out->group.members[i].node);
-    out->lacks_members = replicas_are_missing(node, policies, view, record, &out->group);
+    out->missing = replicas_count_missing(node, policies, view, record, &out->group);
     out->has_leader = home_is_online(node, home) && group_copy_of(&out->group, home) != 0 &&
                       (!queue || home != node->home || queue->group.leader_run == node->run);
 }
@@ -106,6 +106,14 @@ static bool is_in_minority(const struct copies *copies)
 bool copies_serve(const struct copies *copies)
 {
     return copies->has_leader && !is_in_minority(copies);
+}
+
+bool copies_are_whole(const struct copies *copies)
+{
+    for (uint32_t i = 0; i < copies->group.count; i++)
+        if (!copies_can_lead(copies, i))
+            return false;
+    return copies->missing == 0;
 }
 
 /* ---- columns ---- */
@@ -161,6 +169,8 @@ void row_add_copies(const struct request *request, json_t *row, const struct cop
                                         : "down");
     row_add_text(request, row, "leader",
                  is_quorum && copies->has_leader ? leader : str_of(NULL, 0));
+    if (copies->missing > 0)
+        row_add_number(request, row, "missing_replicas", copies->missing);
     for (const struct member_column *column = columns; column < columns + ARRAY_LEN(columns);
          column++)
         if (column->kind != copies->kind) {
@@ -234,15 +244,13 @@ static void count_trouble(const struct visited_queue *queue, void *context)
 {
     const struct copies *copies = &queue->copies;
     struct trouble_count *count = context;
-    uint32_t unsynced = 0;
 
     count->found.unavailable += copies->kind != COPIES_PLAIN && !copies_serve(copies);
     if (copies->group.leader != count->here)
         return;
     for (uint32_t i = 0; i < copies->group.count; i++)
-        unsynced += !copies_can_lead(copies, i);
-    count->found.degraded += unsynced > 0 || copies->lacks_members;
-    count->found.unsynced += unsynced;
+        count->found.unsynced += !copies_can_lead(copies, i);
+    count->found.degraded += !copies_are_whole(copies);
 }
 
 struct copies_trouble copies_count_trouble(const struct node *node)

@@ -14,7 +14,7 @@ struct copies {
     enum queue_type type;
     struct replica_group group;        /* revision 0: it has none, and its home is the one member */
     bool is_online[GROUP_MEMBERS_MAX]; /* by the member's index */
-    bool lacks_members;                /* it is still to grow (replicas_are_missing) */
+    uint32_t missing;                  /* members: replicas_count_missing */
     bool has_leader;                   /* in reach of this node */
 };
 
@@ -32,6 +32,9 @@ static inline bool copies_can_lead(const struct copies *copies, uint32_t i)
 }
 /* It has a leader, and a quorum queue has a majority. */
 bool copies_serve(const struct copies *copies);
+
+/* It has all the members that it has asked for, and each is online and in sync. */
+bool copies_are_whole(const struct copies *copies);
 
 /* Add type, node, state and the columns about members to a queue's row. Under a pin. */
 void row_add_copies(const struct request *request, json_t *row, const struct copies *copies,

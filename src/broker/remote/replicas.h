@@ -88,11 +88,11 @@ bool replicas_would_be_short(struct broker_shard *here, const struct vhost_view 
 uint32_t replicas_size_hint(const struct node *node);
 /* Does the size hint say that this node will not stay alone? Thread: any. */
 bool replicas_expect_nodes(const struct node *node);
-/* Does the queue lack members for which the cluster has nodes, or will have by its size hint? `group` may have
- * revision 0. Thread: any reader of the view. */
-bool replicas_are_missing(const struct node *node, struct policy_cache *policies,
-                          const struct vhost_view *view, const struct queue_record *queue,
-                          const struct replica_group *group);
+/* How many members the queue has asked for and lacks, although the cluster has nodes for them. A queue that is still to grow
+ * also counts the nodes of the size hint. `group` may have revision 0. Thread: any reader of the view. */
+uint32_t replicas_count_missing(const struct node *node, struct policy_cache *policies,
+                                const struct vhost_view *view, const struct queue_record *queue,
+                                const struct replica_group *group);
 
 /* ---- transactions (replicas_transaction.c) ---- */
 

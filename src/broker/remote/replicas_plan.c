@@ -188,13 +188,83 @@ bool replicas_expect_nodes(const struct node *node)
     return replicas_settings_of(node)->size_hint > 1;
 }
 
-bool replicas_are_missing(const struct node *node, struct policy_cache *policies,
-                          const struct vhost_view *view, const struct queue_record *queue,
-                          const struct replica_group *group)
+/* ---- queues that have too few members ---- */
+
+/* The size to which a quorum queue grows by its policy or arguments; else `otherwise`. */
+static uint32_t target_size(struct str arguments, struct str definition, uint32_t otherwise)
 {
-    return is_growing(queue, group) &&
-           group->count < count_places(node, replicas_settings_of(node)->size_hint) &&
-           group->count < find_wanted_size(node, policies, view, queue->name, queue->arguments);
+    return MAX(number_or(definition, STR("target-group-size"), otherwise),
+               number_or(arguments, STR("x-quorum-target-group-size"), 1));
+}
+
+static uint32_t configured_target_size(const struct node *node)
+{
+    const struct replicas_settings *settings = replicas_settings_of(node);
+
+    return settings->reconciles ? settings->target_group_size : 1;
+}
+
+static bool has_name(struct str names, struct str name)
+{
+    struct table_value value;
+    struct table_iter iter;
+
+    table_iter_init(&iter, names);
+    while (array_next(&iter, &value))
+        if (value.tag == 'S' && str_equals(value.bytes, name))
+            return true;
+    return false;
+}
+
+static uint32_t wanted_mirrors(const struct node *node, struct str definition)
+{
+    struct table_value names;
+    struct peer_facts facts;
+    struct hamt_iter iter;
+    uint32_t listed = 0;
+
+    if (says(definition, STR("ha-mode"), STR("all")))
+        return GROUP_MEMBERS_MAX;
+    if (!table_find(definition, STR("ha-params"), &names) || names.tag != 'A')
+        return number_or(definition, STR("ha-params"), 1);
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        listed += !facts.is_witness && has_name(names.bytes, facts.name);
+    return listed;
+}
+
+/* The policy key target-group-size replaces the initial size, so that an operator can make a smaller size the right one. */
+static uint32_t asked_size(const struct node *node, const struct queue_record *queue,
+                           struct str definition, bool grows)
+{
+    uint32_t initial;
+
+    if (queue->ref.type == QUEUE_CLASSIC)
+        return wanted_mirrors(node, definition);
+    initial = wanted_size(node, queue->arguments, definition);
+    if (queue->ref.type == QUEUE_STREAM)
+        return initial;
+    return MAX(grows ? initial : 1, target_size(queue->arguments, definition,
+                                                MAX(initial, configured_target_size(node))));
+}
+
+uint32_t replicas_count_missing(const struct node *node, struct policy_cache *policies,
+                                const struct vhost_view *view, const struct queue_record *queue,
+                                const struct replica_group *group)
+{
+    bool grows = is_growing(queue, group);
+    struct str definition;
+    uint32_t size;
+
+    if (queue->ref.type == QUEUE_CLASSIC && group->revision == 0)
+        return 0; /* no policy has mirrored it */
+    size = MIN(count_places(node, grows ? replicas_size_hint(node) : 0), GROUP_MEMBERS_MAX);
+    if (group->count >= size)
+        return 0;
+    definition = find_definition(policies, view, queue->name, queue->ref.type);
+    size = MIN(size, asked_size(node, queue, definition, grows));
+    free_definition(definition);
+    return size - MIN(size, group->count);
 }
 
 /* ---- plans ---- */
@@ -378,17 +448,9 @@ static void plan_exactly(struct plan *plan, uint32_t size)
 
 static bool is_listed(const struct plan *plan, struct str names, uint32_t node)
 {
-    struct table_value name;
     struct peer_facts facts;
-    struct table_iter iter;
 
-    if (!peer_find(plan->node, node, &facts))
-        return false;
-    table_iter_init(&iter, names);
-    while (array_next(&iter, &name))
-        if (name.tag == 'S' && str_equals(name.bytes, facts.name))
-            return true;
-    return false;
+    return peer_find(plan->node, node, &facts) && has_name(names, facts.name);
 }
 
 /* A leader that is not listed stays until a listed node is in sync. */
@@ -422,14 +484,9 @@ static void plan_mirrors(struct plan *plan, struct str definition)
 /* The first members count for the majority at once, also those that are down. */
 static void plan_quorum(struct plan *plan, struct str arguments, struct str definition)
 {
-    const struct replicas_settings *settings = &replicas_of(plan->replica->host)->settings;
-    uint32_t target = settings->reconciles ? settings->target_group_size : 1;
-
     if (plan->next->revision == 0 && replica_is_new(plan->replica))
         grow_to(plan, wanted_size(plan->node, arguments, definition), NODE_IS_DOWN, false);
-    grow_to(plan,
-            MAX(number_or(definition, STR("target-group-size"), target),
-                number_or(arguments, STR("x-quorum-target-group-size"), 1)),
+    grow_to(plan, target_size(arguments, definition, configured_target_size(plan->node)),
             NODE_IS_READY, true);
 }
 
