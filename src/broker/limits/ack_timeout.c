@@ -102,6 +102,11 @@ static void mark_used(struct consumer_timeout *timeout)
         timeout->is_used = true;
 }
 
+static void mark_source_used(const struct ledger_source *source, void *session)
+{
+    mark_used(find_consumer_timeout(session, source->queue, source->consumer));
+}
+
 static bool keep_if_used(void *context, struct id_slot slot)
 {
     struct consumer_timeout *timeout = slot.value;
@@ -114,6 +119,7 @@ static bool keep_if_used(void *context, struct id_slot slot)
     return is_used;
 }
 
+/* A rollback opens the deliveries again that a transaction has acknowledged, so those keep their timeouts. */
 static void forget_unused(struct session *session)
 {
     LIST_FOR_EACH (link, &session->subscriptions) {
@@ -126,6 +132,7 @@ static void forget_unused(struct session *session)
             mark_used(find_consumer_timeout(session, at.queue, at.consumer));
         while (ledger_next(&session->ledger, &at));
     }
+    ledger_visit_remembered(&session->ledger, mark_source_used, session);
     id_map_filter(&session->ack_watch.consumers, keep_if_used, NULL);
 }
 

@@ -88,7 +88,8 @@ int lease_by_name(struct session *session, struct str name, struct refusal *refu
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED, "unknown delivery tag %llu",
                       (unsigned long long)tag);
     map = &leases_of(session)->by_tag;
-    if (map->count > 2 * session->ledger.total + STALE_MAX)
+    /* A rollback may open the deliveries again that a transaction has acknowledged. */
+    if (!session->ledger.remembers && map->count > 2 * session->ledger.total + STALE_MAX)
         id_map_filter(map, is_open, &session->ledger);
     grant(session, map, tag, ms);
     return 0;
@@ -106,7 +107,7 @@ static bool is_running(void *session, struct id_slot slot)
 
 void lease_grant_queue(struct session *session, uint64_t incarnation, uint64_t ms)
 {
-    if (session->ledger.total == 0)
+    if (session->ledger.total == 0 && !session->ledger.remembers)
         return;
     id_map_filter(&leases_of(session)->by_queue, is_running, session);
     grant(session, &session->leases->by_queue, incarnation, ms);

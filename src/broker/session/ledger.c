@@ -404,6 +404,20 @@ void ledger_forget(struct ledger *ledger)
     drop_settled(ledger);
 }
 
+void ledger_visit_remembered(const struct ledger *ledger,
+                             void (*fn)(const struct ledger_source *source, void *context),
+                             void *context)
+{
+    for (uint32_t i = 0; ledger->remembers && i < ledger->left + ledger->count; i++) {
+        const struct ledger_block *block = block_at(ledger, i - ledger->left);
+
+        if (!block->mix)
+            fn(&block->source, context);
+        for (uint32_t k = 0; block->mix && k < block->mix->source_count; k++)
+            fn(&block->mix->sources[k], context);
+    }
+}
+
 void ledger_fini(struct ledger *ledger)
 {
     BUG_ON(ledger->total > 0, "ledger freed with %llu deliveries",

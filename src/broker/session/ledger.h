@@ -78,6 +78,10 @@ void ledger_take_range(struct ledger *ledger, uint64_t tag, uint32_t count, ledg
 void ledger_remember(struct ledger *ledger);
 void ledger_restore(struct ledger *ledger, const struct ledger_run *run);
 void ledger_forget(struct ledger *ledger);
+/* Call `fn` at least once with the source of each delivery that may be put back. It may get other sources, too. */
+void ledger_visit_remembered(const struct ledger *ledger,
+                             void (*fn)(const struct ledger_source *source, void *context),
+                             void *context);
 
 /* The delivery with the lowest unacknowledged tag. There is one. */
 struct ledger_run ledger_lowest(const struct ledger *ledger);

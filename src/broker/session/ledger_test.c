@@ -295,6 +295,17 @@ static void settle_range(struct dice *dice)
         assert_false(m.deliveries[tag].open);
 }
 
+/* Clears the `count` of a run whose source this is. */
+static void find_source_of(const struct ledger_source *source, void *context)
+{
+    struct ledger_run *run = context;
+
+    if (queue_ref_equals(source->queue, run->queue) &&
+        source->consumer.slot == run->consumer.slot &&
+        source->consumer.generation == run->consumer.generation)
+        run->count = 0;
+}
+
 /* A transaction takes out what it likes, and tx.rollback puts all back, in any order. */
 static void roll_back(struct dice *dice)
 {
@@ -309,6 +320,11 @@ static void roll_back(struct dice *dice)
         if (dice_roll(dice, 10) == 0)
             add_some(dice);
         check();
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct ledger_run run = taken[i];
+        ledger_visit_remembered(&m.ledger, find_source_of, &run);
+        assert_int_equal(run.count, 0);
     }
     if (dice_roll(dice, 3) == 0) /* committed */
         count = 0;
