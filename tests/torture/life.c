@@ -130,9 +130,15 @@ static int recover(struct sim *sim, struct found_state *restoring)
     }
     if (rc == 0)
         rc = log_start(sim->log, &restoring->error);
-    if (rc == 0)
-        recovery_log_undone(&restoring->recovery, &sim->shards[0].stage);
-    return rc;
+    if (rc != 0)
+        return rc;
+    recovery_log_undone(&restoring->recovery, &sim->shards[0].stage);
+    /* As in broker/node/recover.c: a life that only delivers must not leave the last orderly stop as the log's end. */
+    if (log_was_clean(sim->log)) {
+        (void)stage_undo(&sim->shards[0].stage, restoring->recovery.last_transaction);
+        (void)stage_submit(&sim->shards[0].stage, true);
+    }
+    return 0;
 }
 
 static void free_found(struct found *found)
