@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/err.h"
 #include "broker/state/delayed_queue.h"
+#include "core/recovery/doubt.h"
 #include "core/stream/state.h"
 #include "core/table.h"
 
@@ -44,9 +45,11 @@ static int take_record(void *context, uint64_t id, const struct record_header *h
 static int replay(struct contents *contents, struct log_error *error)
 {
     struct recovery *recovery = &contents->recovery;
-    int rc = log_replay(contents->log, take_record, contents, error);
     uint64_t id;
+    int rc;
 
+    recovery_salvage_from(recovery, contents->log);
+    rc = log_replay(contents->log, take_record, contents, error);
     recovery_finish(recovery);
     while (rc == 0 && (rc = recovery_check(recovery, &id)) != 0 && recovery->recovers) {
         contents->lacks_records = true;

@@ -6,6 +6,7 @@
 #include "storage/format/format.h"
 
 #define BODY_FLAGS (MESSAGE_ONE_FRAME | MESSAGE_CHAINED)
+#define BODY_CHUNKS_AT 16U
 #define BODY_CRC_AT 20U
 #define PAGE_CRC_AT 20U
 
@@ -100,6 +101,15 @@ bool record_body_is_whole(const struct record_body *body)
     return checksum(body->start, size, BODY_CRC_AT) == body->crc;
 }
 
+int record_body_compare(const uint8_t *body, uint32_t size, uint32_t *difference)
+{
+    if (size < RECORD_BODY_FIXED ||
+        size != RECORD_BODY_FIXED + 8 * (uint64_t)load_u32(body + BODY_CHUNKS_AT) + load_u32(body))
+        return ERR_CORRUPT;
+    *difference = load_u32(body + BODY_CRC_AT) ^ checksum(body, size, BODY_CRC_AT);
+    return 0;
+}
+
 HOT int record_message_read(uint8_t kind, const uint8_t *payload, uint32_t size, bool is_checked,
                             struct record_body *out)
 {
@@ -123,12 +133,18 @@ void record_chunk_write(struct writer *w, const uint8_t *data, uint32_t n)
     writer_bytes(w, data, n);
 }
 
+uint32_t record_chunk_compare(const uint8_t *payload, uint32_t size)
+{
+    return load_u32(payload) ^
+           format_crc(UINT32_MAX, payload + RECORD_CHUNK_FIXED, size - RECORD_CHUNK_FIXED);
+}
+
 int record_chunk_read(const uint8_t *payload, uint32_t size, struct str *out)
 {
     if (size <= RECORD_CHUNK_FIXED)
         return ERR_CORRUPT;
     *out = str_of(payload + RECORD_CHUNK_FIXED, size - RECORD_CHUNK_FIXED);
-    return format_crc(UINT32_MAX, out->data, out->len) == load_u32(payload) ? 0 : ERR_CORRUPT;
+    return record_chunk_compare(payload, size) == 0 ? 0 : ERR_CORRUPT;
 }
 
 /* ---- pages ---- */
@@ -152,6 +168,11 @@ void record_page_write(struct writer *w, uint64_t incarnation, uint64_t first,
     }
     if (!w->failed)
         store_u32(start + PAGE_CRC_AT, checksum(start, (size_t)(w->pos - start), PAGE_CRC_AT));
+}
+
+uint32_t record_page_compare(const uint8_t *payload, uint32_t size)
+{
+    return load_u32(payload + PAGE_CRC_AT) ^ checksum(payload, size, PAGE_CRC_AT);
 }
 
 int record_page_read(const uint8_t *payload, uint32_t size, uint64_t incarnation, uint64_t first,

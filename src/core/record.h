@@ -249,6 +249,12 @@ void record_body_write(struct writer *w, const struct message *message);
 MUST_CHECK int record_body_read(struct cursor *in, struct record_body *out);
 bool record_body_is_whole(const struct record_body *body);
 
+/* For damaged records, each gives the stored checksum XOR the computed one. ERR_CORRUPT: the body's sizes do not add up to
+ * `size`. A chunk and a page have at least their fixed bytes. */
+MUST_CHECK int record_body_compare(const uint8_t *body, uint32_t size, uint32_t *difference);
+uint32_t record_chunk_compare(const uint8_t *payload, uint32_t size);
+uint32_t record_page_compare(const uint8_t *payload, uint32_t size);
+
 /* Parse the body in an ENQUEUE or BODY record. `is_checked`: the checksum of the part was right, so
  * that of the body is not checked. ERR_CORRUPT: it is damaged. */
 MUST_CHECK int record_message_read(uint8_t kind, const uint8_t *payload, uint32_t size,

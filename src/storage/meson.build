@@ -26,6 +26,7 @@ sources += files(
   'log/cold_segment.c',
   'log/erase.c',
   'log/format_file.c',
+  'log/last_write.c',
   'log/live_parts.c',
   'log/log.c',
   'log/log_read.c',
@@ -38,6 +39,7 @@ sources += files(
   'log/reserve.c',
   'log/room.c',
   'log/report.c',
+  'log/salvage.c',
   'log/segment.c',
   'log/segment_reader.c',
 )

@@ -12,6 +12,12 @@ def crc32c(data):
     return crc
 
 
+def overwrite(path, offset, data):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        file.write(data)
+
+
 def flip(path, offset, bits=1):
     """Changes these bits of one byte. A checksum can locate one bit, and never two."""
     with open(path, "r+b") as file:

@@ -90,7 +90,7 @@ static void begin(struct sim *sim, bool recovers)
     sim->has_flipped_bit = false;
 }
 
-static void write_all(struct sim *sim)
+void write_all(struct sim *sim)
 {
     mail_deliver_all(sim);
     for (uint16_t i = 0; i < sim->shard_count; i++)

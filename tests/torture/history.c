@@ -235,6 +235,8 @@ void history_run(uint64_t seed, bool is_verbose)
     }
     if (hits(&sim, 1, 4))
         bits_flip_each_kind(&sim);
+    if (hits(&sim, 1, 4))
+        damage_each_way(&sim);
     torture_counts.lives += sim.lives;
     disk_free(sim.disk);
     spill_fini(&sim);

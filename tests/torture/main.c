@@ -23,6 +23,11 @@ static void tell_of_lives(const struct torture_counts *counts)
         U(counts->repairs));
     printf("%llu bits flipped in the last batch; %llu checkpoints were lost\n",
            U(counts->last_batch_flips), U(counts->lost_checkpoints));
+    printf(
+        "%llu wrong bytes, stretches and lost segments cost %llu messages, and left %llu; two bits "
+        "in the last batch refused %llu starts, and %llu times the batch was copied\n",
+        U(counts->damages), U(counts->damage_lost), U(counts->damage_kept),
+        U(counts->last_writes_refused), U(counts->last_writes_kept));
 }
 
 static void tell_of_pages(const struct torture_counts *counts)

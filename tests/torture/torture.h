@@ -553,6 +553,12 @@ void no_room_end(struct sim *sim);
 enum flip_kind { FLIP_FORMAT, FLIP_CHECKPOINT, FLIP_SEGMENT, FLIP_COLD, FLIP_PAGE, FLIP_KINDS };
 /* After the last life. */
 void bits_flip_each_kind(struct sim *sim);
+/* All that is staged becomes durable. */
+void write_all(struct sim *sim);
+
+/* damage.c */
+/* After all else: one more life, and greater damage to copies of its disk. */
+void damage_each_way(struct sim *sim);
 
 /* catalog.c: what clients declare and delete. */
 /* x-max-priority of all queues of this name. */
@@ -614,6 +620,11 @@ struct torture_counts {
     uint64_t flips[FLIP_KINDS];
     uint64_t last_batch_flips;
     uint64_t lost_checkpoints;
+    uint64_t damages;
+    uint64_t damage_lost;         /* messages that they cost ... */
+    uint64_t damage_kept;         /* ... and left */
+    uint64_t last_writes_refused; /* with two flipped bits */
+    uint64_t last_writes_kept;
     uint64_t repairs; /* of those, what a start has met */
     uint64_t checkpoints;
     uint64_t shared;

@@ -15,6 +15,8 @@
 #include "broker/metadata/slots.h"
 #include "broker/node/life.h"
 #include "core/catalog/replicated.h"
+#include "core/recovery/doubt.h"
+#include "core/recovery/dropped_write.h"
 #include "core/recovery/mend.h"
 #include "core/recovery/restore.h"
 #include "core/stream/stream.h"
@@ -382,6 +384,25 @@ static void report_queues(const struct node *node)
         }
 }
 
+static void report_dropped_write(struct recover *recover)
+{
+    const struct node *node = recover->node;
+
+    recovery_count_dropped(&recover->recovery, node->log);
+    for (uint16_t i = 0; i < node->shards->count; i++)
+        for (uint32_t slot = 0; slot < atomic_load(&node->slots[i].used); slot++) {
+            const struct queue *queue = queue_table_get(node->brokers[i]->queues.table, slot);
+            const struct recovered_queue *model =
+                queue ? recovery_find(&recover->recovery, queue->ref.incarnation) : NULL;
+
+            if (model && model->dropped > 0)
+                log_warn("messages are dropped with the incomplete last write of the message "
+                         "store. They were not confirmed, unless the disk has damaged that write",
+                         "of=\"%s\" messages=%llu", mend_title_of(queue).text,
+                         (unsigned long long)model->dropped);
+        }
+}
+
 /* A lost record leaves no trace either if it deleted a user or took a permission away. */
 static void report_definitions(const struct node *node)
 {
@@ -427,6 +448,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
 
     recovery_init(&recover.recovery);
     recover.recovery.recovers = log_recovers(node->log);
+    recover.recovery.adopts = !node->agreed; /* else the cluster knows the queue */
+    recovery_salvage_from(&recover.recovery, node->log);
     rc = replay(&recover);
     if (rc == 0 && has_gone_back(check, &recover.recovery.applied)) {
         catalog_emit(recover.recovery.catalog, check_kept, &recover);
@@ -446,6 +469,8 @@ int node_recover_checked(struct node *node, const struct metadata_check *check,
         report_definitions(node);
     if (rc == 0 && log_report_name(node->log))
         report_queues(node);
+    if (rc == 0)
+        report_dropped_write(&recover);
     shard_current = NULL;
     if (rc == 0) {
         recovery_log_undone(&recover.recovery, &node->brokers[CATALOG_SHARD]->stage);

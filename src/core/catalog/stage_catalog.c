@@ -15,6 +15,8 @@ lsn_t stage_catalog(struct stage *stage, const struct catalog_command *command)
 
     catalog_command_encode(command, &w);
     BUG_ON(w.failed, "catalog command of kind %u for the log", command->kind);
+    if (command->kind == CATALOG_QUEUE_DECLARE)
+        log_note_vital(stage->stream->log);
     stage->is_urgent = true;
     return stage->stream->last;
 }

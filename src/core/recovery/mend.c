@@ -2,13 +2,18 @@
 /* --recover: catalog records whose predecessors were lost, and what is known of queues. */
 #include "core/recovery/mend.h"
 
+#include "base/err.h"
 #include "core/queue/model/queue.h"
+#include "core/stream/state.h"
+#include "core/table.h"
 
 #include <stdio.h>
 
 /* How far a number that is made up here lies above all that were seen: records behind the damage carry numbers
  * in between. */
 #define NUMBERS_APART (UINT64_C(1) << 36)
+/* The name of an adopted queue fits, and so does its one argument. */
+#define ADOPTED_TEXT_MAX 40U
 
 void mend_note_queues(struct recovery *recovery, const struct catalog_command *command)
 {
@@ -28,16 +33,21 @@ static enum catalog_status apply(struct recovery *recovery, const struct catalog
 
 /* ---- what was lost ---- */
 
-static int add_vhost(struct recovery *recovery, const struct catalog_command *command)
+static void make_vhost(struct recovery *recovery, struct str name)
 {
     struct catalog_command add = {
         .version = CATALOG_COMMAND_VERSION,
         .kind = CATALOG_VHOST_ADD,
-        .vhost = command->vhost,
+        .vhost = name,
         .vhost_add.incarnation = catalog_last_incarnation(recovery->catalog) + NUMBERS_APART,
     };
 
     (void)apply(recovery, &add);
+}
+
+static int add_vhost(struct recovery *recovery, const struct catalog_command *command)
+{
+    make_vhost(recovery, command->vhost);
     (void)apply(recovery, command);
     return recovery_bad(recovery, "the record of vhost '%.*s' is lost: the vhost was created again",
                         STR_ARG(command->vhost));
@@ -196,9 +206,84 @@ static size_t count_messages(const struct recovery *recovery, const struct recov
     return messages;
 }
 
+/* Without damage, a queue that the catalog lacks was deleted with its vhost, and must not come back. */
+static bool may_adopt(const struct recovery *recovery)
+{
+    return recovery->adopts && log_has_dropped(recovery->log);
+}
+
+static void declare_adopted(struct recovery *recovery, uint64_t incarnation, const char *name,
+                            struct str arguments)
+{
+    const struct catalog_command declare = {
+        .version = CATALOG_COMMAND_VERSION,
+        .kind = CATALOG_QUEUE_DECLARE,
+        .vhost = STR(ADOPTING_VHOST),
+        .queue_declare = {.name = str_from_c(name),
+                          .incarnation = incarnation,
+                          .durable = true,
+                          .arguments = arguments},
+    };
+
+    make_vhost(recovery, declare.vhost);
+    (void)apply(recovery, &declare);
+}
+
+/* Each lane becomes a priority, also one whose messages wait for their time. */
+static int adopt_queue(struct recovery *recovery, const struct recovered_queue *queue,
+                       size_t messages)
+{
+    uint8_t arguments[ADOPTED_TEXT_MAX];
+    struct writer w = writer_of(arguments, sizeof arguments);
+    char name[ADOPTED_TEXT_MAX];
+
+    (void)snprintf(name, sizeof name, "queue-%llu", recovery_number(queue));
+    if (queue->last_lane > 0)
+        table_put_i32(&w, STR("x-max-priority"), (int32_t)queue->last_lane);
+    declare_adopted(recovery, queue->incarnation, name, str_of(arguments, writer_len(&w)));
+    return recovery_bad(recovery,
+                        "the declaration of a queue is lost, and with it its name. Its %zu "
+                        "messages are now in queue '%s' in vhost '" ADOPTING_VHOST "'",
+                        messages, name);
+}
+
+/* Its messages are counted when its records are applied. */
+static int adopt_stream(struct recovery *recovery, uint64_t incarnation)
+{
+    uint8_t arguments[ADOPTED_TEXT_MAX];
+    struct writer w = writer_of(arguments, sizeof arguments);
+    char name[ADOPTED_TEXT_MAX];
+
+    (void)snprintf(name, sizeof name, "stream-%llu", (unsigned long long)incarnation);
+    table_put_longstr(&w, STR("x-queue-type"), STR("stream"));
+    declare_adopted(recovery, incarnation, name, str_of(arguments, writer_len(&w)));
+    return recovery_bad(recovery,
+                        "the declaration of a stream is lost, and with it its name. What is left "
+                        "of it is now stream '%s' in vhost '" ADOPTING_VHOST "'",
+                        name);
+}
+
+static int check_streams(struct recovery *recovery)
+{
+    uint64_t incarnation;
+
+    for (uint32_t i = 0; (incarnation = stream_replay_incarnation_at(recovery->streams, i)); i++) {
+        struct recovered_queue *stream =
+            incarnation <= CATALOG_INCARNATION_MAX ? recovery_queue(recovery, incarnation) : NULL;
+
+        if (stream && !stream->is_known) {
+            stream->is_known = true;
+            return adopt_stream(recovery, incarnation);
+        }
+    }
+    return 0;
+}
+
 /* Those of which not even a declaration or a deletion was seen. */
 int mend_check(struct recovery *recovery)
 {
+    if (may_adopt(recovery) && check_streams(recovery) != 0)
+        return ERR_CORRUPT;
     for (size_t i = 0; i < recovery->queue_capacity; i++) {
         struct recovered_queue *queue = recovery->queues[i];
         size_t messages;
@@ -206,6 +291,8 @@ int mend_check(struct recovery *recovery)
             continue;
         queue->is_known = true;
         messages = count_messages(recovery, queue);
+        if (messages > 0 && may_adopt(recovery) && queue->deleted_s == 0)
+            return adopt_queue(recovery, queue, messages);
         if (messages > 0)
             return recovery_bad(
                 recovery,

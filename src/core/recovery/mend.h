@@ -32,7 +32,11 @@ void mend_note_queues(struct recovery *recovery, const struct catalog_command *c
  * something is lost, `reason` says what. */
 MUST_CHECK int mend_catalog(struct recovery *recovery, const struct catalog_command *command,
                             const struct catalog_result *result);
-/* At the end: ERR_CORRUPT for a queue with messages and without a name, once for each. */
+/* Nobody has permissions here, since it is unknown whose messages the adopted queues have. */
+#define ADOPTING_VHOST "recovered"
+
+/* At the end: ERR_CORRUPT for a queue with messages and without a name, once for each. With `recovery->adopts` it is declared
+ * in ADOPTING_VHOST, and so is such a stream. That needs `recovery->log`. */
 MUST_CHECK int mend_check(struct recovery *recovery);
 
 #endif

@@ -202,11 +202,15 @@ static void put_back_taken(struct transaction_undo *undo)
     mem_free(entries);
 }
 
-static void take_added(struct transaction_undo *undo)
+/* `may_be_committed`: its commit record may be among the lost ones. */
+static void take_added(struct transaction_undo *undo, bool may_be_committed)
 {
-    for (size_t i = 0; i < undo->count; i++)
-        if (undo->steps[i].was_added)
-            queue_model_take(undo->steps[i].queue, undo->steps[i].entry.position, 1, NULL, NULL);
+    for (size_t i = 0; i < undo->count; i++) {
+        if (!undo->steps[i].was_added)
+            continue;
+        queue_model_take(undo->steps[i].queue, undo->steps[i].entry.position, 1, NULL, NULL);
+        undo->steps[i].queue->lost += may_be_committed;
+    }
 }
 
 /* First everything comes back, then what was added goes: a message that one open transaction added and
@@ -220,7 +224,7 @@ void recovery_finish(struct recovery *recovery)
     while (recovery->open) {
         struct transaction_undo *undo = recovery->open;
         recovery->open = undo->next;
-        take_added(undo);
+        take_added(undo, recovery->log && log_has_dropped(recovery->log));
         free_undo(undo);
     }
 }
@@ -320,6 +324,8 @@ static int enqueue(struct recovery *recovery, struct cursor *in, uint64_t id, bo
         read_reference(&entry, in);
     if (rc == 0 && (has_body ? record_body_read(in, &body) != 0 : !cursor_is_done(in)))
         rc = recovery_bad(recovery, "malformed enqueue record");
+    if (rc != 0 && queue)
+        queue->lost++;
     if (rc != 0 || !queue)
         return rc;
     if (entry.position < queue->covered)
@@ -925,6 +931,7 @@ void recovery_init(struct recovery *recovery)
 
 void recovery_free(struct recovery *recovery)
 {
+    recovery->log = NULL;
     recovery_finish(recovery);
     for (size_t i = 0; i < recovery->queue_capacity; i++) {
         if (!recovery->queues[i])

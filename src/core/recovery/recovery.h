@@ -56,6 +56,7 @@ struct recovered_queue {
     uint64_t headless;  /* the first record, when those before it were not seen; else 0 */
     uint64_t missing;   /* when recovering: commands that were lost since its last message ... */
     uint64_t lost;      /* ... and how many messages those before may have brought */
+    uint64_t dropped;   /* in lane 0: messages in an incomplete last write (dropped_write.h) */
     struct recovered_entry *entries; /* by position; some may be gone */
     size_t count;
     size_t capacity;
@@ -94,6 +95,8 @@ struct recovery {
     uint64_t last_transaction;
     uint64_t last_incarnation;
     struct applied_entry applied;
+    const struct log *log; /* that is replayed, after recovery_salvage_from; or NULL */
+    bool adopts;      /* a queue whose declaration is lost is declared under a new name (mend.h) */
     bool has_undone;  /* something of transactions that had no commit record */
     bool recovers;    /* records behind a gap are applied, after ERR_CORRUPT has told of it once */
     char reason[700]; /* why the last record was refused */

@@ -80,6 +80,24 @@ static struct open_chunk_record *open_at(const struct stream_replay *replay, uin
     return RING_AT(&replay->open, struct open_chunk_record, i);
 }
 
+uint64_t stream_replay_last_sequence(const struct stream_replay *replay, uint64_t incarnation)
+{
+    for (uint32_t i = replay ? replay->records.count : 0; i-- > 0;) {
+        const struct kept_record *record = record_at(replay, i);
+        struct tape_change change;
+
+        if (record->incarnation == incarnation && !record->is_undo &&
+            tape_change_read(record->payload, &change) == 0)
+            return change.sequence;
+    }
+    return 0;
+}
+
+uint64_t stream_replay_incarnation_at(const struct stream_replay *replay, uint32_t index)
+{
+    return replay && index < replay->records.count ? record_at(replay, index)->incarnation : 0;
+}
+
 void stream_replay_commit(struct stream_replay *replay, uint64_t transaction)
 {
     uint32_t kept = 0;
@@ -135,6 +153,17 @@ static int by_stream(const void *left, const void *right)
     return (a->order > b->order) - (a->order < b->order);
 }
 
+/* The record's part may be damaged elsewhere. A chunk has its own checksum, but nothing covers the numbers in front of it. */
+static bool fits_reference(struct str reference, struct str payload)
+{
+    struct tape_change named;
+    struct tape_change change;
+
+    return tape_change_read(reference, &named) == 0 && tape_change_read(payload, &change) == 0 &&
+           change.kind == CHANGE_PIECE && change.incarnation == named.incarnation &&
+           change.sequence <= named.sequence;
+}
+
 /* Replace a reference by the record that it names. If that cannot be read, apply reports the damage. Returns an error
  * only for a shortage, which is no damage. */
 static int resolve(struct kept_record *record, struct log *log, struct log_error *error)
@@ -142,13 +171,14 @@ static int resolve(struct kept_record *record, struct log *log, struct log_error
     struct record_header header;
     struct log_error why;
     const uint8_t *payload;
-    int rc = log_read(log, record->id, &header, &payload, &why);
+    int rc = log_read_unchecked(log, record->id, &header, &payload, &why);
 
     if (err_is_shortage(rc)) {
         *error = why;
         return rc;
     }
-    if (rc == 0 && header.kind == RECORD_STREAM) {
+    if (rc == 0 && header.kind == RECORD_STREAM &&
+        fits_reference(record->payload, str_of(payload, header.bytes))) {
         str_free(record->payload);
         record->payload = str_dup(str_of(payload, header.bytes));
     }

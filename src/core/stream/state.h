@@ -18,6 +18,10 @@ struct stream_replay;
  * ERR_CORRUPT: it is malformed. */
 MUST_CHECK int stream_replay_add(struct stream_replay **replay, uint64_t id, struct str payload,
                                  uint64_t *transaction);
+/* The sequence number of the last record of this stream so far; or 0. */
+uint64_t stream_replay_last_sequence(const struct stream_replay *replay, uint64_t incarnation);
+/* The stream of record number `index`, from 0 on; 0: there are no more records. */
+uint64_t stream_replay_incarnation_at(const struct stream_replay *replay, uint32_t index);
 /* The commit record of a transaction has come. */
 void stream_replay_commit(struct stream_replay *replay, uint64_t transaction);
 /* The chunks of all transactions without a commit record are undone, at this point of the log. */

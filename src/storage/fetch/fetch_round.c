@@ -177,6 +177,15 @@ static int find_packed(const struct run *run, const struct fetch_want *want,
                            record_id_offset(record->id), &record->header, &record->payload);
 }
 
+/* Of a damaged part. */
+static bool has_findable_records(const struct run *run, const struct fetch_want *want)
+{
+    return !want->is_packed ||
+           (want->part >= run->begin && want->limit <= run->end &&
+            moved_part_is_ordered(run->bytes->data + (want->part - run->begin) + PART_HEADER_BYTES,
+                                  (uint32_t)(want->limit - want->part - PART_HEADER_BYTES)));
+}
+
 /* ERR_AGAIN: it is longer than what was read; want->end is where it ends. Only the last of a want
  * can be: the others end before the next begins. */
 static int find_in_place(const struct run *run, struct fetch_want *want, struct log_fetched *record)
@@ -224,7 +233,7 @@ static uint32_t answer_want(struct log *log, struct run *run, struct fetch_want 
 
     if (rc == 0)
         rc = check_part(run, want, &is_checked);
-    if (rc == ERR_CORRUPT && fetch->checks_records && !want->is_packed) {
+    if (rc == ERR_CORRUPT && fetch->checks_records && has_findable_records(run, want)) {
         rc = 0;
         is_checked = false;
     }

@@ -123,6 +123,12 @@ int batch_header_read(const uint8_t *at, uint32_t seed, struct batch_header *out
     return 0;
 }
 
+bool batch_header_resembles(const uint8_t *at, uint64_t segment, uint64_t sequence)
+{
+    return load_u32(at) == BATCH_MAGIC ||
+           (load_u64(at + 8) == segment && load_u64(at + 16) == sequence);
+}
+
 /* ---- parts ---- */
 
 static uint32_t part_crc(uint32_t seed, const uint8_t *header, uint32_t bytes)
@@ -154,7 +160,7 @@ void part_header_write(const struct part_header *header, uint32_t seed, uint8_t 
     writer_u32(&w, part_sample(out, header->bytes));
 }
 
-int part_header_read(const uint8_t *at, size_t left, uint32_t seed, struct part_header *out)
+int part_header_read_unchecked(const uint8_t *at, size_t left, struct part_header *out)
 {
     struct cursor in = cursor_of(at, MIN(left, (size_t)PART_HEADER_BYTES));
 
@@ -165,7 +171,24 @@ int part_header_read(const uint8_t *at, size_t left, uint32_t seed, struct part_
     if (in.failed || left < PART_HEADER_BYTES || out->bytes > left - PART_HEADER_BYTES ||
         out->bytes % RECORD_ALIGN != 0 || (out->flags & ~(PART_MOVED | PART_PACKED)) != 0)
         return ERR_CORRUPT;
-    return cursor_u32(&in) == part_crc(seed, at, out->bytes) ? 0 : ERR_CORRUPT;
+    return 0;
+}
+
+uint32_t part_difference(const uint8_t *at, uint32_t seed)
+{
+    return load_u32(at + 16) ^ part_crc(seed, at, load_u32(at + 8));
+}
+
+bool part_sample_agrees(const uint8_t *at)
+{
+    return load_u32(at + SAMPLE_AT) == part_sample(at, load_u32(at + 8));
+}
+
+int part_header_read(const uint8_t *at, size_t left, uint32_t seed, struct part_header *out)
+{
+    return part_header_read_unchecked(at, left, out) == 0 && part_difference(at, seed) == 0
+               ? 0
+               : ERR_CORRUPT;
 }
 
 /* ---- records ---- */
@@ -258,8 +281,7 @@ static bool is_whole_part(void *context)
     struct part_header part;
 
     return part_header_read(suspect->at, suspect->left, suspect->seed, &part) == 0 &&
-           (!suspect->may_be_torn ||
-            load_u32(suspect->at + SAMPLE_AT) == part_sample(suspect->at, part.bytes));
+           (!suspect->may_be_torn || part_sample_agrees(suspect->at));
 }
 
 static bool is_whole_frame(void *context)
@@ -301,7 +323,7 @@ uint64_t part_repair(uint8_t *at, size_t left, uint32_t seed, bool may_be_torn)
     bytes = load_u32(at + 8);
     if (bit != NO_BIT || bytes > left - PART_HEADER_BYTES)
         return bit;
-    bit = bit_locate(CRC_CASTAGNOLI, load_u32(at + 16) ^ part_crc(seed, at, bytes), bytes);
+    bit = bit_locate(CRC_CASTAGNOLI, part_difference(at, seed), bytes);
     return repair_payload(at, PART_HEADER_BYTES, bit, is_whole_part, &suspect);
 }
 

@@ -21,6 +21,7 @@
 #define SEGMENT_HEADER_COPY (FORMAT_BLOCK - 512U)
 #define BATCH_HEADER_BYTES 40U
 #define PART_HEADER_BYTES 24U
+#define PART_CHECKED_BYTES 20U /* of the header: all but the sample */
 #define RECORD_HEADER_BYTES 8U
 #define FRAME_HEADER_BYTES 32U
 
@@ -132,9 +133,16 @@ bool frame_may_begin(const uint8_t *at);
  * copy's. ERR_REFUSED: it is whole, and its layout is newer than this program. */
 MUST_CHECK int segment_header_read(const uint8_t *at, struct segment_header *out);
 MUST_CHECK int batch_header_read(const uint8_t *at, uint32_t seed, struct batch_header *out);
+/* Has a damaged header its magic number left, or both of these numbers? */
+bool batch_header_resembles(const uint8_t *at, uint64_t segment, uint64_t sequence);
 /* `left`: bytes from `at` to the end of the batch. */
 MUST_CHECK int part_header_read(const uint8_t *at, size_t left, uint32_t seed,
                                 struct part_header *out);
+/* The same without a look at the checksum. */
+MUST_CHECK int part_header_read_unchecked(const uint8_t *at, size_t left, struct part_header *out);
+/* Both are for a part that the function above accepts. The first is its stored checksum XOR the computed one. */
+uint32_t part_difference(const uint8_t *at, uint32_t seed);
+bool part_sample_agrees(const uint8_t *at);
 /* `left`: bytes from `at` to the end of the part. */
 MUST_CHECK int record_header_read(const uint8_t *at, size_t left, struct record_header *out);
 MUST_CHECK int frame_header_read(const uint8_t *at, size_t left, struct frame_header *out);

@@ -24,6 +24,11 @@ static inline void bit_flip(uint8_t *data, uint64_t bit)
 /* Which bit of the last `bytes` under a checksum changes it by `difference` (an XOR)? */
 uint64_t bit_locate(enum crc_kind kind, uint32_t difference, uint64_t bytes);
 
+/* What becomes of a difference between two CRC32C when both go on over `bytes` equal bytes. */
+uint32_t crc_carry(uint32_t difference, uint64_t bytes);
+/* The reverse, over one byte. A result below 256 is an error in that byte that would cause the difference. */
+uint32_t crc_carry_back(uint32_t difference);
+
 /* For headers, where a bit may change what the checksum covers: flips each bit in turn until `is_whole` agrees. That bit stays
  * flipped, and is returned. */
 uint64_t bit_try_each(uint8_t *data, size_t bytes, bool (*is_whole)(void *context), void *context);

@@ -78,6 +78,14 @@ void log_ask_for_room(struct log *log)
         log->settings.events.checkpoint_due(log->settings.events.context);
 }
 
+void log_note_vital(struct log *log)
+{
+    pthread_mutex_lock(&log->mutex);
+    if (log->vital_segment == 0)
+        log->vital_segment = MAX(log->position.segment, (uint64_t)1);
+    pthread_mutex_unlock(&log->mutex);
+}
+
 bool log_checkpoint_must_wait(struct log *log)
 {
     bool must_wait;
@@ -99,6 +107,7 @@ struct log_checkpoint *log_checkpoint_begin(struct log *log)
     log->is_checkpoint_due = false;
     log->hooks->checkpoint_begins(log);
     log->since_checkpoint = 0;
+    log->vital_segment = 0;
     checkpoint->replay = log->position;
     pthread_mutex_unlock(&log->mutex);
     return checkpoint;

@@ -236,7 +236,7 @@ static void test_both_heads(void **state)
     damage(&f, HEAD);
     damage(&f, HEAD_2);
     recover(&f, 0);
-    assert_int_equal(count_of(&f, FIXTURE_KIND), BEHIND);
+    assert_int_equal(count_of(&f, FIXTURE_KIND), BEFORE + BEHIND);
     go_on(&f);
 }
 
@@ -264,7 +264,7 @@ static void test_a_checkpoint_without_its_end(void **state)
         for (uint32_t i = MAX(frame, (uint32_t)VITAL); i <= STATES_3; i++)
             lost |= 1U << i;
         recover(&f, lost);
-        assert_int_equal(count_of(&f, FIXTURE_KIND), BEHIND);
+        assert_int_equal(count_of(&f, FIXTURE_KIND), frame == HEAD ? BEFORE + BEHIND : BEHIND);
         go_on(&f);
     }
 }

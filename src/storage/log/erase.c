@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "storage/log/last_write.h"
 #include "storage/log/newest.h"
 
 #include <errno.h>
@@ -50,9 +51,9 @@ int log_directory_erase(struct disk *disk)
 {
     static const char *const first[] = {NEWEST_PREFIX, CHECKPOINT_COPY_PREFIX,
                                         RESTORED_DEFINITIONS_FILE, NULL};
-    static const char *const ours[] = {"segment-",    "cold-",    "spare-",
-                                       "checkpoint-", "damaged-", "recover-report",
-                                       "stream-",     "reserve-", NULL};
+    static const char *const ours[] = {
+        "segment-",       "cold-",   "spare-",   "checkpoint-",      "damaged-",
+        "recover-report", "stream-", "reserve-", DROPPED_WRITE_FILE, NULL};
     int rc = log_directory_remove(disk, first, "");
 
     if (rc == 0)

@@ -325,6 +325,9 @@ void log_gather_free(struct log_gather *gather);
 
 struct log_checkpoint;
 
+/* Records that later ones cannot do without were staged, such as a queue's declaration. A checkpoint becomes due when the log
+ * leaves the present segment, so that the loss of that file does not cost the later records, too. Any thread. */
+void log_note_vital(struct log *log);
 /* Is one under way? Then the event checkpoint_due comes when it is over. */
 MUST_CHECK bool log_checkpoint_must_wait(struct log *log);
 /* Begin one: replay will start at what the log has written now. One at a time. */

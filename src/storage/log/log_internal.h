@@ -7,6 +7,7 @@
 #include "storage/format/part_places.h"
 #include "storage/log/log.h"
 #include "storage/log/reserve.h"
+#include "storage/log/salvage.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -182,6 +183,7 @@ struct log {
     struct part_places places;    /* of all parts that may be asked for */
     struct log_position position; /* of the next batch */
     uint64_t since_checkpoint;    /* bytes */
+    uint64_t vital_segment;       /* log_note_vital: the oldest that may have such a record; or 0 */
     bool is_checkpoint_due;       /* told, and not begun yet */
     bool wants_spare;
     bool is_space_low; /* the next segment could not be prepared ... */
@@ -212,6 +214,8 @@ struct log {
     struct log_position replay;
     struct segment_reader reader;
     struct found_copies copies;
+    struct salvage_rules salvage;
+    uint32_t dropped_bytes; /* of an incomplete last batch, which begins at `position` */
     bool has_dropped;
     bool has_gap;            /* the replay has passed over something that is lost ... */
     uint64_t whole_until_ms; /* ... and what came before is of this time, by the wall clock; or 0 */

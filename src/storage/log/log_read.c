@@ -59,7 +59,14 @@ static int load_part(struct log *log, const struct part_place *place, const char
     return rc == ERR_CORRUPT ? 0 : rc;
 }
 
-/* The records of a damaged part are still in their places, unless it is packed: then its directory is in doubt. */
+/* The records of a damaged part are still in their places. If it is packed, its directory must say where. */
+static bool has_findable_records(const struct log *log, const struct part_place *place)
+{
+    return !place->is_packed ||
+           moved_part_is_ordered(log->reader.data + place->offset + PART_HEADER_BYTES,
+                                 place->bytes);
+}
+
 static int read_part(struct log *log, const struct part_place *place, bool takes_damaged,
                      struct log_error *error)
 {
@@ -68,7 +75,8 @@ static int read_part(struct log *log, const struct part_place *place, bool takes
 
     segment_name(log->slots[place->segment]->header.number, name);
     rc = load_part(log, place, name, error);
-    if (rc != 0 || !log->reader.is_checked_damaged || (takes_damaged && !place->is_packed))
+    if (rc != 0 || !log->reader.is_checked_damaged ||
+        (takes_damaged && has_findable_records(log, place)))
         return rc;
     return log_error_set(error, ERR_CORRUPT, name, place->offset,
                          "part %llu, which holds live messages, is damaged",

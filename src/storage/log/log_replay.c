@@ -10,17 +10,23 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/format/one_bit.h"
+#include "storage/log/last_write.h"
 #include "storage/log/log_internal.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
+/* How far a number that is made up for a part lies above all that were seen: the parts behind it have numbers in between. */
+#define PARTS_APART (1U << 26)
+
 struct replay {
     struct log *log;
     struct segment *segment;
     struct log_position at; /* of the next batch */
     int read_error;         /* of the disk: what it hides is not the end of the log */
+    uint64_t last_part;     /* the number of the last whole one; or 0 */
+    uint64_t lost_bytes;    /* of records in damaged parts that were left out */
     log_replay_fn fn;
     void *context;
     struct log_error *error;
@@ -59,44 +65,107 @@ static int take_record(void *context, uint64_t id, const struct record_header *h
                          "a record is malformed, or what it follows is missing");
 }
 
-/* `at` counts from the end of the batch's header. */
-static int take_part(struct replay *replay, const struct part_header *part, const uint8_t *bytes,
-                     uint32_t at)
+static int note_part(struct replay *replay, const struct part_header *part, uint64_t offset)
 {
     struct log *log = replay->log;
 
     if (!part_places_fits(part->number, 0, part->bytes))
         return ERR_CORRUPT;
-    segment_add_part(log, replay->segment, part,
-                     (uint32_t)replay->at.offset + BATCH_HEADER_BYTES + at);
+    segment_add_part(log, replay->segment, part, (uint32_t)offset);
     if (part->number >= atomic_load(&log->next_part))
         atomic_store(&log->next_part, part->number + 1);
+    return 0;
+}
+
+static int take_part(struct replay *replay, const struct part_header *part, uint64_t offset)
+{
+    struct log *log = replay->log;
+
+    if (note_part(replay, part, offset) != 0)
+        return ERR_CORRUPT;
+    replay->last_part = part->number;
     /* Early programs wrote moved parts into the log itself. They change nothing. */
     if (part->flags & PART_MOVED)
         return 0;
     log->was_clean = false;
-    return part_walk(part->number, bytes + at + PART_HEADER_BYTES, part->bytes, take_record,
-                     replay);
+    /* The log cannot tell which of the records are vital. */
+    if (log->vital_segment == 0)
+        log->vital_segment = replay->segment->header.number;
+    return part_walk(part->number, log->reader.data + offset + PART_HEADER_BYTES, part->bytes,
+                     take_record, replay);
 }
 
-/* Only in a damaged batch is there something between its whole parts. The salt keeps it from passing for one. */
-static int walk_parts(struct replay *replay, const struct batch_header *batch)
+/* Does the part at `offset` have a wrong byte that could be corrected, also in the file? */
+static bool repair_byte(struct replay *replay, uint64_t offset, uint64_t end)
 {
-    const uint8_t *bytes = replay->log->reader.data + replay->at.offset + BATCH_HEADER_BYTES;
+    struct log *log = replay->log;
+    uint32_t byte = salvage_repair(&log->salvage, log->reader.data + offset,
+                                   (uint32_t)(end - offset), replay->segment->seed);
+
+    if (byte == NO_BYTE)
+        return false;
+    replay->read_error = segment_reader_write_back(&log->reader, offset + byte);
+    return replay->read_error == 0;
+}
+
+/* No whole part begins in [offset, end). */
+static int take_damaged_parts(struct replay *replay, uint64_t offset, uint64_t end)
+{
+    struct log *log = replay->log;
     int rc = 0;
 
-    for (uint32_t at = 0; at < batch->bytes && rc == 0;) {
-        struct part_header part;
+    log->was_clean = false;
+    while (log->salvage.inspect && rc == 0 && replay->read_error == 0 &&
+           offset + PART_HEADER_BYTES < end) {
+        const uint8_t *at = log->reader.data + offset;
+        uint64_t next_part = atomic_load(&log->next_part);
+        struct damaged_part part;
+        struct part_place known;
 
-        if (part_header_read(bytes + at, batch->bytes - at, replay->segment->seed, &part) != 0) {
-            at += RECORD_ALIGN;
-            continue;
-        }
-        rc = take_part(replay, &part, bytes, at);
-        at += PART_HEADER_BYTES + part.bytes;
+        (void)repair_byte(replay, offset, end);
+        part = salvage_examine(&log->salvage, at, (uint32_t)(end - offset), replay->segment->seed,
+                               replay->last_part != 0 ? replay->last_part : next_part);
+        if (part.header.number == 0 || part_places_find(&log->places, part.header.number, &known))
+            part.header.number = next_part + PARTS_APART;
+        if (part.has_records)
+            rc = note_part(replay, &part.header, offset);
+        if (rc == 0)
+            rc = salvage_walk(&log->salvage, &part, at, &replay->lost_bytes, take_record, replay);
+        offset += PART_HEADER_BYTES + part.header.bytes;
+    }
+    return rc;
+}
+
+/* The parts in [offset, end) of the segment. Only after damage is there something between the whole ones. The salt keeps it
+ * from passing for one. */
+static int walk_parts(struct replay *replay, uint64_t offset, uint64_t end)
+{
+    const uint8_t *bytes = replay->log->reader.data;
+    int rc = 0;
+
+    while (offset < end && rc == 0) {
+        struct part_header part;
+        uint64_t whole = offset;
+
+        while (whole < end &&
+               part_header_read(bytes + whole, end - whole, replay->segment->seed, &part) != 0)
+            whole = MIN(whole + RECORD_ALIGN, end);
+        if (whole > offset)
+            rc = take_damaged_parts(replay, offset, whole);
+        if (whole == end || rc != 0)
+            break;
+        rc = take_part(replay, &part, whole);
+        offset = whole + PART_HEADER_BYTES + part.bytes;
     }
     return rc == ERR_CORRUPT ? report_damage(replay, replay->at.offset, "a record is malformed")
                              : rc;
+}
+
+static int walk_batch(struct replay *replay, const struct batch_header *batch)
+{
+    uint64_t first = replay->at.offset + BATCH_HEADER_BYTES;
+
+    return walk_parts(replay, first, first + batch->bytes);
 }
 
 /* Are all parts whole? Before the first record is handed on: a batch counts
@@ -202,12 +271,54 @@ static int report_break(struct replay *replay, const struct segment *next)
     return report_damage(replay, replay->at.offset, reason);
 }
 
-/* --recover, at a batch that was durable, because others follow it. */
-static int take_whole_parts(struct replay *replay)
+static void step_over(struct replay *replay, const struct batch_header *batch)
+{
+    replay->at.offset += format_round_up(BATCH_HEADER_BYTES + batch->bytes, FORMAT_BLOCK);
+    replay->at.sequence++;
+}
+
+/* --recover, at batches that were durable, because others follow them from `end` on. Only the first can have a header. */
+static int take_damaged_batches(struct replay *replay, uint64_t end)
 {
     struct batch_header batch;
+    int rc = 0;
 
-    return load_batch(replay, &batch) ? walk_parts(replay, &batch) : 0;
+    if (load_batch(replay, &batch)) {
+        rc = walk_batch(replay, &batch);
+        step_over(replay, &batch);
+    }
+    end = MIN(end, replay->log->reader.size);
+    if (rc != 0 || replay->at.offset >= end || !load_until(replay, end))
+        return rc;
+    return walk_parts(replay, replay->at.offset + BATCH_HEADER_BYTES, end);
+}
+
+/* Nothing valid follows the present place, and find_later has loaded the rest of the segment. */
+static int pass_last_write(struct replay *replay, bool *done)
+{
+    const struct segment_reader *reader = &replay->log->reader;
+    uint64_t offset = MIN(replay->at.offset, reader->loaded);
+    const uint8_t *at = reader->data + offset;
+    size_t left = (size_t)(reader->loaded - offset);
+    struct batch_header batch = {0};
+    bool is_damaged = false;
+    int rc;
+
+    if (load_batch(replay, &batch)) {
+        is_damaged = last_write_is_damaged(at, left, replay->segment->seed, &batch);
+        replay->log->dropped_bytes = is_damaged ? 0 : BATCH_HEADER_BYTES + batch.bytes;
+    } else if (!header_at(replay, offset, &batch)) {
+        batch.bytes = last_write_without_header(at, left, replay->segment->seed, &replay->at);
+        is_damaged = batch.bytes > 0;
+    }
+    *done = !is_damaged;
+    if (!is_damaged)
+        return 0;
+    rc = report_damage(replay, offset, "the last batch was written completely, and is damaged");
+    if (rc == 0)
+        rc = walk_batch(replay, &batch);
+    step_over(replay, &batch);
+    return rc;
 }
 
 /* No whole batch is here: end of the segment, end of the log, or damage. Sets *done at the end. */
@@ -225,7 +336,7 @@ static int pass_gap(struct replay *replay, bool *done)
     if (find_later(replay, &offset, &later)) {
         rc = report_damage(replay, replay->at.offset, "a batch is damaged; intact ones follow it");
         if (rc == 0)
-            rc = take_whole_parts(replay);
+            rc = take_damaged_batches(replay, offset);
         replay->at.offset = offset;
         replay->at.sequence = later.sequence;
         return rc;
@@ -233,12 +344,14 @@ static int pass_gap(struct replay *replay, bool *done)
     if (next) {
         rc = report_break(replay, next);
         if (rc == 0)
-            rc = take_whole_parts(replay);
+            rc = take_damaged_batches(replay,
+                                      next->header.number == replay->segment->header.number + 1
+                                          ? next->header.previous_end
+                                          : 0);
         go_to_segment(replay, next);
         return rc;
     }
-    *done = true;
-    return 0;
+    return replay->read_error == 0 ? pass_last_write(replay, done) : 0;
 }
 
 static int segment_error(const struct replay *replay, int rc, uint64_t offset, const char *what)
@@ -260,7 +373,8 @@ static bool keep_repair(struct replay *replay, uint64_t offset, uint64_t bit)
     return replay->read_error == 0;
 }
 
-static bool repair_parts(struct replay *replay, const struct batch_header *batch)
+/* A torn write passes for a wrong byte too easily, so in the last batch only a bit is looked for. */
+static bool repair_parts(struct replay *replay, const struct batch_header *batch, bool is_last)
 {
     uint64_t at = replay->at.offset + BATCH_HEADER_BYTES;
     uint64_t end = at + batch->bytes;
@@ -275,7 +389,8 @@ static bool repair_parts(struct replay *replay, const struct batch_header *batch
             i++;
         } else if (!keep_repair(
                        replay, at,
-                       part_repair(bytes, end - at, seed, !replay->log->settings.recovers))) {
+                       part_repair(bytes, end - at, seed, !replay->log->settings.recovers)) &&
+                   (is_last || replay->read_error != 0 || !repair_byte(replay, at, end))) {
             return false;
         }
     }
@@ -302,11 +417,11 @@ static bool repair_batch(struct replay *replay, struct batch_header *batch)
     if (!header_at(replay, offset, batch))
         (void)keep_repair(replay, offset,
                           batch_header_repair(reader->data + offset, replay->segment->seed));
-    if (replay->read_error != 0 || !load_batch(replay, batch) || !repair_parts(replay, batch) ||
-        !next_batch(replay, batch))
+    if (replay->read_error != 0 || !load_batch(replay, batch) ||
+        !repair_parts(replay, batch, is_last) || !next_batch(replay, batch))
         return false;
     segment_name(replay->segment->header.number, name);
-    log_error_set(&note, 0, name, offset, "a flipped bit was repaired");
+    log_error_set(&note, 0, name, offset, "a flipped bit or a wrong byte was repaired");
     /* The last batch need not be damaged: a power cut may have kept back a sector in which one bit was to change. */
     if (!is_last)
         log_report_repair(replay->log, &note);
@@ -318,12 +433,6 @@ static bool repair_batch(struct replay *replay, struct batch_header *batch)
 }
 
 /* ---- all batches ---- */
-
-static void step_over(struct replay *replay, const struct batch_header *batch)
-{
-    replay->at.offset += format_round_up(BATCH_HEADER_BYTES + batch->bytes, FORMAT_BLOCK);
-    replay->at.sequence++;
-}
 
 static int replay_segments(struct replay *replay)
 {
@@ -343,7 +452,7 @@ static int replay_segments(struct replay *replay)
                 return segment_error(replay, replay->read_error, log->reader.loaded, "read");
             continue;
         }
-        rc = walk_parts(replay, &batch);
+        rc = walk_batch(replay, &batch);
         if (!log->has_gap)
             log->whole_until_ms = batch.wall_ms;
         log->replayed = replay->at.offset;

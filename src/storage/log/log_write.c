@@ -131,8 +131,9 @@ static void ask_for_checkpoint(struct log *log)
     bool is_due;
 
     pthread_mutex_lock(&log->mutex);
-    is_due = log->since_checkpoint > log->settings.checkpoint_bytes && !log->is_checkpoint_due &&
-             !log->is_checkpointing;
+    is_due = (log->since_checkpoint > log->settings.checkpoint_bytes ||
+              (log->vital_segment != 0 && log->vital_segment < log->position.segment)) &&
+             !log->is_checkpoint_due && !log->is_checkpointing;
     log->is_checkpoint_due |= is_due;
     pthread_mutex_unlock(&log->mutex);
     if (is_due && log->settings.events.checkpoint_due)

@@ -40,6 +40,19 @@ int moved_part_find(const uint8_t *bytes, uint32_t size, uint32_t offset,
     return 0;
 }
 
+bool moved_part_is_ordered(const uint8_t *bytes, uint32_t size)
+{
+    uint32_t count = size < MOVED_HEAD_BYTES ? 0 : load_u32(bytes);
+
+    if (count == 0 || count > (size - MOVED_HEAD_BYTES) / MOVED_ENTRY_BYTES)
+        return false;
+    for (uint32_t i = 1; i < count; i++)
+        if (load_u32(entry_at(bytes, i)) <= load_u32(entry_at(bytes, i - 1)) ||
+            load_u32(entry_at(bytes, i) + 4) <= load_u32(entry_at(bytes, i - 1) + 4))
+            return false;
+    return true;
+}
+
 /* ---- building ---- */
 
 static uint32_t record_room(const struct log_fetched *record)

@@ -23,4 +23,8 @@ MUST_CHECK int moved_part_find(const uint8_t *bytes, uint32_t size, uint32_t off
  * larger than `max`. The caller owns it. */
 struct log_part *moved_part_new(const struct log_fetched *records, uint32_t count, uint32_t max);
 
+/* May records be taken from a packed part whose checksum is wrong? Both columns of a directory rise. While they do, damage to it
+ * can hide a record, but cannot make one pass for another. */
+bool moved_part_is_ordered(const uint8_t *bytes, uint32_t size);
+
 #endif

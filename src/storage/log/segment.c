@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "storage/log/last_write.h"
 #include "storage/log/log_internal.h"
 #include "storage/log/newest.h"
 
@@ -376,6 +377,7 @@ int segment_open_last(struct log *log)
     log->current = segment_find(log, log->position.segment);
     BUG_ON(!log->current, "the segment that is written to is unknown");
     segment_name(log->position.segment, name);
+    last_write_keep(log);
     newest_note_checkpoint(log, log->checkpoint);
     rc = newest_note_segment(log, log->position.segment);
     if (rc == 0)

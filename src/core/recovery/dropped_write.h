@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which queues had messages in the incomplete last write that a start drops (storage/FORMAT.md, rule R4). */
+#ifndef TOKKI_CORE_RECOVERY_DROPPED_WRITE_H
+#define TOKKI_CORE_RECOVERY_DROPPED_WRITE_H
+
+#include "core/recovery/recovery.h"
+
+/* Sets `dropped` in the queues' models. The records may be garbage, and then they add models of queues that never were. So
+ * this is called when the models have become queues, and before log_start. */
+void recovery_count_dropped(struct recovery *recovery, struct log *log);
+
+#endif
