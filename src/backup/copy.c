@@ -72,8 +72,7 @@ int copy_put_away(struct copier *copier, const struct copy_end *end, int rc,
     return rc;
 }
 
-/* False: it must stop. */
-static bool wait_for_turn(struct copier *copier, size_t bytes)
+bool copier_wait_for_turn(struct copier *copier, size_t bytes)
 {
     uint64_t now_ns;
 
@@ -110,7 +109,7 @@ static int read_step(struct copier *copier, const struct copy_end *from, uint8_t
     size_t got = 0;
     int rc;
 
-    if (!wait_for_turn(copier, bytes))
+    if (!copier_wait_for_turn(copier, bytes))
         return backup_fail(failure, ERR_STOPPED, "it was interrupted");
     if (copier->alarms && (*copier->alarms & copier->ending_alarms))
         return backup_fail(failure, -ENOSPC,

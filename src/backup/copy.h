@@ -38,6 +38,9 @@ struct copier {
 void copier_init(struct copier *copier, uint64_t rate, struct backup_progress *progress);
 void copier_fini(struct copier *copier);
 
+/* Waits until the rate allows the next read, and counts its `bytes`. False: it must stop. */
+bool copier_wait_for_turn(struct copier *copier, size_t bytes);
+
 /* Opens `end->name` on `disk`. */
 MUST_CHECK int copy_open(struct copy_end *end, struct disk *disk, unsigned flags,
                          struct backup_failure *failure);

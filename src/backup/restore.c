@@ -92,16 +92,17 @@ static const char *name_of_piece(const struct restoring *restoring, const struct
 }
 
 static int copy_pieces(struct restoring *restoring, const struct contents *contents,
-                       struct disk *work, struct backup_progress *progress)
+                       struct disk *work)
 {
     const struct manifest *manifest = restoring->part->manifest;
     struct disk *view = restoring->damage ? view_new_of_damaged(restoring->part->directory->disk,
                                                                 manifest, restoring->damage)
                                           : NULL;
+    struct backup_progress progress = {0};
     struct copier copier;
     int rc = 0;
 
-    copier_init(&copier, 0, progress);
+    copier_init(&copier, 0, &progress);
     for (size_t i = 0; i < manifest->count && rc == 0; i++) {
         const char *name = name_of_piece(restoring, contents, &manifest->pieces[i]);
 
@@ -181,10 +182,17 @@ static void stage_renewal(const struct restoring *restoring, const struct recove
     log_submit(renewal.stage.stream);
 }
 
-/* The checkpoint still names their messages, which were not copied. So the log goes on with their deletion. They are declared
- * and bound anew, so that dead letters and delayed messages find them. Takes `work`. */
-static int empty_other_queues(struct restoring *restoring, const struct contents *contents,
-                              struct disk *work)
+static bool is_of_cluster(const struct restoring *restoring)
+{
+    return manifest_text(restoring->part->manifest, "set")[0] != '\0';
+}
+
+/* After damage, a start of the log writes the format file anew, and puts the checkpoint's copy in its place.
+ *
+ * The checkpoint of a cluster's part still names the messages of other parts, which were not copied. So the log goes on with the
+ * deletion of their queues. These are declared and bound anew, so that dead letters and delayed messages find them. Takes `work`. */
+static int start_log_once(struct restoring *restoring, const struct contents *contents,
+                          struct disk *work)
 {
     struct log_settings settings = contents_log_settings(segment_bytes(restoring->part->manifest));
     struct log_error error = {0};
@@ -205,7 +213,7 @@ static int empty_other_queues(struct restoring *restoring, const struct contents
         rc = log_replay(log, NULL, NULL, &error);
     if (rc == 0)
         rc = log_start(log, &error);
-    if (rc == 0) {
+    if (rc == 0 && is_of_cluster(restoring)) {
         stage_renewal(restoring, &contents->recovery, log);
         rc = log_step(log);
     }
@@ -263,9 +271,21 @@ static int complain(struct restoring *restoring, int rc)
                        restoring->path, err_text(rc));
 }
 
-static int fill(struct restoring *restoring, const struct contents *contents,
-                struct backup_progress *progress)
+static bool opens_without_recovery(void)
 {
+    struct backup_failure failure;
+    struct contents *contents = NULL;
+    struct disk *work = NULL;
+    bool opens =
+        disk_open_directory(WORK, &work) == 0 && contents_open(work, &contents, &failure) == 0;
+
+    contents_free(contents);
+    return opens;
+}
+
+static int fill(struct restoring *restoring, const struct contents *contents, bool *needs_recovery)
+{
+    bool mends = restoring->damage && restoring->damage->is_beyond_repair && !*needs_recovery;
     struct disk *work = NULL;
     int rc = file_replace(TARGET "/" FORMAT_FILE, STR(UNFINISHED), 0640);
 
@@ -273,11 +293,13 @@ static int fill(struct restoring *restoring, const struct contents *contents,
         rc = disk_open_directory(WORK, &work);
     if (rc != 0)
         return complain(restoring, rc);
-    rc = copy_pieces(restoring, contents, work, progress);
-    if (rc == 0 && manifest_text(restoring->part->manifest, "set")[0] != '\0')
-        rc = empty_other_queues(restoring, contents, work);
+    rc = copy_pieces(restoring, contents, work);
+    if (rc == 0 && (mends || is_of_cluster(restoring)))
+        rc = start_log_once(restoring, contents, work);
     else
         disk_free(work);
+    if (rc == 0 && mends)
+        *needs_recovery = !opens_without_recovery();
     if (rc == 0 && (rc = move_up(restoring)) != 0)
         (void)complain(restoring, rc);
     return rc;
@@ -345,8 +367,7 @@ static int prepare(struct restoring *restoring, bool *is_new)
 
 int backup_restore(const struct backup *backup, const struct backup_part *part,
                    const struct contents *contents, const struct backup_damage *damage,
-                   const char *path, struct backup_progress *progress,
-                   struct backup_failure *failure)
+                   const char *path, bool *needs_recovery, struct backup_failure *failure)
 {
     struct restoring restoring = {
         .backup = backup, .part = part, .damage = damage, .path = path, .failure = failure};
@@ -354,7 +375,7 @@ int backup_restore(const struct backup *backup, const struct backup_part *part,
     bool is_new;
     int rc = prepare(&restoring, &is_new);
 
-    if (rc == 0 && (rc = fill(&restoring, contents, progress)) != 0)
+    if (rc == 0 && (rc = fill(&restoring, contents, needs_recovery)) != 0)
         take_back();
     /* Under sudo -u, the first working directory may be one that this user cannot enter. */
     if (origin >= 0) {

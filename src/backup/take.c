@@ -492,9 +492,11 @@ static int check_new_messages(struct taking *taking)
 {
     const struct manifest *manifest = &taking->manifest;
     struct contents *contents = NULL;
-    int rc = contents_open(view_new(taking->directory.disk, DISK_READ_ONLY, manifest), &contents,
-                           taking->failure);
+    struct disk *view = view_new(taking->directory.disk, DISK_READ_ONLY, manifest);
+    int rc;
 
+    view_limit_rate(view, &taking->copier);
+    rc = contents_open(view, &contents, taking->failure);
     if (rc == 0)
         contents->must_stop = &taking->copier.progress->must_stop;
     for (size_t i = 0; rc == 0 && i < contents->count; i++) {

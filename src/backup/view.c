@@ -12,6 +12,7 @@ struct view {
     unsigned flags;
     const struct manifest *manifest;
     const struct backup_damage *damage; /* or NULL */
+    struct copier *pace;                /* or NULL */
 };
 
 struct view_file {
@@ -68,8 +69,8 @@ static int view_open(struct disk *disk, const char *name, unsigned flags, struct
     return rc;
 }
 
-static int read_piece(const struct backup_piece *piece, struct disk_file *file, uint8_t *data,
-                      size_t n, uint64_t offset)
+static int read_piece(const struct view *view, const struct backup_piece *piece,
+                      struct disk_file *file, uint8_t *data, size_t n, uint64_t offset)
 {
     int rc = 0;
 
@@ -80,6 +81,8 @@ static int read_piece(const struct backup_piece *piece, struct disk_file *file, 
 
         if (from >= to)
             continue;
+        if (view->pace) /* whoever reads the view looks whether it must stop */
+            (void)copier_wait_for_turn(view->pace, (size_t)(to - from));
         rc = disk_read(file, data + (from - offset), (size_t)(to - from), from, &got);
         if (rc == 0 && got < to - from)
             rc = -ENODATA;
@@ -91,12 +94,12 @@ static int read_piece(const struct backup_piece *piece, struct disk_file *file, 
 static int read_damaged(const struct view *view, const struct backup_piece *piece,
                         struct disk_file *file, uint8_t *data, size_t n, uint64_t offset)
 {
-    int rc = file ? read_piece(piece, file, data, n, offset) : 0;
+    int rc = file ? read_piece(view, piece, file, data, n, offset) : 0;
     bool is_lacking = rc == -EIO || rc == -ENODATA;
 
     for (size_t at = 0, bytes; is_lacking && at < n; at += bytes) {
         bytes = MIN(n - at, (size_t)(DISK_ALIGN - (offset + at) % DISK_ALIGN));
-        rc = read_piece(piece, file, data + at, bytes, offset + at);
+        rc = read_piece(view, piece, file, data + at, bytes, offset + at);
         if (rc != 0 && rc != -EIO && rc != -ENODATA)
             return rc;
     }
@@ -120,10 +123,10 @@ static int view_read(struct disk_file *file, void *data, size_t n, uint64_t offs
     *got = (size_t)MIN((uint64_t)n, size - MIN(size, offset));
     memset(data, 0, *got);
     for (size_t i = 0; i < ARRAY_LEN(own->sources) && own->sources[i].piece && rc == 0; i++)
-        rc = view->damage
-                 ? read_damaged(view, own->sources[i].piece, own->sources[i].file, data, *got,
-                                offset)
-                 : read_piece(own->sources[i].piece, own->sources[i].file, data, *got, offset);
+        rc = view->damage ? read_damaged(view, own->sources[i].piece, own->sources[i].file, data,
+                                         *got, offset)
+                          : read_piece(view, own->sources[i].piece, own->sources[i].file, data,
+                                       *got, offset);
     return rc;
 }
 
@@ -216,8 +219,13 @@ struct disk *view_new(struct disk *below, unsigned flags, const struct manifest 
 {
     struct view *view = mem_alloc(sizeof *view);
 
-    *view = (struct view){{.ops = &view_ops}, below, flags, manifest, NULL};
+    *view = (struct view){{.ops = &view_ops}, below, flags, manifest, NULL, NULL};
     return &view->disk;
+}
+
+void view_limit_rate(struct disk *view, struct copier *copier)
+{
+    CONTAINER_OF(view, struct view, disk)->pace = copier;
 }
 
 struct disk *view_new_of_damaged(struct disk *below, const struct manifest *manifest,

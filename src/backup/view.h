@@ -3,6 +3,7 @@
 #ifndef TOKKI_BACKUP_VIEW_H
 #define TOKKI_BACKUP_VIEW_H
 
+#include "backup/copy.h"
 #include "backup/damage.h"
 
 /* The pieces lie on `below`, and are opened with those of `flags` (DISK_DIRECT, DISK_READ_ONLY) that fit. With
@@ -14,5 +15,8 @@ MUST_CHECK struct disk *view_new(struct disk *below, unsigned flags,
  * `damage`, too. */
 struct disk *view_new_of_damaged(struct disk *below, const struct manifest *manifest,
                                  const struct backup_damage *damage);
+
+/* From now on the view reads at the rate of `copier`, which it borrows. One thread at a time may use the two. */
+void view_limit_rate(struct disk *view, struct copier *copier);
 
 #endif

@@ -124,7 +124,7 @@ def a_backup_loses_its_checkpoint():
 
         max(backup.glob("checkpoint-*")).unlink()
         assert "no message is lost" in ctl("nowhere", "verify-backup", backup, code=65)
-        with restored(backup, "--recover", options=RECOVER) as other:
+        with restored(backup) as other:
             assert_holds_all(other)
 
         max(backup.glob("copy-checkpoint-*")).unlink()

@@ -389,7 +389,10 @@ static int read_file(struct frame_reader *from, bool is_copy)
     return rc;
 }
 
-/* 0: no frame is lost. More is worse. A file that is cut has lost an unknown number, but the more the earlier it ends. */
+/* The file is damaged, but only in frames that it has twice. */
+#define LOSS_HARMLESS 1U
+
+/* 0: the file is whole. More is worse. A file that is cut has lost an unknown number, but the more the earlier it ends. */
 static uint32_t measure_loss(struct log *log, bool is_copy)
 {
     struct log_error error;
@@ -397,8 +400,9 @@ static uint32_t measure_loss(struct log *log, bool is_copy)
     uint32_t loss = UINT32_MAX;
 
     if (read_file(&from, is_copy) == 0)
-        loss = from.is_truncated && from.first_copy == UINT32_MAX ? UINT32_MAX - from.index
-                                                                  : count_lost(&from);
+        loss = from.is_truncated && from.first_copy == UINT32_MAX
+                   ? UINT32_MAX - from.index
+                   : 2 * count_lost(&from) + from.is_damaged;
     mem_free(from.lost);
     return loss;
 }
@@ -412,12 +416,12 @@ bool checkpoint_choose_file(struct log *log)
     struct log_error note;
 
     if (loss_of_copy >= loss)
-        return loss > 0;
+        return loss > LOSS_HARMLESS;
     checkpoint_name(log->checkpoint, name);
     (void)log_error_set(&note, 0, name, 0, "the checkpoint is damaged, so its copy was used");
     log_report_repair(log, &note);
     checkpoint_copy_use(log);
-    return loss_of_copy > 0;
+    return loss_of_copy > LOSS_HARMLESS;
 }
 
 int checkpoint_read(struct log *log, log_replay_fn fn, void *context, struct log_error *error)

@@ -313,8 +313,7 @@ static int restore_whole(const struct backup *backup, const struct backup_part *
     int rc = backup_contents(part, &contents, failure);
 
     if (rc == 0)
-        rc = backup_restore(backup, part, contents, NULL, path, &(struct backup_progress){0},
-                            failure);
+        rc = backup_restore(backup, part, contents, NULL, path, &(bool){false}, failure);
     contents_free(contents);
     return rc;
 }
@@ -331,13 +330,13 @@ static int restore_damaged(const struct invocation *invocation, struct backup *b
 
     findings_begin(&findings, backup);
     rc = read_part(backup, part, &examined, &findings, NULL, failure);
-    needs_recovery = findings.has_loss || examined.damage.is_beyond_repair;
+    needs_recovery = findings.has_loss;
     if (rc == 0 && needs_recovery && !invocation_option(invocation, "recover"))
         rc = findings_refuse(failure);
     if (rc == 0)
         rc = backup_restore(backup, part, examined.contents,
                             damage_is_found(&examined.damage) ? &examined.damage : NULL, path,
-                            &(struct backup_progress){0}, failure);
+                            &needs_recovery, failure);
     if (rc == 0 && needs_recovery)
         lines_add(&findings.lines, "start the broker on the new directory once with --recover");
     if (rc == 0 && directory_has(path, RESTORED_DEFINITIONS_FILE))
