@@ -116,6 +116,7 @@ sources += files(
   'remote/holdings_turn.c',
   'remote/locator.c',
   'remote/publish_numbered.c',
+  'remote/restored.c',
   'remote/replicas.c',
   'remote/replicas_catalog.c',
   'remote/replicas_mail.c',

@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_SENDER_H
 #define TOKKI_CORE_SENDER_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define SOURCE_NODE_SHIFT 16
@@ -13,6 +14,15 @@ struct sender_id {
     uint64_t source; /* the number of the node, then that of the shard */
     uint64_t token;  /* random */
 };
+
+/* In the source of a sender that restores a backup, beside 16 bits of its own. It belongs to no node. It sends its numbers
+ * without a gap, so a queue that has taken one has taken all lower ones. Since 0.12.0. */
+#define SOURCE_RESTORE (UINT64_C(1) << 63)
+
+static inline bool sender_restores(struct sender_id sender)
+{
+    return (sender.source & SOURCE_RESTORE) != 0;
+}
 
 /* What travels with a numbered publish. */
 struct publish_tag {

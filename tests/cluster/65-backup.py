@@ -7,7 +7,7 @@ from pathlib import Path
 
 import durable
 import streams
-from backups import back_up, counts, ctl, listing, restored
+from backups import back_up, counts, ctl, interrupt_restore, listing, restored
 from damage import flip
 from harness import check, eq, main
 from management import Api
@@ -138,6 +138,32 @@ def queues_come_back_into_the_cluster():
         assert bodies(empty(a, name)) == BODIES
     with a.visit() as channel:
         assert [body for _, body in streams.read(channel, "log", "first", 20)] == 2 * BODIES[:10]
+
+
+@check
+def an_interrupted_restore_goes_on_through_another_node():
+    def interrupt(name):
+        interrupt_restore(a.data, 2, PATH, "--queue", name)
+
+    def finish(name):
+        b.ctl("restore", PATH, "--queue", name)
+        assert bodies(empty(a, name)) == BODIES
+
+    # Only the receipts in the follower can tell what has arrived.
+    for name in "quorum-a", "plain-c":
+        with a.visit() as channel:
+            channel.rpc("queue.delete", queue=name)
+        a.declare(name, {**(QUORUM if "quorum" in name else {}), "x-max-length": 10, "x-overflow": "drop-head"})
+    shows(a, "quorum-a", online="ab")
+    interrupt("quorum-a")
+    tool(a, "queues", "transfer_leadership", "quorum-a", b.name)
+    shows(a, "quorum-a", on="b")
+    finish("quorum-a")
+
+    interrupt("plain-c")
+    mirror(a, "plain-c", sync_mode="automatic")
+    shows(a, "plain-c", synchronised_slave_nodes="b")
+    finish("plain-c")
 
 
 main()

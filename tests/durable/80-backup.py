@@ -187,10 +187,6 @@ def chosen_queues_come_into_a_running_broker():
         streams.declare(ch, "unwanted")
         assert "it is a stream in the broker" in refusal("orders.a|unwanted", code=69)
         eq(ch.count("orders.a"), 0)
-        ch.rpc("queue.delete", queue="orders.a")
-        declare(ch, "orders.a", max_length=10, overflow="reject-publish")
-        assert "refuses messages" in refusal("orders.a", code=69)
-        eq(ch.count("orders.a"), 10)
 
 
 @check

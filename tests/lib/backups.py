@@ -5,8 +5,11 @@ import fcntl
 import hashlib
 import json
 import os
+import select
 import signal
+import socket
 import subprocess
+import tempfile
 from pathlib import Path
 
 from broker import SLOW, TokkiMQ
@@ -86,6 +89,38 @@ def holding_up(file):
     with open(file, "rb") as held:
         fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         yield lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) != fcntl.F_WRLCK
+
+
+def interrupt_restore(data, requests, *words):
+    """The broker takes so many requests with messages, and the tool loses its connection before the last answer."""
+    with tempfile.TemporaryDirectory() as front, socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(f"{front}/admin.sock")
+        listener.listen()
+        tool, peers, answering = begin(front, "restore", *words), {}, set()
+        try:
+            while True:
+                ready = select.select([listener, *peers], [], [], 1)[0]
+                assert ready or tool.poll() is None, f"the restore has ended: {tool.communicate()}"
+                if not ready:
+                    continue
+                end = ready[0]
+                if end is listener:
+                    client, server = listener.accept()[0], socket.socket(socket.AF_UNIX)
+                    server.connect(f"{data}/admin.sock")
+                    peers.update({client: server, server: client})
+                elif not (got := end.recv(1 << 20)):
+                    peers.pop(peers[end]).close()
+                    peers.pop(end).close()
+                elif end in answering and got.startswith(b"HTTP/1.1 200"):
+                    break
+                else:
+                    if got.startswith(b"POST /api/backup/") and (requests := requests - 1) == 0:
+                        answering.add(peers[end])
+                    peers[end].sendall(got)
+        finally:
+            for end in listener, *peers:
+                end.close()
+        return finish(tool, 69)
 
 
 def as_a_node(node, method, path, body=None):

@@ -9,6 +9,7 @@
 #include "core/message_copy.h"
 #include "core/queue/features/pick.h"
 #include "core/refusal.h"
+#include "core/sender.h"
 #include "core/queue/features/fork.h"
 
 /* Both wait for the end, and return 0 or
@@ -113,6 +114,9 @@ struct message_change {
     struct str vhost;
     struct queue_ref queue;
     bool is_of_past; /* the messages are retired ones */
+    /* With MESSAGES_ADD, unless it is 0: the list has the numbers of `sender` from this one on (remote/restored.h). */
+    uint64_t first_number;
+    struct sender_id sender;
     struct chosen_message *list;
     uint32_t count;
     struct refusal

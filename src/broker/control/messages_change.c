@@ -6,6 +6,7 @@
 #include "broker/session/access.h"
 #include "broker/control/draft.h"
 #include "broker/exchange/intake.h"
+#include "broker/remote/restored.h"
 #include "io/call.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
@@ -30,6 +31,7 @@ struct change_call {
     uint32_t next;            /* messages before it were dealt with, but for ... */
     uint32_t waiting;         /* ... the confirms of so many */
     bool is_picked;           /* that at `next` */
+    bool has_refusal;         /* a message has stayed */
 };
 
 /* ---- the end ---- */
@@ -78,13 +80,13 @@ static bool picks(const struct message_change *change)
     return change->kind == MESSAGES_DELETE || change->kind == MESSAGES_MOVE;
 }
 
-static void finish_message(const struct change_call *ask, struct chosen_message *chosen,
-                           bool is_safe)
+static void finish_message(struct change_call *ask, struct chosen_message *chosen, bool is_safe)
 {
     struct queue *queue = queue_of(ask);
 
     chosen->result = is_safe ? CHOSEN_IS_DONE : CHOSEN_STAYS;
     chosen->publish = 0;
+    ask->has_refusal |= !is_safe;
     if (queue && is_safe && ask->change->kind == MESSAGES_RESTORE)
         lane_forget(queue_lane(queue, chosen->place.lane), chosen->place.position);
     if (!queue || !picks(ask->change))
@@ -193,6 +195,16 @@ static void note_risk(struct change_call *ask, const struct chosen_message *chos
             note_risk_of(ask, vhost, name);
 }
 
+static void publish_restored(struct change_call *ask, const struct chosen_message *chosen,
+                             const struct intake *intake, struct message *message)
+{
+    const struct message_change *change = ask->change;
+    uint64_t number = change->first_number + (uint64_t)(chosen - change->list);
+
+    restored_publish(&ask->session, &intake->publication, message, change->sender, number,
+                     chosen == change->list ? 0 : number - 1);
+}
+
 /* False: no queue takes it. */
 static bool publish(struct change_call *ask, struct chosen_message *chosen, struct vhost *vhost)
 {
@@ -207,7 +219,8 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
         return publish_delayed(ask, chosen, vhost, &message);
     intake_init(&intake, ORIGIN_JOB, true);
     intake.only_queue = chosen->queue;
-    if (intake_check(session, &intake, &message, &ask->change->refusal) != INTAKE_ADMITTED ||
+    if ((ask->change->first_number != 0 && ask->has_refusal) ||
+        intake_check(session, &intake, &message, &ask->change->refusal) != INTAKE_ADMITTED ||
         intake.result.is_unroutable) {
         message_unref(here->shard, &here->queues.descriptors, &message);
         return false;
@@ -215,7 +228,10 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
     note_risk(ask, chosen, vhost);
     chosen->publish = session->confirms.next;
     ask->waiting++;
-    (void)intake_publish(session, &intake, &message);
+    if (ask->change->first_number != 0)
+        publish_restored(ask, chosen, &intake, &message);
+    else
+        (void)intake_publish(session, &intake, &message);
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/session/mail.h"
 #include "broker/session/overflow.h"
 #include "cluster/replica/numbered.h"
+#include "core/queue/classic/classic.h"
 
 static HOT void enqueue(struct broker_shard *here, struct numbered_publish *publish)
 {
@@ -39,6 +40,25 @@ static HOT void enqueue(struct broker_shard *here, struct numbered_publish *publ
     publish_part_answer(here, &part, true);
 }
 
+/* Also a queue that is not replicated takes these. The sender has seen no group of it if the epoch is 0. */
+static COLD void enqueue_restored(struct broker_shard *here, struct numbered_publish *publish)
+{
+    const struct publish_part part = {.session = publish->session, .seq = publish->seq};
+    struct queue *queue = queue_find(&here->queues, publish->leader);
+
+    if (!queue_is_live(queue) || queue->lane_count == 0) {
+        publish_part_drop(here, &part, &publish->message, true);
+        return;
+    }
+    classic_set_restoring(queue, true);
+    if (queue->copy || publish->tag.epoch != 0)
+        enqueue(here, publish);
+    else
+        publish_part_enqueued(here, &part, queue,
+                              classic_enqueue_numbered(queue, &publish->message, &publish->tag));
+    classic_set_restoring(queue, false);
+}
+
 static void arrive(struct broker_shard *here, void *moving)
 {
     struct numbered_publish *publish = moving;
@@ -59,6 +79,8 @@ HOT void publish_numbered(struct broker_shard *here, struct numbered_publish *pu
         broker_move(here, publish->leader.shard, moving, arrive);
     } else if (far_is_here(here)) {
         here->far->ops->publish_numbered(here, publish);
+    } else if (UNLIKELY(sender_restores(publish->tag.sender))) {
+        enqueue_restored(here, publish);
     } else {
         enqueue(here, publish);
     }

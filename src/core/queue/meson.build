@@ -8,6 +8,7 @@ sources += files(
   'classic/classic_expire.c',
   'classic/classic_hold.c',
   'classic/classic_length.c',
+  'classic/classic_restored.c',
   'classic/classic_once.c',
   'classic/classic_return.c',
   'classic/classic_settle.c',

@@ -36,6 +36,7 @@ ctl_sources += files(
   'queues/backup.c',
   'queues/backup_findings.c',
   'queues/backup_queues.c',
+  'queues/restore_run.c',
   'queues/cluster.c',
   'queues/cluster_offline.c',
   'queues/import_from.c',

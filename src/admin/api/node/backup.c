@@ -11,7 +11,10 @@
 #include "broker/control/messages.h"
 #include "broker/limits/alarm.h"
 #include "broker/limits/share.h"
+#include "broker/remote/restored.h"
 #include "core/stream/requests.h"
+
+#include <stdio.h>
 
 #define PATH_BYTES_MAX 1000U
 
@@ -187,14 +190,16 @@ static void free_draft(const struct message_draft *draft)
     str_free(draft->body);
 }
 
-static void answer_added(struct request *request, int rc, uint32_t count,
+/* `is_repeatable`: the same request adds nothing twice. */
+static void answer_added(struct request *request, int rc, uint32_t count, bool is_repeatable,
                          const struct refusal *refusal)
 {
     if (rc != 0 && rc != ERR_REFUSED)
         request_end(request, rc);
     else
-        request_answer(request, json_pack("{s:i, s:o}", "count", count, "reason",
-                                          json_of_text(str_from_c(refusal->text))));
+        request_answer(request,
+                       json_pack("{s:i, s:b, s:o}", "count", count, "is_repeatable", is_repeatable,
+                                 "reason", json_of_text(str_from_c(refusal->text))));
 }
 
 /* A message that is due still passes the exchange's queue, so that it arrives as the others do. */
@@ -217,6 +222,13 @@ static void add_messages(struct request *request, const json_t *messages, bool a
     uint32_t done = 0;
     int rc;
 
+    if (!are_delayed && json_count(request->body, "token") != 0 &&
+        restored_are_numbered(request->node)) {
+        change.first_number = json_count(request->body, "first");
+        change.sender =
+            (struct sender_id){SOURCE_RESTORE | (json_count(request->body, "source") & UINT16_MAX),
+                               json_count(request->body, "token")};
+    }
     for (; is_right && change.count < json_array_size(messages); change.count++) {
         const json_t *message = json_array_get(messages, change.count);
 
@@ -230,18 +242,24 @@ static void add_messages(struct request *request, const json_t *messages, bool a
         free_draft(&list[i].draft);
     }
     if (is_right)
-        answer_added(request, rc, done, &change.refusal);
+        answer_added(request, rc, done, change.first_number != 0, &change.refusal);
     else
         request_refuse(request, REQUEST_BAD, "The messages are malformed");
 }
 
+/* A stream takes each publishing id of a named publisher once. */
 static void add_entries(struct request *request, struct str batch)
 {
     struct message_draft draft = {.exchange = STR(STREAM_BATCH), .properties = NO_PROPERTIES};
     enum publish_outcome outcome = PUBLISH_UNROUTED;
+    uint64_t token = json_count(request->body, "token");
     struct refusal refusal = {0};
+    char publisher[32];
     int rc;
 
+    (void)snprintf(publisher, sizeof publisher, "restore-%llx", (unsigned long long)token);
+    if (token != 0)
+        draft.routing_key = str_from_c(publisher);
     if (!base64_read(batch, &draft.body)) {
         request_refuse(request, REQUEST_BAD, "The entries are malformed");
         return;
@@ -249,10 +267,11 @@ static void add_entries(struct request *request, struct str batch)
     rc = messages_tell_stream(request->node, request->names[0], request->names[1], &draft, &outcome,
                               &refusal);
     str_free(draft.body);
-    answer_added(request, rc, outcome == PUBLISH_SAFE, &refusal);
+    answer_added(request, rc, outcome == PUBLISH_SAFE, token != 0, &refusal);
 }
 
-/* The body has `messages` for a queue, or the `entries` of one batch for a stream. The answer counts those that are safe. */
+/* The body has `messages` for a queue, or the `entries` of one batch for a stream. The answer counts those that are safe.
+ * With `source`, `token` and `first` the messages are numbered (tools/ctl/queues/restore_run.h). */
 static void restore_messages(struct request *request)
 {
     const json_t *entries = json_object_get(request->body, "entries");

@@ -402,7 +402,8 @@ static COLD struct enqueue_result enqueue_delayed(struct classic_queue *classic,
 
     message.flags &= (uint8_t)~MESSAGE_DELAYED;
     message.expires_ms = lane_expiry_after(lane, from, until_ms);
-    if (!classic_has_room_to_delay(lane->queue, &message) || !classic_has_room(lane, &message))
+    if (!(classic->is_restoring || classic_has_room_to_delay(lane->queue, &message)) ||
+        !classic_has_room(lane, &message))
         return refuse_message(lane, &message);
     observe_arrival(lane, &message);
     position = lane->entries.tail;
@@ -531,8 +532,10 @@ uint64_t classic_purge(struct queue *queue, lsn_t *lsn, lane_purge_fn keep)
     uint64_t purged = 0;
 
     *lsn = 0;
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
         purged += lane_purge(lane, lsn, keep);
+        lane_forget_restores(lane, lsn);
+    }
     return purged;
 }
 

@@ -42,6 +42,20 @@ struct lane *weighted_older(struct classic_queue *classic, const uint64_t positi
 /* Drop the messages of [first, end), whatever state they have. */
 void lane_drop(struct lane *lane, uint64_t first, uint64_t end);
 
+/* ---- messages from a backup (classic_restored.c) ---- */
+
+/* While it is set, no length limit refuses a message. */
+void classic_set_restoring(struct queue *queue, bool is_restoring);
+/* A policy has changed the length limit, and the new one holds for restored messages, too. */
+void classic_forget_excess(struct queue *queue);
+/* After a purge, an interrupted restore sends all its messages to this lane again. `*lsn` becomes what the reply waits for. */
+void lane_forget_restores(struct lane *lane, lsn_t *lsn);
+/* Is a restored message still there, or an older one? */
+bool classic_holds_restored(const struct queue *queue);
+/* Like queue_enqueue, for a queue that is not replicated. A number that it has taken before is only confirmed. */
+struct enqueue_result classic_enqueue_numbered(struct queue *queue, const struct message *message,
+                                               const struct publish_tag *tag);
+
 /* ---- after lane_restore_end ---- */
 
 /* Then: how often its messages came back. */

@@ -30,6 +30,45 @@ static bool is_over(const struct queue *queue, uint64_t more, uint64_t more_byte
            counts.ready_bytes + more_bytes > effective->max_bytes;
 }
 
+static uint64_t beyond(uint64_t amount, uint64_t limit)
+{
+    return amount - MIN(amount, limit);
+}
+
+/* A backup also holds what was unacknowledged, so it may hold more than the limit. Such a queue keeps that length, and each new
+ * message drops one old one, until consumers have brought it down. Unacknowledged messages count here, as they may come back. */
+static COLD void measure_excess(struct classic_queue *classic)
+{
+    const struct queue_effective *effective = &classic->queue.settings.effective;
+    struct queue_counts counts = queue_count(&classic->queue);
+    uint64_t messages =
+        beyond(counts.ready + counts.delayed + counts.unacked, effective->max_length);
+    uint64_t bytes = beyond(counts.ready_bytes, effective->max_bytes);
+
+    if (!classic->excess.is_known) {
+        bool holds_restored = classic_holds_restored(&classic->queue);
+
+        classic->excess.messages = holds_restored ? messages : 0;
+        classic->excess.bytes = holds_restored ? bytes : 0;
+        classic->excess.is_known = true;
+    }
+    classic->excess.messages = MIN(classic->excess.messages, messages);
+    if (counts.unacked == 0)
+        classic->excess.bytes = MIN(classic->excess.bytes, bytes);
+}
+
+/* With the overflow drop-head. */
+static bool must_drop(struct queue *queue)
+{
+    const struct queue_effective *effective = &queue->settings.effective;
+    const struct classic_queue *classic = classic_of(queue);
+    struct queue_counts counts = queue_count(queue);
+
+    return beyond(counts.ready + counts.delayed, effective->max_length) >
+               classic->excess.messages ||
+           beyond(counts.ready_bytes, effective->max_bytes) > classic->excess.bytes;
+}
+
 void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *gone,
                         enum queue_death reason)
 {
@@ -55,7 +94,7 @@ static void trim_lane(struct lane *lane, bool has_returns, uint64_t *budget)
 
     if (!has_returns)
         expire_head(lane);
-    while (*budget > 0 && is_over(lane->queue, 0, 0) && first_ready(lane, &position)) {
+    while (*budget > 0 && must_drop(lane->queue) && first_ready(lane, &position)) {
         lane_give_up_first(lane, position, &gone, DEATH_MAXLEN);
         --*budget;
     }
@@ -70,7 +109,7 @@ static void trim_by_weight(struct classic_queue *classic, bool has_returns, uint
 
     for (size_t i = 0; i < ARRAY_LEN(gone) && !has_returns; i++)
         expire_head(&classic->lanes[i]);
-    while (*budget > 0 && is_over(&classic->queue, 0, 0) &&
+    while (*budget > 0 && must_drop(&classic->queue) &&
            (lane = weighted_next_to_drop(classic, &position))) {
         weighted_count(classic, lane, position);
         lane_give_up_first(lane, position, &gone[lane->number], DEATH_MAXLEN);
@@ -99,7 +138,10 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
     uint64_t budget = DROPPED_AT_ONCE + queue->stats.published - classic->kept_at;
 
     classic->kept_at = queue->stats.published;
-    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !is_over(queue, 0, 0) ||
+    if (UNLIKELY(!classic->excess.is_known || (classic->excess.messages | classic->excess.bytes)) &&
+        queue_serves(queue))
+        measure_excess(classic);
+    if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue) ||
         !queue_serves(queue) || waits_for_copies(queue))
         return;
     if (classic->queue.delayed)
@@ -132,7 +174,7 @@ bool classic_has_room(struct lane *lane, const struct message *message)
             dispatch_now(queue);
         return true;
     }
-    if (!is_over(queue, 1, message->body_bytes))
+    if (!is_over(queue, 1, message->body_bytes) || classic->is_restoring)
         return true;
     dispatch_now(queue);
     return !is_over(queue, 1, message->body_bytes) ||

@@ -23,6 +23,8 @@ static void configure(struct queue *queue, const struct queue_effective *old)
         steering_follow(queue, old);
     if (old && old->delivery_limit != now->delivery_limit)
         queue_recount_deliveries(queue);
+    if (old && (old->max_length != now->max_length || old->max_bytes != now->max_bytes))
+        classic_forget_excess(queue);
 }
 
 static uint64_t purge(struct queue *queue, lsn_t *lsn)

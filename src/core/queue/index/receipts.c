@@ -105,12 +105,27 @@ void receipts_keep_nodes(struct receipts *receipts, bool (*has_node)(void *conte
 
     for (uint32_t i = 0; i < receipts->count; i++) {
         const struct sender_receipts sender = receipts->senders[i];
-        if (has_node(context, (uint32_t)(sender.id.source >> SOURCE_NODE_SHIFT)))
+        if (sender_restores(sender.id) ||
+            has_node(context, (uint32_t)(sender.id.source >> SOURCE_NODE_SHIFT)))
             receipts->senders[kept++] = sender;
         else
             mem_free(sender.runs.items);
     }
     receipts->count = kept;
+}
+
+/* No restore has the token 0. A stored receipt cannot be empty, so this one has a number below its floor. */
+bool receipts_end_a_restore(struct receipts *receipts, struct receipt *out)
+{
+    for (uint32_t i = 0; i < receipts->count; i++) {
+        const struct sender_receipts *sender = &receipts->senders[i];
+        if (!sender_restores(sender->id) || sender->runs.count == 0)
+            continue;
+        *out = (struct receipt){.sender = {sender->id.source, 0}, .floor = 1, .end = 1};
+        receipts_add(receipts, out);
+        return true;
+    }
+    return false;
 }
 
 void receipts_clear(struct receipts *receipts)
@@ -150,7 +165,19 @@ enum number_state receipts_look_up(const struct receipts *receipts, struct sende
 
     if (!run)
         return NUMBER_NEW;
-    return run->number <= number ? NUMBER_TAKEN : NUMBER_REFUSED;
+    return run->number <= number || sender_restores(sender) ? NUMBER_TAKEN : NUMBER_REFUSED;
+}
+
+uint64_t receipts_end_of_restores(const struct receipts *receipts)
+{
+    uint64_t end = 0;
+
+    for (uint32_t i = 0; i < receipts->count; i++) {
+        const struct receipt_run *last = last_run(&receipts->senders[i]);
+        if (last && sender_restores(receipts->senders[i].id))
+            end = MAX(end, last->first + last->count);
+    }
+    return end;
 }
 
 bool receipts_next(const struct receipts *receipts, uint64_t sequence, struct receipt *out)

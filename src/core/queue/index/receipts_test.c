@@ -35,6 +35,32 @@ static void a_number_that_was_passed_over_stays_refused(void **state)
     receipts_clear(&receipts);
 }
 
+static void a_restore_has_no_gaps_and_ends_by_a_receipt(void **state)
+{
+    const struct sender_id restore = {SOURCE_RESTORE | 7, 33};
+    const struct receipt taken = {restore, 5, 5, 17, 19};
+    struct receipts receipts = some_receipts();
+    struct receipts replayed = {0};
+    struct receipt end;
+
+    (void)state;
+    receipts_add(&receipts, &taken);
+    assert_int_equal(receipts_look_up(&receipts, restore, 1), NUMBER_TAKEN);
+    assert_int_equal(receipts_look_up(&receipts, restore, 7), NUMBER_NEW);
+    assert_int_equal(receipts_end_of_restores(&receipts), 19);
+
+    assert_true(receipts_end_a_restore(&receipts, &end));
+    assert_int_equal(receipts_look_up(&receipts, restore, 1), NUMBER_NEW);
+    assert_int_equal(receipts_look_up(&receipts, one, 2), NUMBER_TAKEN);
+    assert_false(receipts_end_a_restore(&receipts, &(struct receipt){0}));
+
+    receipts_add(&replayed, &taken);
+    receipts_add(&replayed, &end);
+    assert_false(receipts_next(&replayed, 0, &end));
+    receipts_clear(&replayed);
+    receipts_clear(&receipts);
+}
+
 static void a_cut_takes_numbers_back(void **state)
 {
     struct receipts receipts = some_receipts();
@@ -91,6 +117,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_number_that_was_passed_over_stays_refused),
+        cmocka_unit_test(a_restore_has_no_gaps_and_ends_by_a_receipt),
         cmocka_unit_test(a_cut_takes_numbers_back),
         cmocka_unit_test(receipts_come_in_the_order_of_sequences),
         cmocka_unit_test(receipts_end_with_floor_sender_and_node),

@@ -66,6 +66,13 @@ static inline struct lane *lane_of(struct entries *entries)
     return CONTAINER_OF(entries, struct lane, entries);
 }
 
+/* By so much a restore has taken a queue beyond its limit. It shrinks with the queue (classic_length.c). */
+struct length_excess {
+    uint64_t messages;
+    uint64_t bytes;
+    bool is_known;
+};
+
 /* The classic queue. Every queue that has lanes begins with this struct. */
 struct classic_queue {
     struct queue queue;
@@ -74,7 +81,9 @@ struct classic_queue {
     uint64_t kept_at;                     /* stats.published when the length was looked at last */
     bool has_weights;                     /* classic_weights.c chooses among the lanes */
     uint32_t turn;                        /* it counts the deliveries of a round for that */
-    struct lane lanes[];                  /* by priority, the lowest first */
+    bool is_restoring;                    /* the message that arrives now is from a backup */
+    struct length_excess excess;
+    struct lane lanes[]; /* by priority, the lowest first */
 };
 
 static inline struct classic_queue *classic_of(struct queue *queue)

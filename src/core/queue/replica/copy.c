@@ -25,13 +25,30 @@ static uint64_t end_of_deliveries(const struct lane *lane)
     return is_in_order ? lane->next : lane->entries.tail;
 }
 
+/* A span cuts off the receipts from its first sequence on. Those of a restore stay true if they name positions, and the
+ * restore may be under way. */
+static void begin_first_span(struct lane *lane, uint64_t term)
+{
+    struct receipts kept = {0};
+    struct receipt receipt = {0};
+
+    if (lane->spans.count == 0) {
+        kept = lane->receipts;
+        lane->receipts = (struct receipts){0};
+    }
+    lane_copy_begin_span(lane, term, 0, 0);
+    while (receipts_next(&kept, receipt.end, &receipt))
+        lane_copy_note_receipt(lane, &receipt, true);
+    receipts_clear(&kept);
+}
+
 /* A queue that lived alone so far names its messages by their positions. Its mark is staged first, because a start trusts
  * the mark of a lane that has a span. */
 static void lead_lane(struct lane *lane, uint64_t term, bool was_alone)
 {
     if (was_alone) {
         lane_copy_mark(lane, end_of_deliveries(lane));
-        lane_copy_begin_span(lane, term, 0, 0);
+        begin_first_span(lane, term);
     } else {
         lane_copy_begin_span(lane, term, lane_copy_end(lane), lane->entries.tail);
     }
@@ -45,6 +62,8 @@ void queue_copy_lead(struct queue *queue, uint64_t term)
 
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
         lead_lane(lane, term, queue->state == QUEUE_LIVE);
+    if (queue->lane_count > 0)
+        classic_of(queue)->excess.is_known = false;
     if (queue->type_ops->lead)
         queue->type_ops->lead(queue, term);
     if (queue->state != QUEUE_LIVE) {

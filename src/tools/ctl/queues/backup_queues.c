@@ -16,6 +16,7 @@
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
 #include "tools/ctl/queues/backup_findings.h"
+#include "tools/ctl/queues/restore_run.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -24,6 +25,9 @@
 #define BATCH_BYTES (1024U * 1024U)
 /* Two names of 255 bytes fit, with every byte encoded. */
 #define QUEUE_PATH_MAX 1700U
+/* A batch is sent so often while its queue has no leader: for 30 s. */
+#define BATCH_TRIES 120U
+#define RETRY_US 250000U
 
 struct chosen_queue {
     struct contents *contents;
@@ -36,9 +40,11 @@ struct transfer {
     struct pattern pattern;
     struct examined_part *parts; /* one for each part of the backup; all 0: it is not open */
     struct findings findings;
+    struct restore_run run;
     struct chosen_queue *queues;
     size_t count;
     size_t capacity;
+    bool is_unnumbered;    /* a node of an older version has ignored the numbers of messages */
     bool has_real_queue;   /* among the chosen, which may all be exchanges */
     struct lines warnings; /* of delayed messages that stay behind */
     struct backup_failure failure;
@@ -54,6 +60,7 @@ struct sending {
     size_t bytes;
     uint64_t waiting; /* messages in either */
     uint64_t sent;
+    uint64_t read; /* messages, or entries of a stream: the number of the last one */
     bool has_told_of_alarm;
 };
 
@@ -253,12 +260,44 @@ static json_t *post(struct sending *sending, const json_t *body)
     }
 }
 
-static int flush(struct sending *sending)
+static void note_unnumbered(struct transfer *transfer)
+{
+    if (!transfer->is_unnumbered && transfer->run.is_resumed)
+        fputs("Warning: a node runs a version before 0.12.0, so the messages that had arrived "
+              "before the interruption are added again\n",
+              stderr);
+    transfer->is_unnumbered = true;
+}
+
+/* Returns how many of the waiting messages are safe. */
+static uint64_t send_batch(struct sending *sending, const json_t *body)
 {
     struct backup_failure *failure = &sending->transfer->failure;
+
+    for (uint32_t tries = 1;; tries++) {
+        json_t *answer = post(sending, body);
+        uint64_t taken =
+            json_count(answer, "count") * (sending->queue->tape ? sending->waiting : 1);
+        bool is_repeatable = json_is_true(json_object_get(answer, "is_repeatable"));
+        bool may_repeat = is_repeatable && failure->text[0] == '\0';
+
+        if (answer && !is_repeatable && !sending->queue->exchange.data)
+            note_unnumbered(sending->transfer);
+        if (answer && failure->text[0] == '\0')
+            (void)backup_fail(failure, 0, "the queue refuses messages: it may %s",
+                              may_repeat ? "have no leader" : "be full, or have no leader");
+        json_decref(answer);
+        if (taken == sending->waiting || !may_repeat || tries == BATCH_TRIES)
+            return taken;
+        (void)usleep(RETRY_US);
+    }
+}
+
+static int flush(struct sending *sending)
+{
+    struct transfer *transfer = sending->transfer;
     bool is_stream = sending->queue->tape != NULL;
     json_t *body;
-    json_t *answer;
     uint64_t taken;
 
     if (sending->waiting == 0)
@@ -266,12 +305,8 @@ static int flush(struct sending *sending)
     body = is_stream ? json_pack("{s:o}", "entries",
                                  base64_json(str_of(sending->entries, sending->bytes)))
                      : json_pack("{s:O}", "messages", sending->messages);
-    answer = post(sending, body);
-    taken = json_count(answer, "count") * (is_stream ? sending->waiting : 1);
-    if (answer && failure->text[0] == '\0')
-        (void)backup_fail(failure, 0,
-                          "the queue refuses messages: it may be full, or have no leader");
-    json_decref(answer);
+    restore_run_number(&transfer->run, body, sending->sent + 1);
+    taken = send_batch(sending, body);
     json_decref(body);
     json_array_clear(sending->messages);
     sending->sent += taken;
@@ -279,13 +314,18 @@ static int flush(struct sending *sending)
     if (taken != sending->waiting)
         return ERR_STOPPED;
     sending->waiting = 0;
-    return 0;
+    return sending->queue->exchange.data
+               ? restore_run_note_delayed(&transfer->run, sending->queue->incarnation,
+                                          sending->sent, &transfer->failure)
+               : 0;
 }
 
 static int add_message(void *context, const struct message_copy *message, uint64_t due_ms)
 {
     struct sending *sending = context;
 
+    if (++sending->read <= sending->sent)
+        return 0; /* it is of a delayed exchange, and arrived before an interruption */
     json_array_append_new(sending->messages,
                           json_pack("[o, o, o, o, I]", base64_json(message->exchange),
                                     base64_json(message->routing_key),
@@ -312,8 +352,7 @@ static int add_chunk(void *context, const uint8_t *chunk)
         if (in.failed)
             return backup_fail(&sending->transfer->failure, ERR_CORRUPT, "an entry is malformed");
         ARRAY_RESERVE(sending->entries, sending->capacity, sending->bytes + 8 + bytes, BATCH_BYTES);
-        store_u64(sending->entries + sending->bytes,
-                  0); /* a publisher without a name needs no ids */
+        store_u64(sending->entries + sending->bytes, ++sending->read);
         memcpy(sending->entries + sending->bytes + 8, start, bytes);
         sending->bytes += 8 + bytes;
         sending->waiting += entry.records;
@@ -342,6 +381,7 @@ static int send_queue(struct transfer *transfer, const struct chosen_queue *chos
     struct sending sending = {.transfer = transfer, .queue = queue, .messages = json_array()};
     int rc = chosen->is_missing ? declare(transfer, queue) : 0;
 
+    sending.sent = restore_run_delayed(&transfer->run, queue->incarnation);
     if (rc == 0 && queue->tape)
         rc = read_chunks(chosen->contents, queue, add_chunk, &sending, &transfer->failure);
     else if (rc == 0)
@@ -374,6 +414,14 @@ static int send_all(struct transfer *transfer)
     rows_print(rows, &columns, transfer->invocation, !transfer->invocation->is_silent);
     (void)fflush(stdout);
     json_decref(rows);
+    if (rc == 0)
+        restore_run_finish(&transfer->run);
+    else if (transfer->is_unnumbered)
+        fputs("Warning: the restore has not finished. While a node runs a version before 0.12.0, "
+              "the same command adds the messages that have arrived again\n",
+              stderr);
+    else
+        fputs("Warning: the restore has not finished; the same command goes on with it\n", stderr);
     return rc;
 }
 
@@ -397,6 +445,8 @@ int restore_queues(struct invocation *invocation, const struct command *command,
         (void)backup_fail_within(&transfer.failure, rc, "nothing was restored");
     findings_print(&transfer.findings);
     if (rc == 0)
+        rc = restore_run_begin(&transfer.run, invocation, backup, &transfer.failure);
+    if (rc == 0)
         rc = send_all(&transfer);
     for (struct str rest = lines_end(&transfer.warnings); rest.len > 0 && rc == 0;) {
         struct str line = lines_take(&rest);
@@ -404,6 +454,7 @@ int restore_queues(struct invocation *invocation, const struct command *command,
         escape_print_line(stderr, "Warning: %.*s", STR_ARG(line));
     }
     lines_fini(&transfer.warnings);
+    restore_run_fini(&transfer.run);
     for (size_t i = 0; i < backup->count; i++)
         examined_fini(&transfer.parts[i]);
     mem_free(transfer.parts);

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One `restore --queue`, from its first start until it has finished, however often it is interrupted. */
+#ifndef TOKKI_MAIN_CTL_RESTORE_RUN_H
+#define TOKKI_MAIN_CTL_RESTORE_RUN_H
+
+#include "backup/backup.h"
+#include "tools/ctl/cli/commands.h"
+
+/* The broker keeps it as a global parameter, whose name follows from the backup and the command's options. Queues take each
+ * message of a token once. So an interrupted command sends everything again, and a finished one begins with a new token.
+ *
+ * Owner: who embeds it. Freed by: restore_run_fini. */
+struct restore_run {
+    const struct invocation *invocation;
+    uint32_t key; /* in its name */
+    char name[32];
+    /* The token; and for each delayed exchange, by its queue's incarnation, how many messages have arrived. */
+    json_t *value;
+    bool is_resumed;
+};
+
+/* Finds the interrupted run, or stores a new one. */
+MUST_CHECK int restore_run_begin(struct restore_run *run, const struct invocation *invocation,
+                                 const struct backup *backup, struct backup_failure *failure);
+/* Adds to the body of a request that its messages have the numbers from `first` on. */
+void restore_run_number(const struct restore_run *run, json_t *body, uint64_t first);
+
+/* A delayed exchange keeps no receipts, so its progress is noted after each request. */
+uint64_t restore_run_delayed(const struct restore_run *run, uint64_t incarnation);
+MUST_CHECK int restore_run_note_delayed(struct restore_run *run, uint64_t incarnation,
+                                        uint64_t count, struct backup_failure *failure);
+
+/* All messages have arrived. */
+void restore_run_finish(const struct restore_run *run);
+void restore_run_fini(struct restore_run *run);
+
+#endif
