@@ -36,7 +36,7 @@ enum replica_answer replica_remove_member(struct replica *replica, uint32_t node
     group_remove(&next, node);
     next.is_growing = false; /* the operator chooses the members from now on */
     if (replica_is_quorum(replica) && group_copy_of(&replica->group, node) != 0 &&
-        group_in_sync_count(&next) < group_majority(&next))
+        group_in_sync_count(&next) < replica_majority(replica, &next))
         return REPLICA_NO_MAJORITY;
     replica_propose(replica, &next);
     return REPLICA_BEGUN;

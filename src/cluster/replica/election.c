@@ -232,7 +232,8 @@ void election_look(struct replica *replica)
     next = replica->group;
     replica_drop_forgotten(replica, &next);
     /* A minority could commit nothing, and would only depose a leader that can. */
-    if (replica_is_quorum(replica) && count_present(replica, &next, false) < group_majority(&next))
+    if (replica_is_quorum(replica) &&
+        count_present(replica, &next, false) < replica_majority(replica, &next))
         return;
     if (is_in_sync(replica) && !has_safer_copy(replica, &next))
         stand(replica, &next);

@@ -341,7 +341,8 @@ static bool lacks_majority(const struct replica *replica)
         const struct feed *feed = replica->leader->feeds[i];
         online += feed->is_needed && feed->peer->reach == REACH_UP;
     }
-    return replica->queue->ref.type == QUEUE_QUORUM && online < group_majority(&replica->group);
+    return replica->queue->ref.type == QUEUE_QUORUM &&
+           online < replica_majority(replica, &replica->group);
 }
 
 /* An alarm stops publishers, so a member that keeps up gets little more. One that catches up could get the whole queue. */

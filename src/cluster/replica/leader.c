@@ -59,7 +59,7 @@ static bool has_proof(struct replica *replica)
 static bool lacks_majority(const struct replica *replica)
 {
     return replica_is_quorum(replica) &&
-           group_in_sync_count(&replica->group) < group_majority(&replica->group) &&
+           group_in_sync_count(&replica->group) < replica_majority(replica, &replica->group) &&
            OBEYS(replica, RULE_QMAJ);
 }
 

@@ -55,8 +55,8 @@ void replica_drop_forgotten(struct replica *replica, struct replica_group *next)
 
 void replica_evict(const struct replica *replica, struct replica_group *next, uint32_t node)
 {
-    if (!replica_is_quorum(replica) || group_in_sync_count(next) > group_majority(next) ||
-        !OBEYS(replica, RULE_QMAJ))
+    if (!replica_is_quorum(replica) ||
+        group_in_sync_count(next) > replica_majority(replica, next) || !OBEYS(replica, RULE_QMAJ))
         group_set_copy(next, node, 0);
 }
 

@@ -17,6 +17,7 @@ struct replica_policy {
     bool promotes_on_shutdown; /* ... and after an orderly stop, too */
     uint32_t sync_batch;       /* messages that such a copy is sent before it must answer */
     uint64_t sync_bytes_per_s; /* and how fast; 0: no limit */
+    uint32_t witnesses;        /* nodes without a copy that count for the majority of rule 24 */
 };
 
 /* Owner: its queue. Thread: the queue's shard. Freed by: queue_free. Others may read all fields, and set none but `place`. */

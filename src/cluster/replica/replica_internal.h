@@ -181,6 +181,12 @@ static inline bool replica_is_quorum(const struct replica *replica)
     return replica->queue->ref.type != QUEUE_CLASSIC;
 }
 
+static inline uint32_t replica_majority(const struct replica *replica,
+                                        const struct replica_group *group)
+{
+    return group_majority_with(group, replica->policy.witnesses);
+}
+
 static inline uint32_t replica_lane_count(const struct replica *replica)
 {
     if (stream_of(replica->queue))

@@ -125,7 +125,7 @@ static bool has_all_answers(const struct leader *leader)
         answers += has_answered(leader->feeds[i]);
     }
     replica_drop_forgotten(replica, &present);
-    return !replica_is_quorum(replica) || answers >= group_majority(&present);
+    return !replica_is_quorum(replica) || answers >= replica_majority(replica, &present);
 }
 
 /* NULL: no copy in sync is further than the leader's. */

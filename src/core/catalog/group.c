@@ -85,11 +85,16 @@ uint32_t group_in_sync_count(const struct replica_group *group)
 
 uint32_t group_majority(const struct replica_group *group)
 {
-    uint32_t voters = 0;
+    return group_majority_with(group, 0);
+}
+
+uint32_t group_majority_with(const struct replica_group *group, uint32_t witnesses)
+{
+    uint32_t voters = witnesses;
 
     for (uint32_t i = 0; i < group->count; i++)
         voters += !group->members[i].is_joining;
-    return voters / 2 + 1;
+    return voters / 2 > witnesses ? voters / 2 + 1 - witnesses : 1;
 }
 
 /* By their bytes: the structs have padding. */

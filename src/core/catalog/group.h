@@ -55,6 +55,8 @@ uint64_t group_copy_of(const struct replica_group *group, uint32_t node);
 uint32_t group_in_sync_count(const struct replica_group *group);
 /* More than half of the members that are not joining. */
 uint32_t group_majority(const struct replica_group *group);
+/* The same if so many witnesses vote too, which have no copy. It is at least 1. */
+uint32_t group_majority_with(const struct replica_group *group, uint32_t witnesses);
 bool group_equals(const struct replica_group *a, const struct replica_group *b);
 
 size_t group_size(const struct replica_group *group);
