@@ -4,7 +4,7 @@
 
 #include "base/array.h"
 #include "base/err.h"
-#include "broker/state/delayed_queue.h"
+#include "broker/state/hidden_queue.h"
 #include "core/recovery/doubt.h"
 #include "core/stream/state.h"
 #include "core/table.h"
@@ -60,22 +60,17 @@ static int replay(struct contents *contents, struct log_error *error)
     return rc;
 }
 
-/* Without data: the queue is not a delayed exchange's, or that was deleted. */
+/* Without data: the queue is not an exchange's, or that was deleted. */
 static struct str find_exchange(const struct contents *contents, const struct stored_queue *queue)
 {
     const struct vhost *vhost =
         catalog_find_working_vhost(contents->recovery.catalog, queue->vhost);
-    const struct exchange *exchange;
-    char name[DELAYED_NAME_MAX];
-    struct table_value value;
+    const struct exchange *exchange =
+        vhost && queue_name_is_hidden(queue->name)
+            ? hidden_queue_exchange(catalog_working_view(vhost), queue->name, queue->arguments)
+            : NULL;
 
-    if (!vhost || !queue_name_is_hidden(queue->name) ||
-        !table_find(queue->arguments, STR("x-dead-letter-exchange"), &value) || value.tag != 'S')
-        return (struct str){0};
-    exchange = view_find_exchange(catalog_working_view(vhost), value.bytes);
-    return exchange && str_equals(delayed_queue_name(exchange, name), queue->name)
-               ? value.bytes
-               : (struct str){0};
+    return exchange ? exchange->name : (struct str){0};
 }
 
 static void note_queue(void *context, const struct catalog_command *command)

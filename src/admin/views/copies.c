@@ -5,6 +5,7 @@
 #include "admin/request/row.h"
 #include "auth/user/pattern.h"
 #include "broker/remote/replicas.h"
+#include "broker/state/hidden_queue.h"
 #include "broker/state/peers.h"
 #include "broker/state/pid.h"
 
@@ -70,6 +71,7 @@ void copies_read(const struct node *node, struct policy_cache *policies,
         out->kind = COPIES_MIRRORED;
     for (uint32_t i = 0; i < out->group.count; i++)
         out->is_online[i] = home_is_online(node, out->group.members[i].node);
+    out->majority = group_majority_with(&out->group, replicas_count_witnesses(node, record->name));
     out->missing = replicas_count_missing(node, policies, view, record, &out->group);
     out->has_leader = home_is_online(node, home) && group_copy_of(&out->group, home) != 0 &&
                       (!queue || home != node->home || queue->group.leader_run == node->run);
@@ -100,7 +102,7 @@ static bool is_in_minority(const struct copies *copies)
 
     for (uint32_t i = 0; i < copies->group.count; i++)
         voters += copies->is_online[i] && !copies->group.members[i].is_joining;
-    return copies->kind == COPIES_QUORUM && voters > 0 && voters < group_majority(&copies->group);
+    return copies->kind == COPIES_QUORUM && voters > 0 && voters < copies->majority;
 }
 
 bool copies_serve(const struct copies *copies)
@@ -202,6 +204,31 @@ static void visit_vhost(const struct node *node, const struct vhost *vhost,
     policy_cache_fini(&policies);
 }
 
+static void visit_hidden(const struct node *node, const struct vhost *vhost,
+                         const struct pattern *names, copies_visitor *visit, void *context)
+{
+    const struct vhost_view *view = catalog_view(vhost);
+    struct policy_cache policies = {0};
+    struct visited_queue queue = {.vhost = vhost, .view = view, .policies = &policies};
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, &view->queues);
+    while (view->hidden_queues > 0 &&
+           (queue.record = (const struct queue_record *)hamt_iter_next(&iter))) {
+        if (!queue.record->is_hidden)
+            continue;
+        queue.exchange = hidden_queue_exchange(view, queue.record->name, queue.record->arguments);
+        if (queue.exchange && pattern_matches(names, queue.exchange->name)) {
+            copies_read(node, &policies, view, queue.record, &queue.copies);
+            visit(&queue, context);
+        }
+    }
+    policy_cache_fini(&policies);
+}
+
+typedef void vhost_visitor(const struct node *node, const struct vhost *vhost,
+                           const struct pattern *names, copies_visitor *visit, void *context);
+
 static bool read_pattern(struct request *request, struct str text, struct pattern *out)
 {
     char error[200];
@@ -213,8 +240,9 @@ static bool read_pattern(struct request *request, struct str text, struct patter
     return false;
 }
 
-bool copies_visit(struct request *request, struct str vhost_pattern, struct str queue_pattern,
-                  copies_visitor *visit, void *context)
+static bool visit_vhosts(struct request *request, struct str vhost_pattern,
+                         struct str queue_pattern, vhost_visitor *in_vhost, copies_visitor *visit,
+                         void *context)
 {
     struct pattern vhosts = {0};
     struct pattern names = {0};
@@ -228,11 +256,23 @@ bool copies_visit(struct request *request, struct str vhost_pattern, struct str 
     hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
     while (are_valid && (vhost = catalog_next_vhost(&iter)))
         if (caller_may_enter(&request->caller, vhost) && pattern_matches(&vhosts, vhost->name))
-            visit_vhost(request->node, vhost, &names, visit, context);
+            in_vhost(request->node, vhost, &names, visit, context);
     reclaim_unpin(request->node->reclaim, &pin);
     pattern_fini(&vhosts);
     pattern_fini(&names);
     return are_valid;
+}
+
+bool copies_visit(struct request *request, struct str vhost_pattern, struct str queue_pattern,
+                  copies_visitor *visit, void *context)
+{
+    return visit_vhosts(request, vhost_pattern, queue_pattern, visit_vhost, visit, context);
+}
+
+bool copies_visit_hidden(struct request *request, struct str exchange_pattern,
+                         copies_visitor *visit, void *context)
+{
+    return visit_vhosts(request, STR(""), exchange_pattern, visit_hidden, visit, context);
 }
 
 struct trouble_count {

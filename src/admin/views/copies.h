@@ -14,6 +14,7 @@ struct copies {
     enum queue_type type;
     struct replica_group group;        /* revision 0: it has none, and its home is the one member */
     bool is_online[GROUP_MEMBERS_MAX]; /* by the member's index */
+    uint32_t majority;                 /* of a quorum queue's members */
     uint32_t missing;                  /* members: replicas_count_missing */
     bool has_leader;                   /* in reach of this node */
 };
@@ -48,6 +49,8 @@ struct visited_queue {
     const struct vhost_view *view;
     struct policy_cache *policies;
     const struct queue_record *record;
+    /* The exchange that keeps its state in the queue; NULL for a user's queue. */
+    const struct exchange *exchange;
     struct copies copies;
 };
 typedef void copies_visitor(const struct visited_queue *queue, void *context);
@@ -56,6 +59,10 @@ typedef void copies_visitor(const struct visited_queue *queue, void *context);
  * the request is refused. */
 bool copies_visit(struct request *request, struct str vhost_pattern, struct str queue_pattern,
                   copies_visitor *visit, void *context);
+
+/* The same for the hidden queues of the exchanges whose names match. */
+bool copies_visit_hidden(struct request *request, struct str exchange_pattern,
+                         copies_visitor *visit, void *context);
 
 struct copies_trouble {
     uint64_t unavailable; /* replicated queues that do not serve */

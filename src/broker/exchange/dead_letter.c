@@ -9,6 +9,7 @@
 #include "base/seq_ring.h"
 #include "broker/exchange/delayed.h"
 #include "broker/exchange/letter_form.h"
+#include "broker/exchange/overdue.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share_growth.h"
 #include "broker/remote/replicas.h"
@@ -46,6 +47,9 @@ struct origin {
     bool is_settled;
     bool is_for_later;   /* only delayed exchanges get it, which refuse only while a node is down */
     uint64_t conditions; /* of its way through an exchange that remembers; 0 if it passes none */
+    /* Of a delayed message for queues that depend on other nodes; else NULL. */
+    struct overdue *overdue;
+    bool has_met_full_queue;
 };
 
 /* Owner: the shard. Thread: the shard's. Freed by: dead_letters_free. */
@@ -61,6 +65,7 @@ struct dead_letters {
     struct rota costly;              /* their last letter has gone on */
     struct rota stuck;               /* their last letter could not */
     uint32_t copies_behind_memories; /* of the last route that was computed */
+    struct overdues overdues;
 };
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -112,6 +117,10 @@ static void settle_range(struct dead_letters *letters, uint64_t from, uint64_t t
         if (origin->is_settled)
             continue;
         origin->is_settled = true;
+        if (UNLIKELY(origin->overdue != NULL) &&
+            overdue_keep(&letters->overdues, origin->overdue,
+                         origin->has_met_full_queue ? OVERDUE_FULL : OVERDUE_TAKEN))
+            continue;
         if (count > 0 && queue_ref_equals(run.queue, origin->queue) &&
             run.position + count == origin->position) {
             count++;
@@ -240,6 +249,14 @@ static void on_refused(struct dead_letters *letters, struct origin *origin)
 
     if (!queue)
         return;
+    if (origin->overdue && origin->has_met_full_queue) {
+        note_drop(here, queue, origin->reason, DROP_DEAD_LETTER_REFUSED);
+        return;
+    }
+    if (origin->overdue) {
+        origin->is_settled = overdue_keep(&letters->overdues, origin->overdue, OVERDUE_FAILED);
+        return;
+    }
     if (!must_arrive(queue) && !origin->is_for_later && !replicas_are_failing_over(here) &&
         !atomic_load(&here->shard->stop_requested) &&
         (origin->conditions == 0 ||
@@ -266,7 +283,15 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
     }
 }
 
-static const struct session_events events = {.confirm = on_confirm};
+static void on_overflowed(struct session *session, uint64_t tag, struct str queue)
+{
+    struct dead_letters *letters = CONTAINER_OF(session, struct dead_letters, session);
+
+    if (queue.len > 0 && tag >= letters->first)
+        origin_at(letters, tag)->has_met_full_queue = true;
+}
+
+static const struct session_events events = {.confirm = on_confirm, .overflowed = on_overflowed};
 
 static struct dead_letters *letters_of(struct broker_shard *here)
 {
@@ -282,6 +307,7 @@ static struct dead_letters *letters_of(struct broker_shard *here)
     timer_init(&letters->again, on_again);
     rota_init(&letters->costly, here->shard);
     rota_init(&letters->stuck, here->shard);
+    overdues_init(&letters->overdues, here);
     service_of(here)->letters = letters;
     return letters;
 }
@@ -306,6 +332,10 @@ void dead_letters_free(struct broker_shard *here)
     timer_stop(&here->shard->timers, &letters->costly.timer);
     timer_stop(&here->shard->timers, &letters->stuck.timer);
     session_end(&letters->session);
+    for (uint64_t n = letters->first; n < letters->first + letters->count; n++)
+        if (!origin_at(letters, n)->is_settled)
+            mem_free(origin_at(letters, n)->overdue);
+    overdues_fini(&letters->overdues);
     letter_form_fini(&letters->form);
     mem_free(letters->origins);
     mem_free(letters);
@@ -426,6 +456,10 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         origin.conditions = conditions_of(here, queue, letters->form.version);
     if (!obstacle && targets > 0)
         obstacle = find_obstacle(letters, queue, message, reason, is_new);
+    if (UNLIKELY(reason == DEATH_DUE) && !obstacle && here->node->agreed) {
+        origin.overdue = overdue_choose_targets(&letters->overdues, queue, position);
+        targets = here->route.count;
+    }
     if (UNLIKELY(obstacle != NULL)) {
         letters->form.queue = 0; /* the session has not got the form's route */
         keep_stuck(letters, queue, &origin, obstacle);
@@ -436,6 +470,9 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
         add_origin(letters, &origin);
         send_letter(here, &letter, is_new, message,
                     reason == DEATH_DUE ? image_own_deaths(message) : letters->form.own_deaths);
+    } else if (origin.overdue) {
+        (void)overdue_keep(&letters->overdues, origin.overdue,
+                           OVERDUE_TAKEN); /* all its queues are unavailable */
     } else if (must_arrive(queue)) {
         log_warn_rarely(
             "a dead letter has no queue to go to, or would go round a cycle, so it is kept "

@@ -22,14 +22,6 @@ static const struct exchange *exchange_of(const struct vhost_view *view, const s
                                                                                    : NULL;
 }
 
-bool delayed_queue_is_needed(const struct queue *queue)
-{
-    struct broker_shard *here = CONTAINER_OF(queue->host, struct broker_shard, queues);
-    const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
-
-    return queue->is_hidden && vhost && exchange_of(broker_view(here, vhost), queue);
-}
-
 /* ---- the time has come ---- */
 
 /* The delay becomes a negative number. So RabbitMQ's plugin tells what it was, and no further exchange delays the message. */

@@ -17,10 +17,10 @@
  *                   of this moment, and leaves the queue when the copies are safe
  *
  * Its name has the exchange's incarnation, so an exchange that is declared anew has nothing of the old one. The queue of
- * an exchange that is gone goes a minute later. */
-
-/* Is `queue`, which nobody uses, that of an exchange which is still there? */
-bool delayed_queue_is_needed(const struct queue *queue);
+ * an exchange that is gone goes a minute later.
+ *
+ * The queue of a durable exchange is a quorum queue with a replica on each node (remote/replicas_plan.c). Its leader routes
+ * the messages, so after a failover one that was on its way may be routed again, but none is lost. */
 
 /* For dead_letter.c: what is published of `message` now that its time has come, and `here->route`, the queues that get it.
  * Its headers are in a table on the heap, which is returned. `*is_too_costly`: routing gave up. */

@@ -5,7 +5,10 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/ring.h"
+#include "broker/metadata/agreed.h"
+#include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
+#include "broker/remote/senders.h"
 #include "broker/session/publish_part.h"
 #include "broker/state/delayed_queue.h"
 #include "broker/state/service.h"
@@ -66,6 +69,13 @@ static const struct exchange *find_exchange(const struct vhost_view *view, uint6
     return exchange;
 }
 
+/* No queue can be declared without a majority, and a client with confirms can be told so by a nack. */
+static bool gets_nack(const struct session *session)
+{
+    return session->connection && session->is_confirming &&
+           agreed_lacks_majority(session->broker->node);
+}
+
 const struct exchange *delayed_exchange_without_queue(const struct session *session)
 {
     const struct vhost_view *view = broker_route_view(session->broker, session->vhost);
@@ -74,18 +84,28 @@ const struct exchange *delayed_exchange_without_queue(const struct session *sess
     for (uint32_t i = 0; i < route->count; i++)
         if (route->targets[i].slot == DELAY_SLOT &&
             !delayed_queue_of(view, route->targets[i].incarnation))
-            return find_exchange(view, route->targets[i].incarnation);
+            return gets_nack(session) ? NULL : find_exchange(view, route->targets[i].incarnation);
     return NULL;
 }
 
 /* ---- letting go ---- */
 
-static void send_to(struct broker_shard *here, const struct queue_record *queue,
-                    struct held_message *held)
+/* A publish to a queue without a leader waits on this shard, and earlier ones that wait there go first. */
+static void send_to(struct broker_shard *here, const struct vhost *vhost,
+                    const struct queue_record *queue, struct held_message *held)
 {
-    if (queue->ref.type != QUEUE_CLASSIC)
+    struct queue_ref target = queue->ref;
+
+    if (target.type != QUEUE_CLASSIC)
         held->message.flags |= MESSAGE_PERSISTENT;
-    publish_part_send(here, &held->part, &queue->ref, &held->message);
+    if (view_find_replicated(catalog_view(vhost), target.incarnation)) {
+        held->part.replicated_in = vhost;
+        senders_catch_up(here, target.incarnation);
+        failover_release(here);
+    }
+    if (target.slot == LEADERLESS_SLOT)
+        target.shard = here->shard->id;
+    publish_part_send(here, &held->part, &target, &held->message);
 }
 
 /* Without a queue the messages are dropped, and their publishers get `is_refused` as the answer. */
@@ -96,7 +116,7 @@ static void let_go(struct delayed_entry *entry, struct waiting_exchange *waiting
         struct held_message *held = RING_AT(&waiting->messages, struct held_message, 0);
         entry->held_bytes -= queue_out_bytes(&held->message);
         if (queue)
-            send_to(entry->here, queue, held);
+            send_to(entry->here, waiting->vhost, queue, held);
         else
             publish_part_drop(entry->here, &held->part, &held->message, is_refused);
     }
@@ -210,10 +230,10 @@ void delayed_take(struct session *session, uint64_t incarnation, struct message 
     held.message.flags |= MESSAGE_DELAYED;
     held.message.expires_ms = here->shard->now_ms + 1 + delay_ms;
     if (queue && !waiting) {
-        send_to(here, queue, &held);
+        send_to(here, vhost, queue, &held);
         return;
     }
-    if (here->shard->stopping) {
+    if (here->shard->stopping || (!queue && gets_nack(session))) {
         publish_part_drop(here, &held.part, &held.message, true);
         return;
     }
@@ -226,14 +246,25 @@ void delayed_take(struct session *session, uint64_t incarnation, struct message 
     hold(entry, waiting, &held);
 }
 
+/* The route names the exchange and not its queue, so failover_is_behind does not see that one. */
+static bool queue_is_behind(const struct session *session, uint64_t incarnation)
+{
+    const struct queue_record *queue =
+        delayed_queue_of(catalog_view(session->route->vhost), incarnation);
+
+    return queue && failover_queue_is_behind(session->broker, &queue->ref);
+}
+
 bool delayed_entry_is_behind(const struct session *session)
 {
     const struct route_cache *route = session->route;
+    bool holds_much = entry_of(session->broker)->held_bytes > HELD_BYTES_MAX;
 
-    if (LIKELY(entry_of(session->broker)->held_bytes <= HELD_BYTES_MAX))
+    if (LIKELY(!holds_much && !failover_keeps_much(session->broker)))
         return false;
     for (uint32_t i = 0; route && i < route->count; i++)
-        if (route->targets[i].slot == DELAY_SLOT)
+        if (route->targets[i].slot == DELAY_SLOT &&
+            (holds_much || queue_is_behind(session, route->targets[i].incarnation)))
             return true;
     return false;
 }

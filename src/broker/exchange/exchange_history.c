@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* x-recent-history exchanges: the last messages, for queues that are bound later. */
-#include "broker/exchange/exchange_memory_internal.h"
+#include "broker/exchange/sharing.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -56,7 +56,7 @@ static struct message copy_message(struct broker_shard *here, struct message *me
     return copy;
 }
 
-static bool is_to_be_kept(const struct message *message)
+bool recent_keeps(const struct message *message)
 {
     struct content_props props;
     struct table_value value;
@@ -69,39 +69,74 @@ static bool is_to_be_kept(const struct message *message)
     return value.tag != 't' || !value.boolean;
 }
 
+uint64_t recent_length(const struct exchange *exchange)
+{
+    int64_t length = LENGTH_DEFAULT;
+
+    (void)table_find_integer(exchange->arguments, STR("x-recent-history-length"), &length);
+    return (uint64_t)length;
+}
+
+uint64_t recent_ttl_ms(const struct broker_shard *here, const struct message *message)
+{
+    uint64_t now = here->shard->now_ms;
+
+    return message->expires_ms ? MAX(message->expires_ms, now + 1) - now : 0;
+}
+
 void recent_add(struct broker_shard *here, struct exchange_memory *memory,
                 const struct exchange *exchange, struct message *message)
 {
     struct recent *recent = &memory->recent;
-    int64_t length = LENGTH_DEFAULT;
-    uint64_t now = here->shard->now_ms;
+    uint64_t length = recent_length(exchange);
 
-    if (!is_to_be_kept(message))
-        return;
-    (void)table_find_integer(exchange->arguments, STR("x-recent-history-length"), &length);
     while (recent->messages.count > 0 && recent->messages.count >= length)
         drop_first(here, recent);
-    *RING_PUSH(&recent->messages, struct past_message) = (struct past_message){
-        .message = copy_message(here, message),
-        .generation = exchange->generation,
-        .ttl_ms = message->expires_ms ? MAX(message->expires_ms, now + 1) - now : 0};
+    *RING_PUSH(&recent->messages, struct past_message) =
+        (struct past_message){.message = copy_message(here, message),
+                              .generation = exchange->generation,
+                              .ttl_ms = recent_ttl_ms(here, message)};
     recent->bytes += entry_bytes(&past_at(recent, recent->messages.count - 1)->message);
     while (recent->messages.count > memory->most)
         drop_first(here, recent);
     memory_count_share(here, memory);
 }
 
+bool recent_take_first(struct broker_shard *here, struct exchange_memory *memory,
+                       struct past_message *out)
+{
+    if (memory->recent.messages.count == 0)
+        return false;
+    *out = *past_at(&memory->recent, 0);
+    out->message = separate_reference(here, &past_at(&memory->recent, 0)->message);
+    drop_first(here, &memory->recent);
+    memory_count_share(here, memory);
+    return true;
+}
+
 /* Each binding makes new copies, so a client that never publishes could grow its vhost without an end. The binding itself
  * is made, since its consumer may be the one that frees the bytes. */
-static bool has_room_for_replay(const struct exchange_memory *memory)
+bool recent_has_room(const struct history_replay *replay)
 {
-    if (!(memory->vhost->alarms & ALARMS_OF_VHOST))
+    if (!(replay->vhost->alarms & ALARMS_OF_VHOST))
         return true;
     log_warn_rarely("a new binding does not get the recent history, because its vhost has reached "
                     "max-bytes. Free some bytes, and bind again",
-                    "exchange='%.*s' vhost='%.*s'", STR_ARG(memory->name),
-                    STR_ARG(memory->vhost->name));
+                    "exchange='%.*s' vhost='%.*s'", STR_ARG(replay->source),
+                    STR_ARG(replay->vhost->name));
     return false;
+}
+
+void recent_send(struct broker_shard *here, const struct history_replay *replay,
+                 const struct vhost_view *view, const struct exchange *exchange,
+                 const struct queue_ref *queue, struct message *message)
+{
+    const struct relayed one = {.incarnation = replay->exchange, .position = NO_POSITION};
+
+    if (exchange)
+        memory_relay(here, replay->vhost, view, exchange, NO_POSITION, message);
+    else
+        memory_publish(here, replay->vhost, queue, 1, &one, message);
 }
 
 bool memory_replay(struct broker_shard *here, struct history_replay *replay,
@@ -109,25 +144,23 @@ bool memory_replay(struct broker_shard *here, struct history_replay *replay,
                    const struct queue_ref *queue)
 {
     struct exchange_memory *memory = memory_find(here, replay->exchange);
-    const struct relayed one = {.incarnation = replay->exchange, .position = NO_POSITION};
     const struct recent *recent = memory ? &memory->recent : NULL;
 
+    if (replay->copy.incarnation != 0)
+        return shared_history_replay(here, replay, view, exchange, queue);
     if (!recent)
         return true;
     for (replay->next = MAX(replay->next, recent->dropped);
          replay->next < recent->dropped + recent->messages.count; replay->next++) {
         struct past_message *past = past_at(recent, (uint32_t)(replay->next - recent->dropped));
         struct message copy;
-        if (past->generation >= replay->generation || !has_room_for_replay(memory))
+        if (past->generation >= replay->generation || !recent_has_room(replay))
             break;
         if (memory_turn_is_over(here))
             return false;
         copy = separate_reference(here, &past->message);
         copy.expires_ms = past->ttl_ms ? here->shard->now_ms + past->ttl_ms : 0;
-        if (exchange)
-            memory_relay(here, memory->vhost, view, exchange, NO_POSITION, &copy);
-        else
-            memory_publish(here, memory->vhost, queue, 1, &one, &copy);
+        recent_send(here, replay, view, exchange, queue, &copy);
     }
     return true;
 }

@@ -29,7 +29,7 @@ static uint64_t read_number(struct str table, struct str name)
     return number;
 }
 
-static uint64_t wall_ms(const struct broker_shard *here)
+uint64_t memory_wall_ms(const struct broker_shard *here)
 {
     return stage_wall_ms(&here->stage, here->shard->now_ms);
 }
@@ -58,7 +58,7 @@ static uint64_t expiry_of(const struct broker_shard *here, const struct exchange
         ttl = (uint64_t)own;
     if (ttl == 0)
         ttl = read_number(exchange->arguments, STR("x-cache-ttl"));
-    return ttl == 0 ? 0 : wall_ms(here) + ttl;
+    return ttl == 0 ? 0 : memory_wall_ms(here) + ttl;
 }
 
 void memory_count_keys(struct broker_shard *here, struct exchange_memory *memory)
@@ -70,6 +70,40 @@ void memory_count_keys(struct broker_shard *here, struct exchange_memory *memory
     memory_count_share(here, memory);
 }
 
+bool memory_read_key(const struct broker_shard *here, const struct exchange *exchange,
+                     const struct message *message, struct message_key *key)
+{
+    if (!message_key_read(message, key))
+        return false;
+    key->expires_ms = expiry_of(here, exchange, message);
+    return true;
+}
+
+bool memory_find_key(const struct broker_shard *here, const struct exchange_memory *memory,
+                     const struct message_key *key, uint64_t *position)
+{
+    uint64_t expires_ms;
+
+    if (!message_keys_find(memory->keys, key, position))
+        return false;
+    expires_ms = message_keys_at(memory->keys, *position)->expires_ms;
+    return expires_ms == 0 || expires_ms > memory_wall_ms(here);
+}
+
+uint64_t memory_key_limit(const struct exchange_memory *memory, const struct exchange *exchange)
+{
+    return MAX(MIN(read_number(exchange->arguments, STR("x-cache-size")), memory->most), 1U);
+}
+
+uint64_t memory_add_key(struct broker_shard *here, struct exchange_memory *memory, uint64_t limit,
+                        const struct message_key *key)
+{
+    make_room(memory, limit);
+    memory->keys = message_keys_set(memory->keys, memory->next, key);
+    memory_count_keys(here, memory);
+    return memory->next++;
+}
+
 bool memory_has_key(struct broker_shard *here, struct exchange_memory *memory,
                     const struct exchange *exchange, const struct message *message,
                     uint64_t *position)
@@ -79,17 +113,21 @@ bool memory_has_key(struct broker_shard *here, struct exchange_memory *memory,
     *position = NO_POSITION;
     if (!message_key_read(message, &key))
         return false;
-    if (message_keys_find(memory->keys, &key, position)) {
-        uint64_t expires_ms = message_keys_at(memory->keys, *position)->expires_ms;
-        if (expires_ms == 0 || expires_ms > wall_ms(here))
-            return true;
-    }
-    make_room(memory, MIN(read_number(exchange->arguments, STR("x-cache-size")), memory->most));
+    if (memory_find_key(here, memory, &key, position))
+        return true;
     key.expires_ms = expiry_of(here, exchange, message);
-    *position = memory->next++;
-    memory->keys = message_keys_set(memory->keys, *position, &key);
-    memory_count_keys(here, memory);
+    *position = memory_add_key(here, memory, memory_key_limit(memory, exchange), &key);
     return false;
+}
+
+void memory_forget_keys(struct broker_shard *here, struct exchange_memory *memory, uint64_t end)
+{
+    make_room(memory, memory->next - end + 1);
+    if (memory->oldest == memory->next) {
+        message_keys_free(memory->keys);
+        memory->keys = NULL;
+    }
+    memory_count_keys(here, memory);
 }
 
 static void step_keys(const struct exchange_memory *memory, int64_t step_ms)

@@ -7,7 +7,7 @@
 #include "base/seq_ring.h"
 #include "broker/commit/durable.h"
 #include "broker/commit/late_publish.h"
-#include "broker/exchange/exchange_memory_internal.h"
+#include "broker/exchange/sharing.h"
 #include "broker/limits/share_growth.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
@@ -16,8 +16,6 @@
 #include "core/table.h"
 
 /* ---- which memory ---- */
-
-static struct exchange_memories *memories_of(struct broker_shard *here);
 
 struct exchange_memory *memory_find(const struct broker_shard *here, uint64_t incarnation)
 {
@@ -50,7 +48,7 @@ void memory_count_share(struct broker_shard *here, struct exchange_memory *memor
     memory->share_bytes = bytes;
 }
 
-static void follow_policies(struct broker_shard *here, struct exchange_memory *memory,
+void memory_follow_policies(struct broker_shard *here, struct exchange_memory *memory,
                             const struct vhost_view *view, const struct exchange *exchange)
 {
     uint64_t generations =
@@ -67,6 +65,8 @@ static void follow_policies(struct broker_shard *here, struct exchange_memory *m
 
 static void memory_free(struct broker_shard *here, struct exchange_memory *memory)
 {
+    if (memory->sharing)
+        sharing_free(here, memory);
     list_remove(&memory->link);
     (void)id_map_remove(&memories_here(here)->by_incarnation, memory->incarnation);
     message_keys_free(memory->keys);
@@ -117,6 +117,13 @@ static COLD struct exchange_memory *memory_begin(struct broker_shard *here, uint
     return memory_find(here, incarnation);
 }
 
+struct exchange_memory *memory_find_or_begin(struct broker_shard *here, uint64_t incarnation)
+{
+    struct exchange_memory *memory = memory_find(here, incarnation);
+
+    return memory ? memory : memory_begin(here, incarnation);
+}
+
 /* ---- publishes under way ---- */
 
 static void add_relayed(struct exchange_memories *memories, const struct relayed *one)
@@ -154,7 +161,7 @@ static void confirm(struct broker_shard *here, const struct publisher *to)
         tell(here, to, 0, false);
 }
 
-static void add_publisher(struct relayed *one, const struct publisher *by)
+static void add_publisher(struct publisher **publishers, const struct publisher *by)
 {
     struct publisher *publisher;
 
@@ -162,14 +169,37 @@ static void add_publisher(struct relayed *one, const struct publisher *by)
         return;
     publisher = mem_alloc(sizeof *publisher);
     *publisher = *by;
-    publisher->next = one->publishers;
-    one->publishers = publisher;
+    publisher->next = *publishers;
+    *publishers = publisher;
+}
+
+void memory_add_askers(struct publisher **publishers, const struct askers *by)
+{
+    add_publisher(publishers, &by->commit);
+    add_publisher(publishers, &by->client);
+}
+
+void memory_forget_publishers(struct publisher *publishers)
+{
+    while (publishers) {
+        struct publisher *next = publishers->next;
+        mem_free(publishers);
+        publishers = next;
+    }
+}
+
+void memory_answer_all(struct broker_shard *here, struct publisher *publishers, lsn_t lsn,
+                       bool is_refused)
+{
+    for (const struct publisher *to = publishers; to; to = to->next)
+        tell(here, to, lsn, is_refused && !to->ignores_refusal);
+    memory_forget_publishers(publishers);
 }
 
 static void answer(struct broker_shard *here, struct relayed *one, bool is_refused)
 {
     struct exchange_memory *memory = memory_find(here, one->incarnation);
-    struct publisher *publisher = one->publishers;
+    struct publisher *publishers = one->publishers;
     lsn_t lsn = 0;
 
     if (memory && one->position != NO_POSITION && is_refused)
@@ -178,12 +208,10 @@ static void answer(struct broker_shard *here, struct relayed *one, bool is_refus
         lsn = memory_log_key(here, memory, one->position);
     one->is_answered = true;
     one->publishers = NULL;
-    while (publisher) {
-        struct publisher *next = publisher->next;
-        tell(here, publisher, lsn, is_refused && !publisher->ignores_refusal);
-        mem_free(publisher);
-        publisher = next;
-    }
+    if (UNLIKELY(one->transit != NULL))
+        transit_relayed(here, one->transit, is_refused);
+    one->transit = NULL;
+    memory_answer_all(here, publishers, lsn, is_refused);
 }
 
 static void on_confirm(struct session *session, uint64_t tag, enum confirm_answer how)
@@ -202,8 +230,10 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
 static void on_overflowed(struct session *session, uint64_t tag, struct str queue)
 {
     struct exchange_memories *memories = CONTAINER_OF(session, struct exchange_memories, session);
+    const struct relayed *one = relayed_at(memories, tag);
+    const struct publisher *to = one->transit ? one->transit->publishers : one->publishers;
 
-    for (const struct publisher *to = relayed_at(memories, tag)->publishers; to; to = to->next)
+    for (; to; to = to->next)
         overflow_tell(session->broker, to->session, to->seq, queue);
 }
 
@@ -214,7 +244,7 @@ static void on_catalog_changed(struct catalog_watch *watch)
     memories_forget_deleted(CONTAINER_OF(watch, struct exchange_memories, watch)->session.broker);
 }
 
-static struct exchange_memories *memories_of(struct broker_shard *here)
+struct exchange_memories *memories_of(struct broker_shard *here)
 {
     struct exchange_memories *memories = memories_here(here);
 
@@ -222,6 +252,8 @@ static struct exchange_memories *memories_of(struct broker_shard *here)
         return memories;
     memories = mem_alloc_zero(sizeof *memories);
     list_init(&memories->all);
+    list_init(&memories->busy);
+    timer_init(&memories->sharing_timer, sharings_on_timer);
     session_open(&memories->session, here, NULL, NULL, NULL, &events);
     memories->session.is_confirming = true;
     memories->first = memories->session.confirms.next;
@@ -236,16 +268,14 @@ void memories_free(struct broker_shard *here)
 
     if (!memories)
         return;
-    for (uint64_t n = memories->first; n < memories->first + memories->count; n++)
-        for (struct publisher *one = relayed_at(memories, n)->publishers; one;) {
-            struct publisher *next = one->next;
-            mem_free(one);
-            one = next;
-        }
     catalog_watch_stop(&memories->watch);
     memory_turn_free(here);
     LIST_FOR_EACH_SAFE (link, &memories->all)
         memory_free(here, CONTAINER_OF(link, struct exchange_memory, link));
+    for (uint64_t n = memories->first; n < memories->first + memories->count; n++)
+        memory_forget_publishers(relayed_at(memories, n)->publishers);
+    timer_stop(&here->shard->timers, &memories->sharing_timer);
+    requests_free(here);
     session_end(&memories->session);
     mem_free(memories->by_incarnation.slots);
     mem_free(memories->relayed);
@@ -372,38 +402,53 @@ static void drop_late(struct broker_shard *here, const struct message *message,
 static void await_queues(struct broker_shard *here, struct relayed *one, const struct askers *by)
 {
     if (one) {
-        add_publisher(one, &by->commit);
-        add_publisher(one, &by->client);
+        memory_add_askers(&one->publishers, by);
     } else {
         confirm(here, &by->client);
         confirm(here, &by->commit);
     }
 }
 
+void memory_drop_duplicate(struct broker_shard *here, const struct exchange_memory *memory,
+                           uint64_t position, const struct message *message,
+                           const struct askers *by)
+{
+    drop(here, message);
+    await_queues(here, memory_find_publish(memories_here(here), memory, position), by);
+}
+
 void memory_take_now(struct broker_shard *here, uint64_t incarnation, const struct message *from,
                      const struct askers *by)
 {
-    struct exchange_memory *memory = memory_find(here, incarnation);
+    struct exchange_memory *memory = memory_find_or_begin(here, incarnation);
     const struct vhost_view *view;
     const struct exchange *exchange;
     struct message message = *from;
     uint64_t position = NO_POSITION;
     uint64_t number;
+    bool is_history;
+    bool is_kept;
 
-    if (!memory)
-        memory = memory_begin(here, incarnation);
     view = memory ? broker_route_view(here, memory->vhost) : NULL;
     exchange = view ? exchange_in(view, memory->name, incarnation) : NULL;
     if (!exchange) {
         drop_late(here, &message, by);
         return;
     }
-    follow_policies(here, memory, view, exchange);
-    if (exchange->type == EXCHANGE_RECENT_HISTORY) {
+    memory_follow_policies(here, memory, view, exchange);
+    is_history = exchange->type == EXCHANGE_RECENT_HISTORY;
+    is_kept = !is_history || recent_keeps(&message);
+    if (is_kept && UNLIKELY(sharing_begins(here, memory, view))) {
+        if (is_history)
+            shared_history_take(here, memory, view, exchange, &message, by);
+        else
+            shared_keys_take(here, memory, exchange, &message, by);
+        return;
+    }
+    if (is_history && is_kept) {
         recent_add(here, memory, exchange, &message);
-    } else if (memory_has_key(here, memory, exchange, &message, &position)) {
-        drop(here, &message);
-        await_queues(here, memory_find_publish(memories_here(here), memory, position), by);
+    } else if (!is_history && memory_has_key(here, memory, exchange, &message, &position)) {
+        memory_drop_duplicate(here, memory, position, &message, by);
         return;
     }
     number = memories_here(here)->first + memories_here(here)->count;

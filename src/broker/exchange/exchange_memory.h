@@ -20,7 +20,9 @@ struct recovery;
  * after a crash a message may come twice that was not confirmed; one that was is never lost, and none that
  * comes again later is taken. Exchanges without a memory know nothing of this.
  *
- * A message of a transaction goes on outside of it, and the commit record waits for the same answer. */
+ * A message of a transaction goes on outside of it, and the commit record waits for the same answer.
+ *
+ * In a cluster all nodes share the memory of a durable exchange (sharing.h). */
 
 /* Publish a message to the queues behind exchange `incarnation`, unless it had it before. Takes the message's
  * reference. Publish `seq` of this session (on any shard; 0: it has no confirms) is answered in time. */
@@ -39,8 +41,19 @@ bool memories_are_behind(const struct session *session);
 struct history_replay {
     uint64_t exchange;   /* its incarnation */
     uint64_t generation; /* it has this one since then: the messages of before */
-    uint64_t next;       /* those below this number are sent; 0: the beginning */
+    uint64_t place;      /* its bound_place since then */
+    const struct vhost *vhost;
+    struct str source; /* its name; borrowed from the operation */
+    uint64_t next;     /* those below this number are sent; 0: the beginning */
+    /* Of a history that the cluster shares: */
+    struct queue_ref copy; /* this node's replica; incarnation 0: the node's own history is sent */
+    uint64_t end;          /* of that replica when the reading began */
+    uint64_t deadline_ms;  /* for messages that must be read from the disk */
 };
+
+/* Runs `step` on the shard where memory_replay finds the history. Thread: the shard of the exchange's memory. */
+void memory_find_history(struct operation *operation, struct broker_shard *here,
+                         struct history_replay *replay, operation_step step);
 
 /* Send them to `queue`, or to `exchange` when that is not NULL. False: this turn has done enough, go on in the next one
  * (memory_replay_later). */
@@ -71,7 +84,11 @@ void memories_restore(struct node *node, const struct recovery *recovery);
 /* The wall clock has stepped (node/clock_watch.h). */
 void memories_step_clock(struct broker_shard *here, int64_t step_ms);
 
-void memories_node_init(struct node *node);
+/* Declares the hidden queue in which a cluster keeps the memory of `exchange`, and then runs operation->done. */
+typedef void memory_queue_declarer(struct broker_shard *here, const struct operation *operation,
+                                   struct vhost *vhost, const struct exchange *exchange);
+
+void memories_node_init(struct node *node, memory_queue_declarer *declare);
 /* No thread runs any more. */
 void memories_free(struct broker_shard *here);
 

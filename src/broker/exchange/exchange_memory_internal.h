@@ -53,6 +53,8 @@ struct exchange_memory {
     /* What policies allow of keys or messages, and the sum of their generations when that was looked up. */
     uint64_t most;
     uint64_t policy_generations;
+    struct sharing *sharing;   /* sharing.h; NULL: only this node has the memory */
+    uint64_t unshared_version; /* of a view that had no queue for it */
 };
 
 /* Who waits for the answer. */
@@ -96,6 +98,7 @@ struct relayed {
     uint64_t position;    /* of its key; NO_POSITION: it has none */
     bool is_answered;
     struct publisher *publishers; /* heap: of the message, and of its duplicates */
+    struct transit *transit;      /* sharing.h; it has the publishers instead. May be NULL */
 };
 
 /* Owner: the shard. Thread: the shard's. Freed by: memories_free. */
@@ -109,7 +112,25 @@ struct exchange_memories {
     uint32_t capacity; /* power of two */
     struct memory_turn turn;
     struct catalog_watch watch; /* a deleted exchange must not keep a part of its vhost's share */
+    /* Of shared memories (sharing.h): */
+    struct memory_requests *requests; /* NULL: there were none */
+    struct list busy;                 /* struct sharing */
+    struct timer sharing_timer;
+    bool is_sharing_due;
+    uint64_t idle_look_ms; /* when it next looks for memories that can move to their queues */
+    uint64_t transit_bytes;
 };
+
+/* Owner: the node. Thread: any shard. */
+struct node_memories {
+    _Atomic uint64_t behind; /* bit i: the memories on shard i have too much to do */
+    memory_queue_declarer *declare;
+};
+
+static inline struct node_memories *memories_of_node(const struct node *node)
+{
+    return node->services[SERVICE_EXCHANGE_MEMORIES];
+}
 
 /* NULL: the shard has had no memory so far. */
 static inline struct exchange_memories *memories_here(const struct broker_shard *here)
@@ -122,7 +143,14 @@ static inline struct relayed *relayed_at(const struct exchange_memories *memorie
     return SEQ_RING_AT(memories->relayed, memories->capacity, number);
 }
 
+/* The same as memories_here, but it makes them. */
+struct exchange_memories *memories_of(struct broker_shard *here);
 struct exchange_memory *memory_find(const struct broker_shard *here, uint64_t incarnation);
+/* Returns NULL if the exchange is gone. */
+struct exchange_memory *memory_find_or_begin(struct broker_shard *here, uint64_t incarnation);
+/* Brings memory->most up to date. */
+void memory_follow_policies(struct broker_shard *here, struct exchange_memory *memory,
+                            const struct vhost_view *view, const struct exchange *exchange);
 struct exchange_memory *memory_new(struct broker_shard *here, struct vhost *vhost,
                                    const struct exchange *exchange);
 /* Its keys or messages have changed: tell the vhost's share. */
@@ -141,6 +169,17 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   const struct vhost_view *view, const struct exchange *exchange, uint64_t position,
                   struct message *message);
 
+/* Adds those who wait to a list of publishers. */
+void memory_add_askers(struct publisher **publishers, const struct askers *by);
+/* Both free the list. The first answers all in it, a confirm when the log has `lsn`. */
+void memory_answer_all(struct broker_shard *here, struct publisher *publishers, lsn_t lsn,
+                       bool is_refused);
+void memory_forget_publishers(struct publisher *publishers);
+/* Drops `message`, and answers like the message whose key is at `position`. */
+void memory_drop_duplicate(struct broker_shard *here, const struct exchange_memory *memory,
+                           uint64_t position, const struct message *message,
+                           const struct askers *by);
+
 /* ---- turns (exchange_turn.c) ---- */
 
 /* Has this turn done enough? */
@@ -154,6 +193,19 @@ void memory_turn_free(struct broker_shard *here);
 bool memory_has_key(struct broker_shard *here, struct exchange_memory *memory,
                     const struct exchange *exchange, const struct message *message,
                     uint64_t *position);
+/* These are its parts. The first fills the key with its expiry, and returns false if the message has none. */
+bool memory_read_key(const struct broker_shard *here, const struct exchange *exchange,
+                     const struct message *message, struct message_key *key);
+bool memory_find_key(const struct broker_shard *here, const struct exchange_memory *memory,
+                     const struct message_key *key, uint64_t *position);
+uint64_t memory_add_key(struct broker_shard *here, struct exchange_memory *memory, uint64_t limit,
+                        const struct message_key *key);
+/* How many keys the exchange keeps. */
+uint64_t memory_key_limit(const struct exchange_memory *memory, const struct exchange *exchange);
+/* Forgets the keys below position `end`. */
+void memory_forget_keys(struct broker_shard *here, struct exchange_memory *memory, uint64_t end);
+/* The clock of the keys' expiry. */
+uint64_t memory_wall_ms(const struct broker_shard *here);
 /* The key at `position`, which is the next one, came with this publish of the memories' session. */
 void memory_note_publish(const struct exchange_memories *memories, struct exchange_memory *memory,
                          uint64_t position, uint64_t publish);
@@ -172,5 +224,20 @@ lsn_t memory_log_key(struct broker_shard *here, const struct exchange_memory *me
 void recent_add(struct broker_shard *here, struct exchange_memory *memory,
                 const struct exchange *exchange, struct message *message);
 void recent_free(struct broker_shard *here, struct recent *recent);
+/* Takes the oldest message out of the history. Returns false if there is none. */
+bool recent_take_first(struct broker_shard *here, struct exchange_memory *memory,
+                       struct past_message *out);
+/* Returns false if the publisher has asked that the message is not kept. */
+bool recent_keeps(const struct message *message);
+/* How many messages the exchange's arguments ask for. */
+uint64_t recent_length(const struct exchange *exchange);
+/* past_message.ttl_ms of a message that comes now. */
+uint64_t recent_ttl_ms(const struct broker_shard *here, const struct message *message);
+/* Returns false, with a warning, if the vhost's max-bytes allows no more copies. */
+bool recent_has_room(const struct history_replay *replay);
+/* Sends one message as memory_replay does, and takes its reference. */
+void recent_send(struct broker_shard *here, const struct history_replay *replay,
+                 const struct vhost_view *view, const struct exchange *exchange,
+                 const struct queue_ref *queue, struct message *message);
 
 #endif

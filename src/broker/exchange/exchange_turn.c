@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How much the memories of exchanges do in one turn, and what waits for the next. */
-#include "broker/exchange/exchange_memory_internal.h"
+#include "broker/exchange/sharing.h"
 
 #include "base/mem.h"
 #include "broker/commit/durable.h"
@@ -11,6 +11,8 @@
 /* Publishers wait when there is work for so many turns. They look again after 20 ms at the latest, and the shard should
  * not be idle before. */
 #define TURNS_BEHIND 4U
+/* They also wait when so much waits for the queues of shared memories. */
+#define TRANSIT_BYTES_MAX ((uint64_t)16 << 20)
 
 /* ---- enough ---- */
 
@@ -77,7 +79,7 @@ void memory_replay_later(struct operation *operation, struct broker_shard *here,
                          operation_step step)
 {
     operation->step = step;
-    operation->next = memories_here(here)->turn.replays;
+    operation->next = memories_of(here)->turn.replays;
     memories_here(here)->turn.replays = operation;
 }
 
@@ -91,19 +93,10 @@ static void go_on_with_replays(struct broker_shard *here)
 
 /* ---- the turn ---- */
 
-/* Owner: the node. Thread: any shard. */
-struct node_memories {
-    _Atomic uint64_t behind; /* bit i: the memories on shard i have too much to do */
-};
-
-static struct node_memories *of_node(const struct node *node)
-{
-    return node->services[SERVICE_EXCHANGE_MEMORIES];
-}
-
-void memories_node_init(struct node *node)
+void memories_node_init(struct node *node, memory_queue_declarer *declare)
 {
     node_service_new(node, SERVICE_EXCHANGE_MEMORIES, sizeof(struct node_memories));
+    memories_of_node(node)->declare = declare;
 }
 
 /* Publishers on all shards look at it when they have published, and every 20 ms while they wait. */
@@ -114,13 +107,14 @@ static void tell_shards(struct broker_shard *here)
     bool is_behind = turn->first && (turn->count * turn->widest >= TURNS_BEHIND * COPIES_PER_TURN ||
                                      session_fills_rings(&memories_here(here)->session));
 
+    is_behind |= memories_here(here)->transit_bytes > TRANSIT_BYTES_MAX;
     if (LIKELY(is_behind == turn->told_behind))
         return;
     turn->told_behind = is_behind;
     if (is_behind)
-        atomic_fetch_or(&of_node(here->node)->behind, bit);
+        atomic_fetch_or(&memories_of_node(here->node)->behind, bit);
     else
-        atomic_fetch_and(&of_node(here->node)->behind, ~bit);
+        atomic_fetch_and(&memories_of_node(here->node)->behind, ~bit);
 }
 
 void memories_go_on(struct broker_shard *here)
@@ -138,6 +132,7 @@ void memories_go_on(struct broker_shard *here)
         memory_take_now(here, one->incarnation, &one->message, &one->by);
         mem_free(one);
     }
+    sharings_go_on(here);
     tell_shards(here);
     if (!memories->turn.first)
         memories->turn.widest = 0;
@@ -146,14 +141,15 @@ void memories_go_on(struct broker_shard *here)
 bool memories_are_due(const struct broker_shard *here)
 {
     return memories_here(here) &&
-           (memories_here(here)->turn.first || memories_here(here)->turn.replays);
+           (memories_here(here)->turn.first || memories_here(here)->turn.replays ||
+            memories_here(here)->is_sharing_due);
 }
 
 bool memories_are_behind(const struct session *session)
 {
-    return session->route &&
-           (atomic_load_explicit(&of_node(session->broker->node)->behind, memory_order_relaxed) &
-            session->route->memories) != 0;
+    return session->route && (atomic_load_explicit(&memories_of_node(session->broker->node)->behind,
+                                                   memory_order_relaxed) &
+                              session->route->memories) != 0;
 }
 
 void memory_turn_free(struct broker_shard *here)

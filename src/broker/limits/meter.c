@@ -36,6 +36,13 @@ static struct meters *meters_of(const struct broker_shard *here)
 
 /* ---- measuring ---- */
 
+static enum share_kind kind_of(const struct queue *queue)
+{
+    if (queue->is_memory)
+        return SHARE_EXCHANGES;
+    return queue->is_hidden ? SHARE_DELAYED : SHARE_QUEUES;
+}
+
 /* The lane's sum is exact. Its past knows only bodies and a fixed overhead, so the split between the kinds is an estimate. */
 static void measure_lane(const struct lane *lane, struct share_bytes *out)
 {
@@ -49,7 +56,7 @@ static void measure_lane(const struct lane *lane, struct share_bytes *out)
     purged_bytes = acked_bytes == 0 ? past_bytes : MIN(purged_bytes, past_bytes);
     out->of[SHARE_UNDO] += purged_bytes;
     out->of[SHARE_HISTORIES] += past_bytes - purged_bytes;
-    out->of[lane->queue->is_hidden ? SHARE_DELAYED : SHARE_QUEUES] += bytes - past_bytes;
+    out->of[kind_of(lane->queue)] += bytes - past_bytes;
 }
 
 static void report(struct meter *meter)

@@ -151,6 +151,7 @@ static void apply_entry(struct broker_shard *here, struct agreed *agreed,
 
     agreed->place = entry->place;
     agreed->place_author = entry->author;
+    catalog_set_place(here->node->catalog, entry->place);
     here->catalog_changed = true; /* so that others hear of the place */
     if (is_own)
         agreed->own_applied = entry->number;

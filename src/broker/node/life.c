@@ -116,6 +116,13 @@ static bool needs_rising_times(const struct queue_host *host)
     return peers_have_older(broker_of(host->shard)->node, PEER_VERSION_0_12);
 }
 
+static bool hears_node(const struct queue_host *host, uint32_t home)
+{
+    const struct node *node = broker_of(host->shard)->node;
+
+    return home == node->home || peer_is_heard(node, home);
+}
+
 static const struct queue_host_events host_events = {
     .idle = queue_delete_idle,
     .loaded = queue_get_again,
@@ -125,6 +132,7 @@ static const struct queue_host_events host_events = {
     .committed = durable_committed,
     .confirmed = ticket_confirmed,
     .needs_rising_times = needs_rising_times,
+    .hears_node = hears_node,
     .undo_window_ms = undo_window_ms,
     .configured = meter_follow,
     .traced = biography_in_queue,

@@ -97,6 +97,11 @@ static void init_replicas(struct broker_shard *here)
     replicas_init(here, rescue_queue_declare);
 }
 
+static void init_memories(struct node *node)
+{
+    memories_node_init(node, memory_queue_declare);
+}
+
 static void init_delayed_entry(struct broker_shard *here)
 {
     delayed_entry_init(here, delayed_queue_declare);
@@ -120,7 +125,7 @@ static const struct service services[] = {
     {.node_init = spill_init, .turn = spill_sweep_if_wanted, .node_free = spill_free},
 
     /* The broker publishes. Dead letters go before the catalog's commit, which may delete their queue. */
-    {.node_init = memories_node_init,
+    {.node_init = init_memories,
      .turn = memories_go_on,
      .has_work = memories_are_due,
      .release = memories_free},

@@ -6,6 +6,7 @@
 #include "broker/ops/operation_queue.h"
 #include "broker/remote/replicas.h"
 #include "broker/state/delayed_queue.h"
+#include "broker/state/hidden_queue.h"
 #include "core/table.h"
 
 /* ---- for delayed messages ---- */
@@ -39,6 +40,29 @@ void delayed_queue_declare(struct broker_shard *here, const struct operation *op
     declare.name = delayed_queue_name(exchange, name);
     declare.arguments = write_arguments(exchange, arguments);
     declare.durable = exchange->durable;
+    queue_declare_start(here, &declare);
+}
+
+/* ---- for what exchanges remember ---- */
+
+/* The memory of a deleted exchange counts against its vhost's max-bytes until the next look. */
+#define MEMORY_LOOK_MS 1000
+
+void memory_queue_declare(struct broker_shard *here, const struct operation *operation,
+                          struct vhost *vhost, const struct exchange *exchange)
+{
+    struct queue_declare declare = {.operation = *operation, .vhost = vhost, .durable = true};
+    uint8_t arguments[ARGUMENTS_MAX];
+    struct writer w = writer_of(arguments, sizeof arguments);
+    char name[MEMORY_NAME_MAX];
+
+    table_put_longstr(&w, STR(MEMORY_EXCHANGE_ARGUMENT), exchange->name);
+    table_put_i64(&w, STR("x-expires"), MEMORY_LOOK_MS);
+    table_put_longstr(&w, STR("x-queue-type"), STR("quorum"));
+    table_put_bool(&w, STR("x-message-deduplication"), exchange->type == EXCHANGE_DEDUPLICATION);
+    BUG_ON(w.failed, "arguments of a queue for an exchange's memory");
+    declare.name = memory_queue_name(exchange->incarnation, name);
+    declare.arguments = writer_text(&w);
     queue_declare_start(here, &declare);
 }
 

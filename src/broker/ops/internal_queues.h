@@ -9,6 +9,10 @@
 void delayed_queue_declare(struct broker_shard *here, const struct operation *operation,
                            struct vhost *vhost, const struct exchange *exchange);
 
+/* The same for the queue in which a cluster keeps what a deduplication or recent-history exchange remembers (sharing.h). */
+void memory_queue_declare(struct broker_shard *here, const struct operation *operation,
+                          struct vhost *vhost, const struct exchange *exchange);
+
 /* This is the rescue_queue_declare_fn of replicas.h. */
 void rescue_queue_declare(struct broker_shard *here, struct vhost *vhost, struct str name);
 

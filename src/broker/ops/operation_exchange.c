@@ -313,10 +313,17 @@ static void bind_replay(struct operation *operation, struct broker_shard *here)
         operation_return(operation, here);
 }
 
+static void bind_find_history(struct operation *operation, struct broker_shard *here)
+{
+    memory_find_history(operation, here, &CONTAINER_OF(operation, struct bind, operation)->replay,
+                        bind_replay);
+}
+
 static void bind_find_memory(struct operation *operation, struct broker_shard *here)
 {
     const struct bind *bind = CONTAINER_OF(operation, struct bind, operation);
-    operation_send(operation, here, memory_shard(here->node, bind->replay.exchange), bind_replay);
+    operation_send(operation, here, memory_shard(here->node, bind->replay.exchange),
+                   bind_find_history);
 }
 
 /* Does the source give its last messages to who is bound to it? Notes which those are. */
@@ -327,7 +334,11 @@ static bool has_history(struct bind *bind)
 
     if (!source || source->type != EXCHANGE_RECENT_HISTORY)
         return false;
-    bind->replay = (struct history_replay){source->incarnation, source->generation, 0};
+    bind->replay = (struct history_replay){.exchange = source->incarnation,
+                                           .generation = source->generation,
+                                           .place = source->bound_place,
+                                           .vhost = bind->vhost,
+                                           .source = bind->source};
     return true;
 }
 

@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
 #include "broker/metadata/ephemeral.h"
-#include "broker/exchange/delayed.h"
 #include "broker/exchange/divided.h"
 #include "broker/commit/durable.h"
 #include "broker/ops/operation_audit.h"
@@ -19,6 +18,7 @@
 #include "broker/session/far.h"
 #include "broker/ops/operation_consume.h"
 #include "broker/ops/operation_queue.h"
+#include "broker/state/hidden_queue.h"
 #include "broker/state/peers.h"
 #include "broker/metadata/propose.h"
 #include "broker/metadata/slots.h"
@@ -338,12 +338,22 @@ void queue_delete_start(struct broker_shard *here, const struct queue_delete *re
     }
 }
 
+/* A hidden queue lives as long as its exchange. */
+static bool has_exchange(struct broker_shard *here, const struct queue *queue)
+{
+    const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
+    const struct vhost_view *view = vhost ? broker_view(here, vhost) : NULL;
+    const struct queue_record *record = view ? view_find_any_queue(view, queue->name) : NULL;
+
+    return record && hidden_queue_exchange(view, record->name, record->arguments);
+}
+
 void queue_delete_idle(struct queue *queue)
 {
     struct broker_shard *here = broker_of(queue->host->shard);
     struct queue_delete request = {.name = queue->name};
 
-    if (delayed_queue_is_needed(queue)) {
+    if (queue->is_hidden && has_exchange(here, queue)) {
         queue_touch(queue);
         return;
     }

@@ -356,6 +356,8 @@ uint64_t policy_exchange_limit(struct policy_cache *cache, const struct vhost_vi
 void policy_bound_hidden_queue(struct policy_cache *cache, const struct vhost_view *view,
                                struct queue_effective *effective)
 {
+    if (!effective->dead_letter_exchange.data)
+        return; /* it is an exchange's memory, whose records carry their limit */
     effective->max_delayed_bytes = policy_exchange_limit(
         cache, view, effective->dead_letter_exchange, STR("max-delayed-bytes"));
 }

@@ -65,6 +65,9 @@ void failover_release(struct broker_shard *here);
 void failover_release_all(struct broker_shard *here);
 /* Does the session publish to a replicated queue, and is too much held or kept already? */
 bool failover_is_behind(const struct session *session);
+/* The same for a queue that no route names. The first function is a quick test whether any queue can be behind. */
+bool failover_keeps_much(const struct broker_shard *here);
+bool failover_queue_is_behind(const struct broker_shard *here, const struct queue_ref *queue);
 
 /* ---- the turn ---- */
 

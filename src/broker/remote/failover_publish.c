@@ -169,3 +169,14 @@ bool failover_is_behind(const struct session *session)
            ((route->is_leaderless && failover_of(session->broker)->held_bytes > HELD_BYTES_MAX) ||
             (route->replicated_in && senders_are_behind(session)));
 }
+
+bool failover_keeps_much(const struct broker_shard *here)
+{
+    return failover_of(here)->held_bytes > HELD_BYTES_MAX || senders_keep_much(here);
+}
+
+bool failover_queue_is_behind(const struct broker_shard *here, const struct queue_ref *queue)
+{
+    return (queue->slot == LEADERLESS_SLOT && failover_of(here)->held_bytes > HELD_BYTES_MAX) ||
+           (senders_keep_much(here) && sender_is_behind(here, queue->incarnation));
+}

@@ -68,15 +68,17 @@ static bool is_new(const struct replicas *replicas, const struct queue *queue)
     return queue->state == QUEUE_FOLLOWING || (replicas->is_first_walk && end == 0);
 }
 
-/* A quorum queue or stream that is older than the cluster keeps its one member, unless it was declared to grow. */
+/* A quorum queue or stream that is older than the cluster keeps its one member, unless it was declared to grow, or is
+ * hidden. */
 static void found_if_wanted(struct broker_shard *here, const struct vhost_view *view,
                             struct queue *queue)
 {
-    const struct queue_record *record = view_find_queue(view, queue->name);
+    const struct queue_record *record = view_find_any_queue(view, queue->name);
     bool was_new = is_new(replicas_here(here), queue);
 
     if (!record || !queue_ref_equals(record->ref, queue->ref) ||
-        (queue->ref.type != QUEUE_CLASSIC && !was_new && !record->is_born_short))
+        (queue->ref.type != QUEUE_CLASSIC && !was_new && !record->is_born_short &&
+         !record->is_hidden))
         return;
     if (queue->state == QUEUE_FOLLOWING || replicas_are_wanted(here, view, record))
         (void)found(here, view, queue, was_new);
@@ -195,12 +197,15 @@ void replicas_turn(struct broker_shard *here)
     struct replicas *replicas = replicas_here(here);
     uint64_t generation =
         settings_generation(catalog_settings(here->node->catalog), SETTING_CLUSTER_NODE);
+    uint32_t version;
 
     if (LIKELY(generation == 0))
         return; /* there is no cluster */
-    if (generation != replicas->nodes_generation)
+    version = atomic_load_explicit(&here->node->peers.lowest_version, memory_order_relaxed);
+    if (generation != replicas->nodes_generation || version != replicas->lowest_version)
         replicas_walk_again(replicas);
     replicas->nodes_generation = generation;
+    replicas->lowest_version = version;
     if (replicas->is_walking)
         walk(replicas);
     replicas_pass_proofs(replicas);

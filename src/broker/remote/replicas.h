@@ -77,6 +77,12 @@ void replicas_update_later(struct broker_shard *writer, struct queue_ref copy);
 
 /* ---- policies (replicas_plan.c) ---- */
 
+/* How many witnesses count for the majority of the queue with this name. Thread: any reader. */
+uint32_t replicas_count_witnesses(const struct node *node, struct str queue);
+/* Is a majority of the queue's members in reach of this node? Thread: any reader. */
+bool replicas_hear_majority(const struct node *node, const struct replicated_queue *queue);
+/* Do the hidden queues of durable exchanges get replicas? Thread: any shard. */
+bool replicas_serve_exchanges(const struct node *node);
 /* Would a new queue of this name and with these arguments get copies? */
 bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *view,
                          const struct queue_record *queue);

@@ -25,6 +25,7 @@ struct replicas {
     uint32_t outbox_count;
     bool has_notes;
     uint64_t nodes_generation; /* of the cluster's nodes in the settings, when it last looked */
+    uint32_t lowest_version;   /* of their protocols, likewise */
     bool is_walking;           /* through all queues, to update each ... */
     bool is_first_walk;        /* ... for the first time after the start */
     uint32_t walk_slot;

@@ -48,11 +48,27 @@ static uint32_t number_or(struct str table, struct str key, uint32_t otherwise)
                : otherwise;
 }
 
+/* A user who has a witness can choose mirrored queues, but nobody can choose the type of a hidden queue. */
+uint32_t replicas_count_witnesses(const struct node *node, struct str queue)
+{
+    struct peer_facts facts;
+    struct hamt_iter iter;
+    uint32_t witnesses = 0;
+
+    if (!queue_name_is_hidden(queue))
+        return 0;
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        witnesses += facts.is_witness;
+    return witnesses;
+}
+
 struct replica_policy replicas_policy(struct broker_shard *here, const struct vhost_view *view,
                                       const struct queue *queue)
 {
     struct replica_policy policy = {.syncs_by_itself = true,
-                                    .sync_batch = replicas_here(here)->settings.sync_batch};
+                                    .sync_batch = replicas_here(here)->settings.sync_batch,
+                                    .witnesses = replicas_count_witnesses(here->node, queue->name)};
     struct str definition;
 
     if (queue->ref.type != QUEUE_CLASSIC)
@@ -97,6 +113,24 @@ bool replicas_may_begin(const struct node *node)
            !atomic_load(&node->peers.has_old_node);
 }
 
+/* An older node would neither plan the group of a hidden queue nor know a memory queue. */
+bool replicas_serve_exchanges(const struct node *node)
+{
+    return node->agreed && !peers_have_older(node, PEER_VERSION_0_12) && replicas_may_begin(node);
+}
+
+bool replicas_hear_majority(const struct node *node, const struct replicated_queue *queue)
+{
+    const struct replica_group *group = &queue->group;
+    uint32_t voters = 0;
+
+    for (uint32_t i = 0; i < group->count; i++)
+        voters += !group->members[i].is_joining && (group->members[i].node == node->home ||
+                                                    peer_is_heard(node, group->members[i].node));
+    return voters >= group_majority(group) ||
+           voters >= group_majority_with(group, replicas_count_witnesses(node, queue->name));
+}
+
 bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *view,
                          const struct queue_record *queue)
 {
@@ -104,8 +138,10 @@ bool replicas_are_wanted(struct broker_shard *here, const struct vhost_view *vie
     struct str mode;
     bool is_mirrored;
 
-    if (!here->node->agreed || queue->exclusive || queue->is_hidden)
+    if (!here->node->agreed || queue->exclusive)
         return false;
+    if (queue->is_hidden)
+        return queue->durable && replicas_serve_exchanges(here->node);
     if (queue->ref.type != QUEUE_CLASSIC)
         return replicas_may_begin(here->node);
     definition = find_definition(&here->policies, view, queue->name, QUEUE_CLASSIC);
@@ -239,6 +275,8 @@ static uint32_t asked_size(const struct node *node, const struct queue_record *q
 {
     uint32_t initial;
 
+    if (queue->is_hidden)
+        return GROUP_MEMBERS_MAX;
     if (queue->ref.type == QUEUE_CLASSIC)
         return wanted_mirrors(node, definition);
     initial = wanted_size(node, queue->arguments, definition);
@@ -497,6 +535,14 @@ static void plan_stream(struct plan *plan, struct str arguments, struct str defi
         grow_to(plan, stream_size(arguments, definition, GROUP_MEMBERS_MAX), NODE_IS_DOWN, false);
 }
 
+/* Nobody can choose the members of a hidden queue, so it has one on each node, and serves whenever a majority of them runs. */
+static void plan_hidden(struct plan *plan)
+{
+    if (plan->next->revision == 0 && replica_is_new(plan->replica))
+        grow_to(plan, GROUP_MEMBERS_MAX, NODE_IS_DOWN, false);
+    grow_to(plan, GROUP_MEMBERS_MAX, NODE_IS_DRAINED, true);
+}
+
 /* It grows only once: a member that is lost later is the operator's to replace. */
 static void plan_growth(struct plan *plan, uint32_t size)
 {
@@ -509,7 +555,7 @@ void replicas_plan(struct replica *replica, struct replica_group *next)
     struct broker_shard *here = replicas_of(replica->host)->here;
     const struct queue *queue = replica->queue;
     const struct vhost_view *view = replicas_view(here, queue);
-    const struct queue_record *record = view ? view_find_queue(view, queue->name) : NULL;
+    const struct queue_record *record = view ? view_find_any_queue(view, queue->name) : NULL;
     struct plan plan = {.replica = replica, .next = next, .node = here->node};
     struct str definition;
 
@@ -517,6 +563,10 @@ void replicas_plan(struct replica *replica, struct replica_group *next)
         return;
     find_candidates(here->node, &plan.candidates);
     zones_read(here->node, &here->policies, view, record, &plan.zones);
+    if (record->is_hidden) {
+        plan_hidden(&plan);
+        return;
+    }
     definition = find_definition(&here->policies, view, queue->name, queue->ref.type);
     if (queue->ref.type == QUEUE_STREAM)
         plan_stream(&plan, record->arguments, definition);

@@ -96,12 +96,14 @@ bool replicas_may_rescue(struct replica *replica)
     if (!view || publisher->has_batch || publisher->is_declaring ||
         node_alarms(replicas->here->node) != 0)
         return false;
+    publisher->source = replica->queue->ref;
+    if (replica->queue->is_memory)
+        return true;
     target = view_find_queue(view, name);
     if (!target) {
         declare(replicas->here, replica->queue, name);
         return false;
     }
-    publisher->source = replica->queue->ref;
     publisher->target = target->ref;
     return true;
 }
@@ -110,13 +112,16 @@ void replicas_rescue(struct replica *replica, struct message *message)
 {
     struct replicas *replicas = replicas_of(replica->host);
     struct rescue_publisher *publisher = replicas->rescue;
-    struct message copy = message_reference(replicas->here->shard, message);
+    struct message copy;
 
+    publisher->has_batch = true;
+    if (replica->queue->is_memory)
+        return; /* its records are of no use to an operator, and their loss costs no message */
+    copy = message_reference(replicas->here->shard, message);
     copy.expires_ms = 0;
     copy.state = MESSAGE_READY;
     copy.flags &= (uint8_t) ~(MESSAGE_REDELIVERED | MESSAGE_DELAYED);
     copy.flags |= MESSAGE_PERSISTENT;
-    publisher->has_batch = true;
     session_publish_to(&publisher->session, &publisher->target, 1, &copy);
 }
 
@@ -126,6 +131,8 @@ void replicas_rescued(struct replica *replica, uint64_t count, bool is_committed
     struct rescue_name buffer;
     struct str name = name_for(queue, &buffer);
 
+    if (queue->is_memory)
+        return;
     if (count > 0 && !is_committed)
         log_warn("this replica had messages from the last moment before a crash that the new "
                  "leader lacks. They were not confirmed "

@@ -448,20 +448,29 @@ void senders_catch_up(struct broker_shard *here, uint64_t queue)
         look_for_leader(sender);
 }
 
+bool senders_keep_much(const struct broker_shard *here)
+{
+    return replicas_here(here)->senders->kept_bytes > KEPT_BYTES_SOFT;
+}
+
+bool sender_is_behind(const struct broker_shard *here, uint64_t queue)
+{
+    const struct senders *senders = replicas_here(here)->senders;
+    const struct sender *sender = id_map_find(&senders->by_queue, queue);
+
+    return sender &&
+           (sender->kept_bytes > KEPT_BYTES_SHARE || senders->kept_bytes > KEPT_BYTES_MAX);
+}
+
 bool senders_are_behind(const struct session *session)
 {
-    const struct senders *senders = replicas_here(session->broker)->senders;
     const struct route_cache *route = session->route;
 
-    if (LIKELY(senders->kept_bytes <= KEPT_BYTES_SOFT))
+    if (LIKELY(!senders_keep_much(session->broker)))
         return false;
-    for (uint32_t i = 0; i < route->count; i++) {
-        const struct sender *sender =
-            id_map_find(&senders->by_queue, route->targets[i].incarnation);
-        if (sender &&
-            (sender->kept_bytes > KEPT_BYTES_SHARE || senders->kept_bytes > KEPT_BYTES_MAX))
+    for (uint32_t i = 0; i < route->count; i++)
+        if (sender_is_behind(session->broker, route->targets[i].incarnation))
             return true;
-    }
     return false;
 }
 

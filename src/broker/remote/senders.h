@@ -33,5 +33,8 @@ MUST_CHECK bool senders_publish(struct broker_shard *here, const struct vhost *v
 void senders_catch_up(struct broker_shard *here, uint64_t queue);
 /* Is so much kept for the queues of the session's route that it must wait? */
 bool senders_are_behind(const struct session *session);
+/* These are its two parts: is much kept on the shard, and if so, must the publishers of this queue wait? */
+bool senders_keep_much(const struct broker_shard *here);
+bool sender_is_behind(const struct broker_shard *here, uint64_t queue);
 
 #endif

@@ -13,7 +13,7 @@
 #define PEER_VERSION_EPHEMERAL 7U
 /* The protocol of release 0.11.0, in which nodes pass on each other's ephemeral queues (proto/peer/ephemeral_copies.h). */
 #define PEER_VERSION_COPIES 8U
-/* The protocol of release 0.12.0. */
+/* The protocol of release 0.12.0. Its nodes replicate the hidden queues of exchanges (state/hidden_queue.h). */
 #define PEER_VERSION_0_12 9U
 
 struct endpoint {

@@ -187,6 +187,7 @@ static void source_changed(struct catalog *catalog, struct exchange *source,
         source->ephemeral_binding_count += added ? 1U : -1U;
     source->has_exchange_destinations = source->exchange_destination_count > 0;
     source->generation = ++catalog->last_generation;
+    source->bound_place = catalog->place;
 }
 
 const struct binding *catalog_find_binding(struct catalog *catalog, const struct vhost *vhost,

@@ -108,6 +108,11 @@ uint64_t incarnation_take(struct catalog *catalog, uint64_t wanted, uint64_t fol
     return taken;
 }
 
+void catalog_set_place(struct catalog *catalog, uint64_t place)
+{
+    catalog->place = place;
+}
+
 uint64_t catalog_last_incarnation(const struct catalog *catalog)
 {
     return catalog->last_incarnation;

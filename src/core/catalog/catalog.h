@@ -30,15 +30,22 @@ const char *queue_type_module(enum queue_type type);
 /* The broker's own queues: clients and listings never see them, and nobody else can declare names that begin with
  * "amq." (broker/exchange/delayed.h). */
 #define HIDDEN_QUEUE_PREFIX "amq.delayed-"
+/* The same holds for the queues with what exchanges remember (broker/exchange/sharing.h). */
+#define MEMORY_QUEUE_PREFIX "amq.memory-"
 
 /* So begin the names of queues that a policy makes for an exchange (broker/exchange/divided.h). */
 #define DIVIDED_QUEUE_PREFIX "sharding: "
 /* The names of rescue queues begin with this (broker/remote/replicas_rescue.c). */
 #define RESCUE_QUEUE_PREFIX "tokkimq.rescued."
 
+static inline bool queue_name_is_memory(struct str name)
+{
+    return str_starts_with(name, STR(MEMORY_QUEUE_PREFIX));
+}
+
 static inline bool queue_name_is_hidden(struct str name)
 {
-    return str_starts_with(name, STR(HIDDEN_QUEUE_PREFIX));
+    return str_starts_with(name, STR(HIDDEN_QUEUE_PREFIX)) || queue_name_is_memory(name);
 }
 
 /* A stable handle: same address from the vhost's creation until catalog_free(), even when the vhost
@@ -309,6 +316,9 @@ void catalog_set_replaying(struct catalog *catalog, bool on);
 void catalog_emit(const struct catalog *catalog, catalog_record_fn *emit, void *context);
 /* The same with what is not durable, but without what is ephemeral: for another node of the cluster (cluster/metadata/proposal.h). */
 void catalog_emit_all(const struct catalog *catalog, catalog_record_fn *emit, void *context);
+
+/* The commands that follow have this place in the cluster's agreement. Thread: the writer. */
+void catalog_set_place(struct catalog *catalog, uint64_t place);
 
 /* The highest incarnation given so far, to anything; 0 before the first. Thread: the writer. */
 uint64_t catalog_last_incarnation(const struct catalog *catalog);

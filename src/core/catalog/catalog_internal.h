@@ -47,6 +47,7 @@ struct catalog {
     uint64_t hash_seed;
     uint64_t last_incarnation;
     uint64_t last_generation;
+    uint64_t place;       /* catalog_set_place */
     struct vhost *vhosts; /* all handles ever made */
     struct vhost *dirty;  /* those with staged changes */
 

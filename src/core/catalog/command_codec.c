@@ -101,6 +101,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
             return 5;
         return command->exchange_declare.type > EXCHANGE_HEADERS ? 4 : 1;
     case CATALOG_QUEUE_DECLARE:
+        if (queue_name_is_memory(command->queue_declare.name))
+            return 9;
         if (command->queue_declare.is_born_short || command->queue_declare.level != 0)
             return 8;
         if (queue_arguments_type(command->queue_declare.arguments) == QUEUE_STREAM)

@@ -19,6 +19,7 @@ sources += files(
   'features/classic_type.c',
   'features/clock_step.c',
   'features/fork.c',
+  'features/memory_queue.c',
   'features/past.c',
   'features/past_forget.c',
   'features/pick.c',

@@ -81,6 +81,8 @@ struct exchange {
     uint64_t hash_seed;           /* as in the view */
     uint64_t
         generation; /* new whenever a binding *of this exchange* comes or goes; never repeats */
+    uint64_t
+        bound_place; /* catalog_set_place at that change; unlike `generation`, the same on all nodes */
     const struct exchange_ops *ops;
     union exchange_state state;
     struct hamt bindings_from;           /* struct binding: this is the source */

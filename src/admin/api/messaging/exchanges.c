@@ -23,7 +23,7 @@ static void count_delayed(struct listing *listing, const struct queue *queue)
     struct queue_counts counts;
     struct delayed_row *row;
 
-    if (!queue->is_hidden)
+    if (!queue->is_hidden || queue->is_memory)
         return;
     counts = queue_count(queue);
     row = listing_add(listing);
@@ -49,8 +49,8 @@ static bool has_delayed(const struct request *request)
 /* NULL: there are none, nobody asked, or the node stops. */
 static struct listing *list_delayed(const struct request *request)
 {
-    static const struct collector collector = {.row_bytes = sizeof(struct delayed_row),
-                                               .queue = count_delayed};
+    static const struct collector collector = {
+        .row_bytes = sizeof(struct delayed_row), .queue = count_delayed, .takes_followers = true};
     struct listing *delayed = NULL;
 
     if (request_wants(request, "messages_delayed") && has_delayed(request) &&

@@ -327,25 +327,28 @@ struct queue_check {
 static void check_queue(const struct visited_queue *queue, void *context)
 {
     struct queue_check *check = context;
+    struct str name = queue->exchange ? queue->exchange->name : queue->record->name;
     char readable[600];
 
     if ((check->vhost.data && !str_equals(check->vhost, queue->vhost->name)) ||
         !check->fails(&queue->copies, check->here))
         return;
-    snprintf(readable, sizeof readable, "queue '%.*s' in vhost '%.*s'",
-             STR_ARG(queue->record->name), STR_ARG(queue->vhost->name));
-    json_array_append_new(
-        check->failed,
-        json_pack("{s:o, s:o, s:o, s:s}", "name", json_of_text(queue->record->name),
-                  "readable_name", json_of_text(str_from_c(readable)), "virtual_host",
-                  json_of_text(queue->vhost->name), "type", queue_type_name(queue->copies.type)));
+    snprintf(readable, sizeof readable, "%s '%.*s' in vhost '%.*s'",
+             queue->exchange ? "exchange" : "queue", STR_ARG(name), STR_ARG(queue->vhost->name));
+    json_array_append_new(check->failed,
+                          json_pack("{s:o, s:o, s:o, s:s}", "name", json_of_text(name),
+                                    "readable_name", json_of_text(str_from_c(readable)),
+                                    "virtual_host", json_of_text(queue->vhost->name), "type",
+                                    queue->exchange ? exchange_type_name(queue->exchange->type)
+                                                    : queue_type_name(queue->copies.type)));
 }
 
 static void check_queues(struct request *request, struct queue_check check)
 {
     check.here = request->node->home;
     check.failed = json_array();
-    if (copies_visit(request, STR(""), check.pattern, check_queue, &check)) {
+    if (copies_visit(request, STR(""), check.pattern, check_queue, &check) &&
+        copies_visit_hidden(request, check.pattern, check_queue, &check)) {
         if (check.add_others)
             check.add_others(request, check.failed);
         if (json_array_size(check.failed) > 0)
@@ -393,7 +396,7 @@ static uint32_t count_others_in_sync(const struct copies *copies, uint32_t here)
 static bool is_quorum_critical(const struct copies *copies, uint32_t here)
 {
     return copies->kind == COPIES_QUORUM && group_find(&copies->group, here) &&
-           count_others_in_sync(copies, here) < group_majority(&copies->group);
+           count_others_in_sync(copies, here) < copies->majority;
 }
 
 static bool is_sync_critical(const struct copies *copies, uint32_t here)

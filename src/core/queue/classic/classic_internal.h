@@ -56,6 +56,8 @@ bool classic_has_room_to_delay(const struct queue *queue, const struct message *
 
 /* classic_once.c: is there a message with this key? */
 bool classic_has_duplicate(struct classic_queue *classic, const struct message_key *key);
+/* The same for one lane, without a dispatch. Fills that message's position. */
+bool lane_find_key(const struct lane *lane, const struct message_key *key, uint64_t *position);
 /* Keeps the key of the message at `position`. `lsn` is the log record that its confirm waits for; returns the one that it
  * waits for from now on, since the key has a record, too. */
 lsn_t classic_note_key(struct lane *lane, uint64_t position, const struct message_key *key,

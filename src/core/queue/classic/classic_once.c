@@ -15,17 +15,20 @@ static bool is_there(const struct lane *lane, uint64_t position)
     return page && bits_has(&page->live, (uint32_t)(position % ENTRIES_PER_CHUNK));
 }
 
+bool lane_find_key(const struct lane *lane, const struct message_key *key, uint64_t *position)
+{
+    return message_keys_find(lane->entries.keys, key, position) && is_there(lane, *position);
+}
+
 static bool has_key(const struct classic_queue *classic, const struct message_key *key)
 {
     uint64_t position;
 
     uint32_t lanes = classic->queue.lane_count + (classic->queue.delayed != NULL);
 
-    for (uint32_t i = 0; i < lanes; i++) {
-        const struct lane *lane = queue_lane(&classic->queue, i);
-        if (message_keys_find(lane->entries.keys, key, &position) && is_there(lane, position))
+    for (uint32_t i = 0; i < lanes; i++)
+        if (lane_find_key(queue_lane(&classic->queue, i), key, &position))
             return true;
-    }
     return false;
 }
 

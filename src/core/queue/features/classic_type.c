@@ -4,6 +4,7 @@
 
 #include "core/queue/classic/classic.h"
 #include "core/queue/classic/dead_hand_over.h"
+#include "core/queue/features/memory_queue.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/steering.h"
 #include "core/queue/features/stories.h"
@@ -13,10 +14,14 @@
 #include "core/queue/paging/load.h"
 #include "core/queue/paging/relocate.h"
 
+static const struct queue_ops memory_queue_ops;
+
 static void configure(struct queue *queue, const struct queue_effective *old)
 {
     const struct queue_effective *now = &queue->settings.effective;
 
+    if (!old && queue->is_memory)
+        queue->ops = queue->type_ops = &memory_queue_ops;
     classic_configure(queue, needs_steering(now) ? &steering_policy : NULL,
                       now->is_traced ? &stories_observer : NULL);
     if (old)
@@ -47,6 +52,21 @@ const struct queue_ops classic_queue_ops = {
     .configure = configure,
     .attach = dead_restore,
     .return_tickets = queue_return_tickets,
+    .available = classic_available,
+    .follow = consumer_cancel_all,
+};
+
+static const struct queue_ops memory_queue_ops = {
+    .name = "memory",
+    .enqueue = memory_queue_enqueue,
+    .settle = classic_settle,
+    .dispatch = memory_queue_dispatch,
+    .get = classic_get,
+    .purge = purge,
+    .count = classic_count,
+    .length_of = classic_length_of,
+    .clear = classic_clear,
+    .configure = configure,
     .available = classic_available,
     .follow = consumer_cancel_all,
 };

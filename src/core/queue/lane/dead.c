@@ -174,6 +174,13 @@ void dead_put_off(struct queue *queue, uint64_t position, enum queue_death reaso
     dead_pause(queue, until);
 }
 
+void dead_hand_back(struct queue *queue, uint64_t position, enum queue_death reason)
+{
+    add_run(queue->dead, position, 1, reason);
+    if (!list_is_linked(&queue->dead->link))
+        list_push_back(&queue->host->dead, &queue->dead->link);
+}
+
 void dead_pause(struct queue *queue, struct list *until)
 {
     struct dead_queue *dead = queue->dead;

@@ -81,6 +81,8 @@ void dead_put_off(struct queue *queue, uint64_t position, enum queue_death reaso
                   struct list *until);
 /* The same after a message that was taken. */
 void dead_pause(struct queue *queue, struct list *until);
+/* A message that was handed over and not settled is to be handed over again. The other ones do not wait for it. */
+void dead_hand_back(struct queue *queue, uint64_t position, enum queue_death reason);
 void dead_resume(struct list *until);
 /* Only the queue that has waited longest goes on. The list is not empty. */
 void dead_resume_first(struct list *until);

@@ -188,7 +188,8 @@ struct queue {
     struct lane *delayed; /* one more: messages that wait for their time; NULL: there were none */
     bool
         is_plain; /* no time to live, length limit, priorities, keys, delays: enqueueing only appends */
-    bool is_hidden;            /* its exchange routes what is ready (DEATH_DUE) */
+    bool is_hidden;            /* an exchange owns it, and routes what is ready (DEATH_DUE) ... */
+    bool is_memory;            /* ... or keeps its memory there (features/memory_queue.h) */
     bool is_retained;          /* its messages outlive its deletion, and can still be paged out */
     bool tells_consumers;      /* how many it has is in queue_table.consumers, too */
     bool is_urgent;            /* a message must go now or never, so no consumer is awaited */

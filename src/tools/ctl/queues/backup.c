@@ -211,15 +211,21 @@ int run_backup(struct invocation *invocation, const struct command *command)
 
 /* ---- verify-backup ---- */
 
+static const char *type_of(const struct stored_queue *queue)
+{
+    if (queue_name_is_memory(queue->name))
+        return "memory";
+    return queue_name_is_hidden(queue->name) ? "delayed" : queue_type_name(queue->type);
+}
+
 /* The name is the one that `restore --queue` matches. */
 static json_t *row_of(const struct backup_part *part, const struct contents *contents,
                       const struct stored_queue *queue)
 {
     return json_pack("{s:s, s:o, s:o, s:s, s:I}", "node", manifest_text(part->manifest, "node"),
                      "vhost", json_of_text(queue->vhost), "name",
-                     json_of_text(stored_queue_name(queue)), "type",
-                     queue_name_is_hidden(queue->name) ? "delayed" : queue_type_name(queue->type),
-                     "messages", (json_int_t)contents_messages(contents, queue));
+                     json_of_text(stored_queue_name(queue)), "type", type_of(queue), "messages",
+                     (json_int_t)contents_messages(contents, queue));
 }
 
 static void print_part(const struct backup_part *part)

@@ -133,7 +133,9 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
         if (!is_in_chosen_vhost(transfer, queue) ||
             !backup_holds(backup, &backup->parts[part], queue->incarnation))
             continue;
-        if (queue_name_is_hidden(queue->name) && !queue->exchange.data)
+        /* What an exchange remembers is no message that could be published again. */
+        if (queue_name_is_memory(queue->name) ||
+            (queue_name_is_hidden(queue->name) && !queue->exchange.data))
             continue;
         if (!pattern_matches(&transfer->pattern, stored_queue_name(queue))) {
             if (queue->exchange.data)

@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A timer goes round the waiting messages, and hands back those that one of their queues can take again. */
+#include "broker/exchange/overdue.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/remote/replicas.h"
+#include "broker/state/peers.h"
+#include "core/queue/lane/dead.h"
+
+#include <stdlib.h>
+
+#define ROUND_PAUSE_MS 200U
+#define LOOKED_AT_ONCE 2048U
+#define SLICE_PAUSE_MS 10U
+/* The pause after a refusal doubles. Each try may give the message's other queues a duplicate. */
+#define PAUSE_MIN_MS 1000U
+#define PAUSE_MAX_MS 300000U
+/* Only routing finds out that an unavailable queue was deleted or unbound. */
+#define ROUTE_AGAIN_MS 60000U
+
+/* Owner: a list of struct overdues, or the publish that is under way. Thread: the hidden queue's shard. Freed by: forget. */
+struct overdue {
+    struct list link;
+    const struct vhost *vhost;
+    struct queue_ref source;
+    uint64_t position;
+    uint64_t earliest_ms;
+    uint32_t pause_ms; /* after the last refusal; 0 if there was none */
+    bool is_handed_back;
+    uint32_t
+        left_out; /* so many of the first queues were unavailable, and the others were sent the message */
+    uint32_t count;
+    struct queue_ref queues[];
+};
+
+static uint64_t key_of(struct queue_ref source, uint64_t position)
+{
+    return str_hash(str_of(&position, sizeof position), source.incarnation);
+}
+
+static void forget(struct overdues *all, struct overdue *overdue)
+{
+    if (overdue->is_handed_back)
+        (void)id_map_remove(&all->handed_back, key_of(overdue->source, overdue->position));
+    list_remove(&overdue->link);
+    mem_free(overdue);
+}
+
+/* ---- queues ---- */
+
+/* The queues behind an exchange that remembers may be on any node. */
+static bool depends_on_other_node(const struct node *node, const struct vhost_view *view,
+                                  struct queue_ref queue)
+{
+    return queue.slot == MEMORY_SLOT || queue.shard == node_link_shard(node) ||
+           view_find_replicated(view, queue.incarnation);
+}
+
+static bool is_available(const struct node *node, const struct vhost_view *view,
+                         struct queue_ref queue)
+{
+    const struct replicated_queue *replicated = view_find_replicated(view, queue.incarnation);
+
+    if (replicated) {
+        queue = replicated->placement.leader;
+        if (queue.slot == LEADERLESS_SLOT ||
+            (queue.type != QUEUE_CLASSIC && !replicas_hear_majority(node, replicated)))
+            return false;
+    }
+    return queue.shard != node_link_shard(node) || queue.slot >= PEERS_MAX ||
+           peer_is_up(node, queue.slot);
+}
+
+static int compare_queues(const void *a, const void *b)
+{
+    uint64_t first = ((const struct queue_ref *)a)->incarnation;
+    uint64_t second = ((const struct queue_ref *)b)->incarnation;
+
+    return (first > second) - (first < second);
+}
+
+/* ---- a message is due ---- */
+
+static struct overdue *find_handed_back(const struct overdues *all, struct queue_ref source,
+                                        uint64_t position)
+{
+    struct overdue *overdue = id_map_find(&all->handed_back, key_of(source, position));
+
+    return overdue && queue_ref_equals(overdue->source, source) && overdue->position == position
+               ? overdue
+               : NULL;
+}
+
+static void keep_lacking(struct route_result *route, struct overdue *earlier)
+{
+    uint32_t kept = 0;
+
+    qsort(earlier->queues, earlier->count, sizeof *earlier->queues, compare_queues);
+    for (uint32_t i = 0; i < route->count; i++)
+        if (bsearch(&route->queues[i], earlier->queues, earlier->count, sizeof *earlier->queues,
+                    compare_queues))
+            route->queues[kept++] = route->queues[i];
+    route->count = kept;
+}
+
+/* Returns NULL if the route has no queue that depends on another node. */
+static struct overdue *split_route(const struct node *node, const struct vhost_view *view,
+                                   struct route_result *route)
+{
+    struct overdue *overdue;
+    uint32_t count = 0;
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < route->count; i++)
+        count += depends_on_other_node(node, view, route->queues[i]);
+    if (count == 0)
+        return NULL;
+    overdue = mem_alloc_zero(sizeof *overdue + count * sizeof *overdue->queues);
+    overdue->count = count;
+    for (uint32_t i = 0; i < route->count; i++) {
+        struct queue_ref queue = route->queues[i];
+
+        if (!is_available(node, view, queue)) {
+            overdue->queues[overdue->left_out++] = queue;
+            continue;
+        }
+        if (depends_on_other_node(node, view, queue))
+            overdue->queues[--count] = queue;
+        route->queues[kept++] = queue;
+    }
+    route->count = kept;
+    return overdue;
+}
+
+struct overdue *overdue_choose_targets(struct overdues *all, const struct queue *queue,
+                                       uint64_t position)
+{
+    struct broker_shard *here = all->here;
+    const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
+    struct overdue *earlier = find_handed_back(all, queue->ref, position);
+    uint32_t pause_ms = earlier ? earlier->pause_ms : 0;
+    struct overdue *overdue;
+
+    if (earlier) {
+        keep_lacking(&here->route, earlier);
+        forget(all, earlier);
+    }
+    overdue = vhost ? split_route(here->node, broker_route_view(here, vhost), &here->route) : NULL;
+    if (!overdue)
+        return NULL;
+    list_init(&overdue->link);
+    overdue->vhost = vhost;
+    overdue->source = queue->ref;
+    overdue->position = position;
+    overdue->pause_ms = pause_ms;
+    return overdue;
+}
+
+/* ---- its queues have answered ---- */
+
+/* Beside the full queue another one may have lost its node. */
+static uint32_t add_unavailable(const struct overdues *all, struct overdue *overdue)
+{
+    const struct vhost_view *view = catalog_view(overdue->vhost);
+    uint32_t count = overdue->left_out;
+
+    for (uint32_t i = count; i < overdue->count; i++)
+        if (!is_available(all->here->node, view, overdue->queues[i]))
+            overdue->queues[count++] = overdue->queues[i];
+    return count;
+}
+
+/* A refusal does not say which queue it came from, so all of those on other nodes get the message again. */
+bool overdue_keep(struct overdues *all, struct overdue *overdue, enum overdue_answer answer)
+{
+    struct shard *shard = all->here->shard;
+
+    overdue->earliest_ms = shard->now_ms;
+    if (answer == OVERDUE_FAILED) {
+        overdue->pause_ms = MIN(MAX(2 * overdue->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
+        overdue->earliest_ms += overdue->pause_ms;
+    } else {
+        overdue->count = answer == OVERDUE_FULL ? add_unavailable(all, overdue) : overdue->left_out;
+    }
+    if (overdue->count == 0) {
+        forget(all, overdue);
+        return false;
+    }
+    list_push_back(&all->waiting, &overdue->link);
+    if (shard->stopping || timer_is_running(&all->timer))
+        return true;
+    log_warn_rarely("delayed messages are due for a queue that is unavailable, so their exchange "
+                    "keeps them until it is back. Start the queue's node",
+                    "vhost='%.*s'", STR_ARG(overdue->vhost->name));
+    timer_start(&shard->timers, &all->timer, shard->now_ms + ROUND_PAUSE_MS);
+    return true;
+}
+
+/* ---- waiting ---- */
+
+static bool can_go_on(const struct broker_shard *here, const struct overdue *overdue)
+{
+    const struct vhost_view *view = catalog_view(overdue->vhost);
+
+    if (here->shard->now_ms < overdue->earliest_ms)
+        return false;
+    for (uint32_t i = 0; i < overdue->count; i++)
+        if (is_available(here->node, view, overdue->queues[i]))
+            return true;
+    return here->shard->now_ms >= overdue->earliest_ms + ROUTE_AGAIN_MS;
+}
+
+/* A queue that follows hands nothing over, but makes the message ready for the time when it leads again. */
+static void look_at(struct overdues *all, struct overdue *overdue)
+{
+    struct queue *queue = queue_find(&all->here->queues, overdue->source);
+    uint64_t key = key_of(overdue->source, overdue->position);
+
+    if (!queue || queue->state == QUEUE_DELETING || !queue->dead ||
+        (overdue->is_handed_back && queue->dead->waiting == 0)) {
+        forget(all, overdue);
+    } else if (!overdue->is_handed_back && !id_map_find(&all->handed_back, key) &&
+               (queue->state == QUEUE_FOLLOWING || can_go_on(all->here, overdue))) {
+        overdue->is_handed_back = true;
+        id_map_add(&all->handed_back, key, overdue);
+        dead_hand_back(queue, overdue->position, DEATH_DUE);
+    }
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct overdues *all = CONTAINER_OF(timer, struct overdues, timer);
+    struct shard *shard = all->here->shard;
+    uint32_t pause_ms = SLICE_PAUSE_MS;
+
+    for (uint32_t i = 0; i < LOOKED_AT_ONCE && !list_is_empty(&all->waiting); i++) {
+        struct list *link = list_pop_front(&all->waiting);
+
+        list_push_back(&all->looked_at, link);
+        look_at(all, CONTAINER_OF(link, struct overdue, link));
+    }
+    if (list_is_empty(&all->waiting)) {
+        list_take_all(&all->waiting, &all->looked_at);
+        pause_ms = ROUND_PAUSE_MS;
+    }
+    if (!list_is_empty(&all->waiting) && !shard->stopping)
+        timer_start(&shard->timers, timer, shard->now_ms + pause_ms);
+}
+
+/* ---- life ---- */
+
+void overdues_init(struct overdues *all, struct broker_shard *here)
+{
+    *all = (struct overdues){.here = here};
+    list_init(&all->waiting);
+    list_init(&all->looked_at);
+    timer_init(&all->timer, on_timer);
+}
+
+void overdues_fini(struct overdues *all)
+{
+    LIST_FOR_EACH_SAFE (link, &all->looked_at)
+        forget(all, CONTAINER_OF(link, struct overdue, link));
+    LIST_FOR_EACH_SAFE (link, &all->waiting)
+        forget(all, CONTAINER_OF(link, struct overdue, link));
+    timer_stop(&all->here->shard->timers, &all->timer);
+    mem_free(all->handed_back.slots);
+}

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One recent history for the cluster.
+ *
+ * A message goes to the queues at once, and a copy to the memory queue. The copy says by which bindings the message was
+ * routed, so a new binding gets just those messages that were routed without it. The publisher's confirm waits for both.
+ *
+ * A binding first waits until all nodes route by it. Then it sends a barrier, behind which the queue has what they routed
+ * before. Each node has a replica, and one in sync has all that is committed, so the binding reads its own node's. */
+#include "broker/exchange/sharing.h"
+
+#include "base/log.h"
+#include "broker/remote/replicas.h"
+#include "broker/state/peers.h"
+#include "core/queue/paging/load.h"
+
+/* Of the node's own history, in one look. */
+#define MESSAGES_PER_MOVE 4096U
+
+/* A single node has no agreement whose places could be compared, but then there is only its own catalog. */
+static struct bindings_stamp stamp_of(const struct node *node, uint64_t generation, uint64_t place)
+{
+    if (node->agreed)
+        return (struct bindings_stamp){atomic_load(&node->peers.history), place};
+    return (struct bindings_stamp){node->run, generation};
+}
+
+static struct memory_record record_for(const struct broker_shard *here,
+                                       const struct exchange_memory *memory,
+                                       const struct exchange *exchange,
+                                       const struct message *message)
+{
+    return (struct memory_record){
+        .kind = MEMORY_PAST,
+        .node = here->node->home,
+        .limit = MIN(recent_length(exchange), memory->most),
+        .flags = message->flags & (MESSAGE_PERSISTENT | MESSAGE_DELAYED),
+    };
+}
+
+/* Takes the reference of `message`. */
+static void send_past(struct broker_shard *here, const struct sharing *sharing,
+                      struct memory_request *request, const struct memory_record *record,
+                      struct message *message)
+{
+    memory_record_wrap(here->shard, &here->queues.descriptors, record, message);
+    request_send(here, sharing, request, message);
+}
+
+/* ---- messages ---- */
+
+void shared_history_take(struct broker_shard *here, struct exchange_memory *memory,
+                         const struct vhost_view *view, const struct exchange *exchange,
+                         struct message *message, const struct askers *by)
+{
+    struct message copy = message_reference(here->shard, message);
+    struct transit *transit = transit_new(here, memory->sharing, &copy);
+
+    transit->past = record_for(here, memory, exchange, message);
+    transit->past.routed_by = stamp_of(here->node, exchange->generation, exchange->bound_place);
+    transit->past.ttl_ms = recent_ttl_ms(here, message);
+    memory_add_askers(&transit->publishers, by);
+    transit_relay(here, transit, view, exchange, message);
+}
+
+void shared_history_relayed(struct broker_shard *here, struct transit *transit)
+{
+    if (transit->relay == 0 && !transit->has_message && transit->request.unanswered == 0)
+        transit_end(here, transit, 0);
+}
+
+/* A refusal does not concern the publisher, whose message is in its queues. */
+static void on_past_answered(struct memory_request *request, struct broker_shard *here)
+{
+    shared_history_relayed(here, CONTAINER_OF(request, struct transit, request));
+}
+
+static void store_message(struct broker_shard *here, struct transit *transit)
+{
+    struct sharing *sharing = transit->sharing;
+
+    transit->has_message = false;
+    transit_move(transit, &sharing->others);
+    if (sharing->state == SHARING_SERVES) {
+        transit->request.answered = on_past_answered;
+        send_past(here, sharing, &transit->request, &transit->past, &transit->message);
+        return;
+    }
+    recent_add(here, sharing->memory, sharing->exchange, &transit->message);
+    message_unref(here->shard, &here->queues.descriptors, &transit->message);
+    shared_history_relayed(here, transit);
+}
+
+/* The node's own history was never on a disk, so nothing waits for the answers. */
+static void move_own_history(struct broker_shard *here, struct sharing *sharing)
+{
+    struct past_message past;
+
+    for (uint32_t i = 0; i < MESSAGES_PER_MOVE && recent_take_first(here, sharing->memory, &past);
+         i++) {
+        struct memory_record record =
+            record_for(here, sharing->memory, sharing->exchange, &past.message);
+
+        record.ttl_ms = past.ttl_ms;
+        send_past(here, sharing, NULL, &record, &past.message);
+    }
+}
+
+/* ---- bindings ---- */
+
+void memory_find_history(struct operation *operation, struct broker_shard *here,
+                         struct history_replay *replay, operation_step step)
+{
+    struct exchange_memory *memory = memory_find_or_begin(here, replay->exchange);
+    struct transit *transit;
+
+    if (!memory || !sharing_begins(here, memory, broker_route_view(here, memory->vhost))) {
+        step(operation, here);
+        return;
+    }
+    transit = transit_new(here, memory->sharing, NULL);
+    transit->replay = replay;
+    transit->bind = operation;
+    operation->step = step;
+}
+
+static const struct replicated_queue *find_replicated(const struct sharing *sharing)
+{
+    return sharing->queue ? view_find_replicated(sharing->view, sharing->queue->ref.incarnation)
+                          : NULL;
+}
+
+/* Does this node lack a replica in sync, and is it going to have one? */
+static bool copy_is_behind(const struct node *node, const struct sharing *sharing)
+{
+    const struct replicated_queue *replicated = find_replicated(sharing);
+
+    return replicated && group_copy_of(&replicated->group, node->home) == 0 &&
+           (group_find(&replicated->group, node->home) ||
+            replicated->group.count < GROUP_MEMBERS_MAX);
+}
+
+static void begin_replay(struct broker_shard *here, struct transit *transit)
+{
+    const struct sharing *sharing = transit->sharing;
+    const struct replicated_queue *replicated = find_replicated(sharing);
+    struct history_replay *replay = transit->replay;
+    struct operation *bind = transit->bind;
+    uint16_t shard = here->shard->id;
+
+    if (sharing->queue && (replicated || queue_home(sharing->queue) == here->node->home)) {
+        replay->copy = replicated ? replicated->placement.copy : sharing->queue->ref;
+        replay->deadline_ms = here->shard->now_ms + REPLICA_PATIENCE_MS;
+        shard = replay->copy.shard;
+    }
+    transit_end(here, transit, 0);
+    if (shard == here->shard->id)
+        memory_replay_later(bind, here, bind->step);
+    else
+        operation_send(bind, here, shard, bind->step);
+}
+
+/* The next look decides, since it has the view. */
+static void on_barrier_answered(struct memory_request *request, struct broker_shard *here)
+{
+    struct transit *transit = CONTAINER_OF(request, struct transit, request);
+
+    transit_move(transit, &transit->sharing->unsent);
+    sharing_wake(here, transit->sharing);
+}
+
+static void go_on_with_binding(struct broker_shard *here, struct transit *transit)
+{
+    struct sharing *sharing = transit->sharing;
+    const struct memory_record record = {.kind = MEMORY_BARRIER, .node = here->node->home};
+    bool has_passed = transit->request.count > 0 && !transit->request.is_refused;
+    bool is_ready =
+        !copy_is_behind(here->node, sharing) && peers_have_seen(here->node, transit->replay->place);
+    struct message barrier;
+
+    if ((has_passed && is_ready) || transit_is_alone(here, transit)) {
+        begin_replay(here, transit);
+    } else if (!is_ready || transit->request.is_refused) {
+        transit->request = (struct memory_request){0};
+        transit_set_aside(here, transit);
+    } else {
+        barrier = memory_record_new(here->shard, &here->queues.descriptors, &record, NULL);
+        transit->request.answered = on_barrier_answered;
+        transit_move(transit, &sharing->others);
+        request_send(here, sharing, &transit->request, &barrier);
+    }
+}
+
+/* ---- a look ---- */
+
+static void stop_waiting(struct broker_shard *here, struct sharing *sharing)
+{
+    LIST_FOR_EACH_SAFE (link, &sharing->others) {
+        struct transit *transit = CONTAINER_OF(link, struct transit, link);
+
+        if (transit->request.unanswered == 0)
+            continue;
+        request_withdraw(here, &transit->request);
+        transit->request.answered(&transit->request, here);
+    }
+}
+
+void shared_history_go_on(struct broker_shard *here, struct sharing *sharing)
+{
+    bool serves = sharing->state == SHARING_SERVES;
+    struct transit *transit;
+
+    if (sharing->state == SHARING_IS_ALONE)
+        stop_waiting(here, sharing);
+    if (serves)
+        move_own_history(here, sharing);
+    if (serves && sharing->memory->recent.messages.count > 0)
+        return; /* newer messages wait behind these */
+    while ((transit = transit_first(&sharing->unsent)) &&
+           (serves || transit_is_alone(here, transit))) {
+        if (transit->bind)
+            go_on_with_binding(here, transit);
+        else
+            store_message(here, transit);
+    }
+}
+
+/* ---- reading the replica ---- */
+
+static bool was_routed_with(const struct memory_record *record, struct bindings_stamp binding)
+{
+    return record->routed_by.era != 0 && record->routed_by.era == binding.era &&
+           record->routed_by.number >= binding.number;
+}
+
+/* Returns false if the message is on its way from the disk. */
+static bool load_or_skip(struct broker_shard *here, const struct history_replay *replay,
+                         struct lane *lane)
+{
+    if (here->shard->now_ms < replay->deadline_ms && !atomic_load(&here->shard->stop_requested)) {
+        (void)lane_load_from(lane, replay->next);
+        return false;
+    }
+    log_warn_rarely("a new binding lacks a message of the recent history, because that could not "
+                    "be read in time. Check the disk",
+                    "exchange='%.*s' vhost='%.*s'", STR_ARG(replay->source),
+                    STR_ARG(replay->vhost->name));
+    return true;
+}
+
+bool shared_history_replay(struct broker_shard *here, struct history_replay *replay,
+                           const struct vhost_view *view, const struct exchange *exchange,
+                           const struct queue_ref *queue)
+{
+    const struct bindings_stamp binding = stamp_of(here->node, replay->generation, replay->place);
+    struct queue *copy = queue_find(&here->queues, replay->copy);
+    struct lane *lane = copy ? queue_lane(copy, 0) : NULL;
+
+    if (!lane)
+        return true;
+    (void)memories_of(here);
+    if (replay->end == 0)
+        replay->end = lane->entries.tail;
+    for (; (replay->next = entries_next_live(&lane->entries, replay->next)) <
+           MIN(replay->end, lane->entries.tail);
+         replay->next++) {
+        struct message *past = entries_at(&lane->entries, replay->next);
+        bool is_out = !past || (past->flags & MESSAGE_OUT);
+        struct memory_record record;
+        struct message message;
+
+        if (memory_turn_is_over(here) || (is_out && !load_or_skip(here, replay, lane)))
+            return false;
+        if (is_out || !memory_record_read(past, &record) || was_routed_with(&record, binding))
+            continue;
+        if (!recent_has_room(replay))
+            break;
+        message = message_reference(here->shard, past);
+        memory_record_unwrap(here->shard, &here->queues.descriptors, &message);
+        recent_send(here, replay, view, exchange, queue, &message);
+    }
+    return true;
+}
