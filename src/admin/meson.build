@@ -54,6 +54,7 @@ sources += files(
   'api/node/node.c',
   'api/node/node_status.c',
   'api/node/nodes.c',
+  'api/node/unreplicated.c',
   'api/node/overview.c',
   'api/node/plugins.c',
   'api/node/rebalance.c',

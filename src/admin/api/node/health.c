@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health checks: 200 when all is well, 503 and the reason when not; load balancers and probes look at the status only. */
+#include "admin/api/node/unreplicated.h"
 #include "admin/api/routes.h"
 #include "admin/views/copies.h"
 #include "admin/totals/etcd_voters.h"
@@ -418,6 +419,16 @@ static bool is_leaderless(const struct copies *copies, uint32_t here)
     return copies->kind == COPIES_QUORUM && !copies_serve(copies);
 }
 
+/* No waiting would give such state a replica, so it does not fail the check. */
+static void mention_unreplicated(struct request *request)
+{
+    json_t *rows = is_alone(request->node) ? NULL : unreplicated_describe(request);
+
+    if (json_array_size(rows) > 0)
+        json_object_set(request->answer, "unreplicated", rows);
+    json_decref(rows);
+}
+
 static void check_quorum_critical(struct request *request)
 {
     const char *reason =
@@ -426,6 +437,7 @@ static void check_quorum_critical(struct request *request)
     check_in_cluster(request, (struct queue_check){.fails = is_quorum_critical,
                                                    .reason = reason,
                                                    .add_others = etcd_voters_add_if_critical});
+    mention_unreplicated(request);
 }
 
 static void check_mirror_sync_critical(struct request *request)

@@ -33,6 +33,17 @@ static int print_failure(const struct invocation *invocation, const struct comma
     return EXIT_UNAVAILABLE;
 }
 
+static void warn_of_unreplicated(const struct invocation *invocation, const json_t *rows)
+{
+    for (size_t i = 0; !invocation->is_silent && i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+
+        escape_print_line(stderr, "Warning: if node %s is stopped, %lld %s", invocation->node_name,
+                          (long long)json_integer_value(json_object_get(row, "count")),
+                          json_string_value(json_object_get(row, "effect")));
+    }
+}
+
 static void ask_until(const struct invocation *invocation, const char *path, uint64_t end_ms,
                       struct answer *answer)
 {
@@ -56,6 +67,7 @@ static int check(struct invocation *invocation, struct command command, uint64_t
         return code;
     command_expand(invocation, command.path, true, path, sizeof path);
     ask_until(invocation, path, end_ms, &answer);
+    warn_of_unreplicated(invocation, json_object_get(answer.body, "unreplicated"));
     if (json_object_get(answer.body, "reason"))
         command.done = if_alone;
     if (answer.status == 200)

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts what only this node has, from the catalog and the list of jobs. */
+#include "admin/api/node/unreplicated.h"
+
+#include "admin/jobs/jobs.h"
+#include "broker/state/delayed_queue.h"
+#include "broker/state/peers.h"
+#include "core/catalog/replicated.h"
+#include "proto/mqtt/conn/queues.h"
+
+enum state_kind { STATE_DELAYED, STATE_MEMORIES, STATE_MQTT, STATE_JOBS, STATE_KINDS };
+
+static const struct {
+    const char *name;
+    const char *effect;
+} kinds[STATE_KINDS] = {
+    [STATE_DELAYED] = {"delayed_exchanges",
+                       "transient delayed exchange(s) would lose their waiting messages"},
+    [STATE_MEMORIES] = {"exchange_memories",
+                        "transient deduplication or recent-history exchange(s) would forget what "
+                        "was published through this node"},
+    [STATE_MQTT] = {"mqtt_queues", "unreplicated queue(s) of persistent MQTT sessions would be "
+                                   "unavailable, so that their clients cannot connect"},
+    [STATE_JOBS] = {"jobs", "running job(s) would end unfinished"},
+};
+
+static void count_exchanges(const struct node *node, const struct vhost_view *view,
+                            uint64_t counts[STATE_KINDS])
+{
+    const struct exchange *exchange;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, &view->exchanges);
+    while ((exchange = view_next_exchange(&iter))) {
+        const struct queue_record *queue = delayed_queue_find(view, exchange);
+
+        if (exchange->durable)
+            continue;
+        counts[STATE_DELAYED] += queue && queue_home(queue) == node->home;
+        counts[STATE_MEMORIES] += exchange->ops->has_memory;
+    }
+}
+
+static uint64_t count_mqtt_queues(const struct node *node, const struct vhost_view *view)
+{
+    const struct queue_record *queue;
+    struct hamt_iter iter;
+    uint64_t count = 0;
+
+    hamt_iter_init(&iter, &view->queues);
+    while ((queue = view_next_queue(&iter))) {
+        const struct replicated_queue *replicated;
+
+        if (!queue->durable || queue->exclusive || queue_home(queue) != node->home ||
+            !str_starts_with(queue->name, STR(MQTT_QUEUE_PREFIX)))
+            continue;
+        replicated = view_find_replicated(view, queue->ref.incarnation);
+        count += !replicated || replicated->group.count == 1;
+    }
+    return count;
+}
+
+/* The caller holds a pin. */
+static uint64_t count_jobs(const struct request *request, const json_t *jobs)
+{
+    uint64_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(jobs); i++) {
+        const json_t *job = json_array_get(jobs, i);
+        const struct vhost *vhost =
+            catalog_find_vhost(request->node->catalog, json_text(json_object_get(job, "vhost")));
+
+        count += vhost && caller_may_enter(&request->caller, vhost) &&
+                 str_equals(json_text(json_object_get(job, "state")), STR("running"));
+    }
+    return count;
+}
+
+json_t *unreplicated_describe(const struct request *request)
+{
+    json_t *jobs = jobs_describe(request->jobs, 0);
+    uint64_t counts[STATE_KINDS] = {0};
+    json_t *rows = json_array();
+    const struct vhost *vhost;
+    struct reclaim_pin pin;
+    struct hamt_iter iter;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
+    while ((vhost = catalog_next_vhost(&iter))) {
+        if (!caller_may_enter(&request->caller, vhost))
+            continue;
+        count_exchanges(request->node, catalog_view(vhost), counts);
+        counts[STATE_MQTT] += count_mqtt_queues(request->node, catalog_view(vhost));
+    }
+    counts[STATE_JOBS] = count_jobs(request, jobs);
+    reclaim_unpin(request->node->reclaim, &pin);
+    json_decref(jobs);
+    for (enum state_kind kind = 0; kind < STATE_KINDS; kind++)
+        if (counts[kind] > 0)
+            json_array_append_new(rows, json_pack("{s:s, s:I, s:s}", "kind", kinds[kind].name,
+                                                  "count", (json_int_t)counts[kind], "effect",
+                                                  kinds[kind].effect));
+    return rows;
+}

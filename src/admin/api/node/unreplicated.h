@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the state outside of users' queues that only this node has, for the checks before maintenance. */
+#ifndef TOKKI_ADMIN_UNREPLICATED_H
+#define TOKKI_ADMIN_UNREPLICATED_H
+
+#include "admin/request/request.h"
+
+/* Returns a new array with an object for each kind that the node has in the caller's vhosts: "kind", "count", and as "effect"
+ * what a stop of the node does to it. docs/cluster.md has the table of all such state. */
+json_t *unreplicated_describe(const struct request *request);
+
+#endif

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+# The checks before maintenance name what only one node has, and a witness counts for the majority of an exchange.
+# timeout: 120
+from broker import free_port
+from cluster import Node
+from exchange_state import HOUR_MS, await_delayed, await_replicas, declare_exchange, key, publish, taken
+from harness import check, eq, main
+from management import Api
+from mqtt_wire import Client
+from replicated import fill, numbers
+
+MQTT_PORT = free_port()
+a, b, w = Node("a", starts=False), Node("b"), Node("w", options=["--witness"])
+a.configure(f"mqtt.listeners.tcp.1 = {MQTT_PORT}")
+with open(f"{a.directory}/enabled_plugins", "w") as file:
+    file.write("[rabbitmq_management,rabbitmq_mqtt].")
+a.wrapper += ["env", f"RABBITMQ_ENABLED_PLUGINS_FILE={a.directory}/enabled_plugins"]
+a.start()
+declare_exchange(a, "parked", "x-delayed-message", {"x-delayed-type": "fanout"})
+publish(a, "parked", "from before the cluster", {"x-delay": HOUR_MS})
+for node in b, w:
+    node.join(a)
+
+
+def unreplicated(node):
+    answer = Api(node.http_port()).get("/health/checks/node-is-quorum-critical")
+    return {row["kind"]: row["count"] for row in answer.get("unreplicated", [])}
+
+
+@check
+def the_check_passes_and_warns_of_what_only_the_node_has():
+    await_replicas(a, b)
+    eq(unreplicated(a), {})
+    with a.visit() as channel:
+        channel.exchange("brief", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
+        channel.exchange("forgetful", "x-recent-history")
+    publish(a, "brief", "waits", {"x-delay": HOUR_MS})
+    Client(MQTT_PORT, 4).connect("lasting", clean=False).subscribe("topic", 1)
+    a.declare("source")
+    fill(a, "source", numbers(0, 1000))
+    Api(a.http_port()).post("/queues/%2F/source/jobs", {"action": "delete", "rate": 1})
+    eq(unreplicated(a), {"delayed_exchanges": 1, "exchange_memories": 1, "mqtt_queues": 1, "jobs": 1})
+    eq(unreplicated(b), {"exchange_memories": 1})
+    code, _, warnings = a.tool("await_online_quorum_plus_one", tool="rabbitmq-upgrade")
+    eq(code, 0)
+    assert f"Warning: if node {a.name} is stopped, 1 running job(s) would end unfinished" in warnings, warnings
+
+
+@check
+def one_node_and_the_witness_are_enough():
+    b.declare("on-b")
+    declare_exchange(a, "once", "x-message-deduplication", {"x-cache-size": 10}, "on-b")
+    publish(a, "once", "first", key("k"))
+    await_replicas(a, b)
+    a.power_off()
+    publish(b, "parked", "second", {"x-delay": HOUR_MS})
+    await_delayed("parked", 2, [b])
+    publish(b, "once", "duplicate", key("k"))
+    eq(taken(b, "on-b"), ["first"])
+
+
+main()
