@@ -275,7 +275,7 @@ void memories_free(struct broker_shard *here)
     for (uint64_t n = memories->first; n < memories->first + memories->count; n++)
         memory_forget_publishers(relayed_at(memories, n)->publishers);
     timer_stop(&here->shard->timers, &memories->sharing_timer);
-    requests_free(here);
+    memory_requests_free(here);
     session_end(&memories->session);
     mem_free(memories->by_incarnation.slots);
     mem_free(memories->relayed);

@@ -43,7 +43,7 @@ static void send_past(struct broker_shard *here, const struct sharing *sharing,
                       struct message *message)
 {
     memory_record_wrap(here->shard, &here->queues.descriptors, record, message);
-    request_send(here, sharing, request, message);
+    memory_request_send(here, sharing, request, message);
 }
 
 /* ---- messages ---- */
@@ -186,7 +186,7 @@ static void go_on_with_binding(struct broker_shard *here, struct transit *transi
         barrier = memory_record_new(here->shard, &here->queues.descriptors, &record, NULL);
         transit->request.answered = on_barrier_answered;
         transit_move(transit, &sharing->others);
-        request_send(here, sharing, &transit->request, &barrier);
+        memory_request_send(here, sharing, &transit->request, &barrier);
     }
 }
 
@@ -199,7 +199,7 @@ static void stop_waiting(struct broker_shard *here, struct sharing *sharing)
 
         if (transit->request.unanswered == 0)
             continue;
-        request_withdraw(here, &transit->request);
+        memory_request_withdraw(here, &transit->request);
         transit->request.answered(&transit->request, here);
     }
 }

@@ -43,7 +43,7 @@ static void send_key(struct broker_shard *here, const struct sharing *sharing,
 
     if (key->expires_ms != 0 && !is_over)
         record.expires_ms = here->shard->now_ms + (key->expires_ms - wall_ms);
-    request_send(here, sharing, request, &record);
+    memory_request_send(here, sharing, request, &record);
 }
 
 /* ---- a message comes ---- */
@@ -90,7 +90,7 @@ static void send_claim(struct broker_shard *here, struct transit *transit)
     claim.expires_ms = here->shard->now_ms + LEASE_MS;
     transit->request.answered = on_answered;
     transit->is_claimed = true;
-    request_send(here, transit->sharing, &transit->request, &claim);
+    memory_request_send(here, transit->sharing, &transit->request, &claim);
 }
 
 static void send_claims(struct broker_shard *here, struct sharing *sharing)
@@ -149,7 +149,7 @@ static void route_line(struct broker_shard *here, struct sharing *sharing)
             sharing_wake(here, sharing);
             return;
         }
-        request_withdraw(here, &transit->request);
+        memory_request_withdraw(here, &transit->request);
         decide(here, transit);
     }
 }
@@ -187,7 +187,7 @@ static bool end_claim(struct broker_shard *here, struct transit *transit)
 
     if (transit->is_refused && transit->is_claimed && serves) {
         struct message release = record_of(here, sharing, MEMORY_RELEASE, &transit->key);
-        request_send(here, sharing, NULL, &release);
+        memory_request_send(here, sharing, NULL, &release);
     }
     if (transit->is_refused || transit->key.word[0] == 0) {
         transit_end(here, transit, 0);

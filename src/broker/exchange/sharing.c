@@ -88,7 +88,7 @@ void transit_end(struct broker_shard *here, struct transit *transit, lsn_t lsn)
 {
     struct id_map *by_key = &transit->sharing->by_key;
 
-    request_withdraw(here, &transit->request);
+    memory_request_withdraw(here, &transit->request);
     memory_answer_all(here, transit->publishers, lsn, transit->is_refused);
     if (transit->has_message)
         message_unref(here->shard, &here->queues.descriptors, &transit->message);
@@ -292,7 +292,7 @@ void sharing_free(struct broker_shard *here, struct exchange_memory *memory)
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         while ((transit = transit_first(lists[i])))
             give_up(here, transit);
-    request_withdraw(here, &sharing->move);
+    memory_request_withdraw(here, &sharing->move);
     list_remove(&sharing->busy);
     mem_free(sharing->by_key.slots);
     mem_free(sharing);

@@ -30,11 +30,11 @@ struct sharing;
 
 /* Sends `record` to the memory queue, and takes its reference. All records of a request are sent without another one between
  * them. `request` is NULL if nobody waits. */
-void request_send(struct broker_shard *here, const struct sharing *sharing,
-                  struct memory_request *request, struct message *record);
+void memory_request_send(struct broker_shard *here, const struct sharing *sharing,
+                         struct memory_request *request, struct message *record);
 /* The request gets no answer. Its records may still arrive. */
-void request_withdraw(struct broker_shard *here, struct memory_request *request);
-void requests_free(struct broker_shard *here);
+void memory_request_withdraw(struct broker_shard *here, struct memory_request *request);
+void memory_requests_free(struct broker_shard *here);
 
 /* ---- one exchange (sharing.c) ---- */
 

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-/* Owner: the shard's exchange_memories. Thread: the shard's. Freed by: requests_free. */
+/* Owner: the shard's exchange_memories. Thread: the shard's. Freed by: memory_requests_free. */
 struct memory_requests {
     struct session session;
     /* The request of each publish from `first` on. NULL: it has had its answer, or nobody waits for it. */
@@ -61,8 +61,8 @@ static struct memory_requests *requests_of(struct broker_shard *here)
     return requests;
 }
 
-void request_send(struct broker_shard *here, const struct sharing *sharing,
-                  struct memory_request *request, struct message *record)
+void memory_request_send(struct broker_shard *here, const struct sharing *sharing,
+                         struct memory_request *request, struct message *record)
 {
     struct memory_requests *requests = requests_of(here);
 
@@ -78,7 +78,7 @@ void request_send(struct broker_shard *here, const struct sharing *sharing,
     session_publish(&requests->session, record);
 }
 
-void request_withdraw(struct broker_shard *here, struct memory_request *request)
+void memory_request_withdraw(struct broker_shard *here, struct memory_request *request)
 {
     const struct memory_requests *requests = memories_here(here)->requests;
 
@@ -91,7 +91,7 @@ void request_withdraw(struct broker_shard *here, struct memory_request *request)
     request->is_refused = true;
 }
 
-void requests_free(struct broker_shard *here)
+void memory_requests_free(struct broker_shard *here)
 {
     struct memory_requests *requests = memories_here(here)->requests;
 
