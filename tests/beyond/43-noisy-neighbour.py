@@ -15,10 +15,8 @@ from tenants import KIB, MIB, PERSISTENT, Tenant, offer
 
 MQTT, STOMP = free_port(), free_port()
 LIMIT, BODY = 2 * MIB, bytes(64 * KIB)
-# Messages on their way to another shard do not count yet, and how many they are depends on the kernel's scheduler.
 broker = Configured(
     f"mqtt.listeners.tcp.1 = {MQTT}\nstomp.listeners.tcp.1 = {STOMP}\n",
-    options=["--shards=1"],
     plugins="[rabbitmq_management,rabbitmq_mqtt,rabbitmq_stomp].",
 )
 atexit.register(broker.remove)

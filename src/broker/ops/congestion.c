@@ -6,7 +6,9 @@
 #include "broker/exchange/dead_letter.h"
 #include "broker/exchange/delayed_entry.h"
 #include "broker/exchange/exchange_memory.h"
+#include "broker/limits/share.h"
 #include "broker/remote/failover.h"
+#include "broker/session/mail.h"
 
 /* A message goes to the log on its queue's shard. */
 static bool logs_are_behind(const struct session *session)
@@ -19,11 +21,17 @@ static bool logs_are_behind(const struct session *session)
     return durable_is_behind(here);
 }
 
+static bool outruns_max_bytes(const struct session *session)
+{
+    return mail_is_behind(session->broker, session->touched) && session->vhost &&
+           share_if_limited(session->vhost);
+}
+
 bool session_is_congested(const struct session *session)
 {
     return UNLIKELY(logs_are_behind(session) || dead_letters_are_behind(session) ||
                     failover_is_behind(session) || memories_are_behind(session) ||
-                    delayed_entry_is_behind(session) ||
+                    delayed_entry_is_behind(session) || outruns_max_bytes(session) ||
                     session->over_quota_until_ms > session->broker->shard->now_ms) ||
            session_fills_rings(session);
 }

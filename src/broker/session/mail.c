@@ -10,6 +10,11 @@
 #include "core/queue/lane/unconfirmed.h"
 #include "core/queue/model/consumer.h"
 
+/* A mark follows so many bytes of publishes to a shard, which sends it back when it has taken them. */
+#define MARK_BYTES ((uint64_t)256 << 10)
+/* A shard that has yet to send back the marks of more than this is behind. */
+#define IN_TRANSIT_BYTES_MAX ((uint64_t)1 << 20)
+
 enum mail_kind {
     MAIL_PUBLISH = MAIL_USER, /* its entry is full, so the kind tells the enum ticket_offer */
     MAIL_PUBLISH_OFFERED = MAIL_PUBLISH + TICKET_OFFERED,
@@ -31,6 +36,8 @@ enum mail_kind {
     MAIL_ACKNOWLEDGE,
     MAIL_FENCE,
     MAIL_FENCED,
+    MAIL_MARK,
+    MAIL_MARK_BACK,
 };
 
 struct publish_mail {
@@ -61,6 +68,11 @@ struct settle_mail {
 struct fence_mail {
     struct mail_header header;
     bool writes_deferred;
+};
+
+struct mark_mail {
+    struct mail_header header;
+    uint64_t bytes;
 };
 
 struct confirm_mail {
@@ -129,6 +141,9 @@ struct mail_state {
     struct confirm_run confirm_run;
     uint64_t touching; /* bit i: shard i was told of the transaction that works here now */
     uint64_t far_transaction[SHARDS_MAX]; /* that the mail of shard i belongs to; 0: none */
+    /* The bytes of publishes to shard i that no mark has followed yet, and those whose mark is not back. */
+    uint64_t unmarked_bytes[SHARDS_MAX];
+    uint64_t marked_bytes[SHARDS_MAX];
 };
 
 static struct mail_state *state_of(const struct broker_shard *here)
@@ -207,11 +222,37 @@ static void transaction_leave(struct broker_shard *here)
     here->stage.transaction = 0;
 }
 
+/* ---- publishes in transit ---- */
+
+static void mail_mark(struct broker_shard *from, uint16_t to, enum mail_kind kind, uint64_t bytes)
+{
+    struct mark_mail *mail = put(from, to, kind);
+    mail->bytes = bytes;
+}
+
+static COLD void mark_publishes(struct broker_shard *from, uint16_t to)
+{
+    struct mail_state *state = state_of(from);
+
+    mail_mark(from, to, MAIL_MARK, state->unmarked_bytes[to]);
+    state->marked_bytes[to] += state->unmarked_bytes[to];
+    state->unmarked_bytes[to] = 0;
+}
+
+bool mail_is_behind(const struct broker_shard *from, uint64_t shards)
+{
+    for (uint64_t rest = shards; rest != 0; rest &= rest - 1)
+        if (state_of(from)->marked_bytes[__builtin_ctzll(rest)] > IN_TRANSIT_BYTES_MAX)
+            return true;
+    return false;
+}
+
 /* ---- publishes and confirms ---- */
 
 void mail_publish(struct broker_shard *broker, const struct publish_part *part,
                   const struct queue_ref *queue, struct message *message)
 {
+    uint64_t *unmarked_bytes = &state_of(broker)->unmarked_bytes[queue->shard];
     struct publish_mail *mail;
 
     message_export(broker->shard, &broker->queues.descriptors, message);
@@ -223,6 +264,9 @@ void mail_publish(struct broker_shard *broker, const struct publish_part *part,
     mail->session_slot = part->session.slot;
     mail->session_generation = part->session.generation;
     mail->seq = part->seq;
+    *unmarked_bytes += MAX(message->length, message->body_bytes);
+    if (UNLIKELY(*unmarked_bytes >= MARK_BYTES))
+        mark_publishes(broker, queue->shard);
 }
 
 static void on_publish(struct broker_shard *broker, uint16_t from, const struct publish_mail *mail)
@@ -508,6 +552,12 @@ void mail_receive(struct shard *shard, uint16_t from, const void *entry)
         return;
     case MAIL_FENCED:
         client_acks_fenced(broker, from);
+        return;
+    case MAIL_MARK:
+        mail_mark(broker, from, MAIL_MARK_BACK, ((const struct mark_mail *)entry)->bytes);
+        return;
+    case MAIL_MARK_BACK:
+        state_of(broker)->marked_bytes[from] -= ((const struct mark_mail *)entry)->bytes;
         return;
     case MAIL_CONFIRM:
         on_confirm(broker, entry);

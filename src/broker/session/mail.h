@@ -15,6 +15,9 @@ void broker_move(struct broker_shard *from, uint16_t to, void *moving,
 /* A message for a queue of another shard; takes its reference. `seq` 0: no confirm asked. */
 void mail_publish(struct broker_shard *broker, const struct publish_part *part,
                   const struct queue_ref *queue, struct message *message);
+/* Has one of these shards (bit i: shard i) yet to take many bytes that were published to it? A message counts for max-bytes
+ * only when its queue has it, so publishers with that limit wait then. The mail that ends this state wakes the shard. */
+bool mail_is_behind(const struct broker_shard *from, uint64_t shards);
 /* A delivery to a consumer of another shard. */
 void mail_deliver(struct broker_shard *from, const struct consumer_owner *owner,
                   struct message *message, uint64_t position, struct message_name name);
