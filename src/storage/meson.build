@@ -35,6 +35,8 @@ sources += files(
   'log/log_write.c',
   'log/moved_part.c',
   'log/newest.c',
+  'log/newest_batch.c',
+  'log/lost_header.c',
   'log/pin.c',
   'log/reserve.c',
   'log/room.c',

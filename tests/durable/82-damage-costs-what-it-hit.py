@@ -10,7 +10,7 @@ from pathlib import Path
 
 import streams
 from backups import SMALL_FILES, await_stored, back_up, begin, counts, ctl, fingerprint, largest, restored
-from damage import flip
+from damage import flip, remove_seal
 from durable import Node, Publisher
 from harness import TOKKI, check, eq, main, skip, until
 
@@ -206,11 +206,8 @@ def a_flipped_bit_in_the_last_write_needs_no_recover():
         publisher.put("orders", TEXTS["orders"][0])
         node.kill()
         segment = max(Path(node.broker.data).glob("segment-*"))
-        content = segment.read_bytes()
-        at = content.index(b"<orders 0>")
-        end = content.find(b"TKBA", at)  # a seal may have followed
-        if end > 0:
-            segment.write_bytes(content[:end].ljust(len(content), b"\0"))
+        at = segment.read_bytes().index(b"<orders 0>")
+        remove_seal(segment, at)
         flip(segment, at + 100)
         eq(node.up().drain("orders"), TEXTS["orders"][:1])
         until(lambda: b"one wrong bit in the last write" in node.broker.log(), "the warning")

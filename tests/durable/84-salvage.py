@@ -7,7 +7,7 @@ from pathlib import Path
 
 import streams
 from backups import back_up, counts, ctl
-from damage import flip, overwrite
+from damage import flip, overwrite, remove_seal
 from durable import PERSISTENT, Node, Publisher, bodies
 from harness import TOKKI, check, eq, main, skip, until
 
@@ -116,6 +116,23 @@ def destroyed_headers_cost_only_the_first_message():
 
 
 @check
+def a_destroyed_first_block_costs_nothing():
+    for number in 1, 2:
+        with Node(OPTIONS) as node:
+            publisher, texts = Publisher(node), [f"<{i}>".ljust(50_000) for i in range(30)]
+            declare(publisher.ch, "orders")
+            for text in texts:
+                publisher.put("orders", text)
+            node.kill()
+            overwrite(Path(node.broker.data, f"segment-{number:016x}"), 0, bytes(4096))
+            report = recover(node)
+            assert "was made anew" in report and "No message was lost" in report, report
+            back_up(node.broker, f"{node.broker.directory}/backup")
+            eq(counts(f"{node.broker.directory}/backup"), {"orders": len(texts)})
+            assert bodies(node.channel(), "orders") == texts
+
+
+@check
 def a_stream_keeps_the_entries_that_were_written_with_a_damaged_message():
     with Node(OPTIONS) as node:
         ch = node.channel()
@@ -198,10 +215,25 @@ def crash_after_last_write(node):
     commit(node, TEXTS[1:4])
     node.kill()
     segment, at, _ = find(node, b"<order 2>")
-    content = segment.read_bytes()
-    if (end := content.find(b"TKBA", at)) > 0:
-        overwrite(segment, end, bytes(len(content) - end))
+    remove_seal(segment, at)
     return segment, at
+
+
+@check
+def the_loss_of_the_last_writes_is_no_power_cut():
+    with Node(OPTIONS) as node:
+        publisher = Publisher(node)
+        declare(publisher.ch, "orders")
+        for text in TEXTS[:2]:
+            publisher.put("orders", text)
+        segment, _, batch = find(node, b"<order 1>")
+        sequence = int.from_bytes(segment.read_bytes()[batch + 16 : batch + 24], "big")
+        note = Path(node.broker.data, "newest-batch")
+        until(lambda: int.from_bytes(note.read_bytes()[8:16], "big") > sequence, "a later batch")
+        node.kill()
+        overwrite(segment, batch, bytes(segment.stat().st_size - batch))
+        assert "the last writes are missing" in recover(node)
+        eq(bodies(node.channel(), "orders"), TEXTS[:1])
 
 
 @check

@@ -25,3 +25,11 @@ def flip(path, offset, bits=1):
         byte = file.read(1)[0]
         file.seek(offset)
         file.write(bytes([byte ^ bits]))
+
+
+def remove_seal(segment, behind):
+    """Makes the batch that has the place `behind` the last one, as if the node had crashed right after it."""
+    content = segment.read_bytes()
+    if (end := content.find(b"TKBA", behind)) > 0:
+        overwrite(segment, end, bytes(len(content) - end))
+        (segment.parent / "newest-batch").unlink()

@@ -38,6 +38,14 @@ uint32_t format_seed(uint64_t salt)
     return format_crc(UINT32_MAX, &salt, sizeof salt);
 }
 
+/* Returns the seed from which these bytes lead to `crc`. */
+static uint32_t crc_backwards(uint32_t crc, const uint8_t *data, size_t bytes)
+{
+    while (bytes-- > 0)
+        crc = crc_carry_back(crc) ^ data[bytes];
+    return crc;
+}
+
 /* ---- segments ---- */
 
 /* Seeded by the version, so that damage to it is not taken for a newer layout. */
@@ -121,6 +129,20 @@ int batch_header_read(const uint8_t *at, uint32_t seed, struct batch_header *out
     out->parts = cursor_u32(&in);
     out->wall_ms = cursor_u64(&in);
     return 0;
+}
+
+/* A CRC begins by an XOR of its seed with the first four bytes, so these bytes of a salt can give it any seed. */
+uint64_t batch_header_salt(const uint8_t *at)
+{
+    uint32_t seed = crc_backwards(load_u32(at + 4), at + 8, BATCH_HEADER_BYTES - 8);
+    uint8_t bytes[sizeof(uint64_t)] = {0};
+    uint32_t first = ~crc_backwards(seed, bytes, sizeof bytes);
+    uint64_t salt;
+
+    for (size_t i = 0; i < sizeof first; i++)
+        bytes[i] = (uint8_t)(first >> 8 * i);
+    memcpy(&salt, bytes, sizeof salt);
+    return salt;
 }
 
 bool batch_header_resembles(const uint8_t *at, uint64_t segment, uint64_t sequence)

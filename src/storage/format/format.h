@@ -59,7 +59,7 @@ struct segment_header {
     uint64_t number;       /* rises by one from segment to segment: the epoch of a recycled file */
     uint64_t salt;         /* random: no message can hold bytes that look like a batch of it */
     uint64_t first_sequence; /* of its first batch */
-    uint64_t previous_end;   /* bytes used of the segment before; 0 in the first */
+    uint64_t previous_end;   /* bytes used of the segment before; 0 in the first, or if unknown */
     uint64_t bytes;          /* size of the file */
 };
 
@@ -133,6 +133,8 @@ bool frame_may_begin(const uint8_t *at);
  * copy's. ERR_REFUSED: it is whole, and its layout is newer than this program. */
 MUST_CHECK int segment_header_read(const uint8_t *at, struct segment_header *out);
 MUST_CHECK int batch_header_read(const uint8_t *at, uint32_t seed, struct batch_header *out);
+/* Returns a salt with which the checksum of this batch header is right. */
+uint64_t batch_header_salt(const uint8_t *at);
 /* Has a damaged header its magic number left, or both of these numbers? */
 bool batch_header_resembles(const uint8_t *at, uint64_t segment, uint64_t sequence);
 /* `left`: bytes from `at` to the end of the batch. */

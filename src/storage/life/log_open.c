@@ -8,7 +8,9 @@
 #include "storage/fetch/fetch_internal.h"
 #include "storage/log/checkpoint_copy.h"
 #include "storage/log/cold_segment.h"
+#include "storage/log/lost_header.h"
 #include "storage/log/newest.h"
+#include "storage/log/newest_batch.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -179,6 +181,13 @@ static int note_segment(struct log *log, uint64_t number, struct log_error *erro
 
     segment_name(number, name);
     rc = read_segment_header(log, name, &header, &size);
+    if ((rc == ERR_CORRUPT || rc == -EIO) && log->settings.recovers &&
+        lost_header_rebuild(log, number, &header) == 0) {
+        (void)log_error_set(error, 0, name, 0, "the header of the segment was made anew");
+        log_report_repair(log, error);
+        segment_add(log, &header);
+        return 0;
+    }
     if (rc == 0 && was_recycled(number, header.number)) {
         remove_quietly(log, name);
         return 0;
@@ -280,6 +289,7 @@ static int note_files(struct log *log, const struct listing *listing, struct log
         newest_read_name(log, listing->with_id[i]);
         checkpoint_copy_read_name(log, listing->with_id[i]);
     }
+    newest_batch_read(log);
     return rc == 0 ? newest_check(log, error) : rc;
 }
 
@@ -474,6 +484,7 @@ void log_free(struct log *log)
     segment_reader_close(&log->reader);
     disk_close(log->file);
     disk_close(log->report);
+    disk_close(log->newest_batch.file);
     parts_free(log->first);
     parts_free(atomic_exchange(&log->submitted, NULL));
     for (uint16_t i = 0; i < log->settings.streams; i++)

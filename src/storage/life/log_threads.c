@@ -10,6 +10,7 @@
 #include "storage/clean/clean.h"
 #include "storage/fetch/fetch_internal.h"
 #include "storage/log/checkpoint_copy.h"
+#include "storage/log/newest_batch.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -92,6 +93,7 @@ static void *writer_main(void *arg)
         if (log_take_submitted(log) || seals) {
             if (log_write_batch(log, seals) != 0)
                 break;
+            newest_batch_note(log);
             seals = false;
             continue;
         }
@@ -100,8 +102,8 @@ static void *writer_main(void *arg)
         seals = !sleep_until_submitted(log);
     }
     /* A clean stop ends in a seal, too. */
-    if (!log->is_sealed && atomic_load(&log->failure) == 0)
-        (void)log_write_batch(log, true);
+    if (!log->is_sealed && atomic_load(&log->failure) == 0 && log_write_batch(log, true) == 0)
+        newest_batch_note(log);
     atomic_store(&log->is_idle, true);
     return NULL;
 }
@@ -276,6 +278,8 @@ int log_start(struct log *log, struct log_error *error)
                              "cannot rename or remove the copy of a checkpoint: %s", err_text(rc));
     if (!log->file) /* else an earlier try has failed at the threads */
         rc = log->position.segment == 0 ? segment_open_first(log) : segment_open_last(log);
+    if (rc == 0)
+        rc = newest_batch_open(log);
     if (rc != 0)
         return log_error_set(error, rc, "", 0, "cannot open a segment to write to: %s",
                              err_text(rc));

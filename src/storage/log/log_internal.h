@@ -120,6 +120,13 @@ struct found_copies {
     bool is_read;    /* the copy stands for the newest checkpoint */
 };
 
+/* The file of newest_batch.h. Thread: the writer's, once it runs. */
+struct newest_batch {
+    struct disk_file *file; /* NULL: the log does without it */
+    uint64_t sequence;      /* what it said at the start; or 0 */
+    uint64_t noted_ms;
+};
+
 /* How the writing side reaches the reader and the cleaner, which are built on top of it. */
 struct log_hooks {
     /* A batch was written. Thread: the writer's. */
@@ -227,6 +234,7 @@ struct log {
     /* What the files of newest.h say; 0: there is none. The writer's, and the helper's. */
     uint64_t noted_segment;
     uint64_t noted_checkpoint;
+    struct newest_batch newest_batch;
 
     const struct log_hooks *hooks;
     struct fetcher *fetcher;

@@ -27,6 +27,7 @@ struct replay {
     int read_error;         /* of the disk: what it hides is not the end of the log */
     uint64_t last_part;     /* the number of the last whole one; or 0 */
     uint64_t lost_bytes;    /* of records in damaged parts that were left out */
+    bool has_lost_end;      /* and that was reported */
     log_replay_fn fn;
     void *context;
     struct log_error *error;
@@ -236,10 +237,11 @@ static bool find_later(struct replay *replay, uint64_t *offset, struct batch_hea
     return false;
 }
 
+/* A header that was made anew does not know where the segment before it ends (lost_header.h). */
 static bool is_next_segment(const struct replay *replay, const struct segment *next)
 {
     return next->header.number == replay->segment->header.number + 1 &&
-           next->header.previous_end == replay->at.offset &&
+           (next->header.previous_end == replay->at.offset || next->header.previous_end == 0) &&
            next->header.first_sequence == replay->at.sequence;
 }
 
@@ -321,6 +323,23 @@ static int pass_last_write(struct replay *replay, bool *done)
     return rc;
 }
 
+/* Nothing valid follows the present place, although later batches were durable. What is left of them cannot be told from the
+ * old bytes of the file, unless it has its header. */
+static int pass_lost_end(struct replay *replay)
+{
+    struct batch_header batch;
+    int rc = report_damage(replay, replay->at.offset,
+                           "the last writes are missing, and with them the latest messages of any "
+                           "queue");
+
+    replay->has_lost_end = true;
+    if (rc == 0 && load_batch(replay, &batch)) {
+        rc = walk_batch(replay, &batch);
+        step_over(replay, &batch);
+    }
+    return rc;
+}
+
 /* No whole batch is here: end of the segment, end of the log, or damage. Sets *done at the end. */
 static int pass_gap(struct replay *replay, bool *done)
 {
@@ -330,6 +349,7 @@ static int pass_gap(struct replay *replay, bool *done)
     int rc;
 
     if (next && is_next_segment(replay, next)) {
+        next->header.previous_end = replay->at.offset;
         go_to_segment(replay, next);
         return 0;
     }
@@ -351,7 +371,11 @@ static int pass_gap(struct replay *replay, bool *done)
         go_to_segment(replay, next);
         return rc;
     }
-    return replay->read_error == 0 ? pass_last_write(replay, done) : 0;
+    if (replay->read_error != 0)
+        return 0;
+    if (!replay->has_lost_end && replay->at.sequence < replay->log->newest_batch.sequence)
+        return pass_lost_end(replay);
+    return pass_last_write(replay, done);
 }
 
 static int segment_error(const struct replay *replay, int rc, uint64_t offset, const char *what)
