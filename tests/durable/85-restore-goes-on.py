@@ -37,7 +37,7 @@ def backup_of(node, *names):
 
 def parameters(node):
     rows = json.loads(ctl(node.broker.data, "list_global_parameters", "--formatter", "json"))
-    return [row["name"] for row in rows if row["name"].startswith("restore-")]
+    return [row["name"] for row in rows if row["name"].startswith("internal_restore_")]
 
 
 @check
@@ -99,6 +99,9 @@ def a_purge_makes_the_restore_of_that_queue_begin_anew():
     with Node(SMALL_FILES) as node:
         path = backup_of(node, "classic")
         interrupt_restore(node.broker.data, 2, path, "--queue=.")
+        # An import of this parameter would make a later restore skip messages.
+        (parameter,) = parameters(node)
+        assert parameter not in ctl(node.broker.data, "export_definitions", "-")
         node.channel().rpc("queue.purge", queue="classic")
         node.kill()
         ch = node.up()

@@ -77,7 +77,7 @@ int restore_run_begin(struct restore_run *run, const struct invocation *invocati
     long status;
 
     *run = (struct restore_run){.invocation = invocation, .key = key_of(invocation, backup)};
-    (void)snprintf(run->name, sizeof run->name, "restore-%08x", run->key);
+    (void)snprintf(run->name, sizeof run->name, "internal_restore_%08x", run->key);
     status = ask(run, "GET", NULL, &found, failure);
     if (status == 200 && json_count(json_object_get(found, "value"), "token") != 0)
         run->value = json_incref(json_object_get(found, "value"));

@@ -8,6 +8,7 @@
 
 /* The broker keeps it as a global parameter, whose name follows from the backup and the command's options. Queues take each
  * message of a token once. So an interrupted command sends everything again, and a finished one begins with a new token.
+ * The name begins with "internal", so that exports of definitions leave it out.
  *
  * Owner: who embeds it. Freed by: restore_run_fini. */
 struct restore_run {
