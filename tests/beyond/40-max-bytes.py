@@ -65,10 +65,13 @@ def a_stream_counts_until_it_is_deleted():
 
 
 @check
-def a_delayed_exchange_counts():
+def a_delayed_exchange_counts_until_it_is_deleted():
     tenant = Tenant(broker)
-    fill(tenant.channel(), tenant.exchange(*DELAYED), "", headers={"x-delay": 3_600_000})
+    exchange = tenant.exchange(*DELAYED)
+    fill(tenant.channel(), exchange, "", headers={"x-delay": 3_600_000})
     is_held_by(tenant, "delayed")
+    tenant.channel().rpc("exchange.delete", exchange=exchange)
+    tenant.await_usage(delayed=0)
 
 
 @check

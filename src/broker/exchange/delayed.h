@@ -17,7 +17,7 @@
  *                   of this moment, and leaves the queue when the copies are safe
  *
  * Its name has the exchange's incarnation, so an exchange that is declared anew has nothing of the old one. The queue of
- * an exchange that is gone goes a minute later.
+ * an exchange that is gone goes a second later.
  *
  * The queue of a durable exchange is a quorum queue with a replica on each node (remote/replicas_plan.c). Its leader routes
  * the messages, so after a failover one that was on its way may be routed again, but none is lost. */

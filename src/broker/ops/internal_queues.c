@@ -9,12 +9,12 @@
 #include "broker/state/hidden_queue.h"
 #include "core/table.h"
 
-/* ---- for delayed messages ---- */
-
-/* How often a queue looks whether its exchange is still there. */
-#define LOOK_MS 60000
+/* How often a hidden queue looks whether its exchange is still there. Until then it counts against its vhost's max-bytes. */
+#define LOOK_MS 1000
 /* This is enough for two names and a number. */
 #define ARGUMENTS_MAX 400U
+
+/* ---- for delayed messages ---- */
 
 /* A durable one keeps transient messages, too, as RabbitMQ's plugin does. */
 static struct str write_arguments(const struct exchange *exchange, uint8_t *bytes)
@@ -45,9 +45,6 @@ void delayed_queue_declare(struct broker_shard *here, const struct operation *op
 
 /* ---- for what exchanges remember ---- */
 
-/* The memory of a deleted exchange counts against its vhost's max-bytes until the next look. */
-#define MEMORY_LOOK_MS 1000
-
 void memory_queue_declare(struct broker_shard *here, const struct operation *operation,
                           struct vhost *vhost, const struct exchange *exchange)
 {
@@ -57,7 +54,7 @@ void memory_queue_declare(struct broker_shard *here, const struct operation *ope
     char name[MEMORY_NAME_MAX];
 
     table_put_longstr(&w, STR(MEMORY_EXCHANGE_ARGUMENT), exchange->name);
-    table_put_i64(&w, STR("x-expires"), MEMORY_LOOK_MS);
+    table_put_i64(&w, STR("x-expires"), LOOK_MS);
     table_put_longstr(&w, STR("x-queue-type"), STR("quorum"));
     table_put_bool(&w, STR("x-message-deduplication"), exchange->type == EXCHANGE_DEDUPLICATION);
     BUG_ON(w.failed, "arguments of a queue for an exchange's memory");
