@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A durable delayed exchange serves whenever a majority runs, and loses no confirmed message with a node or its disk.
 # timeout: 240
+import metrics
 from backups import back_up, ctl, listing
 from exchange_state import (
     HOUR_MS,
@@ -16,7 +17,7 @@ from exchange_state import (
 from harness import check, eq, main, until
 from replicated import PERSISTENT, QUORUM, bodies, empty, fill, three_nodes
 
-nodes = a, b, c = three_nodes("--management-port=0")
+nodes = a, b, c = three_nodes("--management-port=0", "--metrics-port=0")
 a.declare("jobs", QUORUM)
 declare_exchange(a, "later", "x-delayed-message", {"x-delayed-type": "fanout"}, "jobs")
 declare_exchange(a, "parked", "x-delayed-message", {"x-delayed-type": "fanout"})
@@ -84,6 +85,8 @@ def without_a_majority_a_publish_is_refused_and_a_restart_of_all_loses_nothing()
         channel.publish("later", "", "alone", {**PERSISTENT, "headers": {"x-delay": 1}})
         eq(channel.wait("basic.ack", "basic.nack", patience=90).name, "basic.nack")
     assert not is_confirmed(a, "unused", "alone", {"x-delay": 1})
+    port, name = a.http_port("metrics"), "tokkimq_replicated_queues_unavailable"
+    until(lambda: metrics.read(port=port)[name] == 5, "the count of two quorum queues and three exchanges")
     a.power_off()
     for node in nodes:
         node.start(wait=False)

@@ -286,7 +286,8 @@ static void count_trouble(const struct visited_queue *queue, void *context)
     struct trouble_count *count = context;
 
     count->found.unavailable += copies->kind != COPIES_PLAIN && !copies_serve(copies);
-    if (copies->group.leader != count->here)
+    /* An operator cannot change the replicas of an exchange, so it counts only when it does not serve. */
+    if (queue->exchange || copies->group.leader != count->here)
         return;
     for (uint32_t i = 0; i < copies->group.count; i++)
         count->found.unsynced += !copies_can_lead(copies, i);
@@ -303,8 +304,10 @@ struct copies_trouble copies_count_trouble(const struct node *node)
 
     reclaim_pin(node->reclaim, &pin);
     hamt_iter_init(&iter, catalog_vhosts(node->catalog));
-    while ((node->agreed || replicas_expect_nodes(node)) && (vhost = catalog_next_vhost(&iter)))
+    while ((node->agreed || replicas_expect_nodes(node)) && (vhost = catalog_next_vhost(&iter))) {
         visit_vhost(node, vhost, &all, count_trouble, &count);
+        visit_hidden(node, vhost, &all, count_trouble, &count);
+    }
     reclaim_unpin(node->reclaim, &pin);
     return count.found;
 }
