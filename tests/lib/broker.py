@@ -103,9 +103,38 @@ def open_files(pid):
     return len(os.listdir(f"/proc/{pid}/fd"))
 
 
+class Alone:
+    """The company of a broker in an ordinary run: there is none. three_nodes.Cluster does each step for two more nodes."""
+
+    def __init__(self, first):
+        self.first = first
+
+    def start(self):
+        """Returns the command with which the broker itself starts."""
+        return self.first.command()
+
+    def wait_ready(self):
+        pass
+
+    def kill(self):
+        pass
+
+    def begin_halt(self):
+        pass
+
+    def end_halt(self, patience):
+        """Returns complaints."""
+        return []
+
+    def remove(self):
+        pass
+
+
 class TokkiMQ:
     """One TokkiMQ process with a data directory of its own, which outlives it until remove(); `log_path` holds what it
     wrote to stderr and stdout, over all its starts."""
+
+    company_class = Alone
 
     def __init__(self, binary=None, options=(), port=None, wait=True, wrapper=(), starts=True):
         self.binary = binary or os.environ["TOKKI_BIN"]
@@ -115,6 +144,7 @@ class TokkiMQ:
         self.port = port or free_port()
         self.options, self.wrapper = list(options), list(wrapper)
         self.process, self.log_begin = None, 0
+        self.company = self.company_class(self)
         if starts:
             self.start(wait)
 
@@ -126,9 +156,10 @@ class TokkiMQ:
         with open(self.log_path, "ab") as log:
             self.log_begin = log.tell()  # of this start
             self.process = subprocess.Popen(
-                self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+                self.company.start(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
         if wait:
+            self.company.wait_ready()
             self.wait_ready()
 
     def refused(self, patience=None):
@@ -194,19 +225,25 @@ class TokkiMQ:
         return self
 
     def kill(self):
-        """kill -9: this process and no other; the data directory stays."""
+        """kill -9: this process and its company; the data directory stays."""
         self.process.kill()
+        self.company.kill()
         self.process.wait()
 
     def halt(self, patience=None, meanwhile=lambda: None):
         """SIGTERM; the data directory stays. `meanwhile` is called while it ends. Returns a list of complaints, empty when
         it ended cleanly."""
-        complaints = []
         if self.process is None:
-            return complaints
+            return []
+        self.company.begin_halt()
         if self.alive():
             self.process.send_signal(signal.SIGTERM)
             meanwhile()
+        return self.await_end(patience) + self.company.end_halt(patience)
+
+    def await_end(self, patience):
+        """Returns the complaints about a process that has got SIGTERM."""
+        complaints = []
         try:
             code = self.process.wait(patience or 2 * SLOW)
         except subprocess.TimeoutExpired:
@@ -229,6 +266,7 @@ class TokkiMQ:
         return complaints
 
     def remove(self):
+        self.company.remove()
         if self.alive():
             self.process.kill()
             self.process.wait()

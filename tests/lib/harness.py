@@ -2,6 +2,7 @@
 """What every wire test starts with: `from harness import *`, checks marked with @check, `main()` at the end."""
 import inspect
 import itertools
+import json
 import os
 import re
 import subprocess
@@ -13,7 +14,7 @@ import traceback
 import codec
 import wire
 from codec import Tagged
-from wire import HOST, PATIENCE, PORT, Channel, Closed, Connection, Socket, connect
+from wire import HOST, PATIENCE, PORT, THREE_NODES, Channel, Closed, Connection, Socket, connect
 
 TARGET = os.environ.get("TOKKI_TARGET", "tokkimq")  # tokkimq, rabbitmq3, rabbitmq4
 TOKKI = TARGET == "tokkimq"
@@ -29,6 +30,13 @@ SLOWNESS = PATIENCE / 15
 # The runner allows this slack only to a broker with a sanitizer, which is slower and keeps freed memory.
 SANITIZED = "TOKKI_RSS_SLACK_MIB" in os.environ
 
+if THREE_NODES:
+    import three_nodes
+
+    three_nodes.surround_brokers()
+    three_nodes.spread_connections()
+
+_left_out = json.loads(os.environ.get("TOKKI_TEST_LEFT_OUT", "{}"))  # the reasons of three-nodes.list, by check
 _checks = []
 _numbers = itertools.count(1)
 
@@ -126,6 +134,15 @@ def _resources(function):
     return [makers[name]() for name in inspect.signature(function).parameters], made
 
 
+def _delete_stand_ins():
+    """They end with the check, as exclusive queues would. Those of a private broker end with that broker."""
+    if wire.stand_ins:
+        channel = connect().channel()
+        while wire.stand_ins:
+            channel.rpc("queue.delete", queue=wire.stand_ins.pop())
+        channel.c.end()
+
+
 def main():
     """Runs the checks in order and exits; arguments select checks by name."""
     failed = skipped = 0
@@ -134,6 +151,8 @@ def main():
             continue
         made = {}
         try:
+            if function.__name__ in _left_out:
+                skip(_left_out[function.__name__])
             arguments, made = _resources(function)
             function(*arguments)
         except SystemExit as end:  # A skipped check must hide neither the next checks nor earlier failures.
@@ -153,5 +172,6 @@ def main():
         finally:
             for connection in made.values():
                 connection.close()
+            _delete_stand_ins()
     print(f"{len(_checks)} checks, {failed} failed, {skipped} skipped")
     sys.exit(1 if failed else SKIPPED if 0 < skipped == len(_checks) else 0)

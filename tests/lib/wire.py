@@ -12,6 +12,8 @@ from codec import BODY, CONTENT, HEADER, HEARTBEAT, IDS, METHOD, NAMES
 HOST = os.environ.get("AMQP_HOST", "127.0.0.1")
 PORT = int(os.environ.get("AMQP_PORT", "5672"))
 PATIENCE = float(os.environ.get("TOKKI_TEST_PATIENCE", "15"))  # seconds before a test gives up waiting
+THREE_NODES = "TOKKI_TEST_THREE_NODES" in os.environ  # `tests/run --three-nodes` runs this test.
+stand_ins = []  # The queues that Channel.queue has declared in place of exclusive ones. The harness deletes them.
 
 CAPABILITIES = {
     "publisher_confirms": True,
@@ -305,9 +307,13 @@ class Channel:
         return self.c.closes(code, text, name)
 
     # -- shorthands
-    def queue(self, queue="", exclusive=True, **args):
-        """Declares a queue (server-named and exclusive unless told) and returns its name."""
-        return self.rpc("queue.declare", queue=queue, exclusive=exclusive, **args).queue
+    def queue(self, queue="", exclusive=None, **args):
+        """Declares a queue (server-named and exclusive unless told) and returns its name. With three nodes it is exclusive
+        only if told, because an exclusive queue is never on another node, and never replicated."""
+        if exclusive is None and THREE_NODES:
+            stand_ins.append(self.rpc("queue.declare", queue=queue, **args).queue)
+            return stand_ins[-1]
+        return self.rpc("queue.declare", queue=queue, exclusive=exclusive is None or exclusive, **args).queue
 
     def exchange(self, name, kind="direct", **args):
         self.rpc("exchange.declare", exchange=name, type=kind, **args)
