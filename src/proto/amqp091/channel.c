@@ -190,6 +190,7 @@ void channel_refuse(struct amqp_channel *channel, const struct refusal *refusal,
     channel->awaits_close_ok = true;
     session_set_gate(&channel->session, GATE_CLOSING, true);
     channel_stop_asking(channel);
+    channel_answer_parked_closes(channel);
     channel_drop_parked(channel);
     channel_end_session(channel);
 }

@@ -98,6 +98,8 @@ void channel_park(struct amqp_channel *channel, const struct amqp_frame *frame);
 bool channel_may_join(const struct amqp_channel *channel, const struct amqp_frame *frame);
 /* Forget all parked frames. */
 void channel_drop_parked(struct amqp_channel *channel);
+/* A client whose channel.close has crossed ours still waits for close-ok. */
+void channel_answer_parked_closes(struct amqp_channel *channel);
 
 /* `operation`, of a request that will start now, is the channel's: frames that follow are parked
  * until `done` has called channel_operation_done. Its context is the channel. */

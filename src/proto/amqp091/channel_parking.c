@@ -54,6 +54,21 @@ void channel_drop_parked(struct amqp_channel *channel)
     channel->parked_capacity = 0;
 }
 
+void channel_answer_parked_closes(struct amqp_channel *channel)
+{
+    struct amqp_frame frame;
+    size_t used;
+
+    for (size_t at = channel->parked_start; at < channel->parked_len; at += used) {
+        enum amqp_frame_status status = amqp_frame_parse(
+            channel->parked + at, channel->parked_len - at, UINT32_MAX, &frame, &used);
+        BUG_ON(status != AMQP_FRAME_OK, "a parked frame is broken");
+        struct cursor in = cursor_of_str(frame.payload);
+        if (frame.type == AMQP_FRAME_METHOD && cursor_u32(&in) == AMQP_CHANNEL_CLOSE)
+            channel_send(channel, AMQP_CHANNEL_CLOSE_OK, NULL);
+    }
+}
+
 /* Reserved names are answered without an operation, which would overtake the pipeline. So might a move of the connection. */
 static bool queue_may_follow(const struct amqp_channel *channel, struct str name)
 {

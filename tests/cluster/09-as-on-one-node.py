@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+# What works on one node also works when a request, a queue or a subscriber is on another. timeout: 120
+from mqtt_brokers import *
+
+a, b, c = (MqttNode(name=name, options=["--shards=2"]) for name in "abc")
+b.join(a)
+c.join(a)
+
+
+@check
+def a_close_that_crosses_a_late_refusal_is_answered():
+    """The close waits behind the purge, which another node has to answer, and the refusal comes after both have arrived."""
+    b.declare(name := unique())
+    with a.visit() as ch:
+        ch.c.write(
+            codec.method_frame(1, "queue.purge", queue=name)
+            + codec.method_frame(1, "queue.declare", queue="missing", passive=True)
+            + codec.method_frame(1, "channel.close", reply_code=200, reply_text="bye")
+        )
+        ch.wait("channel.close")
+        ch.send("channel.close-ok")
+        ch.wait("channel.close-ok")
+        ch.open()
+
+
+run(c, b, a)
