@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # What works on one node also works when a request, a queue or a subscriber is on another. timeout: 120
+import amqp10_client
 from mqtt_brokers import *
 
 a, b, c = (MqttNode(name=name, options=["--shards=2"]) for name in "abc")
@@ -21,6 +22,15 @@ def a_close_that_crosses_a_late_refusal_is_answered():
         ch.send("channel.close-ok")
         ch.wait("channel.close-ok")
         ch.open()
+
+
+@check
+def a_responder_finds_the_exclusive_queue_of_a_requester_on_another_node():
+    responder = amqp10_client.Session(amqp10_client.Peer(a.port).sasl().open())
+    with b.visit() as ch:
+        for name in ch.queue(exclusive=True), ch.queue(unique(), exclusive=True):
+            eq([responder.request(method, f"/queues/{name}")[0] for method in ("GET", "DELETE")], [200, 400])
+    responder.peer.close()
 
 
 run(c, b, a)

@@ -329,7 +329,9 @@ static void pass_barrier(struct peer_server *server, const struct peer_question 
 static void count(struct peer_server *server, struct vhost *vhost,
                   const struct peer_question *question)
 {
-    struct queue_declare declare = {.vhost = vhost, .name = question->queue, .passive = true};
+    /* The asker has checked the owner, if its request needs that. */
+    struct queue_declare declare = {
+        .vhost = vhost, .name = question->queue, .passive = true, .ignores_owner = true};
 
     declare.operation = operation_for(server, question, on_counted);
     queue_declare_start(server->links->here, &declare);
