@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # What works on one node also works when a request, a queue or a subscriber is on another. timeout: 120
+import signal
+
 import amqp10_client
 from mqtt_brokers import *
 
@@ -31,6 +33,21 @@ def a_responder_finds_the_exclusive_queue_of_a_requester_on_another_node():
         for name in ch.queue(exclusive=True), ch.queue(unique(), exclusive=True):
             eq([responder.request(method, f"/queues/{name}")[0] for method in ("GET", "DELETE")], [200, 400])
     responder.peer.close()
+
+
+@check
+def a_will_waits_for_the_links_of_a_node_that_starts():
+    b.lasting("heir").subscribe("will").disconnect()
+    lost = a.lasting("lost", will=("will", "gone", 1, False, {}))
+    a.kill()
+    lost.drop()
+    b.process.send_signal(signal.SIGSTOP)
+    try:
+        a.start()
+        a.client().ping()
+    finally:
+        b.process.send_signal(signal.SIGCONT)
+    b.lasting("heir").gets("gone")
 
 
 run(c, b, a)

@@ -311,5 +311,6 @@ void mqtt_session_drop_will(struct mqtt_session *session)
     session->record.will = str_of(NULL, 0);
     rights_unref(session->will_rights);
     session->will_rights = NULL;
+    session->links_until_ms = 0;
     session->is_dirty = true;
 }

@@ -26,6 +26,8 @@
 
 /* How often a waiting node looks whether the home has gone down. */
 #define CLAIM_POLL_MS 100U
+/* How long the wills that a node finds at its start wait for its links to the other nodes. */
+#define WILL_LINK_WAIT_MS 30000U
 
 static void on_done(struct operation *operation, struct broker_shard *here)
 {
@@ -84,6 +86,18 @@ static bool is_up(const struct node *node, uint32_t home)
     return false;
 }
 
+static bool are_all_nodes_up(const struct node *node)
+{
+    struct peer_facts facts;
+    struct hamt_iter iter;
+
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        if (facts.home != node->home && !facts.is_witness && !is_up(node, facts.home))
+            return false;
+    return true;
+}
+
 /* A record without an end is from a node that crashed. A home that is up would have ended an expired session itself, so its
  * date, which may be of a different clock, is not needed. */
 static uint64_t end_by_own_clock(const struct mqtt_session *session,
@@ -116,6 +130,8 @@ static void adopt(struct mqtt_session *session, const struct session_record *sto
     session->is_ending = false;
     session->exists = stored || mqtt_any_durable_queue(session);
     session->is_stored = stored && stored->home == home;
+    if (session->is_stored)
+        session->links_until_ms = session->shard->broker->shard->now_ms + WILL_LINK_WAIT_MS;
     session->is_dirty = !session->is_stored || record->ended_ms == 0;
     session->is_end_restored = record->ended_ms != 0;
     record->ended_ms = end_by_own_clock(session, record);
@@ -226,14 +242,23 @@ static bool is_will_due(const struct mqtt_session *session)
            (session->is_ending || time_left_ms(session, will_delay_s(session)) == 0);
 }
 
+/* A will is published only once, and the queues of a node that is not linked yet would miss it. */
+static bool awaits_links(const struct mqtt_session *session)
+{
+    const struct broker_shard *broker = session->shard->broker;
+
+    return broker->shard->now_ms < session->links_until_ms && !are_all_nodes_up(broker->node);
+}
+
 /* A resource alarm delays a will like any other message. A node that stops cannot wait, and neither can a client that
  * comes back: the session has room for one will, and the new connection brings its own. */
 static bool must_will_wait(struct mqtt_session *session)
 {
     const struct broker_shard *broker = session->shard->broker;
 
-    if (vhost_alarms(broker->node, session->vhost) == 0 || broker->shard->stopping ||
-        session->next || !is_will_due(session))
+    if (broker->shard->stopping || session->next || !is_will_due(session))
+        return false;
+    if (vhost_alarms(broker->node, session->vhost) == 0 && !awaits_links(session))
         return false;
     mqtt_session_wake_in(session, ALARM_POLL_MS);
     return true;
