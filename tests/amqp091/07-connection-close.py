@@ -25,7 +25,7 @@ def frames_behind_close_are_ignored(c, other):
 
 @check
 def exclusive_queues_are_gone_before_close_ok(ch, other):
-    name = ch.queue(unique())
+    name = ch.queue(unique(), exclusive=True)
     other.refused(405, re.compile("^RESOURCE_LOCKED"), "queue.declare", queue=name, passive=True)
     ch.c.end()
     other.refused(404, f"NOT_FOUND - no queue '{name}' in vhost '/'", "queue.declare", queue=name, passive=True)

@@ -51,7 +51,7 @@ def auto_delete_when_the_bound_queue_goes(ch):
 @check
 def auto_delete_when_the_owner_of_the_bound_queue_goes(ch, other):
     name = other.exchange(unique(), auto_delete=True)
-    ch.bind(ch.queue(), name)
+    ch.bind(ch.queue(exclusive=True), name)
     ch.c.end()
     if TARGET == "rabbitmq4":  # It deletes exclusive queues after close-ok.
         until(lambda: not exists(other, name))

@@ -20,9 +20,9 @@ def equal_redeclares(ch):
         name = ch.queue(unique(), exclusive=False, **flags)
         ch.queue(name, exclusive=False, **flags)
         ch.rpc("queue.delete", queue=name)
-    name = ch.queue(unique())
-    ch.queue(name)
-    ch.queue(name, durable=True)  # durable means nothing for an exclusive queue
+    name = ch.queue(unique(), exclusive=True)
+    ch.queue(name, exclusive=True)
+    ch.queue(name, durable=True, exclusive=True)  # durable means nothing for an exclusive queue
 
 
 @check
@@ -42,15 +42,15 @@ def exclusive_flag_differs(ch):
     name = ch.queue(unique(), exclusive=False)
     ch.refused(405, locked(name)[:255], "queue.declare", queue=name, exclusive=True)
     ch.rpc("queue.delete", queue=name)
-    name = ch.queue(unique())
+    name = ch.queue(unique(), exclusive=True)
     ch.refused(405, locked(name), "queue.declare", queue=name, exclusive=False)
 
 
 @check
 def arguments_differ(ch):
-    name = ch.queue(unique(), arguments={"x-message-ttl": 1000})
-    ch.queue(name, arguments={"x-message-ttl": Tagged("l", 1000)})
-    ch.queue(name, arguments={"x-message-ttl": Tagged("s", 1000), "x-unknown": 1})
+    name = ch.queue(unique(), arguments={"x-message-ttl": 1000}, exclusive=True)
+    ch.queue(name, arguments={"x-message-ttl": Tagged("l", 1000)}, exclusive=True)
+    ch.queue(name, arguments={"x-message-ttl": Tagged("s", 1000), "x-unknown": 1}, exclusive=True)
     ch.refused(
         406,
         inequivalent(name, "x-message-ttl", "'1001'", "'1000'"),
@@ -66,7 +66,7 @@ def arguments_differ(ch):
         queue=name,
         exclusive=True,
     )
-    name = ch.queue(unique())
+    name = ch.queue(unique(), exclusive=True)
     ch.refused(
         406,
         inequivalent(name, "x-message-ttl", "the value '10' of type 'long'", "none"),

@@ -12,7 +12,7 @@ def locked(name):
 
 @check
 def others_are_locked_out_of_everything(ch, other):
-    name = ch.queue(unique())
+    name = ch.queue(unique(), exclusive=True)
     for method in "queue.purge", "queue.delete", "basic.consume", "basic.get":
         other.refused(405, locked(name), method, queue=name)
     other.refused(405, locked(name), "queue.declare", queue=name, exclusive=True)
@@ -25,14 +25,14 @@ def others_are_locked_out_of_everything(ch, other):
 
 @check
 def everybody_may_publish_to_it(ch, other):
-    name = ch.queue(unique())
+    name = ch.queue(unique(), exclusive=True)
     other.publish(key=name, body="x")
     eq(until(lambda: ch.get(name)).body, b"x")
 
 
 @check
 def all_channels_of_the_connection_may_use_it(ch, ch2):
-    name = ch.queue(unique())
+    name = ch.queue(unique(), exclusive=True)
     ch2.consume(name)
     ch.publish(key=name, body="x")
     eq(ch2.delivery().body, b"x")
@@ -42,7 +42,7 @@ def all_channels_of_the_connection_may_use_it(ch, ch2):
 
 @check
 def gone_when_the_socket_dies(ch, other):
-    name = ch.queue(unique())
+    name = ch.queue(unique(), exclusive=True)
     ch.c.close()
 
     def free():
@@ -60,16 +60,16 @@ def its_name_is_free_after_close(ch, other):
     """RabbitMQ 4 deletes exclusive queues after close-ok."""
     for _ in range(20):
         c = connect()
-        name = c.channel().queue("taken-again-" + str(os.getpid()))
+        name = c.channel().queue("taken-again-" + str(os.getpid()), exclusive=True)
         c.end()
-        other.queue(name)
+        other.queue(name, exclusive=True)
         other.rpc("queue.delete", queue=name)
 
 
 @only("tokkimq", "rabbitmq3")
 def its_bindings_go_too(ch, other):
     exchange = other.exchange(unique(), "fanout")
-    ch.bind(ch.queue(), exchange)
+    ch.bind(ch.queue(exclusive=True), exchange)
     ch.c.end()
     other.publish(exchange, mandatory=True)
     other.wait("basic.return")

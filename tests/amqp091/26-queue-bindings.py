@@ -99,7 +99,7 @@ def another_connection_routes_by_it_at_once(ch, other):
 
 @check
 def missing_exchange_before_anothers_queue(ch, other):
-    queue = other.queue()
+    queue = other.queue(exclusive=True)
     ch.refused(404, "NOT_FOUND - no exchange 'nope' in vhost '/'", "queue.bind", queue=queue, exchange="nope")
     ch.refused(405, re.compile("^RESOURCE_LOCKED"), "queue.bind", queue=queue, exchange="amq.direct")
 

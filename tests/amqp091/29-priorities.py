@@ -195,8 +195,8 @@ def in_a_transaction(ch, ch2):
 
 @check
 def declared_again(ch):
-    queue = ch.queue(unique(), arguments={"x-max-priority": 5})
-    ch.queue(queue, arguments={"x-max-priority": Tagged("l", 5)})
+    queue = ch.queue(unique(), arguments={"x-max-priority": 5}, exclusive=True)
+    ch.queue(queue, arguments={"x-max-priority": Tagged("l", 5)}, exclusive=True)
     text = f"PRECONDITION_FAILED - inequivalent arg 'x-max-priority' for queue '{queue}' in vhost '/': received "
     for arguments, said in (
         ({"x-max-priority": 6}, "'6' but current is '5'"),

@@ -162,7 +162,7 @@ def unknown_arguments_are_taken(ch):
 
 @check
 def missing_or_locked_queue_before_bad_arguments(ch, other):
-    for queue, code in ("missing", 404), (other.queue(), 405):
+    for queue, code in ("missing", 404), (other.queue(exclusive=True), 405):
         ch.refused(code, re.compile(queue), "basic.consume", queue=queue, arguments={"x-priority": "high"})
 
 

@@ -192,7 +192,7 @@ def bad_values_and_redeclaring(ch):
             queue=name,
             arguments={"x-single-active-consumer": value},
         )
-    ch.queue(name, arguments={"x-single-active-consumer": False})
+    ch.queue(name, arguments={"x-single-active-consumer": False}, exclusive=True)
     ch.consume(name, "a")
     ch.consume(name, "b")
     publish(ch, name, *"12")

@@ -9,7 +9,7 @@ ROUNDS = 20
 def make(port, consumers=1):
     """A connection with such a queue on a channel that has consumers; returns the name too."""
     ch = connect(port=port).channel()
-    name = ch.queue(unique(), auto_delete=True)
+    name = ch.queue(unique(), auto_delete=True, exclusive=True)
     for n in range(consumers):
         ch.consume(name, f"t{n}")
     return ch, name
@@ -72,7 +72,7 @@ def gone_at_close_ok_with_others_beside_it():
     with sharded_port() as port:
         for n in range(ROUNDS // 2):
             ch, first = make(port)
-            names = [first] + [ch.queue(unique(), auto_delete=i % 2 == 0) for i in range(4)]
+            names = [first] + [ch.queue(unique(), auto_delete=i % 2 == 0, exclusive=True) for i in range(4)]
             for name in names[1::2]:
                 ch.consume(name)
             ch.c.end()

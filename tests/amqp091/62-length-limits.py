@@ -165,7 +165,7 @@ def values(ch):
 
 @check
 def a_limit_is_compared(ch):
-    name = ch.queue(unique(), arguments={"x-max-length": 1})
+    name = ch.queue(unique(), arguments={"x-max-length": 1}, exclusive=True)
     ch.refused(
         406,
         f"PRECONDITION_FAILED - inequivalent arg 'x-max-length' for queue '{name}' in vhost '/': received '2' but current is '1'",

@@ -65,7 +65,7 @@ def attaches_that_are_refused(ch):
         (Sender, "/exchanges/a/b/c", "invalid-field"),
         (Receiver, "/exchanges/amq.direct/k", "invalid-field"),
         (Sender, f"/exchanges/{internal}", "unauthorized-access"),
-        (Receiver, f"/queues/{ch.queue()}", "resource-locked"),
+        (Receiver, f"/queues/{ch.queue(exclusive=True)}", "resource-locked"),
     ):
         link = kind(s := Session(), address)
         s.fails(REFUSAL, condition)
