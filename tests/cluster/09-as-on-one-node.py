@@ -36,6 +36,14 @@ def a_responder_finds_the_exclusive_queue_of_a_requester_on_another_node():
 
 
 @check
+def a_message_from_a_queue_of_another_node_has_its_expiry():
+    b.lasting("roamer").subscribe("news").disconnect()
+    b.client().publish("news", "young", expiry=1000)
+    props = a.lasting("roamer").receive().props
+    assert 0 < props.get("expiry", 0) <= 1000, props
+
+
+@check
 def a_will_waits_for_the_links_of_a_node_that_starts():
     b.lasting("heir").subscribe("will").disconnect()
     lost = a.lasting("lost", will=("will", "gone", 1, False, {}))

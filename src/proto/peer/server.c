@@ -43,8 +43,10 @@ static HOT void on_deliver(struct subscription *subscription, struct message *me
     store_u64(head + 4, tag);
     if (is_named)
         peer_name_write(&name, subscription->delivered);
+    /* MQTT tells a subscriber how much time the message has left. */
     link_send_message(wire, is_named ? PEER_DELIVER_NAMED : PEER_DELIVER,
-                      str_of(head, 12 + writer_len(&name)), message, 0);
+                      str_of(head, 12 + writer_len(&name)), message,
+                      peer_time_left(message, wire->stream.shard->now_ms));
 }
 
 static void on_confirm(struct session *session, uint64_t tag, enum confirm_answer answer)
