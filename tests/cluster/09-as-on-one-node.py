@@ -36,6 +36,16 @@ def a_responder_finds_the_exclusive_queue_of_a_requester_on_another_node():
 
 
 @check
+def a_drain_waits_for_the_replicas_of_a_queue_with_message_groups():
+    s = amqp10_client.Session(amqp10_client.Peer(a.port).sasl().open())
+    address = s.queue("quorum", message_group="key")
+    s.sender(address).put(*[amqp10_client.message(b"1", application={"key": "a"})] * 2)
+    owner, other = s.receiver(address, 0), s.receiver(address, 0)
+    eq((len(owner.drain(1)), other.drain()), (1, []))
+    s.peer.close()
+
+
+@check
 def a_message_from_a_queue_of_another_node_has_its_expiry():
     b.lasting("roamer").subscribe("news").disconnect()
     b.client().publish("news", "young", expiry=1000)

@@ -566,7 +566,8 @@ uint64_t classic_available(const struct consumer *consumer)
 {
     if (consumer->queue->settings.effective.is_paused)
         return 0;
-    if (policy_holds_back(consumer->queue) && consumer_is_ready(consumer))
+    if (policy_holds_back(consumer->queue) && consumer_is_ready(consumer) &&
+        queue_serves(consumer->queue) && !classic_waits_for_copies(consumer->queue))
         return 0; /* the dispatch has passed it over */
     return consumer->is_waiting || consumer->is_yielding ? 0 : queue_count(consumer->queue).ready;
 }

@@ -49,6 +49,9 @@ void lane_give_up_first(struct lane *lane, uint64_t position, struct gone_run *g
 /* Give up messages that are too many. `has_returns`: some have just come back. If their time is over, too, they die of the
  * length, as in RabbitMQ. */
 void classic_keep_length(struct classic_queue *classic, bool has_returns);
+/* Would consumers have taken some messages already, if they did not have to wait for other copies? Then the length says nothing
+ * yet. */
+bool classic_waits_for_copies(const struct queue *queue);
 /* May a message be added to this lane? If not, its publisher is told so. */
 bool classic_has_room(struct lane *lane, const struct message *message);
 /* Does max-delayed-bytes allow one more message that waits for its time? */

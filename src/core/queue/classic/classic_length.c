@@ -119,9 +119,7 @@ static void trim_by_weight(struct classic_queue *classic, bool has_returns, uint
         flush_gone(&classic->lanes[i], &gone[i]);
 }
 
-/* Would consumers have taken some messages already, if they did not have to wait for other copies? Then the length says nothing
- * yet. */
-static bool waits_for_copies(const struct queue *queue)
+bool classic_waits_for_copies(const struct queue *queue)
 {
     const struct lane *lane;
 
@@ -142,7 +140,7 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
         queue_serves(queue))
         measure_excess(classic);
     if (queue->settings.effective.overflow != OVERFLOW_DROP_HEAD || !must_drop(queue) ||
-        !queue_serves(queue) || waits_for_copies(queue))
+        !queue_serves(queue) || classic_waits_for_copies(queue))
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
@@ -178,7 +176,7 @@ bool classic_has_room(struct lane *lane, const struct message *message)
         return true;
     dispatch_now(queue);
     return !is_over(queue, 1, message->body_bytes) ||
-           (waits_for_copies(queue) && queue_serves(queue));
+           (classic_waits_for_copies(queue) && queue_serves(queue));
 }
 
 /* A lane does not sum its waiting messages by themselves. So its unacknowledged ones count, too, while any waits. */
