@@ -3,16 +3,21 @@
 import signal
 
 import amqp10_client
-from mqtt_brokers import *
+import codec
+from cluster import await_cluster
+from harness import check, eq, unique
+from mqtt_accounting import resume
+from mqtt_brokers import MqttNode, run
 
 a, b, c = (MqttNode(name=name, options=["--shards=2"]) for name in "abc")
 b.join(a)
 c.join(a)
+await_cluster([a, b, c])
 
 
 @check
 def a_close_that_crosses_a_late_refusal_is_answered():
-    """The close waits behind the purge, which another node has to answer, and the refusal comes after both have arrived."""
+    """Another node has to answer the purge, so the close has arrived when the declaration is refused."""
     b.declare(name := unique())
     with a.visit() as ch:
         ch.c.write(
@@ -62,10 +67,10 @@ def a_will_waits_for_the_links_of_a_node_that_starts():
     b.process.send_signal(signal.SIGSTOP)
     try:
         a.start()
-        a.client().ping()
+        resume(a, "latecomer").ping()
     finally:
         b.process.send_signal(signal.SIGCONT)
-    b.lasting("heir").gets("gone")
+    resume(b, "heir").gets("gone")
 
 
 run(c, b, a)
