@@ -106,13 +106,15 @@ torture-tsan: ## a part of torture: the suites of the protocols, streams, links 
 	@tools/install-deps build test
 	@$(TEST_ALL) torture
 
-torture-cluster: build ## the last part of torture: CLUSTERS=10000 simulated ones, then FAULT_SECONDS=600 of faults on real nodes and PAIRS=regex of actions and faults, as root
+torture-cluster: build ## the last part of torture: CLUSTERS=10000 simulated ones, then FAULT_SECONDS=600 of faults on real nodes and PAIRS=regex of actions and faults, and the wire suites on three nodes, as root
 	@$(COMPILE) $(BUILD)/release cluster-simulator
 	$(BUILD)/release/cluster-simulator $$(date +%s)00000 $(or $(CLUSTERS),10000)
 	TOKKI_FAULT_ROUNDS=100 TOKKI_FAULT_SECONDS=$(or $(FAULT_SECONDS),600) TOKKI_TEST_PATIENCE=30 tests/run --bin $(BUILD)/release/tokkimq --suite cluster --slow 1000 -v 02-life 30-faults 56-replicas
 	TOKKI_LONG_WAITS=1 tests/run --bin $(BUILD)/release/tokkimq --suite cluster -v 47-queues-of-an-absent
 	@tools/build-commit $$(cd tools && python3 -Bc "import test_steps; print(test_steps.LAST_RELEASE)") $(BUILD)/old
 	TOKKI_PAIRS='$(or $(PAIRS),.)' TOKKI_OLD_BIN=$(abspath $(BUILD))/old/tokkimq tests/run --bin $(BUILD)/release/tokkimq --suite cluster -v 70-pairs
+	tests/run --bin $(BUILD)/release/tokkimq --suite protocols --slow 4 --jobs 2 --three-nodes
+	tests/run --bin $(BUILD)/release/tokkimq --suite protocols --slow 4 --jobs 2 --three-nodes --move-leaders 1
 
 asan: ## build/asan: debug with AddressSanitizer and UBSan
 	@$(CONFIGURE) --kind asan $(BUILD)/asan

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The mode `tests/run --three-nodes`: each TokkiMQ that the runner or a test starts is the first node of a cluster.
 
-The three nodes have the same command and configuration, and so the same ports, on 127.0.0.1, .2 and .3. They start, stop
-and are killed together. A test's connections to 127.0.0.1 go to the three addresses in turn, and a named queue is placed
-on any node. Other programs that a test starts, such as the tools, reach the first node."""
+The three nodes have the same command and configuration, and so the same ports, on 127.0.0.1, .2 and .3. They start,
+stop and are killed together. A test's connections to 127.0.0.1 go to the three addresses in turn, and a named queue is
+placed on any node. Other programs that a test starts, such as the tools, reach the first node."""
 import atexit
 import collections
 import http.client
@@ -81,8 +81,8 @@ class AdminSocket(http.client.HTTPConnection):
 
 
 class Mover(threading.Thread):
-    """Moves the leaders of replicated queues to the next node, once in each interval. It takes the newest queues, because
-    the running check uses them, and earlier checks may have left thousands."""
+    """Moves the leaders of replicated queues to the next node, once in each interval. It takes the newest queues,
+    because the running check uses them, and earlier checks may have left thousands."""
 
     QUEUES_MAX = 12
 

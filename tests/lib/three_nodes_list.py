@@ -2,12 +2,20 @@
 """Reads tests/three-nodes.list, which says what cannot run against three nodes, and why."""
 import collections
 import os
+import pathlib
 import re
 
 from broker import TESTS
 
 LINE = re.compile(r"(?P<file>\S+)(?P<checks>(?: +\w+)*) +# (?P<reason>\S.*)")
 WHOLE_FILE = ""
+
+
+def has_check(test, name):
+    """The check of a scenario has the kind of its queues in front of the function's name (beyond.py)."""
+    test = pathlib.Path(test)
+    scenarios = "".join(path.read_text() for path in test.parent.glob("scenarios/*.py"))
+    return f"def {name}(" in test.read_text() or f"def {name.partition('_')[2]}(" in scenarios
 
 
 def read(has_moves, path=os.path.join(TESTS, "three-nodes.list")):
@@ -24,10 +32,8 @@ def read(has_moves, path=os.path.join(TESTS, "three-nodes.list")):
             raise ValueError(f"{path}:{number}: a line must be 'FILE [CHECK...] # REASON'")
         if not os.path.isfile(test := os.path.join(TESTS, entry["file"])):
             raise ValueError(f"{path}:{number}: there is no file {entry['file']}")
-        with open(test) as file:
-            source = file.read()
         for name in entry["checks"].split() or [WHOLE_FILE]:
-            if name != WHOLE_FILE and f"def {name}(" not in source:
+            if name != WHOLE_FILE and not has_check(test, name):
                 raise ValueError(f"{path}:{number}: {entry['file']} has no check {name}")
             if applies:
                 reasons[test][name] = entry["reason"]
