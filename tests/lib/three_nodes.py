@@ -182,12 +182,19 @@ class Cluster(broker.Alone):
         log = node.log()[node.log_begin :]
         return b"startup complete" in log and log.count(b"node is linked") >= len(self.others)
 
-    def wait_ready(self):
+    def await_links(self):
         deadline = time.monotonic() + 3 * broker.SLOW
         for node in self.first, *self.others:
             while not self.is_ready(node):
                 assert time.monotonic() < deadline, "no cluster:\n" + node.log()[-3000:].decode(errors="replace")
                 time.sleep(0.01)
+
+    def wait_ready(self):
+        try:
+            self.await_links()
+        except AssertionError:
+            self.first.remove()  # A constructor that fails leaves nobody who could end the nodes.
+            raise
         if move_interval() and not self.mover:
             self.mover = Mover(self.first, self.names)
 
