@@ -171,9 +171,10 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
 
 /* Adds those who wait to a list of publishers. */
 void memory_add_askers(struct publisher **publishers, const struct askers *by);
-/* Both free the list. The first answers all in it, a confirm when the log has `lsn`. */
+/* Gives each publisher a nack, or a confirm once the log is durable up to `lsn`, and frees the list. */
 void memory_answer_all(struct broker_shard *here, struct publisher *publishers, lsn_t lsn,
                        bool is_refused);
+/* Frees the list without answering. */
 void memory_forget_publishers(struct publisher *publishers);
 /* Drops `message`, and answers like the message whose key is at `position`. */
 void memory_drop_duplicate(struct broker_shard *here, const struct exchange_memory *memory,

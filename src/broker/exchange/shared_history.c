@@ -13,7 +13,7 @@
 #include "broker/state/peers.h"
 #include "core/queue/paging/load.h"
 
-/* Of the node's own history, in one look. */
+/* At most so many messages of the node's own history are sent to the memory queue at a time. */
 #define MESSAGES_PER_MOVE 4096U
 
 /* A single node has no agreement whose places could be compared, but then there is only its own catalog. */

@@ -119,7 +119,7 @@ void transit_relay(struct broker_shard *here, struct transit *transit,
                    const struct vhost_view *view, const struct exchange *exchange,
                    struct message *message);
 void transit_relayed(struct broker_shard *here, struct transit *transit, bool is_refused);
-/* Answers its publishers when the log has `lsn`, and frees it. */
+/* Frees the transit. Its publishers get a nack if it was refused, and else a confirm once the log is durable up to `lsn`. */
 void transit_end(struct broker_shard *here, struct transit *transit, lsn_t lsn);
 
 static inline struct transit *transit_first(const struct list *list)

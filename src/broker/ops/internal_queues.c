@@ -9,7 +9,7 @@
 #include "broker/state/hidden_queue.h"
 #include "core/table.h"
 
-/* How often a hidden queue looks whether its exchange is still there. Until then it counts against its vhost's max-bytes. */
+/* The hidden queue of a deleted exchange deletes itself within this time, and counts against max-bytes until it does. */
 #define LOOK_MS 1000
 /* This is enough for two names and a number. */
 #define ARGUMENTS_MAX 400U

@@ -125,7 +125,7 @@ static struct survey survey_of(const struct walk *walk)
     return survey;
 }
 
-/* Fills `out`, whatever the checksum says. */
+/* Reads the header of a part without checking its checksum. Returns false if its size or flags are impossible. */
 static bool read_header(const uint8_t *at, uint32_t left, struct part_header *out)
 {
     return part_header_read_unchecked(at, left, out) == 0 && out->bytes > 0;
