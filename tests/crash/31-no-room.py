@@ -2,6 +2,7 @@
 # A lack of room on a volume of 256 MiB refuses new work and nothing else, and ends with its cause. timeout: 240
 import contextlib
 import os
+import re
 import shutil
 import tempfile
 import threading
@@ -139,6 +140,9 @@ def a_purge_frees_a_part_of_each_segment_on_a_full_disk():
         site.fill()
         eq(site.ch.rpc("queue.purge", queue="other").message_count, 150)
         site.is_served_again()
+        # The store's own alarm comes and goes meanwhile, and the log tells of one disk alarm.
+        changes = re.findall(rb"disk resource limit alarm (set|cleared)", site.broker.log())
+        assert all(first != second for first, second in zip(changes, changes[1:])), changes
         site.restart()
         eq(consume(site.ch, "work", 450), [number for number in range(600) if number % 4 != 3])
 

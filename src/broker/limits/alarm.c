@@ -15,6 +15,7 @@
 
 /* How often blocked connections look whether they may go on. */
 #define BLOCK_LOOK_MS 20
+#define ALARMS_OF_DISK ((uint32_t)(ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE))
 
 /* Owner: the node. Thread: any. */
 struct node_alarm_counts {
@@ -108,8 +109,11 @@ static bool change(struct node *node, enum alarm alarm, bool on)
         atomic_fetch_add(&counts_of(node)->set[__builtin_ctz(bit)], 1);
     if (before == 0)
         atomic_fetch_add(&counts_of(node)->periods, 1);
-    alarm_log(node->settings.name, alarm, on);
-    event_alarm(node, alarm, on);
+    /* Operators know one disk alarm, which lasts while any of its causes does. */
+    if (!(bit & ALARMS_OF_DISK) || !(before & ALARMS_OF_DISK & ~bit)) {
+        alarm_log(node->settings.name, alarm, on);
+        event_alarm(node, alarm, on);
+    }
     alarm_wake_shards(node);
     return true;
 }
@@ -183,7 +187,7 @@ void alarm_measure(struct broker_shard *broker)
 
 const char *alarm_reason(uint32_t alarms)
 {
-    bool is_disk = (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE | ALARM_FAR_DISK)) != 0;
+    bool is_disk = (alarms & (ALARMS_OF_DISK | ALARM_FAR_DISK)) != 0;
 
     if (alarms & (ALARM_MEMORY | ALARM_FAR_MEMORY))
         return is_disk ? "low on memory & disk" : "low on memory";

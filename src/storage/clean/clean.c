@@ -128,9 +128,28 @@ static bool was_in_vain(const struct log *log, uint64_t written, uint64_t settle
            written <= cleaner->moved + 2 * log->settings.segment_bytes;
 }
 
-static uint64_t used_bytes(const struct log *log)
+/* The bytes of a segment without its unwritten tail, as far as that is known. Thread: under log->mutex. */
+static uint64_t written_bytes(const struct segment *segment)
 {
-    return log->cleaner->old + (log->cold.segment ? log->cold.offset : 0);
+    const struct segment *next = segment->next;
+
+    if (segment_is_cold(segment))
+        return segment->cold_end != 0 ? segment->cold_end : segment->header.bytes;
+    if (next && next->header.number == segment->header.number + 1)
+        return next->header.previous_end;
+    return segment->header.bytes;
+}
+
+/* A round gains something if it lowers this sum of the segments' sizes and their written bytes. The sizes alone would not do:
+ * one round may turn dead records into a tail, and the next ones would still free room. Thread: under log->mutex. */
+static uint64_t cost_before(const struct log *log, uint64_t keep_from)
+{
+    uint64_t sum = log->cold.segment ? 2 * log->cold.offset : 0;
+
+    for (const struct segment *segment = log->segments; segment; segment = segment->next)
+        if (segment_is_before(log, segment, keep_from))
+            sum += segment->header.bytes + written_bytes(segment);
+    return sum;
 }
 
 /* On a disk that is short of room, rounds go on while they gain something, or messages go. */
@@ -140,7 +159,7 @@ static bool wants_tight_round(const struct log *log, uint64_t weight, uint64_t s
 
     return cleaner->old > 0 &&
            (!cleaner->is_tight || cleaner->has_given_up || settled > 0 ||
-            weight != cleaner->begun_weight || used_bytes(log) < cleaner->begun_used);
+            weight != cleaner->begun_weight || cleaner->cost < cleaner->begun_cost);
 }
 
 /* Is it worth looking for segments to empty? The states count a message once for each queue that
@@ -155,6 +174,7 @@ static bool wants_round(struct log *log, const struct log_checkpoint *checkpoint
 
     pthread_mutex_lock(&log->mutex);
     cleaner->old = bytes_before(log, checkpoint->replay.segment);
+    cleaner->cost = cost_before(log, checkpoint->replay.segment);
     written = cleaner->written;
     settled = cleaner->settled - cleaner->counted_settled;
     pthread_mutex_unlock(&log->mutex);
@@ -184,7 +204,7 @@ static bool begin_round(struct log *log, struct log_checkpoint *checkpoint, bool
         return false;
     cleaner->is_tight = is_tight;
     cleaner->has_given_up = false;
-    cleaner->begun_used = used_bytes(log);
+    cleaner->begun_cost = cleaner->cost;
     cleaner->begun_weight = checkpoint->all.live_bytes;
     pthread_mutex_lock(&log->mutex);
     cleaner->begun_old = cleaner->old;
@@ -312,11 +332,8 @@ static int compare_segments(const void *left, const void *right)
  * nothing has gone, and would end and begin again with each few segments. Thread: under log->mutex. */
 static bool has_only_a_tail_to_give(const struct segment *segment, uint64_t live)
 {
-    const struct segment *next = segment->next;
-
-    return !segment_is_cold(segment) && next && next->header.number == segment->header.number + 1 &&
-           live > segment->header.bytes * USUAL_LIVE_OF_24 / 24 &&
-           live > next->header.previous_end * TIGHT_LIVE_OF_24 / 24;
+    return live > segment->header.bytes * USUAL_LIVE_OF_24 / 24 &&
+           live > written_bytes(segment) * TIGHT_LIVE_OF_24 / 24;
 }
 
 /* Those that are worth a look, emptiest first. `*bytes`: of all that are still there. */

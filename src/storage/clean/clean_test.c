@@ -3,6 +3,7 @@
  * lost by it, whenever it ends. */
 #include "storage/clean/clean_fixture.h"
 #include "storage/log/moved_part.h"
+#include "storage/log/room.h"
 
 #include "base/clock.h"
 
@@ -111,6 +112,33 @@ static void test_a_third_lives_everywhere(void **state)
 }
 
 /* Each body is named ten times; they are released one by one. */
+/* Large parts leave tails in cold segments, so a single round may gain nothing although later ones would. */
+static void test_a_short_disk_gets_back_a_quarter_of_each_segment(void **state)
+{
+    (void)state;
+
+    for (uint32_t seed = 1; seed <= 20; seed++) {
+        struct clean_world world;
+
+        clean_new(&world, seed);
+        for (uint32_t i = 0; i < 600; i++) {
+            add_item(&world, 3000, true);
+            if (i % 4 < 3 && !chance_hits(&world.chance, 1, 4))
+                continue;
+            log_submit_all(world.log);
+            assert_int_equal(clean_settle(&world), 0);
+        }
+        for (uint32_t i = 3; i < world.count; i += 4)
+            world.items[i].is_live = false;
+        log_settled(log_stream(world.log, 0), world.count / 4);
+        log_set_short_of_room(world.log, true);
+        assert_int_equal(clean_settle(&world), 0);
+        assert_in_range(disk_use(world.log), 0, live_bytes(&world) * 4 / 3 + 3 * LOG_SEGMENT_MIN);
+        check_all(&world);
+        clean_free(&world);
+    }
+}
+
 static void test_bodies_that_many_have(void **state)
 {
     struct clean_world world;
@@ -360,6 +388,7 @@ int main(void)
         cmocka_unit_test(test_few_stay_for_ever),
         cmocka_unit_test(test_what_stays_is_moved_once),
         cmocka_unit_test(test_a_third_lives_everywhere),
+        cmocka_unit_test(test_a_short_disk_gets_back_a_quarter_of_each_segment),
         cmocka_unit_test(test_bodies_that_many_have),
         cmocka_unit_test(test_backlog_goes_without_writing),
         cmocka_unit_test(test_a_cut_at_every_call),

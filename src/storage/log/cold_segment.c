@@ -160,6 +160,7 @@ static int write_batch(struct log *log, const struct batch *batch)
         return rc;
     pthread_mutex_lock(&log->mutex);
     batch_note_places(batch, log, cold->segment, cold->offset);
+    cold->segment->cold_end = cold->offset + batch->whole;
     pthread_mutex_unlock(&log->mutex);
     cold->offset += batch->whole;
     cold->sequence++;
@@ -176,13 +177,25 @@ void cold_segment_close(struct log *log)
     pthread_mutex_unlock(&log->mutex);
 }
 
+/* The open segment gets as many parts as it has room for. A long tail would waste what moving them has gained. */
+static struct batch next_batch(const struct log *log, struct log_part *parts)
+{
+    const struct cold_segment *cold = &log->cold;
+    uint64_t limit = log->settings.segment_bytes - SEGMENT_HEADER_BYTES - FORMAT_BLOCK;
+    uint64_t tail = cold->file ? cold->segment->header.bytes - cold->offset : 0;
+    struct batch batch;
+
+    limit = MIN(limit, (uint64_t)COLD_BATCH_BYTES);
+    batch = batch_choose(parts, MIN(limit, tail - MIN(tail, (uint64_t)BATCH_HEADER_BYTES)));
+    return batch.parts > 0 ? batch : batch_choose(parts, limit);
+}
+
 int cold_segment_write(struct log *log, struct log_part *parts)
 {
-    uint64_t limit = log->settings.segment_bytes - SEGMENT_HEADER_BYTES - FORMAT_BLOCK;
     int rc = 0;
 
     while (parts && rc == 0) {
-        struct batch batch = batch_choose(parts, MIN(limit, (uint64_t)COLD_BATCH_BYTES));
+        struct batch batch = next_batch(log, parts);
         rc = write_batch(log, &batch);
         parts = batch.end;
     }

@@ -44,6 +44,7 @@ struct segment {
     uint32_t seed;
     uint32_t slot;          /* log->slots[slot] is this one */
     uint32_t parts;         /* that log->places has in it */
+    uint64_t cold_end;      /* behind the last batch of a cold segment; 0 after a start */
     uint64_t listed_in;     /* number of the newest checkpoint whose PARTS name it */
     bool is_cached;         /* it was written through the page cache, and is read so */
     bool is_stuck;          /* something in it could not be moved: the cleaner passes it over */
