@@ -302,12 +302,12 @@ def no_inodes_no_reserve_and_no_checkpoint():
         site.put("work", [body(0)] * 50)
         site.broker.kill()
         data = Path(mount.outside, "data")
-        for pattern in "reserve-*", "spare*", "newest-*":
+        # This release may have written a checkpoint already. All segments are still there, because each has live messages.
+        for pattern in "reserve-*", "spare*", "newest-*", "*checkpoint*":
             for file in list(data.rglob(pattern)):
                 file.unlink()
         for name in "tokkimq.format", "tokkimq.lock":
             Path(data, "transient", name).touch()
-        eq(list(data.glob("checkpoint-*")), [])
         site.take_all_inodes()
         site.start()
         site.open()

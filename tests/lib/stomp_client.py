@@ -141,9 +141,9 @@ class Server:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, kind, *_):
         complaints = self.broker.stop() if self.broker else []
-        assert not complaints, "; ".join(complaints)
+        assert kind or not complaints, "; ".join(complaints)
 
     def raw(self):
         return Client(dial(self.port))
