@@ -133,6 +133,24 @@ def a_destroyed_first_block_costs_nothing():
 
 
 @check
+def a_destroyed_beginning_of_a_segment_costs_the_messages_in_it():
+    for way_down in Node.kill, Node.halt:
+        with Node(OPTIONS) as node:
+            publisher, texts = Publisher(node), [f"<{i}>".ljust(50_000) for i in range(50)]
+            declare(publisher.ch, "orders")
+            for text in texts:
+                publisher.put("orders", text)
+            way_down(node)
+            segment = Path(node.broker.data, "segment-0000000000000002")
+            lost = [text for text in texts if text[:10].encode() in segment.read_bytes()[:80_000]]
+            overwrite(segment, 0, bytes(80_000))
+            report = recover(node)
+            assert re.search(f"queue 'orders' in vhost '/': (up to )?{len(lost)} messages are lost", report), report
+            back_up(node.broker, f"{node.broker.directory}/backup")
+            assert bodies(node.channel(), "orders") == [text for text in texts if text not in lost]
+
+
+@check
 def a_stream_keeps_the_entries_that_were_written_with_a_damaged_message():
     with Node(OPTIONS) as node:
         ch = node.channel()
@@ -224,13 +242,10 @@ def the_loss_of_the_last_writes_is_no_power_cut():
     with Node(OPTIONS) as node:
         publisher = Publisher(node)
         declare(publisher.ch, "orders")
-        for text in TEXTS[:2]:
+        for text in TEXTS[:3]:  # A batch is noted before the next one is written.
             publisher.put("orders", text)
-        segment, _, batch = find(node, b"<order 1>")
-        sequence = int.from_bytes(segment.read_bytes()[batch + 16 : batch + 24], "big")
-        note = Path(node.broker.data, "newest-batch")
-        until(lambda: int.from_bytes(note.read_bytes()[8:16], "big") > sequence, "a later batch")
         node.kill()
+        segment, _, batch = find(node, b"<order 1>")
         overwrite(segment, batch, bytes(segment.stat().st_size - batch))
         assert "the last writes are missing" in recover(node)
         eq(bodies(node.channel(), "orders"), TEXTS[:1])

@@ -28,8 +28,8 @@ def flip(path, offset, bits=1):
 
 
 def remove_seal(segment, behind):
-    """Makes the batch that has the place `behind` the last one, as if the node had crashed right after it."""
+    """Makes the batch that has the place `behind` the last one, as if the power had been cut right after it."""
     content = segment.read_bytes()
     if (end := content.find(b"TKBA", behind)) > 0:
         overwrite(segment, end, bytes(len(content) - end))
-        (segment.parent / "newest-batch").unlink()
+    (segment.parent / "newest-batch").unlink(missing_ok=True)

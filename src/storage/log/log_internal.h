@@ -125,7 +125,6 @@ struct found_copies {
 struct newest_batch {
     struct disk_file *file; /* NULL: the log does without it */
     uint64_t sequence;      /* what it said at the start; or 0 */
-    uint64_t noted_ms;
 };
 
 /* How the writing side reaches the reader and the cleaner, which are built on top of it. */

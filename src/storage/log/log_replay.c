@@ -27,7 +27,6 @@ struct replay {
     int read_error;         /* of the disk: what it hides is not the end of the log */
     uint64_t last_part;     /* the number of the last whole one; or 0 */
     uint64_t lost_bytes;    /* of records in damaged parts that were left out */
-    bool has_lost_end;      /* and that was reported */
     log_replay_fn fn;
     void *context;
     struct log_error *error;
@@ -295,9 +294,11 @@ static int take_damaged_batches(struct replay *replay, uint64_t end)
     return walk_parts(replay, replay->at.offset + BATCH_HEADER_BYTES, end);
 }
 
-/* Nothing valid follows the present place, and find_later has loaded the rest of the segment. */
+/* Nothing valid follows the present place, and find_later has loaded the rest of the segment. What is left of a durable batch
+ * cannot be told from the old bytes of the file, unless some of its header is there. */
 static int pass_last_write(struct replay *replay, bool *done)
 {
+    bool was_durable = replay->at.sequence < replay->log->newest_batch.sequence;
     const struct segment_reader *reader = &replay->log->reader;
     uint64_t offset = MIN(replay->at.offset, reader->loaded);
     const uint8_t *at = reader->data + offset;
@@ -307,36 +308,23 @@ static int pass_last_write(struct replay *replay, bool *done)
     int rc;
 
     if (load_batch(replay, &batch)) {
-        is_damaged = last_write_is_damaged(at, left, replay->segment->seed, &batch);
+        is_damaged = was_durable || last_write_is_damaged(at, left, replay->segment->seed, &batch);
         replay->log->dropped_bytes = is_damaged ? 0 : BATCH_HEADER_BYTES + batch.bytes;
     } else if (!header_at(replay, offset, &batch)) {
         batch.bytes = last_write_without_header(at, left, replay->segment->seed, &replay->at);
         is_damaged = batch.bytes > 0;
     }
     *done = !is_damaged;
+    if (!is_damaged && was_durable)
+        return report_damage(replay, replay->at.offset,
+                             "the last writes are missing, and with them the latest messages of "
+                             "any queue");
     if (!is_damaged)
         return 0;
     rc = report_damage(replay, offset, "the last batch was written completely, and is damaged");
     if (rc == 0)
         rc = walk_batch(replay, &batch);
     step_over(replay, &batch);
-    return rc;
-}
-
-/* Nothing valid follows the present place, although later batches were durable. What is left of them cannot be told from the
- * old bytes of the file, unless it has its header. */
-static int pass_lost_end(struct replay *replay)
-{
-    struct batch_header batch;
-    int rc = report_damage(replay, replay->at.offset,
-                           "the last writes are missing, and with them the latest messages of any "
-                           "queue");
-
-    replay->has_lost_end = true;
-    if (rc == 0 && load_batch(replay, &batch)) {
-        rc = walk_batch(replay, &batch);
-        step_over(replay, &batch);
-    }
     return rc;
 }
 
@@ -373,8 +361,6 @@ static int pass_gap(struct replay *replay, bool *done)
     }
     if (replay->read_error != 0)
         return 0;
-    if (!replay->has_lost_end && replay->at.sequence < replay->log->newest_batch.sequence)
-        return pass_lost_end(replay);
     return pass_last_write(replay, done);
 }
 

@@ -2,15 +2,12 @@
 /* The file is | directory id:64 | sequence:64 | CRC:32 |. It has the id, because a reset by an older program leaves it behind. */
 #include "storage/log/newest_batch.h"
 
-#include "base/clock.h"
 #include "base/cursor.h"
 #include "storage/log/newest.h"
 
 #define FILE_NAME NEWEST_PREFIX "batch"
 #define COVERED_BYTES 16U
 #define FILE_BYTES 20U
-/* A busy log notes its batch so often, and each seal is noted. */
-#define NOTE_EVERY_MS 100U
 
 void newest_batch_read(struct log *log)
 {
@@ -54,18 +51,17 @@ int newest_batch_open(struct log *log)
     return 0;
 }
 
-/* A failed write leaves the old number, which is still true, or a wrong checksum. The next batch tries again. */
+/* A failed write leaves the old number, which is still true, or a wrong checksum. The next batch tries again. A seal holds
+ * nothing, so it may be missing. */
 void newest_batch_note(struct log *log)
 {
     struct newest_batch *newest = &log->newest_batch;
-    uint64_t now_ms = clock_mono_ms();
     uint8_t bytes[FILE_BYTES];
 
-    if (!newest->file || (!log->is_sealed && now_ms < newest->noted_ms + NOTE_EVERY_MS))
+    if (!newest->file)
         return;
     store_u64(bytes, log->directory_id);
-    store_u64(bytes + 8, log->position.sequence - 1);
+    store_u64(bytes + 8, log->position.sequence - (log->is_sealed ? 1U : 0U));
     store_u32(bytes + COVERED_BYTES, format_crc(UINT32_MAX, bytes, COVERED_BYTES));
-    if (disk_write(newest->file, bytes, sizeof bytes, 0) == 0)
-        newest->noted_ms = now_ms;
+    (void)!disk_write(newest->file, bytes, sizeof bytes, 0);
 }

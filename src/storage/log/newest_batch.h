@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A small file that says how far the log has come, so that the loss of the log's end does not look like a crash.
  *
- * It names a batch only when that batch is durable, so it may be behind, and is never ahead. It is overwritten in place and not
+ * All batches before the one that it names are durable, so it may be behind, and is never ahead. It is overwritten in place and not
  * synced: that costs the writer microseconds, and the kernel writes it within half a minute. A file that is missing or torn says
  * nothing. */
 #ifndef TOKKI_STORAGE_LOG_NEWEST_BATCH_H
