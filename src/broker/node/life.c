@@ -27,6 +27,7 @@
 #include "broker/state/peers.h"
 #include "broker/state/port.h"
 #include "broker/state/usage.h"
+#include "cluster/replica/replica.h"
 #include "core/catalog/stage_catalog.h"
 #include "core/queue/features/classic_type.h"
 #include "core/queue/paging/paging.h"
@@ -103,6 +104,8 @@ static void on_set_aside(struct queue *queue, uint32_t count, uint64_t id, int r
         "messages=%u queue='%.*s' vhost='%.*s' file=%s%s offset=%llu error='%s'", count,
         STR_ARG(queue->name), STR_ARG(queue->vhost), id & SPILLED ? "transient/" : "", at.file,
         (unsigned long long)at.offset, err_text(rc));
+    if (replica_of(queue))
+        replica_note_unreadable(replica_of(queue));
 }
 
 static void on_poisoned(const struct queue *queue)

@@ -132,6 +132,25 @@ enum replica_answer replica_hand_over_to_any(struct replica *replica)
     return successor ? replica_hand_over(replica, successor->node) : REPLICA_NOT_IN_SYNC;
 }
 
+void replica_note_unreadable(struct replica *replica)
+{
+    replica->has_unreadable = true;
+    replica_mark_dirty(replica);
+}
+
+/* A copy quarantines a message once in a run, so the lead comes to rest even if no copy can read it. */
+void handover_for_unreadable(struct leader *leader)
+{
+    struct replica *replica = leader->replica;
+
+    if (replica_hand_over_to_any(replica) != REPLICA_BEGUN)
+        return;
+    replica->has_unreadable = false;
+    log_warn_rarely("this node cannot read some messages of the queue, so another replica takes "
+                    "the lead and delivers them. Check the disk",
+                    QUEUE_FORMAT, QUEUE_ARG(replica));
+}
+
 uint32_t replica_host_count_movable(struct replica_host *host)
 {
     uint32_t count = 0;

@@ -383,6 +383,8 @@ void leader_look(struct leader *leader)
     history_look(leader);
     stall_look(leader);
     handover_to_fuller_copy(leader);
+    if (UNLIKELY(leader->replica->has_unreadable))
+        handover_for_unreadable(leader);
     if (leader->handover != HANDOVER_NONE)
         handover_look(leader);
     /* A group must not name a copy whose id is not on the disk. */

@@ -44,6 +44,7 @@ struct replica {
     bool may_be_old;  /* rule 29: nothing has shown since the start that its disk did not go back */
     bool has_followed;     /* since its node started */
     bool had_consumer;     /* NOTE_HAD_CONSUMER, under any leader */
+    bool has_unreadable;   /* messages were quarantined, and it has not handed over for them yet */
     struct leader *leader; /* NULL: it follows */
     struct {
         struct replica_peer *peer; /* NULL: nobody has said HELLO in this epoch */
@@ -94,6 +95,9 @@ void replica_set_policy(struct replica *replica, const struct replica_policy *po
 /* The queue is to be deleted. True: its leader writes that into the group first, and `abandoned` follows. Else a leader that is
  * cut off could, much later, delete what its successor has confirmed. */
 bool replica_end(struct replica *replica);
+
+/* This copy has quarantined messages that it cannot read. If it leads, another copy takes over and delivers them. */
+void replica_note_unreadable(struct replica *replica);
 
 /* The outcome of the last batch that was given to replica_events.rescue. */
 void replica_rescued(struct replica *replica, bool is_safe);

@@ -268,6 +268,7 @@ void members_note_checked(struct feed *feed);
 bool members_awaits(const struct feed *feed);
 void handover_look(struct leader *leader);
 void handover_to_fuller_copy(struct leader *leader);
+void handover_for_unreadable(struct leader *leader);
 
 /* ---- consumer_claims.c ---- */
 

@@ -31,6 +31,16 @@ static void drop_in_chunk(struct lane *lane, uint64_t position, uint64_t end, st
     }
 }
 
+/* Another copy may have delivered what this one cannot read. */
+static void forget_dropped_set_aside(struct lane *lane)
+{
+    struct positions *set = &lane->set_aside;
+
+    while (set->count > 0 &&
+           entries_next_live(&lane->entries, positions_lowest(set)) != positions_lowest(set))
+        positions_take_lowest(set);
+}
+
 void lane_drop(struct lane *lane, uint64_t first, uint64_t end)
 {
     struct entries *entries = &lane->entries;
@@ -52,4 +62,6 @@ void lane_drop(struct lane *lane, uint64_t first, uint64_t end)
         lane->has_gaps = true;
     }
     flush_gone(lane, &gone);
+    if (UNLIKELY(lane->set_aside.count > 0))
+        forget_dropped_set_aside(lane);
 }

@@ -263,13 +263,13 @@ static void purge_entry(struct lane *lane, uint64_t position, struct gone_run *g
 static uint64_t lane_purge_set_aside(struct lane *lane, lsn_t *lsn)
 {
     struct positions *set = &lane->set_aside;
-    uint64_t count = set->count;
+    uint64_t unacked = lane->unacked;
 
     for (uint32_t i = 0; i < set->run_count; i++)
         *lsn =
             MAX(*lsn, lane_settle(lane, set->runs[i].first, set->runs[i].count, QUEUE_SETTLE_ACK));
     positions_fini(set);
-    return count;
+    return unacked - lane->unacked;
 }
 
 /* Drop all ready messages. `position` is the lowest of them. */
