@@ -17,8 +17,6 @@ SUITES = {"hostile": 1, "durable": 2, "streams": 3, "operate": 3, "amqp091": 3, 
           "beyond": 3, "crash": 2, "management": 3, "page": 3, "clients": 3, "stomp": 3, "cluster": 3}
 # These suites mostly wait, so two of them run together even under a sanitizer.
 LIGHT_SUITES = ("hostile", "amqp091", "mqtt", "management", "clients", "stomp")
-# The long files of these suites take ten minutes under ASan, so they run there only in `make torture`.
-SLOW_SUITES = ("page", "cluster")
 TSAN_SUITES = ("amqp091", "amqp10", "mqtt", "stomp", "streams", "links", "cluster")
 # These unit tests cross threads. The other tests of storage have one thread, and take a minute under TSan.
 TSAN_UNITS = "(base|io|core)-[^:.]*|storage-(fetch|fetch-threads|log)|broker-agreed|peer-nodes|cluster-door"
@@ -66,10 +64,13 @@ def simulate(kind: str, first_seed: int, histories: int) -> str:
 
 
 def wire(kind: str, suite: str, group: str, jobs: int, slow: int = 4, is_alone: bool = True) -> Step:
-    """The factor `slow` makes the tests patient on a busy machine. It does not loosen a bound on memory."""
+    """The factor `slow` makes the tests patient on a busy machine. It does not loosen a bound on memory.
+
+    The files of tests/long.list have suites of their own, which take too long for CI under a sanitizer.
+    """
     command = f"tests/run --bin $BUILD/{kind}/tokkimq --suite {suite} --slow {slow} --jobs {jobs}"
     needs = [f"build-{kind}"]
-    if group == "test" or (group == "test-full" and suite in SLOW_SUITES):
+    if group != "torture" and suite in SUITES:
         command += " --short"
     elif suite.startswith("cluster"):  # The tests of upgrades are long ones.
         needs.append("build-old")
