@@ -38,12 +38,22 @@ void client_stop_session(struct client *client, struct session *session)
 
 /* ---- publishing ---- */
 
+static void go_on_publishing(const struct operation *declaration, bool is_admitted)
+{
+    if (!is_admitted)
+        client_dismiss(declaration->context, DISMISS_FORCED, declaration->refusal.text);
+    client_go_on(declaration->context);
+}
+
 static void on_delay_queue_declared(struct operation *operation, struct broker_shard *here)
 {
-    (void)here;
-    if (operation->refusal.code != 0)
-        client_dismiss(operation->context, DISMISS_FORCED, operation->refusal.text);
-    client_go_on(operation->context);
+    go_on_publishing(operation, delayed_queue_admits(operation, here->node, false));
+}
+
+static void on_delay_queue_declared_with_confirms(struct operation *operation,
+                                                  struct broker_shard *here)
+{
+    go_on_publishing(operation, delayed_queue_admits(operation, here->node, true));
 }
 
 /* Returns ERR_AGAIN if the client waits for something, and then tries again. */
@@ -52,7 +62,9 @@ static COLD int wait_or_refuse(struct client *client, struct session *session,
                                const struct refusal *refusal)
 {
     if (verdict == INTAKE_NEEDS_QUEUE) {
-        struct operation operation = client_operation(client, on_delay_queue_declared);
+        struct operation operation =
+            client_operation(client, session->is_confirming ? on_delay_queue_declared_with_confirms
+                                                            : on_delay_queue_declared);
         delayed_queue_declare(client->broker, &operation, session->vhost, intake->without_queue);
     } else if (verdict == INTAKE_PAUSED) {
         client->awaits_resume = true;

@@ -3,6 +3,7 @@
 #include "broker/ops/internal_queues.h"
 
 #include "base/bug.h"
+#include "broker/metadata/agreed.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/remote/replicas.h"
 #include "broker/state/delayed_queue.h"
@@ -41,6 +42,17 @@ void delayed_queue_declare(struct broker_shard *here, const struct operation *op
     declare.arguments = write_arguments(exchange, arguments);
     declare.durable = exchange->durable;
     queue_declare_start(here, &declare);
+}
+
+bool delayed_queue_admits(const struct operation *declaration, const struct node *node,
+                          bool is_confirming)
+{
+    const struct queue_declare *declare =
+        CONTAINER_OF(declaration, const struct queue_declare, operation);
+
+    return declaration->refusal.code == REFUSAL_NONE ||
+           view_find_any_queue(catalog_view(declare->vhost), declare->name) ||
+           (is_confirming && agreed_lacks_majority(node));
 }
 
 /* ---- for what exchanges remember ---- */

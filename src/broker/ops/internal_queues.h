@@ -9,7 +9,12 @@
 void delayed_queue_declare(struct broker_shard *here, const struct operation *operation,
                            struct vhost *vhost, const struct exchange *exchange);
 
-/* The same for the queue in which a cluster keeps what a deduplication or recent-history exchange remembers (sharing.h). */
+/* Call this when that declaration has ended. True: the client publishes its message now, also after a refusal. Either the
+ * queue exists and has no leader yet, or there is no majority and the message gets a nack. */
+bool delayed_queue_admits(const struct operation *declaration, const struct node *node,
+                          bool is_confirming);
+
+/* Declare the queue in which a cluster keeps what a deduplication or recent-history exchange remembers (sharing.h). */
 void memory_queue_declare(struct broker_shard *here, const struct operation *operation,
                           struct vhost *vhost, const struct exchange *exchange);
 

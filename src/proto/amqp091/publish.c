@@ -87,8 +87,8 @@ static void on_queue_declared(struct operation *operation, struct broker_shard *
 {
     struct amqp_channel *channel = operation->context;
 
-    (void)here;
-    if (channel->state == CHANNEL_OPEN && operation->refusal.code == 0) {
+    if (channel->state == CHANNEL_OPEN &&
+        delayed_queue_admits(operation, here->node, channel->session.is_confirming)) {
         publish_postponed(channel);
     } else {
         publish_postponed_drop(channel);
