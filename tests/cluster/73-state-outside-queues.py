@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# The checks before maintenance name what only one node has, and a witness counts for the majority of an exchange.
-# timeout: 120
+# The checks before maintenance name what only one node has, and a witness is no replica of a delayed message.
+# timeout: 240
+from concurrent.futures import ThreadPoolExecutor
+
 from broker import free_port
 from cluster import Node
-from exchange_state import HOUR_MS, await_delayed, await_replicas, declare_exchange, key, publish, taken
-from harness import check, eq, main
+from exchange_state import HOUR_MS, await_replicas, critical, declare_exchange, is_confirmed, key, publish, taken
+from harness import check, eq, main, until
 from management import Api
 from mqtt_wire import Client
 from replicated import fill, numbers
@@ -17,7 +19,6 @@ with open(f"{a.directory}/enabled_plugins", "w") as file:
 a.wrapper += ["env", f"RABBITMQ_ENABLED_PLUGINS_FILE={a.directory}/enabled_plugins"]
 a.start()
 declare_exchange(a, "parked", "x-delayed-message", {"x-delayed-type": "fanout"})
-publish(a, "parked", "from before the cluster", {"x-delay": HOUR_MS})
 for node in b, w:
     node.join(a)
 
@@ -47,16 +48,23 @@ def the_check_passes_and_warns_of_what_only_the_node_has():
 
 
 @check
-def one_node_and_the_witness_are_enough():
+def one_node_and_the_witness_deduplicate_but_confirm_no_delayed_message():
     b.declare("on-b")
     declare_exchange(a, "once", "x-message-deduplication", {"x-cache-size": 10}, "on-b")
+    declare_exchange(a, "unused", "x-delayed-message", {"x-delayed-type": "fanout"})
     publish(a, "once", "first", key("k"))
     await_replicas(a, b)
+    publish(a, "parked", "on two disks", {"x-delay": HOUR_MS})
     a.power_off()
-    publish(b, "parked", "second", {"x-delay": HOUR_MS})
-    await_delayed("parked", 2, [b])
+    with ThreadPoolExecutor() as pool:
+        answers = pool.map(lambda name: is_confirmed(b, name, "on one disk", {"x-delay": 1}), ["parked", "unused"])
+        eq(list(answers), [False, False])
     publish(b, "once", "duplicate", key("k"))
     eq(taken(b, "on-b"), ["first"])
+    a.start()
+    for exchange in "parked", "unused":
+        publish(b, exchange, "on two disks again", {"x-delay": HOUR_MS})
+    until(lambda: "exchange 'parked' in vhost '/'" in critical(a), "the check names the exchange")
 
 
 main()

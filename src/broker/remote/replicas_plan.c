@@ -48,14 +48,14 @@ static uint32_t number_or(struct str table, struct str key, uint32_t otherwise)
                : otherwise;
 }
 
-/* A user who has a witness can choose mirrored queues, but nobody can choose the type of a hidden queue. */
+/* What an exchange remembers may be on one disk for a while. A confirmed message may not, so delayed ones count no witness. */
 uint32_t replicas_count_witnesses(const struct node *node, struct str queue)
 {
     struct peer_facts facts;
     struct hamt_iter iter;
     uint32_t witnesses = 0;
 
-    if (!queue_name_is_hidden(queue))
+    if (!queue_name_is_memory(queue))
         return 0;
     peers_iter_init(&iter, node);
     while (peer_next(&iter, &facts))
