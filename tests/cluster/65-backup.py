@@ -166,4 +166,18 @@ def an_interrupted_restore_goes_on_through_another_node():
     finish("plain-c")
 
 
+@check
+def a_new_leader_knows_that_a_purge_has_taken_what_was_restored():
+    # The second time the restore has begun anew before the leader changes.
+    for leader, letter, begins_anew in (a, "a", False), (b, "b", True):
+        interrupt_restore(a.data, 2, PATH, "--queue", "quorum-a")
+        a.ctl("purge_queue", "quorum-a")
+        if begins_anew:
+            interrupt_restore(a.data, 1, PATH, "--queue", "quorum-a")
+        tool(a, "queues", "transfer_leadership", "quorum-a", leader.name)
+        shows(a, "quorum-a", on=letter)
+        a.ctl("restore", PATH, "--queue", "quorum-a")
+        eq([BODIES.index(body) for body in bodies(empty(a, "quorum-a"))], list(range(len(BODIES))))
+
+
 main()

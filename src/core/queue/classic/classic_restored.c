@@ -23,7 +23,7 @@ void classic_forget_excess(struct queue *queue)
     classic_of(queue)->excess = (struct length_excess){.is_known = true};
 }
 
-/* Other replicas do not learn of this, since receipts travel only with messages. */
+/* A replicated queue has done this already, in a way that reaches its replicas (cluster/replica/replicated_queue.c). */
 void lane_forget_restores(struct lane *lane, lsn_t *lsn)
 {
     struct queue_identity identity = identity_of(lane);
@@ -34,8 +34,7 @@ void lane_forget_restores(struct lane *lane, lsn_t *lsn)
             continue;
         lane_write_deferred(lane, UINT64_MAX);
         stage_receipt(lane->host->stage, &identity, lane->entries.tail, &end);
-        if (!lane->queue->copy)
-            *lsn = stage_all(lane->host->stage);
+        *lsn = stage_all(lane->host->stage);
     }
 }
 

@@ -36,6 +36,12 @@ static struct sender_receipts *find_source(const struct receipts *receipts, uint
     return NULL;
 }
 
+/* No restore has the token 0. A receipt with it takes the place of the receipts of a restore. */
+static bool is_of_restore(const struct sender_receipts *sender)
+{
+    return sender_restores(sender->id) && sender->id.token != 0;
+}
+
 /* ---- changes ---- */
 
 static struct sender_receipts *find_or_add(struct receipts *receipts, struct sender_id id)
@@ -72,10 +78,11 @@ void receipts_add(struct receipts *receipts, const struct receipt *receipt)
     const struct receipt_run run = {receipt->number, receipt->first, receipt->end - receipt->first};
     struct receipt_run *last = last_run(sender);
 
-    /* Only a damaged log goes back. Searches need the order, so the older runs give way. */
+    /* Only a damaged log goes back, or a restore that begins anew. Searches need the order, so the older runs give way. */
     if (last && UNLIKELY(run.number < last->number + last->count ||
                          run.first < last->first + last->count)) {
         sender->runs.count = 0;
+        sender->floor = 0;
         last = NULL;
     }
     if (last && run.number == last->number + last->count && run.first == last->first + last->count)
@@ -114,12 +121,12 @@ void receipts_keep_nodes(struct receipts *receipts, bool (*has_node)(void *conte
     receipts->count = kept;
 }
 
-/* No restore has the token 0. A stored receipt cannot be empty, so this one has a number below its floor. */
+/* A stored receipt cannot be empty, so this one has a number below its floor. */
 bool receipts_end_a_restore(struct receipts *receipts, struct receipt *out)
 {
     for (uint32_t i = 0; i < receipts->count; i++) {
         const struct sender_receipts *sender = &receipts->senders[i];
-        if (!sender_restores(sender->id) || sender->runs.count == 0)
+        if (!is_of_restore(sender) || sender->runs.count == 0)
             continue;
         *out = (struct receipt){.sender = {sender->id.source, 0}, .floor = 1, .end = 1};
         receipts_add(receipts, out);
@@ -174,7 +181,7 @@ uint64_t receipts_end_of_restores(const struct receipts *receipts)
 
     for (uint32_t i = 0; i < receipts->count; i++) {
         const struct receipt_run *last = last_run(&receipts->senders[i]);
-        if (last && sender_restores(receipts->senders[i].id))
+        if (last && is_of_restore(&receipts->senders[i]))
             end = MAX(end, last->first + last->count);
     }
     return end;
