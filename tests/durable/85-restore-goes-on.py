@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # `restore --queue` brings back every message whatever length limits say, and once although it is interrupted.
-# timeout: 120
+# timeout: 180
 import json
+import re
+from pathlib import Path
 
 import streams
-from backups import SMALL_FILES, back_up, counts, ctl, interrupt_restore
+from backups import SMALL_FILES, back_up, begin, ctl, interrupt_restore
+from damage import flip
 from durable import Node, Publisher, bodies
-from harness import TOKKI, check, eq, main, skip
+from harness import TOKKI, check, eq, main, skip, until
+from management import Api
 
 if not TOKKI:
     skip("uses TokkiMQ's own backups")
@@ -33,6 +37,30 @@ def backup_of(node, *names):
     for name in names:
         publisher.ch.rpc("queue.delete", queue=name)
     return path
+
+
+def restore(node, path):
+    """Returns the warnings."""
+    tool = begin(node.broker.data, "restore", path, "--queue=.")
+    _, warnings = tool.communicate()
+    eq(tool.returncode, 0, warnings)
+    return warnings
+
+
+def recover(node, damaged=None):
+    """Starts with --recover, and then as usual. First it damages the stored copies of a text. Returns a channel."""
+    node.halt()
+    if damaged:
+        files = {file: file.read_bytes() for file in Path(node.broker.data).glob("s*-*")}
+        places = [(file, hit.end()) for file, content in files.items() for hit in re.finditer(damaged, content)]
+        assert places, f"{damaged!r} is in no file"
+        for file, at in places:
+            flip(file, at - 1, 0xFF)
+    node.broker.options = [*SMALL_FILES, "--recover"]
+    node.up()
+    node.halt()
+    node.broker.options = SMALL_FILES
+    return node.up()
 
 
 def parameters(node):
@@ -125,16 +153,78 @@ def a_stream_gets_each_entry_once():
 
 
 @check
-def a_delayed_exchange_gets_only_the_unanswered_request_again():
-    with Node(SMALL_FILES) as node, Node(SMALL_FILES) as other:
-        for ch in node.channel(), other.channel():
+def a_restore_goes_on_after_a_recovery_that_lost_nothing():
+    with Node(SMALL_FILES) as node:
+        path = backup_of(node, "classic")
+        interrupt_restore(node.broker.data, 2, path, "--queue=.")
+        ch = recover(node)
+        restore(node, path)
+        eq(bodies(ch, "classic"), TEXTS)
+
+
+@check
+def after_a_recovery_with_loss_a_restore_says_that_it_begins_anew():
+    with Node(SMALL_FILES) as source, Node(SMALL_FILES) as node:
+        path = backup_of(source, "classic")
+        interrupt_restore(node.broker.data, 2, path, "--queue=.")
+        ch = recover(node, b"order 123")
+        assert "lost data and started with --recover" in restore(node, path)
+        assert b"has forgotten how far 'restore --queue' had come" in node.broker.log()
+        eq(bodies(ch, "classic")[-len(TEXTS) :], TEXTS)
+
+
+@check
+def after_a_recovery_a_stream_gets_the_entries_that_it_has_lost():
+    with Node(SMALL_FILES) as source, Node(SMALL_FILES) as node:
+        ch = source.channel()
+        streams.append(ch, streams.declare(ch, "log"), ENTRIES)
+        path = backup_of(source)
+        interrupt_restore(node.broker.data, 2, path, "--queue=.")
+        ch = recover(node, re.escape(ENTRIES[3][:100]))
+        restore(node, path)
+        streams.append(ch, "log", [b"new"])
+        ((last, _),) = streams.read(ch, "log", "last", 1)
+        assert [body for _, body in streams.read(ch, "log", last - len(ENTRIES), len(ENTRIES))] == ENTRIES
+
+
+@check
+def a_stream_that_is_larger_than_its_retention_is_named():
+    with Node(SMALL_FILES) as node:
+        ch = node.channel()
+        for name in "log", "short":
+            streams.append(ch, streams.declare(ch, name), ENTRIES)
+        path = backup_of(node)
+        ctl(node.broker.data, "set_policy", "short", "short", '{"max-length-bytes": 1000000}')
+        warnings = restore(node, path)
+        assert "stream 'short' in vhost '/' keeps only" in warnings and "'log'" not in warnings, warnings
+
+
+@check
+def a_delayed_exchange_gets_each_message_once_whatever_its_limit_says():
+    with Node(SMALL_FILES) as source, Node(SMALL_FILES) as node:
+        for ch in source.channel(), node.channel():
             ch.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
-        Publisher(node).put("", *TEXTS, exchange="later", headers={"x-delay": 86_400_000})
-        path, after = backup_of(node), f"{other.broker.directory}/backup"
-        interrupt_restore(other.broker.data, 3, path, "--queue=later")
-        ctl(other.broker.data, "restore", path, "--queue=later")
-        back_up(other.broker, after)
-        assert len(TEXTS) <= counts(after)["later"] <= len(TEXTS) + 128, counts(after)
+        Publisher(source).put("", *TEXTS, exchange="later", headers={"x-delay": 86_400_000})
+        path, data, api = backup_of(source), node.broker.data, Api(node.broker.http_port())
+        ctl(data, "set_policy", "--apply-to", "exchanges", "small", "later", '{"max-delayed-bytes": 100}')
+        for is_purged in False, True:
+            interrupt_restore(data, 2, path, "--queue=.")
+            if is_purged:
+                ctl(data, "purge_delayed", "later")
+            restore(node, path)
+            until(lambda: api.get("/exchanges/%2F/later")["messages_delayed"] == len(TEXTS), "each message once")
+
+
+@check
+def keys_and_histories_that_stay_behind_are_named():
+    with Node(SMALL_FILES) as node:
+        publisher = Publisher(node)
+        publisher.ch.exchange("once", "x-message-deduplication", durable=True, arguments={"x-cache-size": 10})
+        publisher.ch.exchange("recent", "x-recent-history", durable=True)
+        for exchange in "once", "recent":
+            publisher.put("", "kept", exchange=exchange, headers={"x-deduplication-header": "k"})
+        warnings = restore(node, backup_of(node, "classic"))
+        assert "keys and recent histories are not restored: vhost '/' has 2 such" in warnings, warnings
 
 
 main()

@@ -6,12 +6,14 @@
 #include "broker/session/access.h"
 #include "broker/control/draft.h"
 #include "broker/exchange/intake.h"
+#include "broker/ops/internal_queues.h"
 #include "broker/remote/restored.h"
 #include "io/call.h"
 #include "core/queue/features/past.h"
 #include "core/queue/features/remains.h"
 #include "broker/session/commit_waits.h"
 #include "broker/session/deliver.h"
+#include "broker/state/delayed_queue.h"
 #include "broker/state/queue_names.h"
 
 #include <stdio.h>
@@ -131,6 +133,16 @@ static bool find_target(const struct change_call *ask, const struct chosen_messa
     return queue != NULL;
 }
 
+static void publish_restored(struct change_call *ask, const struct chosen_message *chosen,
+                             const struct publication *publication, struct message *message)
+{
+    const struct message_change *change = ask->change;
+    uint64_t number = change->first_number + (uint64_t)(chosen - change->list);
+
+    restored_publish(&ask->session, publication, message, change->sender, number,
+                     chosen == change->list ? 0 : number - 1);
+}
+
 /* It was routed to that exchange before, by whatever way. Its header x-delay stays as its publisher set it. */
 static bool publish_delayed(struct change_call *ask, struct chosen_message *chosen,
                             struct vhost *vhost, struct message *message)
@@ -138,20 +150,30 @@ static bool publish_delayed(struct change_call *ask, struct chosen_message *chos
     struct session *session = &ask->session;
     const struct exchange *exchange =
         view_find_exchange(broker_route_view(session->broker, vhost), chosen->queue);
+    const struct queue_record *queue =
+        exchange ? delayed_queue_find(catalog_view(vhost), exchange) : NULL;
+    const bool is_numbered = ask->change->first_number != 0;
     struct publication publication = {0};
 
     if (!exchange || exchange->type != EXCHANGE_DELAYED ||
+        (is_numbered && (!queue || ask->has_refusal)) ||
         publication_read(session, NULL, message, &publication, &ask->change->refusal) != 0) {
         message_unref(session->broker->shard, &session->broker->queues.descriptors, message);
         return false;
+    }
+    chosen->publish = session->confirms.next;
+    ask->waiting++;
+    if (is_numbered) {
+        publication.due_ms = session->broker->shard->now_ms + 1 + chosen->delay_ms;
+        session_set_route(session, vhost, &queue->ref, 1);
+        publish_restored(ask, chosen, &publication, message);
+        return true;
     }
     publication.delay_ms = chosen->delay_ms;
     publication.has_replies = false;
     session_set_route(session, vhost,
                       &(struct queue_ref){.incarnation = exchange->incarnation, .slot = DELAY_SLOT},
                       1);
-    chosen->publish = session->confirms.next;
-    ask->waiting++;
     publication_send(session, &publication, message);
     return true;
 }
@@ -195,16 +217,6 @@ static void note_risk(struct change_call *ask, const struct chosen_message *chos
             note_risk_of(ask, vhost, name);
 }
 
-static void publish_restored(struct change_call *ask, const struct chosen_message *chosen,
-                             const struct intake *intake, struct message *message)
-{
-    const struct message_change *change = ask->change;
-    uint64_t number = change->first_number + (uint64_t)(chosen - change->list);
-
-    restored_publish(&ask->session, &intake->publication, message, change->sender, number,
-                     chosen == change->list ? 0 : number - 1);
-}
-
 /* False: no queue takes it. */
 static bool publish(struct change_call *ask, struct chosen_message *chosen, struct vhost *vhost)
 {
@@ -229,7 +241,7 @@ static bool publish(struct change_call *ask, struct chosen_message *chosen, stru
     chosen->publish = session->confirms.next;
     ask->waiting++;
     if (ask->change->first_number != 0)
-        publish_restored(ask, chosen, &intake, &message);
+        publish_restored(ask, chosen, &intake.publication, &message);
     else
         (void)intake_publish(session, &intake, &message);
     return true;
@@ -325,6 +337,35 @@ static void go_on(struct call *call, struct shard *shard)
         timer_start(&shard->timers, &ask->watch, shard->now_ms + WATCH_MS);
 }
 
+static void on_delay_queue_declared(struct operation *operation, struct broker_shard *here)
+{
+    struct change_call *ask = operation->context;
+
+    if (!delayed_queue_admits(operation, here->node, false))
+        ask->change->refusal = operation->refusal;
+    call_go_on(&ask->call, here->shard, go_on);
+}
+
+/* Numbered messages go straight to the queue of their delayed exchange. False: none has to be declared first. */
+static bool declare_delay_queue(struct change_call *ask, struct broker_shard *here)
+{
+    const struct message_change *change = ask->change;
+    struct vhost *vhost = catalog_find_vhost(here->node->catalog, change->vhost);
+    const struct vhost_view *view;
+    const struct exchange *exchange;
+
+    if (!vhost || change->first_number == 0 || change->list[0].delay_ms == 0)
+        return false;
+    view = broker_route_view(here, vhost);
+    exchange = view_find_exchange(view, change->list[0].queue);
+    if (!exchange || exchange->type != EXCHANGE_DELAYED || delayed_queue_find(view, exchange))
+        return false;
+    delayed_queue_declare(here,
+                          &(struct operation){.done = on_delay_queue_declared, .context = ask},
+                          vhost, exchange);
+    return true;
+}
+
 static void start(struct call *call, struct shard *shard)
 {
     static const struct session_events events = {.confirm = on_confirm};
@@ -333,7 +374,8 @@ static void start(struct call *call, struct shard *shard)
     session_open(&ask->session, broker_of(shard), NULL, NULL, NULL, &events);
     ask->session.is_confirming = true;
     timer_init(&ask->watch, on_watch);
-    go_on(call, shard);
+    if (!declare_delay_queue(ask, broker_of(shard)))
+        go_on(call, shard);
 }
 
 int messages_change(struct node *node, struct message_change *change)

@@ -4,10 +4,12 @@
 
 #include "base/bug.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "core/queue/replica/copy_history.h"
 #include "core/recovery/mend.h"
 #include "core/recovery/queue_model.h"
+#include "core/stream/restores.h"
 #include "core/stream/state.h"
 
 #include <stdio.h>
@@ -225,14 +227,44 @@ static void restore_holds(struct lane *lane, const struct recovered_queue *model
 
 /* ---- a queue ---- */
 
-/* After damage a receipt may be left of a message that was lost, and its publish must not pass for a duplicate. */
-static void restore_receipts(struct lane *lane, const struct recovered_queue *model,
+static void warn_of_forgotten_restore(const struct queue *queue)
+{
+    log_warn("data was lost, so a queue has forgotten how far 'restore --queue' had come. If that "
+             "restore was interrupted, it adds all its messages again; expect duplicates",
+             "vhost='%.*s' queue='%.*s'", STR_ARG(queue->vhost), STR_ARG(queue->name));
+}
+
+/* After damage a receipt may be left of a message that was lost, and its publish must not pass for a duplicate.
+ * The receipts of restores stay if nothing was lost. Any loss counts, because a lost record does not always name its queue. */
+static void restore_receipts(struct queue *queue, const struct recovery *recovery,
                              const struct log *log)
 {
-    struct receipt receipt = {0};
+    const bool has_lost = log_recovers(log) && log_has_dropped(log);
+    bool had_restore = false;
+    struct lane *lane;
 
-    while (!log_recovers(log) && receipts_next(&model->receipts, receipt.end, &receipt))
-        receipts_add(&lane->receipts, &receipt);
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+        const struct recovered_queue *model = recovery_find(recovery, lane->incarnation);
+        struct receipt receipt = {0};
+
+        while (model && receipts_next(&model->receipts, receipt.end, &receipt))
+            if (!log_recovers(log) || (sender_restores(receipt.sender) && !has_lost))
+                receipts_add(&lane->receipts, &receipt);
+        had_restore |= model && receipts_end_of_restores(&model->receipts) > 0;
+    }
+    if (has_lost && had_restore)
+        warn_of_forgotten_restore(queue);
+}
+
+static int restore_stream(struct queue *queue, const struct recovery *recovery, struct log *log,
+                          struct log_error *error)
+{
+    struct stream_queue *stream = stream_of(queue);
+    int rc = stream_replay_restore(recovery->streams, stream, log, error);
+
+    if (rc == 0 && log_recovers(log) && log_has_dropped(log) && stream_forget_restores(stream))
+        warn_of_forgotten_restore(queue);
+    return rc;
 }
 
 /* A copy keeps its mark after an orderly stop, too: other copies get it from here. */
@@ -276,7 +308,6 @@ static int restore_lane(struct lane *lane, const struct recovered_queue *model, 
     lane->marked = log_was_clean(log) ? 0 : model->delivered;
     if (model->spans.count > 0)
         restore_copy(lane, model);
-    restore_receipts(lane, model, log);
     return rc;
 }
 
@@ -291,7 +322,7 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
 
     copy_history_restore(queue, first ? first->copy_history : NULL);
     if (stream_of(queue))
-        return stream_replay_restore(recovery->streams, stream_of(queue), log, error);
+        return restore_stream(queue, recovery, log, error);
     if (recovery_find(recovery,
                       queue->ref.incarnation | (uint64_t)classic->queue.lane_count << LANE_SHIFT))
         (void)classic_delay_lane(classic);
@@ -302,6 +333,8 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
     }
     if (rc == 0 && log_recovers(log))
         report_loss(queue, &loss, mend_count_lost(recovery, queue->ref.incarnation), log);
+    if (rc == 0)
+        restore_receipts(queue, recovery, log);
     return rc;
 }
 

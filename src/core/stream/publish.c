@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
 #include "core/stream/internal.h"
+#include "core/stream/restores.h"
 #include "core/stream/senders.h"
 #include "core/table.h"
 
@@ -166,6 +167,38 @@ static void track(struct stream_queue *stream, const struct tracked *tracked)
     tracked_write(&w, tracked);
     open->header.trailer_bytes += (uint32_t)writer_len(&w);
     tracking_apply(&stream->tape.tracking, writer_text(&w));
+}
+
+/* ---- restores (restores.h) ---- */
+
+/* Returns NULL if no restore has added an entry. */
+static struct tracked *find_restore(struct tracking *tracking)
+{
+    LIST_FOR_EACH (link, &tracking->by_age[TRACKED_SEQUENCE]) {
+        struct tracked *publisher = CONTAINER_OF(link, struct tracked, link);
+
+        if (publisher->value > 0 && str_starts_with(publisher->name, STR(RESTORE_PUBLISHER_PREFIX)))
+            return publisher;
+    }
+    return NULL;
+}
+
+/* The next start reads the trailers of the newest chunks again, so the change goes into a chunk, too. A replica may add none. */
+bool stream_forget_restores(struct stream_queue *stream)
+{
+    struct tracked *publisher;
+    bool had_restore = false;
+
+    while ((publisher = find_restore(&stream->tape.tracking))) {
+        had_restore = true;
+        publisher->value = 0;
+        if (stream->queue.copy_id != 0 || stream->queue.copy)
+            continue;
+        (void)reserve(stream, 0);
+        track(stream, publisher);
+        queue_mark_dirty(&stream->queue);
+    }
+    return had_restore;
 }
 
 /* ---- numbered publishes (senders.h) ---- */

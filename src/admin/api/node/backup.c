@@ -13,6 +13,7 @@
 #include "broker/limits/share.h"
 #include "broker/remote/restored.h"
 #include "core/stream/requests.h"
+#include "core/stream/restores.h"
 
 #include <stdio.h>
 
@@ -222,8 +223,7 @@ static void add_messages(struct request *request, const json_t *messages, bool a
     uint32_t done = 0;
     int rc;
 
-    if (!are_delayed && json_count(request->body, "token") != 0 &&
-        restored_are_numbered(request->node)) {
+    if (json_count(request->body, "token") != 0 && restored_are_numbered(request->node)) {
         change.first_number = json_count(request->body, "first");
         change.sender =
             (struct sender_id){SOURCE_RESTORE | (json_count(request->body, "source") & UINT16_MAX),
@@ -257,7 +257,8 @@ static void add_entries(struct request *request, struct str batch)
     char publisher[32];
     int rc;
 
-    (void)snprintf(publisher, sizeof publisher, "restore-%llx", (unsigned long long)token);
+    (void)snprintf(publisher, sizeof publisher, RESTORE_PUBLISHER_PREFIX "%llx",
+                   (unsigned long long)token);
     if (token != 0)
         draft.routing_key = str_from_c(publisher);
     if (!base64_read(batch, &draft.body)) {

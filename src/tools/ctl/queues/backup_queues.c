@@ -46,7 +46,7 @@ struct transfer {
     size_t capacity;
     bool is_unnumbered;    /* a node of an older version has ignored the numbers of messages */
     bool has_real_queue;   /* among the chosen, which may all be exchanges */
-    struct lines warnings; /* of delayed messages that stay behind */
+    struct lines warnings; /* of what stays behind */
     struct backup_failure failure;
 };
 
@@ -60,7 +60,8 @@ struct sending {
     size_t bytes;
     uint64_t waiting; /* messages in either */
     uint64_t sent;
-    uint64_t read; /* messages, or entries of a stream: the number of the last one */
+    uint64_t read;       /* entries of a stream: the number of the last one */
+    uint64_t read_bytes; /* of those entries */
     bool has_told_of_alarm;
 };
 
@@ -98,11 +99,11 @@ static int fail_at(struct transfer *transfer, int rc, const struct stored_queue 
 
 /* ---- checks ---- */
 
-static bool is_in_chosen_vhost(const struct transfer *transfer, const struct stored_queue *queue)
+static bool is_in_chosen_vhost(const struct transfer *transfer, struct str vhost)
 {
     const struct invocation *invocation = transfer->invocation;
 
-    return !invocation->has_vhost || str_equals(queue->vhost, str_from_c(invocation->vhost));
+    return !invocation->has_vhost || str_equals(vhost, str_from_c(invocation->vhost));
 }
 
 static void leave_behind(struct transfer *transfer, const struct contents *contents,
@@ -118,6 +119,34 @@ static void leave_behind(struct transfer *transfer, const struct contents *conte
                   advice);
 }
 
+static bool remembers(const struct exchange *exchange)
+{
+    return exchange->type == EXCHANGE_DEDUPLICATION || exchange->type == EXCHANGE_RECENT_HISTORY;
+}
+
+/* Each part of a backup has all definitions, so any part will do. */
+static void warn_of_memories(struct transfer *transfer, const struct contents *contents)
+{
+    const struct exchange *exchange;
+    const struct vhost *vhost;
+    struct hamt_iter exchanges;
+    struct hamt_iter vhosts;
+
+    hamt_iter_init(&vhosts, catalog_working_vhosts(contents->recovery.catalog));
+    while ((vhost = catalog_next_vhost(&vhosts))) {
+        uint64_t count = 0;
+
+        hamt_iter_init(&exchanges, &catalog_working_view(vhost)->exchanges);
+        while ((exchange = view_next_exchange(&exchanges)))
+            count += remembers(exchange);
+        if (count > 0 && is_in_chosen_vhost(transfer, vhost->name))
+            lines_add(&transfer->warnings,
+                      "deduplication keys and recent histories are not restored: vhost '%.*s' has "
+                      "%llu such exchange(s) in the backup",
+                      STR_ARG(vhost->name), (unsigned long long)count);
+    }
+}
+
 static int choose_in(struct transfer *transfer, const struct backup *backup, size_t part)
 {
     struct examined_part *examined = &transfer->parts[part];
@@ -130,7 +159,7 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
     for (size_t i = 0; rc == 0 && i < contents->count; i++) {
         const struct stored_queue *queue = &contents->queues[i];
 
-        if (!is_in_chosen_vhost(transfer, queue) ||
+        if (!is_in_chosen_vhost(transfer, queue->vhost) ||
             !backup_holds(backup, &backup->parts[part], queue->incarnation))
             continue;
         /* What an exchange remembers is no message that could be published again. */
@@ -224,6 +253,8 @@ static int check_all(struct transfer *transfer, const struct backup *backup,
     if (rc == 0 && transfer->count == 0)
         return backup_fail(&transfer->failure, ERR_NOT_FOUND,
                            "no queue of the backup matches; verify-backup lists them");
+    if (rc == 0)
+        warn_of_memories(transfer, transfer->queues[0].contents);
     for (size_t i = 0; i < transfer->count && rc == 0; i++) {
         struct chosen_queue *chosen = &transfer->queues[i];
 
@@ -283,7 +314,7 @@ static uint64_t send_batch(struct sending *sending, const json_t *body)
         bool is_repeatable = json_is_true(json_object_get(answer, "is_repeatable"));
         bool may_repeat = is_repeatable && failure->text[0] == '\0';
 
-        if (answer && !is_repeatable && !sending->queue->exchange.data)
+        if (answer && !is_repeatable)
             note_unnumbered(sending->transfer);
         if (answer && failure->text[0] == '\0')
             (void)backup_fail(failure, 0, "the queue refuses messages: it may %s",
@@ -316,18 +347,13 @@ static int flush(struct sending *sending)
     if (taken != sending->waiting)
         return ERR_STOPPED;
     sending->waiting = 0;
-    return sending->queue->exchange.data
-               ? restore_run_note_delayed(&transfer->run, sending->queue->incarnation,
-                                          sending->sent, &transfer->failure)
-               : 0;
+    return 0;
 }
 
 static int add_message(void *context, const struct message_copy *message, uint64_t due_ms)
 {
     struct sending *sending = context;
 
-    if (++sending->read <= sending->sent)
-        return 0; /* it is of a delayed exchange, and arrived before an interruption */
     json_array_append_new(sending->messages,
                           json_pack("[o, o, o, o, I]", base64_json(message->exchange),
                                     base64_json(message->routing_key),
@@ -357,6 +383,7 @@ static int add_chunk(void *context, const uint8_t *chunk)
         store_u64(sending->entries + sending->bytes, ++sending->read);
         memcpy(sending->entries + sending->bytes + 8, start, bytes);
         sending->bytes += 8 + bytes;
+        sending->read_bytes += bytes;
         sending->waiting += entry.records;
         if (sending->bytes >= BATCH_BYTES && (rc = flush(sending)) != 0)
             return rc;
@@ -377,19 +404,44 @@ static int declare(struct transfer *transfer, const struct stored_queue *queue)
     return status >= 200 && status <= 299 ? 0 : ERR_STOPPED;
 }
 
+/* Retention is no limit that a restore could pass: it would remove the same entries a moment later. */
+static void warn_of_retention(const struct sending *sending)
+{
+    const struct stored_queue *stream = sending->queue;
+    json_t *answer;
+    uint64_t by_argument;
+    uint64_t by_policy;
+    uint64_t limit;
+
+    (void)ask_about(sending->transfer, "GET", "/api/queues/", stream->vhost, &stream->name, NULL,
+                    &answer);
+    by_argument = json_count(json_object_get(answer, "arguments"), "x-max-length-bytes");
+    by_policy =
+        json_count(json_object_get(answer, "effective_policy_definition"), "max-length-bytes");
+    limit = MIN(by_argument ? by_argument : UINT64_MAX, by_policy ? by_policy : UINT64_MAX);
+    json_decref(answer);
+    if (sending->read_bytes > limit)
+        lines_add(&sending->transfer->warnings,
+                  "stream '%.*s' in vhost '%.*s' keeps only %llu bytes and got %llu, so its "
+                  "retention may remove the oldest restored entries",
+                  STR_ARG(stream->name), STR_ARG(stream->vhost), (unsigned long long)limit,
+                  (unsigned long long)sending->read_bytes);
+}
+
 static int send_queue(struct transfer *transfer, const struct chosen_queue *chosen, json_t *rows)
 {
     const struct stored_queue *queue = chosen->stored;
     struct sending sending = {.transfer = transfer, .queue = queue, .messages = json_array()};
     int rc = chosen->is_missing ? declare(transfer, queue) : 0;
 
-    sending.sent = restore_run_delayed(&transfer->run, queue->incarnation);
     if (rc == 0 && queue->tape)
         rc = read_chunks(chosen->contents, queue, add_chunk, &sending, &transfer->failure);
     else if (rc == 0)
         rc = read_messages(chosen->contents, queue, add_message, &sending, &transfer->failure);
     if (rc == 0)
         rc = flush(&sending);
+    if (rc == 0 && sending.read_bytes > 0)
+        warn_of_retention(&sending);
     json_array_append_new(rows, json_pack("{s:o, s:o, s:I}", "vhost", json_of_text(queue->vhost),
                                           "name", json_of_text(stored_queue_name(queue)),
                                           "messages_restored", (json_int_t)sending.sent));

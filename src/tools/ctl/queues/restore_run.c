@@ -86,8 +86,9 @@ int restore_run_begin(struct restore_run *run, const struct invocation *invocati
     if (run->is_resumed) {
         fprintf(stderr,
                 "Warning: this restore was interrupted before, so it adds only the messages that "
-                "have not arrived yet. To begin anew, run 'rabbitmqctl clear_global_parameter %s' "
-                "first\n",
+                "have not arrived yet. A queue gets all messages again if it was purged or deleted "
+                "meanwhile, or if its node lost data and started with --recover. To begin anew, "
+                "run 'rabbitmqctl clear_global_parameter %s' first\n",
                 run->name);
         return 0;
     }
@@ -105,23 +106,6 @@ void restore_run_number(const struct restore_run *run, json_t *body, uint64_t fi
     json_object_set_new(body, "source", json_integer(run->key & UINT16_MAX));
     json_object_set(body, "token", json_object_get(run->value, "token"));
     json_object_set_new(body, "first", json_integer((json_int_t)first));
-}
-
-uint64_t restore_run_delayed(const struct restore_run *run, uint64_t incarnation)
-{
-    char key[QUEUE_KEY_MAX];
-
-    return json_count(run->value, manifest_queue_key(incarnation, key));
-}
-
-int restore_run_note_delayed(struct restore_run *run, uint64_t incarnation, uint64_t count,
-                             struct backup_failure *failure)
-{
-    char key[QUEUE_KEY_MAX];
-
-    json_object_set_new(run->value, manifest_queue_key(incarnation, key),
-                        json_integer((json_int_t)count));
-    return store(run, failure);
 }
 
 /* A failure is no error. The parameter may be gone all the same, and then whoever tried again would get every message twice. */

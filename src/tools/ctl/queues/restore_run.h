@@ -15,8 +15,7 @@ struct restore_run {
     const struct invocation *invocation;
     uint32_t key; /* in its name */
     char name[32];
-    /* The token; and for each delayed exchange, by its queue's incarnation, how many messages have arrived. */
-    json_t *value;
+    json_t *value; /* of the parameter: an object with the token */
     bool is_resumed;
 };
 
@@ -25,11 +24,6 @@ MUST_CHECK int restore_run_begin(struct restore_run *run, const struct invocatio
                                  const struct backup *backup, struct backup_failure *failure);
 /* Adds to the body of a request that its messages have the numbers from `first` on. */
 void restore_run_number(const struct restore_run *run, json_t *body, uint64_t first);
-
-/* A delayed exchange keeps no receipts, so its progress is noted after each request. */
-uint64_t restore_run_delayed(const struct restore_run *run, uint64_t incarnation);
-MUST_CHECK int restore_run_note_delayed(struct restore_run *run, uint64_t incarnation,
-                                        uint64_t count, struct backup_failure *failure);
 
 /* All messages have arrived. */
 void restore_run_finish(const struct restore_run *run);
