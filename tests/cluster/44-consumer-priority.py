@@ -3,6 +3,7 @@
 # timeout: 120
 import itertools
 
+import codec
 from cluster import Node
 from harness import check, eq, main, unique
 from replicated import QUORUM, bodies, fill, numbers
@@ -20,7 +21,8 @@ def compete(arguments, limit, room):
             low.consume(queue)
             high.rpc("basic.qos", **limit)
             high.consume(queue, arguments={"x-priority": 5})
-            high.count(queue)  # The window of a remote consumer has reached the queue before this request.
+            if limit.get("global_"):
+                high.count(queue)  # The window of a remote consumer has reached the queue before this request.
             fill(home, queue, BURST)
             where = f"high on {high_node.name}, low on {low_node.name}:"
             eq(bodies(high.deliveries(room)), BURST[:room], where)
@@ -41,6 +43,23 @@ def with_a_prefetch():
 @check
 def with_a_prefetch_of_the_channel():
     compete({}, {"prefetch_count": 150, "global_": True}, 150)
+
+
+@check
+def a_remote_consumer_has_its_turns_at_once():
+    """The publishes are sent together with basic.consume, so the node handles them directly after its consume-ok."""
+    for _ in range(10):
+        home.declare(queue := unique())
+        with home.visit() as first, other.visit() as second:
+            first.consume(queue, no_ack=True)
+            frames = [codec.method_frame(second.number, "basic.consume", queue=queue, no_ack=True)]
+            for body in BURST:
+                frames.append(codec.method_frame(second.number, "basic.publish", routing_key=queue))
+                frames.append(codec.content_frames(second.number, body, None, second.c.frame_max))
+            second.c.write(b"".join(frames))
+            eq(second.wait().name, "basic.consume-ok")
+            eq(bodies(first.deliveries(len(BURST) // 2)), BURST[0::2])
+            eq(bodies(second.deliveries(len(BURST) // 2)), BURST[1::2])
 
 
 @check

@@ -56,7 +56,7 @@ static void join_queue(const struct consume *consume)
     subscription->standing = consume->standing;
     consume->session->touched |= 1ULL << consume->queue.shard;
     holdings_consumer_joined(subscription);
-    places_join(subscription);
+    places_join(subscription, consume->places);
     ack_timeout_watch_consumer(subscription);
 }
 
@@ -118,6 +118,7 @@ static void consuming_far(struct operation *operation, struct broker_shard *here
         refuse_no_queue(&operation->refusal, consume->queue_name, consume->vhost);
     consume->consumer = answer->consumer;
     consume->standing = answer->standing;
+    consume->places = answer->places;
     operation_send(operation, here, operation->origin, consume_finish);
 }
 
@@ -131,6 +132,7 @@ static void consume_far(struct consume *consume, struct broker_shard *here,
         .name = consume->queue_name,
         .no_ack = settings->no_ack,
         .exclusive = settings->exclusive,
+        .lends_places = consume->lends_places,
         .priority = settings->priority,
         .prefetch = settings->prefetch,
         .tag = consume->tag,
@@ -216,6 +218,7 @@ void consume_start(struct broker_shard *here, const struct consume *request)
     consume->subscription->is_exclusive = consume->exclusive;
     if (consume->needs_credit)
         consume->subscription->credit = 0;
+    consume->lends_places = places_can_lend_ahead(consume->subscription, consume->queue);
     if (request->arguments.len > 0)
         consume->subscription->arguments = str_dup(request->arguments);
     session->touched |= 1ULL << consume->queue.shard;

@@ -26,6 +26,8 @@ struct consume {
     /* On the way. */
     struct queue_ref queue;
     struct consumer_ref consumer;
+    bool lends_places; /* a queue of another node may take its first places at once ... */
+    uint32_t places;   /* ... and has taken so many */
 };
 
 /* End a consumer. The subscription is freed before `done`. */

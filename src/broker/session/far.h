@@ -49,6 +49,7 @@ struct far_question {
     bool if_unused;
     bool if_empty;
     bool is_leaving;
+    bool lends_places; /* FAR_CONSUME: places_can_lend_ahead */
     int32_t priority;
     uint32_t prefetch;
     struct str tag;
@@ -70,6 +71,7 @@ struct far_answer {
     uint32_t messages;
     uint32_t consumers;
     struct consumer_ref consumer;
+    uint32_t places; /* that the new consumer has taken */
     struct stream_facts facts;
     bool found;
     struct message message; /* when found: the asker takes its reference */

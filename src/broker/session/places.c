@@ -396,14 +396,24 @@ static void recall_surplus(struct session *session)
     }
 }
 
-void places_join(struct subscription *subscription)
+bool places_can_lend_ahead(const struct subscription *subscription, struct queue_ref queue)
+{
+    const struct session *session = subscription->session;
+
+    return session->gate == 0 && session->places.limit == 0 && subscription->credit == NO_CREDIT &&
+           queue.type != QUEUE_STREAM;
+}
+
+void places_join(struct subscription *subscription, uint32_t lent)
 {
     struct session *session = subscription->session;
 
+    subscription->lent += lent;
+    session->places.lent += lent;
     session->places.count++;
     session->places.remote_count += is_remote(subscription);
     subscription->window =
-        subscription->queue.type == QUEUE_STREAM ? SIZED_WINDOW_MIN : REMOTE_WINDOW;
+        subscription->queue.type == QUEUE_STREAM ? SIZED_WINDOW_MIN : MAX(lent, REMOTE_WINDOW);
     if (subscription->credit != NO_CREDIT)
         places_set_credit(subscription, subscription->credit);
     lend_later(subscription);

@@ -25,6 +25,7 @@
  * small messages a second, with this ten times as many. So much waits here for a client that is too slow for it, and messages
  * may be large: the window doubles from the usual one on, and begins anew when the client's output was full. */
 #define FAR_WINDOW 16384U
+#define FAR_FIRST_WINDOW (2 * REMOTE_WINDOW)
 
 /* 0: no limit. */
 void places_set_limit(struct session *session, uint32_t limit);
@@ -41,8 +42,12 @@ static inline void places_use_credit(struct subscription *subscription)
 /* When the gate opens again, the other subscriptions of its session are served first. */
 void places_go_last(struct subscription *subscription);
 
-/* A subscription has its consumer / ends. */
-void places_join(struct subscription *subscription);
+/* May the request for a new consumer on another node lend it FAR_FIRST_WINDOW places? Places that are lent after the answer
+ * would reach the queue later than messages that are published after it, and the consumer would miss its turns. */
+bool places_can_lend_ahead(const struct subscription *subscription, struct queue_ref queue);
+/* A subscription has its consumer, which has taken `lent` places ahead. */
+void places_join(struct subscription *subscription, uint32_t lent);
+/* A subscription ends. */
 void places_leave(struct subscription *subscription);
 
 /* A message was there for the subscription, and no place. `is_awaited`: consumer.is_awaited. */

@@ -150,6 +150,8 @@ enum peer_question_flag {
     /* Since version 9. */
     PEER_HAS_STANDING = 1 << 5, /* `standing` follows the arguments */
     PEER_HAS_CONSUMER = 1 << 6, /* FAR_CLAIM: `consumer` is to hold the deliveries */
+    PEER_LENDS_PLACES =
+        1 << 7, /* FAR_CONSUME: the answer's `first` says how many the consumer has taken */
 };
 
 /* On the wire in this order. */

@@ -2,6 +2,7 @@
 /* Operations that another node must answer: asked, waited for, refused when it is down. None is forgotten. */
 #include "base/mem.h"
 #include "broker/metadata/agreed.h"
+#include "broker/session/places.h"
 #include "proto/peer/client.h"
 #include "proto/peer/transactions.h"
 
@@ -71,6 +72,13 @@ static uint8_t flags_of(const struct far_question *asked)
                      (asked->is_leaving ? PEER_IS_LEAVING : 0));
 }
 
+static uint8_t places_flag_of(const struct peer_request *question)
+{
+    return question->asked.lends_places && question->client->version >= PEER_VERSION_0_12
+               ? PEER_LENDS_PLACES
+               : 0;
+}
+
 static uint8_t claim_flags_of(const struct peer_request *question)
 {
     const struct far_question *asked = &question->asked;
@@ -103,7 +111,7 @@ static void send_question(const struct peer_request *question)
     struct peer_question wire = {
         .id = question->id,
         .kind = (uint8_t)asked->kind,
-        .flags = flags_of(asked) | claim_flags_of(question),
+        .flags = flags_of(asked) | places_flag_of(question) | claim_flags_of(question),
         .incarnation = asked->kind == FAR_ANNOTATE ? asked->position - question->client->base
                                                    : asked->queue.incarnation,
         .consumer = question->consumer.slot,
@@ -283,6 +291,8 @@ static void fill(struct peer_request *question, const struct peer_answer *read)
         .position = question->client->base + read->tag,
     };
     question->answer.consumer = question->consumer;
+    if (places_flag_of(question))
+        question->answer.places = MIN(read->first, FAR_FIRST_WINDOW);
     if (question->asked.kind == FAR_STREAM)
         question->answer.facts = peer_stream_facts_read(read->text);
     /* The answer may wait, and the link break meanwhile: that must find no consumer to cancel. */

@@ -18,6 +18,7 @@ struct asked {
     struct peer_server *server;
     uint32_t id;
     uint32_t consumer;
+    uint32_t places; /* for a new consumer */
 };
 
 /* ---- answering ---- */
@@ -60,6 +61,7 @@ static void answer_with(struct operation *operation, uint64_t tag, struct str te
     struct asked *asked = operation->context;
     struct peer_answer out = answer_of(asked->server, asked->id);
 
+    out.first = asked->places;
     out.tag = tag;
     out.text = text;
     send_answer(asked->server, &out);
@@ -111,6 +113,9 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
     subscription->context = number; /* freed with it */
     asked->server->consumers[asked->consumer] = subscription;
     server_tell_activity(subscription);
+    /* The mail for the queue leaves before the answer does, and deliveries come behind the answer. */
+    if (asked->places > 0 && link_is_open(&asked->server->wire))
+        places_relay(subscription, asked->places);
     if (asked->server->wire.version >= PEER_VERSION_0_12)
         peer_standing_write(&w, &subscription->standing);
     answer_with(operation, 0, writer_text(&w));
@@ -206,7 +211,7 @@ static struct operation operation_for(struct peer_server *server,
 {
     struct asked *asked = mem_alloc(sizeof *asked);
 
-    *asked = (struct asked){server, question->id, question->consumer};
+    *asked = (struct asked){.server = server, .id = question->id, .consumer = question->consumer};
     server->questions++;
     return (struct operation){.done = done, .context = asked};
 }
@@ -252,6 +257,8 @@ static enum link_progress start_consumer(struct peer_server *server, struct vhos
     if (!make_room(server, question->consumer) || server->consumers[question->consumer])
         return LINK_BROKEN;
     consume.operation = operation_for(server, question, on_consuming);
+    if (has(question, PEER_LENDS_PLACES))
+        ((struct asked *)consume.operation.context)->places = FAR_FIRST_WINDOW;
     consume_start(server->links->here, &consume);
     return LINK_TAKEN;
 }
