@@ -63,6 +63,24 @@ def members_of_a_group_on_several_nodes():
 
 
 @check
+def a_full_queue_refuses_qos_2_and_keeps_the_client():
+    a.declare("short", {"x-max-length": 1, "x-overflow": "reject-publish"})
+    with a.visit() as ch:
+        ch.bind("short", "amq.topic", "short")
+    for node in a, b:
+        client = node.lasting()
+        eq([client.publish("short", payload, 2) for payload in ("taken", "refused")], [0, 0x97])
+        batch = enumerate(["short", "nobody", "short", "short"], 100)
+        client.write(b"".join(client.publish_packet(topic, "refused", 2, id) for id, topic in batch))
+        eq([client.wait(PUBREC).reason for _ in range(4)], [0x97, 0x10, 0x97, 0x97])
+        eq(a.take("short"), b"taken")
+        client.write(client.publish_packet("short", "the id is free", 2, 100))
+        eq(client.wait(PUBREC).reason, 0)
+        eq(a.take("short"), b"the id is free")
+        client.disconnect()
+
+
+@check
 def a_client_of_a_dead_node_goes_to_another():
     heir = a.client().subscribe("will")
     old = c.client("survivor", will=("will", "node died", 1, False, {})).subscribe("s")

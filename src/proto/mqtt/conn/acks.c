@@ -148,11 +148,17 @@ void mqtt_acks_on_overflow(struct session *channel, uint64_t tag, struct str que
         conn->met_full_queue = true;
 }
 
+/* Only MQTT 5 can say no, and only for a full queue is it certain that the queue has not taken the message. */
+static bool is_final_refusal(struct mqtt_conn *conn, uint64_t tag)
+{
+    return conn->version == MQTT_5 && find_ack(conn, tag)->is_full;
+}
+
 void mqtt_acks_on_confirm(struct session *channel, uint64_t tag, enum confirm_answer answer)
 {
     struct mqtt_conn *conn = mqtt_conn_of_channel(channel);
 
-    mqtt_qos2_on_confirm(conn, answer == CONFIRM_REFUSED);
+    mqtt_qos2_on_confirm(conn, answer == CONFIRM_REFUSED && !is_final_refusal(conn, tag));
     if (answer == CONFIRM_REFUSED) {
         mark_refused(conn, find_ack(conn, tag));
         mqtt_schedule(conn); /* `low` passes it after this call */

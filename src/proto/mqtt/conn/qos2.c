@@ -294,18 +294,19 @@ static void on_batch_passed(struct operation *operation, struct broker_shard *he
     conn->qos2->awaits_confirms = true;
 }
 
-/* Other queues may have a refused message. Without a new state its retry gets the same token. */
-void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool is_refused)
+/* Other queues may have a refused message. Without a new state its retry gets the same token. When no confirm is pending,
+ * all refusals come here before the connection goes on. */
+void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool needs_retry)
 {
     struct mqtt_qos2 *qos2 = conn->qos2;
 
     if (!qos2)
         return;
-    if (is_refused && qos2->batch > 0 && !qos2->has_failed) {
+    if (needs_retry && qos2->batch > 0 && !qos2->has_failed) {
         qos2->has_failed = true;
         mqtt_fail(conn, MQTT_QUOTA_EXCEEDED, "a queue is full or its node is down");
     }
-    if (!qos2->awaits_confirms || (!qos2->has_failed && !is_all_confirmed(conn)))
+    if (!qos2->awaits_confirms || (!qos2->has_failed && conn->channel.confirms.pending > 0))
         return;
     qos2->awaits_confirms = false;
     client_go_on(&conn->client);

@@ -80,8 +80,8 @@ void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id);
 /* Store the state if it has changed. */
 void mqtt_qos2_commit(struct mqtt_conn *conn);
 
-/* A queue has answered a publish. */
-void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool is_refused);
+/* The queues have answered a publish. `needs_retry`: it is refused, and the client is to send it again on a new connection. */
+void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool needs_retry);
 /* PUBREL */
 void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id);
 
