@@ -18,7 +18,7 @@ enum rsp_phase { PHASE_GREETING, PHASE_LOGIN, PHASE_TUNING, PHASE_OPENING, PHASE
 /* Owner: rsp_publishing.publishers. Strings are on the heap. Freed by: rsp_publisher_end. */
 struct rsp_publisher {
     struct rsp_publisher_facts facts;
-    struct queue_ref leader; /* never changes: README.md, rule 3 */
+    struct queue_ref leader; /* the first one that it had: README.md, rule 3 */
     uint64_t first_seq;      /* older confirm numbers belong to an earlier publisher with this id */
     uint64_t view_version;   /* leader and permission were checked with this view ... */
     uint64_t checked_ms;     /* ... at this time */
@@ -113,9 +113,11 @@ enum permission rsp_read_or_write(const struct rsp_conn *conn, const char *kind,
 /* Find a stream to which the user may do `what`. `*leader` may have LEADERLESS_SLOT. */
 enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str stream,
                        struct queue_ref *leader);
-/* The same for a stream that must have a leader now. */
+/* The same for a stream that must have a leader now, or be on a planned move to the next one. */
 enum rsp_code rsp_find_led(struct rsp_conn *conn, enum permission what, struct str stream,
                            struct queue_ref *leader);
+/* A planned move does not count: it is short, and requests and publishes wait for its end. */
+bool rsp_lacks_leader(const struct rsp_conn *conn, const struct queue_ref *leader);
 /* The head of an operation whose permission is checked already. `done` must call rsp_resume. */
 struct operation rsp_operation(struct rsp_conn *conn, operation_step done);
 struct rsp_conn *rsp_resume(const struct operation *operation);

@@ -106,12 +106,13 @@ static void put_replicas(struct writer *w, const struct directory *all,
 }
 
 /* Any node takes publishes for any stream. So this one stands in for a leader that has no listener. */
-static uint16_t place_of_leader(const struct directory *all, const struct node *node,
+static uint16_t place_of_leader(const struct directory *all, const struct rsp_conn *conn,
                                 const struct queue_record *stream)
 {
+    const struct node *node = conn->client.broker->node;
     uint32_t home = queue_home(stream);
 
-    if (stream->ref.slot == LEADERLESS_SLOT)
+    if (rsp_lacks_leader(conn, &stream->ref))
         return NO_NODE;
     if (place_of(all, home) == NO_NODE && peer_is_heard(node, home))
         home = node->home;
@@ -123,7 +124,7 @@ static void put_stream(struct writer *w, const struct directory *all, const stru
 {
     const struct vhost_view *view = rsp_view(conn);
     const struct queue_record *stream = view_find_stream(view, name);
-    uint16_t leader = stream ? place_of_leader(all, conn->client.broker->node, stream) : NO_NODE;
+    uint16_t leader = stream ? place_of_leader(all, conn, stream) : NO_NODE;
     enum rsp_code code = leader == NO_NODE ? RSP_STREAM_UNAVAILABLE : RSP_OK;
 
     rsp_put_string(w, name);
@@ -211,10 +212,13 @@ static bool reaches_stream(const struct rsp_conn *conn, const struct rsp_publish
 void rsp_review_streams(struct rsp_conn *conn)
 {
     for (uint32_t id = 0; id < RSP_IDS; id++) {
-        const struct rsp_publisher *publisher = conn->publishing.publishers[id];
+        struct rsp_publisher *publisher = conn->publishing.publishers[id];
         const struct rsp_consumer *consumer;
         if (publisher && (publisher->is_lost || !reaches_stream(conn, publisher)))
             lose_stream(conn, publisher->facts.stream);
+        else if (publisher &&
+                 publisher->leader.slot == LEADERLESS_SLOT) /* declared during a move */
+            publisher->leader = leader_of(conn, publisher->facts.stream);
         consumer = conn->consuming.consumers[id];
         if (consumer &&
             (consumer->is_lost ||

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/control/stream_declaration.h"
+#include "core/catalog/replicated.h"
 #include "core/table.h"
 
 /* What an operation counts towards CONN_WORK_MAX. */
@@ -59,12 +60,22 @@ enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str s
     return code == RSP_OK && !record ? RSP_NO_STREAM : code;
 }
 
+bool rsp_lacks_leader(const struct rsp_conn *conn, const struct queue_ref *leader)
+{
+    const struct replicated_queue *stream;
+
+    if (leader->slot != LEADERLESS_SLOT)
+        return false;
+    stream = view_find_replicated(rsp_view(conn), leader->incarnation);
+    return !stream || !stream->group.is_moving;
+}
+
 enum rsp_code rsp_find_led(struct rsp_conn *conn, enum permission what, struct str stream,
                            struct queue_ref *leader)
 {
     enum rsp_code code = rsp_find(conn, what, stream, leader);
 
-    return code == RSP_OK && leader->slot == LEADERLESS_SLOT ? RSP_STREAM_UNAVAILABLE : code;
+    return code == RSP_OK && rsp_lacks_leader(conn, leader) ? RSP_STREAM_UNAVAILABLE : code;
 }
 
 struct operation rsp_operation(struct rsp_conn *conn, operation_step done)
