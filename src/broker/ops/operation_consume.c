@@ -4,6 +4,7 @@
 
 #include "broker/events/event.h"
 #include "broker/limits/ack_timeout.h"
+#include "broker/ops/operation_queue.h"
 #include "broker/ops/streams.h"
 #include "broker/remote/claim_request.h"
 #include "broker/remote/failover.h"
@@ -11,6 +12,7 @@
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
+#include "core/catalog/replicated.h"
 #include "core/queue/model/consumer.h"
 #include "core/queue/replica/copy.h"
 #include "core/stream/reader.h"
@@ -294,13 +296,51 @@ void consumer_lost(struct subscription *subscription)
 
 /* ---- cancel ---- */
 
+/* Returns the subscription's queue if that is an auto-delete queue on a planned move to a leader that has not seen this
+ * consumer. Such a leader would wait for the consumer to return. Without claims it cannot tell whether others are on their way. */
+static const struct queue_record *find_moving_auto_delete(const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
+    const struct replicated_queue *queue;
+    const struct queue_record *record;
+    const struct vhost_view *view;
+
+    if (!session->vhost || session->broker->shard->stopping)
+        return NULL;
+    view = broker_view(session->broker, session->vhost);
+    queue = view_find_replicated(view, subscription->queue.incarnation);
+    if (!queue || !holdings_may_claim(subscription))
+        return NULL;
+    if (!queue->group.is_moving &&
+        !(queue->group.was_handed_over && queue->group.epoch > subscription->standing.epoch))
+        return NULL;
+    record = view_find_queue(view, queue->name);
+    return record && record->auto_delete ? record : NULL;
+}
+
+/* A refusal means that the queue has other consumers, or no leader. The cancel succeeds either way. */
+static void on_unused_deleted(struct operation *operation, struct broker_shard *here)
+{
+    operation_return(operation->context, here);
+}
+
+/* The subscription goes first, since a new leader serves only when no subscription is on its way to it. */
 static void cancel_finish(struct operation *operation, struct broker_shard *here)
 {
     struct cancel *cancel = CONTAINER_OF(operation, struct cancel, operation);
+    const struct queue_record *moving = find_moving_auto_delete(cancel->subscription);
+    struct vhost *vhost = cancel->subscription->session->vhost;
 
     session_free_subscription(cancel->subscription);
     cancel->subscription = NULL;
-    operation_return(operation, here);
+    if (moving)
+        queue_delete_start(here, &(struct queue_delete){
+                                     .operation = {.done = on_unused_deleted, .context = operation},
+                                     .vhost = vhost,
+                                     .name = moving->name,
+                                     .if_unused = true});
+    else
+        operation_return(operation, here);
 }
 
 static void cancelled_far(struct operation *operation, struct broker_shard *here,

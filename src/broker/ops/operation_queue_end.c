@@ -287,6 +287,9 @@ static void delete_decide(struct operation *operation, struct broker_shard *here
         return;
     }
     delete->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
+    if (delete->if_unused && queue->settings.auto_delete && queue->copy &&
+        replica_of(queue)->had_consumer)
+        audit_unused_queue(here, queue); /* its last consumer left while the leader changed */
     /* A leader that ends its queue does not serve, so this waits until the queue is gone. */
     errand.takes_any_leader = false;
     if (!ends_by_group(queue) || !failover_defers(here, queue, &errand))

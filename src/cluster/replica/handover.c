@@ -6,7 +6,7 @@
  *                all nodes hold publishes      a last round commits
  *                back; nothing is delivered
  *
- * If the successor falls out of sync meanwhile, the leader goes on as before. */
+ * If the successor falls out of sync meanwhile, or an auto-delete queue loses its last consumer, the leader goes on as before. */
 #include "cluster/replica/replica_internal.h"
 
 /* When no publish has come for so long, none is on its way any more. */
@@ -68,6 +68,14 @@ void handover_to_fuller_copy(struct leader *leader)
             propose_successor(leader, leader->feeds[i]);
 }
 
+/* Only this leader knows that the queue is to be deleted, and it must serve to do that. The clients of a node that stops may
+ * return through another node. */
+static bool must_delete_queue(const struct replica *replica)
+{
+    return replica->copy.missed_idle && replica->queue->settings.auto_delete &&
+           replica->queue->consumer_count == 0 && !replica->host->is_leaving;
+}
+
 void handover_look(struct leader *leader)
 {
     struct replica *replica = leader->replica;
@@ -75,7 +83,7 @@ void handover_look(struct leader *leader)
     if (replica->proposed)
         return;
     replica_look_in(replica, STEP_MS);
-    if (!can_lead(leader, leader->successor) || leader->is_stuck) {
+    if (!can_lead(leader, leader->successor) || leader->is_stuck || must_delete_queue(replica)) {
         leader->handover = HANDOVER_NONE;
         leader->must_plan = true;
     } else if (leader->handover == HANDOVER_DRAINING && is_drained(leader)) {
