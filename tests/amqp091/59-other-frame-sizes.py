@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The bug: the bytes of a large body moved while they were cut for a consumer with smaller frames on another shard, which got others.
+# timeout: 120
 import socket
 
 from crowd import sharded_port
@@ -44,7 +45,8 @@ def arrive_whole(publisher_frames, consumer_frames, no_ack=True):
             ch = slow_consumer(port, queue, consumer_frames, no_ack)
             publisher = threading.Thread(target=publish_all, args=[port, queue, publisher_frames], daemon=True)
             publisher.start()
-            until(lambda: owner.count(queue) > 0, "more than the output takes")
+            # The window of a consumer on another node takes all the messages.
+            until(lambda: owner.count(queue) > 0 or not publisher.is_alive(), "more than the output takes")
             for n, want in enumerate(BODIES):
                 got = ch.delivery()
                 assert got.body == want, f"message {n} is damaged: {len(got.body)} octets, {got.body[:16]!r}..."

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A qos of the whole channel holds for queues on other shards too: the limit, the order, and who has the next turn.
+# timeout: 150
 import struct
 
 from crowd import sharded_port

@@ -12,7 +12,7 @@ from urllib.parse import quote
 from broker import SLOW, Oracle, TokkiMQ
 from harness import TARGET, TOKKI, eq, unique, until
 from management import Api
-from wire import connect
+from wire import THREE_NODES, connect
 
 
 def start_ours(**options):
@@ -100,6 +100,12 @@ class Site:
 
     def consumers(self, queue):
         return self.ch.rpc("queue.declare", queue=queue, passive=True).consumer_count
+
+    def has_reader(self, stream):
+        """In a cluster, the count of a stream's consumers leaves out those that read another replica than the leader."""
+        if THREE_NODES:
+            return any(row["queue"]["name"] == stream for row in self.api.get(f"/consumers/{self.vhost}"))
+        return self.consumers(stream) == 1
 
     def names(self, what):
         return sorted(row["name"] for row in self.api.get(f"/{what}/{self.vhost}"))

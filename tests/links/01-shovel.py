@@ -214,7 +214,7 @@ def a_stream_that_was_declared_again_is_read_from_its_beginning():
         eq(here.bodies("out", 3), numbers(3))
         source.ch.rpc("queue.delete", queue="in")
         source.fill(source.queue("in", x_queue_type="stream"), numbers(length, 100))
-        until(lambda: source.consumers("in") == 1, "the shovel is back")
+        until(lambda: source.has_reader("in"), "the shovel is back")
         source.fill("in", numbers(1, 100 + length))
         eq(here.bodies("out", length + 1), numbers(length + 1, 100))
         ctl(ours, "restart_shovel", "-p", here.vhost, "s")

@@ -17,7 +17,7 @@ server, client = authority.sign("localhost"), authority.sign("guest")
 with open(authority.path("rabbitmq.conf"), "w") as file:
     file.write(
         f"""
-listeners.ssl.default = 127.0.0.1:{tls_port}
+listeners.ssl.default = {tls_port}
 ssl_options.cacertfile = {authority.file}
 ssl_options.certfile = {server[0]}
 ssl_options.keyfile = {server[1]}

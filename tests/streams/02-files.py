@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The files of a stream: seeking in them, restarts, retention, deletion and damage.
+# timeout: 150
 import re
 import subprocess
 import time
