@@ -247,7 +247,8 @@ def the_loss_of_the_last_writes_is_no_power_cut():
         node.kill()
         segment, _, batch = find(node, b"<order 1>")
         overwrite(segment, batch, bytes(segment.stat().st_size - batch))
-        assert "the last writes are missing" in recover(node)
+        report = recover(node)
+        assert "the last writes are missing" in report and "their number is unknown" in report, report
         eq(bodies(node.channel(), "orders"), TEXTS[:1])
 
 

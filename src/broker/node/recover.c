@@ -368,6 +368,10 @@ static uint64_t count_kept(const struct queue *queue)
 /* What a destroyed record held last for a queue leaves no trace, so the operator gets each length to compare. */
 static void report_queues(const struct node *node)
 {
+    if (log_has_lost_end(node->log))
+        log_report_line(node->log, "%s",
+                        "The end of the message store is lost. Any queue may have had messages "
+                        "there, and their number is unknown.");
     log_report_line(
         node->log, "%s",
         log_has_dropped(node->log)

@@ -11,6 +11,7 @@
 #include "core/recovery/queue_model.h"
 #include "core/stream/restores.h"
 #include "core/stream/state.h"
+#include "storage/log/report.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -50,9 +51,10 @@ static void report_loss(const struct queue *queue, const struct loss *loss, uint
         return;
     if (loss->messages > 0)
         log_locate(log, loss->first, &error);
-    snprintf(error.reason, sizeof error.reason, "%s: %s%llu messages are lost",
+    snprintf(error.reason, sizeof error.reason, "%s: %s%llu messages are lost%s",
              mend_title_of(queue).text, unsure > 0 ? "up to " : "",
-             (unsigned long long)(loss->messages + unsure));
+             (unsigned long long)(loss->messages + unsure),
+             log_has_lost_end(log) ? ", and perhaps any number of newer ones" : "");
     log_report(log, &error);
 }
 

@@ -65,15 +65,18 @@ static size_t choose_ids(struct log *log)
 static void keep_segment(struct log *log, uint64_t part, int rc)
 {
     struct part_place place;
+    struct log_error at;
 
     if (rc == ERR_NOT_FOUND)
         return;
+    log_locate(log, record_id(part, 0), &at);
     pthread_mutex_lock(&log->mutex);
     if (part_places_find(&log->places, part, &place))
         log->slots[place.segment]->is_stuck = true;
     pthread_mutex_unlock(&log->mutex);
     log_warn("compaction: cannot move live records; their segment is kept. Check the disk",
-             "part=%llu error='%s'", (unsigned long long)part, err_text(rc));
+             "file=%s offset=%llu error='%s'", at.file, (unsigned long long)at.offset,
+             err_text(rc));
 }
 
 /* The records are all of one part. NULL: it stays where it is. */

@@ -224,6 +224,7 @@ struct log {
     struct salvage_rules salvage;
     uint32_t dropped_bytes; /* of an incomplete last batch, which begins at `position` */
     bool has_dropped;
+    bool has_lost_end;
     bool has_gap;            /* the replay has passed over something that is lost ... */
     uint64_t whole_until_ms; /* ... and what came before is of this time, by the wall clock; or 0 */
     struct disk_file *report;

@@ -315,6 +315,7 @@ static int pass_last_write(struct replay *replay, bool *done)
         is_damaged = batch.bytes > 0;
     }
     *done = !is_damaged;
+    replay->log->has_lost_end |= !is_damaged && was_durable;
     if (!is_damaged && was_durable)
         return report_damage(replay, replay->at.offset,
                              "the last writes are missing, and with them the latest messages of "

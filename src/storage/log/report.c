@@ -74,6 +74,11 @@ bool log_has_dropped(const struct log *log)
     return log->has_dropped;
 }
 
+bool log_has_lost_end(const struct log *log)
+{
+    return log->has_lost_end;
+}
+
 uint64_t log_whole_until_ms(const struct log *log)
 {
     return log->whole_until_ms;
