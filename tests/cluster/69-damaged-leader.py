@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A leader that cannot read a message from its disk hands the queue to a replica that can.
-# timeout: 120
+# timeout: 200
 from pathlib import Path
 
 from damage import flip
@@ -54,6 +54,17 @@ def a_consumer_gets_each_message_once():
             assert listed(b, "leader")[queue]["leader"] != a.name
             until(lambda: listed(b, "messages")[queue]["messages"] == 0, "the last acknowledgement")
         a.await_log(f"queue='{queue}' vhost='/' file=segment")
+
+
+@check
+def the_lead_reaches_a_replica_that_has_the_message():
+    harms = {"ab": [(a, 300), (b, 300)], "ac": [(a, 300), (c, 300)], "each": [(a, 200), (b, 300), (c, 400)]}
+    for queue, harm in harms.items():
+        declare(queue, QUORUM)
+        for node, number in harm:
+            damage(node, queue, number)
+        with b.visit() as channel:
+            assert sorted(consume(channel, queue, 600)) == sorted(texts(queue))
 
 
 @check

@@ -16,6 +16,9 @@
 /* So long all nodes may take to learn of the move. */
 #define DRAIN_MS 3000U
 #define STEP_MS 10U
+/* A copy that still cannot read some messages when the lead comes back keeps it for so long, and then for longer each time. */
+#define UNREADABLE_PAUSE_MS 2000U
+#define UNREADABLE_PAUSE_MAX_MS UINT64_C(600000)
 
 static bool can_lead(const struct leader *leader, uint32_t node)
 {
@@ -114,12 +117,11 @@ enum replica_answer replica_hand_over(struct replica *replica, uint32_t node)
     return REPLICA_BEGUN;
 }
 
-/* In the order of an election. A node under maintenance is only better than a node that stops. NULL: there is none. */
-static const struct group_member *find_successor(struct replica *replica)
+/* A node under maintenance is only better than a node that stops. NULL: there is none. */
+static const struct group_member *find_successor_from(struct replica *replica, uint64_t start)
 {
     struct replica_host *host = replica->host;
     const struct replica_group *group = &replica->group;
-    uint64_t start = replica_is_quorum(replica) ? replica->queue->ref.incarnation : 0;
 
     for (uint32_t i = 0; i < (host->is_leaving ? 2 : 1) * group->count; i++) {
         const struct group_member *member = &group->members[(start + i) % group->count];
@@ -128,6 +130,13 @@ static const struct group_member *find_successor(struct replica *replica)
             return member;
     }
     return NULL;
+}
+
+/* In the order of an election. */
+static const struct group_member *find_successor(struct replica *replica)
+{
+    return find_successor_from(replica,
+                               replica_is_quorum(replica) ? replica->queue->ref.incarnation : 0);
 }
 
 enum replica_answer replica_hand_over_to_any(struct replica *replica)
@@ -142,20 +151,46 @@ enum replica_answer replica_hand_over_to_any(struct replica *replica)
 
 void replica_note_unreadable(struct replica *replica)
 {
-    replica->has_unreadable = true;
+    replica->unreadable.is_noted = true;
     replica_mark_dirty(replica);
 }
 
-/* A copy quarantines a message once in a run, so the lead comes to rest even if no copy can read it. */
+static bool has_quarantined(struct queue *queue)
+{
+    const struct lane *lane;
+
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+        if (lane->set_aside.count > 0)
+            return true;
+    return false;
+}
+
+/* The lead goes round the members in their order, so it reaches each one that may have the messages. It moves more and more
+ * rarely while they come back undelivered. */
 void handover_for_unreadable(struct leader *leader)
 {
     struct replica *replica = leader->replica;
+    const struct group_member *self = group_find(&replica->group, replica->host->node);
+    uint64_t due_ms = leader->began_ms + replica->unreadable.pause_ms;
+    uint64_t now_ms = host_now(replica->host);
+    const struct group_member *successor;
 
-    if (replica_hand_over_to_any(replica) != REPLICA_BEGUN)
+    if (!has_quarantined(replica->queue)) {
+        replica->unreadable = (struct unreadable){0};
         return;
-    replica->has_unreadable = false;
-    log_warn_rarely("this node cannot read some messages of the queue, so another replica takes "
-                    "the lead and delivers them. Check the disk",
+    }
+    if (now_ms < due_ms) {
+        replica_look_in(replica, due_ms - now_ms);
+        return;
+    }
+    successor =
+        self ? find_successor_from(replica, (uint64_t)(self - replica->group.members)) : NULL;
+    if (!successor || replica_hand_over(replica, successor->node) != REPLICA_BEGUN)
+        return;
+    replica->unreadable.pause_ms =
+        MIN(2 * replica->unreadable.pause_ms + UNREADABLE_PAUSE_MS, UNREADABLE_PAUSE_MAX_MS);
+    log_warn_rarely("this node cannot read some messages of the queue, so it asks the next replica "
+                    "to lead and to deliver them. Check the disk",
                     QUEUE_FORMAT, QUEUE_ARG(replica));
 }
 

@@ -383,7 +383,7 @@ void leader_look(struct leader *leader)
     history_look(leader);
     stall_look(leader);
     handover_to_fuller_copy(leader);
-    if (UNLIKELY(leader->replica->has_unreadable))
+    if (UNLIKELY(leader->replica->unreadable.is_noted))
         handover_for_unreadable(leader);
     if (leader->handover != HANDOVER_NONE)
         handover_look(leader);

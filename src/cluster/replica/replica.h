@@ -44,7 +44,6 @@ struct replica {
     bool may_be_old;  /* rule 29: nothing has shown since the start that its disk did not go back */
     bool has_followed;     /* since its node started */
     bool had_consumer;     /* NOTE_HAD_CONSUMER, under any leader */
-    bool has_unreadable;   /* messages were quarantined, and it has not handed over for them yet */
     struct leader *leader; /* NULL: it follows */
     struct {
         struct replica_peer *peer; /* NULL: nobody has said HELLO in this epoch */
@@ -58,6 +57,10 @@ struct replica {
         bool asks_history;        /* that HELLO had NOTE_KNOWS_HISTORY */
         bool has_resigned;        /* NOTE_RESIGN has come */
     } following;
+    struct unreadable {
+        bool is_noted;     /* this copy may have quarantined messages */
+        uint64_t pause_ms; /* so long it leads before it hands over for them */
+    } unreadable;
     struct rescue *rescue; /* rescue.c; NULL: there is none */
     struct {
         uint64_t due_ms; /* when it asks to lead; 0: there is a leader */
