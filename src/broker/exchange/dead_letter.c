@@ -493,10 +493,13 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
 /* A shard that is to stop sends no more of them, or the end would wait for all. They die again after the next start. */
 bool dead_letters_are_due(const struct broker_shard *here)
 {
+    const struct dead_letters *letters;
+
     if (LIKELY(list_is_empty(&here->queues.dead)) ||
         atomic_load_explicit(&here->shard->stop_requested, memory_order_relaxed))
         return false;
-    return !service_of(here)->letters || service_of(here)->letters->count < WAITING_MAX;
+    letters = service_of(here)->letters;
+    return !letters || (letters->count < WAITING_MAX && !session_fills_links(&letters->session));
 }
 
 /* A link from another node has no vhost, and waits for the queues of all. */

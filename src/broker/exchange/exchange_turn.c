@@ -16,6 +16,13 @@
 
 /* ---- enough ---- */
 
+static bool is_way_full(const struct broker_shard *here)
+{
+    const struct session *session = &memories_here(here)->session;
+
+    return session_fills_rings(session) || session_fills_links(session);
+}
+
 /* A shard that is to stop leaves nothing over. */
 bool memory_turn_is_over(struct broker_shard *here)
 {
@@ -25,8 +32,7 @@ bool memory_turn_is_over(struct broker_shard *here)
         turn->number = here->shard->turns;
         turn->copies = 0;
     }
-    return (turn->copies >= COPIES_PER_TURN ||
-            session_fills_rings(&memories_here(here)->session)) &&
+    return (turn->copies >= COPIES_PER_TURN || is_way_full(here)) &&
            !atomic_load_explicit(&here->shard->stop_requested, memory_order_relaxed);
 }
 
@@ -105,7 +111,7 @@ static void tell_shards(struct broker_shard *here)
     struct memory_turn *turn = &memories_here(here)->turn;
     uint64_t bit = 1ULL << here->shard->id;
     bool is_behind = turn->first && (turn->count * turn->widest >= TURNS_BEHIND * COPIES_PER_TURN ||
-                                     session_fills_rings(&memories_here(here)->session));
+                                     is_way_full(here));
 
     is_behind |= memories_here(here)->transit_bytes > TRANSIT_BYTES_MAX;
     if (LIKELY(is_behind == turn->told_behind))

@@ -258,3 +258,16 @@ bool session_fills_rings(const struct session *session)
             return true;
     return false;
 }
+
+bool session_fills_links(const struct session *session)
+{
+    const struct node *node = session->broker->node;
+    const struct route_cache *route = session->route;
+
+    if (LIKELY(!atomic_load_explicit(&node->has_full_link, memory_order_relaxed)) || !route)
+        return false;
+    for (uint32_t i = 0; i < route->count; i++)
+        if (route->targets[i].shard == node_link_shard(node))
+            return true;
+    return false;
+}

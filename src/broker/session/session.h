@@ -256,6 +256,9 @@ void session_publish_to(struct session *session, const struct queue_ref *targets
                         struct message *message);
 /* Is the way to another shard, which this session publishes to, full? */
 bool session_fills_rings(const struct session *session);
+/* Did its last publish go to another node, while a link is full? All shards are woken when that ends. It does not matter whether
+ * the other node is behind with its dead letters, or two nodes that send each other theirs would wait for ever. */
+bool session_fills_links(const struct session *session);
 /* The session may have become congested, so connection_is_congested must look at it. */
 static inline void session_note_activity(struct session *session)
 {

@@ -135,11 +135,12 @@ struct node {
     _Atomic uint64_t disk_free_bytes; /* by disk_watch.h */
     _Atomic uint64_t open_files;      /* likewise */
     _Atomic uint64_t
-        shards_behind;         /* bit i: queues of shard i are behind with their dead letters */
-    _Atomic uint32_t alarms;   /* enum alarm bits */
-    _Atomic bool has_failed;   /* the log: nothing is promised any more */
-    _Atomic bool is_drained;   /* under maintenance: no clients */
-    _Atomic bool ignores_disk; /* an administrator's wish: the alarm stays as it is */
+        shards_behind;          /* bit i: queues of shard i are behind with their dead letters */
+    _Atomic uint32_t alarms;    /* enum alarm bits */
+    _Atomic bool has_full_link; /* much waits for the network; the link shard writes it */
+    _Atomic bool has_failed;    /* the log: nothing is promised any more */
+    _Atomic bool is_drained;    /* under maintenance: no clients */
+    _Atomic bool ignores_disk;  /* an administrator's wish: the alarm stays as it is */
 };
 
 /* The last shard of a node with links. It has neither clients nor queues, but queues of other nodes look from here as if they

@@ -33,11 +33,9 @@
 
 /* ---- backpressure and alarms ---- */
 
-static bool is_behind(const struct peer_client *client, bool was_behind)
+static bool is_full(const struct peer_client *client, bool was_full)
 {
-    return client->is_up &&
-           ((client->state & PEER_IS_BEHIND) ||
-            client->wire.stream.out_bytes > (was_behind ? OUTPUT_AGAIN : OUTPUT_MOST));
+    return client->is_up && client->wire.stream.out_bytes > (was_full ? OUTPUT_AGAIN : OUTPUT_MOST);
 }
 
 static void set_bits(_Atomic uint32_t *bits, uint32_t mask, uint32_t wanted)
@@ -49,9 +47,8 @@ static void set_bits(_Atomic uint32_t *bits, uint32_t mask, uint32_t wanted)
 }
 
 /* They would look again only after 20 ms, in which the link could be idle. */
-static void let_publishers_go_on(struct node *node, uint64_t bit)
+static void wake_publishers(struct node *node)
 {
-    atomic_fetch_and(&node->shards_behind, ~bit);
     for (uint16_t i = 0; i < node->settings.shards; i++)
         shard_poke(node->shards->shards[i]);
 }
@@ -60,20 +57,27 @@ void links_look_at_output(struct peer_links *links)
 {
     uint64_t bit = 1ULL << links->here->shard->id;
     bool was_behind = (atomic_load(&links->node->shards_behind) & bit) != 0;
+    bool was_full = atomic_load(&links->node->has_full_link);
+    bool has_full = false;
     bool must_wait = false;
     bool had_alarm;
     uint32_t state = 0;
 
     LIST_FOR_EACH (link, &links->clients) {
         const struct peer_client *client = CONTAINER_OF(link, struct peer_client, link);
-        must_wait |= is_behind(client, was_behind);
+        has_full |= is_full(client, was_full);
+        must_wait |= has_full || (client->is_up && (client->state & PEER_IS_BEHIND));
         state |= client->state;
     }
     had_alarm = node_alarms(links->node) != 0;
     if (must_wait && !was_behind)
         atomic_fetch_or(&links->node->shards_behind, bit);
     else if (!must_wait && was_behind)
-        let_publishers_go_on(links->node, bit);
+        atomic_fetch_and(&links->node->shards_behind, ~bit);
+    if (has_full != was_full)
+        atomic_store(&links->node->has_full_link, has_full);
+    if ((was_behind && !must_wait) || (was_full && !has_full))
+        wake_publishers(links->node);
     set_bits(&links->node->alarms, ALARM_FAR_MEMORY | ALARM_FAR_DISK,
              (state & PEER_LOW_MEMORY ? ALARM_FAR_MEMORY : 0U) |
                  (state & PEER_LOW_DISK ? ALARM_FAR_DISK : 0U));
