@@ -302,7 +302,7 @@ def no_inodes_no_reserve_and_no_checkpoint():
         site.put("work", [body(0)] * 50)
         site.broker.kill()
         data = Path(mount.outside, "data")
-        # This release may have written a checkpoint already. All segments are still there, because each has live messages.
+        # This release may have written a checkpoint already. Each segment has live messages, so all are still there.
         for pattern in "reserve-*", "spare*", "newest-*", "*checkpoint*":
             for file in list(data.rglob(pattern)):
                 file.unlink()
