@@ -575,7 +575,7 @@ static int take_into(struct taking *taking, json_t **claims)
 int backup_take(struct node *node, const struct backup_order *order,
                 struct backup_progress *progress, json_t **claims, struct backup_failure *failure)
 {
-    const uint32_t disk_alarms = ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE;
+    const uint32_t disk_alarms = ALARMS_OF_DISK;
     struct taking taking = {.node = node, .order = order, .failure = failure};
     int rc;
 

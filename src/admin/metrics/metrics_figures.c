@@ -63,7 +63,7 @@ static void read_node(const struct node *node, struct node_figures *out)
     out->started_s = node_date_s(node, node->started_s);
     out->uptime_s = node_uptime_s(node);
     out->memory_alarm = (alarms & ALARM_MEMORY) != 0;
-    out->disk_alarm = (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
+    out->disk_alarm = (alarms & ALARMS_OF_DISK) != 0;
     out->files_alarm = alarm_lacks_descriptors(node);
     out->set_aside = atomic_load(&node->set_aside_messages);
     out->unavailable_queues = trouble.unavailable;

@@ -97,7 +97,7 @@ json_t *node_alarm_rows(const struct request *request)
     uint32_t alarms = node_alarms(request->node);
     json_t *rows = json_array();
 
-    if (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE))
+    if (alarms & ALARMS_OF_DISK)
         add_alarm(request->program->node_name, rows, "disk");
     if (disk_watch_is_hung(request->node))
         add_alarm(request->program->node_name, rows, "disk_io");

@@ -56,7 +56,7 @@ static void advise_disk(const struct node *node, struct lines *out)
     uint64_t free_bytes = atomic_load(&node->disk_free_bytes);
     uint64_t limit = node_limits(node)->disk_free_bytes;
 
-    if (node_alarms(node) & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE))
+    if (node_alarms(node) & ALARMS_OF_DISK)
         lines_add(out,
                   "publishers are blocked because %llu MB of disk are free and disk_free_limit is "
                   "%llu MB: free some disk space",

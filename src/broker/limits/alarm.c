@@ -15,7 +15,6 @@
 
 /* How often blocked connections look whether they may go on. */
 #define BLOCK_LOOK_MS 20
-#define ALARMS_OF_DISK ((uint32_t)(ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE))
 
 /* Owner: the node. Thread: any. */
 struct node_alarm_counts {

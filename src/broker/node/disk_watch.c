@@ -88,7 +88,7 @@ static void look(struct disk_watch *watch)
 /* The two stores share a disk, so each gives back what it can when either lacks room. */
 static void tell_stores(const struct node *node)
 {
-    bool is_short = (node_alarms(node) & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
+    bool is_short = (node_alarms(node) & ALARMS_OF_DISK) != 0;
 
     if (node->log)
         log_set_short_of_room(node->log, is_short);

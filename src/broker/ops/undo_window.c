@@ -64,7 +64,7 @@ void undo_adapt_window(struct node *node)
     uint64_t before_s = window_of(node) / 1000;
     uint64_t after_s;
 
-    if (is_memory || (node_alarms(node) & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)))
+    if (is_memory || (node_alarms(node) & ALARMS_OF_DISK))
         halvings = HALVINGS_MAX;
     else
         halvings = is_disk_tight(node) ? MIN(halvings + 1, HALVINGS_MAX) : 0;

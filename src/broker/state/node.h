@@ -33,6 +33,8 @@ enum alarm {
     ALARM_SHARE = 1 << 6,
     ALARM_FAR_SHARE = 1 << 7,
 };
+/* The causes of this node's disk alarm. */
+#define ALARMS_OF_DISK ((uint32_t)(ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE))
 #define ALARMS_OF_VHOST ((uint32_t)(ALARM_SHARE | ALARM_FAR_SHARE))
 #define ALARM_COUNT 4U /* of this node's own */
 

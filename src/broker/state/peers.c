@@ -97,7 +97,7 @@ bool peer_has_disk_alarm(const struct node *node, uint32_t home)
     uint32_t number;
 
     if (home == node->home)
-        return (node_alarms(node) & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE)) != 0;
+        return (node_alarms(node) & ALARMS_OF_DISK) != 0;
     return find_number(node, home, &number) && atomic_load(&node->peers.has_disk_alarm[number]);
 }
 

@@ -73,7 +73,7 @@ double forecast_disk_alarm(const struct node *node)
 {
     uint64_t disk_free = atomic_load(&node->disk_free_bytes);
 
-    return time_left(node, ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE,
+    return time_left(node, ALARMS_OF_DISK,
                      disk_free - MIN(disk_free, node_limits(node)->disk_free_bytes),
                      -atomic_load(&growth_of(node)->disk_free));
 }

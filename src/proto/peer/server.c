@@ -399,8 +399,7 @@ static uint32_t state_of(const struct peer_server *server)
         dead_letters_are_behind(&server->session) || memories_are_behind(&server->session);
 
     return (alarms & ALARM_MEMORY ? PEER_LOW_MEMORY : 0U) |
-           (alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE) ? PEER_LOW_DISK : 0U) |
-           (is_behind ? PEER_IS_BEHIND : 0U);
+           (alarms & ALARMS_OF_DISK ? PEER_LOW_DISK : 0U) | (is_behind ? PEER_IS_BEHIND : 0U);
 }
 
 static void look_at(struct peer_server *server)

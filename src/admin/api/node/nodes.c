@@ -185,8 +185,7 @@ static void add_resources(const struct request *request, json_t *row)
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         row_add_number(request, row, numbers[i].column, numbers[i].value);
     row_add_flag(request, row, "mem_alarm", alarms & ALARM_MEMORY);
-    row_add_flag(request, row, "disk_free_alarm",
-                 alarms & (ALARM_DISK | ALARM_SPILL | ALARM_DISK_FREE));
+    row_add_flag(request, row, "disk_free_alarm", alarms & ALARMS_OF_DISK);
     row_add_word(request, row, "mem_calculation_strategy", "allocated");
 }
 
