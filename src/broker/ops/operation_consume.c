@@ -318,7 +318,8 @@ static const struct queue_record *find_moving_auto_delete(const struct subscript
     return record && record->auto_delete ? record : NULL;
 }
 
-/* A refusal means that the queue has other consumers, or no leader. The cancel succeeds either way. */
+/* The cancel has tried to delete its auto-delete queue if unused. The client gets cancel-ok even if that was refused, because the
+ * queue has other consumers or no leader. */
 static void on_unused_deleted(struct operation *operation, struct broker_shard *here)
 {
     operation_return(operation->context, here);

@@ -48,7 +48,8 @@ static uint32_t number_or(struct str table, struct str key, uint32_t otherwise)
                : otherwise;
 }
 
-/* What an exchange remembers may be on one disk for a while. A confirmed message may not, so delayed ones count no witness. */
+/* A witness stores no messages, so a majority that includes one may have a single disk. That is acceptable only for deduplication
+ * keys and recent histories. For all other queues, also that of a delayed exchange, this returns 0. */
 uint32_t replicas_count_witnesses(const struct node *node, struct str queue)
 {
     struct peer_facts facts;

@@ -139,7 +139,7 @@ struct node {
     _Atomic uint64_t
         shards_behind;          /* bit i: queues of shard i are behind with their dead letters */
     _Atomic uint32_t alarms;    /* enum alarm bits */
-    _Atomic bool has_full_link; /* much waits for the network; the link shard writes it */
+    _Atomic bool has_full_link; /* the output to some other node is over its limit */
     _Atomic bool has_failed;    /* the log: nothing is promised any more */
     _Atomic bool is_drained;    /* under maintenance: no clients */
     _Atomic bool ignores_disk;  /* an administrator's wish: the alarm stays as it is */

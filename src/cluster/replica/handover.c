@@ -132,7 +132,7 @@ static const struct group_member *find_successor_from(struct replica *replica, u
     return NULL;
 }
 
-/* In the order of an election. */
+/* Members are tried in the order in which they would stand for an election. */
 static const struct group_member *find_successor(struct replica *replica)
 {
     return find_successor_from(replica,

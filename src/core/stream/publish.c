@@ -171,7 +171,7 @@ static void track(struct stream_queue *stream, const struct tracked *tracked)
 
 /* ---- restores (restores.h) ---- */
 
-/* Returns NULL if no restore has added an entry. */
+/* Returns the last publishing id of a `restore --queue` that has appended to the stream, or NULL if there is none. */
 static struct tracked *find_restore(struct tracking *tracking)
 {
     LIST_FOR_EACH (link, &tracking->by_age[TRACKED_SEQUENCE]) {

@@ -116,7 +116,8 @@ enum rsp_code rsp_find(struct rsp_conn *conn, enum permission what, struct str s
 /* The same for a stream that must have a leader now, or be on a planned move to the next one. */
 enum rsp_code rsp_find_led(struct rsp_conn *conn, enum permission what, struct str stream,
                            struct queue_ref *leader);
-/* A planned move does not count: it is short, and requests and publishes wait for its end. */
+/* Must clients be told that the stream is not available? Not while its leader hands over to another replica: that is short, and
+ * requests and publishes wait for the new leader. */
 bool rsp_lacks_leader(const struct rsp_conn *conn, const struct queue_ref *leader);
 /* The head of an operation whose permission is checked already. `done` must call rsp_resume. */
 struct operation rsp_operation(struct rsp_conn *conn, operation_step done);

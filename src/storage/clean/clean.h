@@ -102,7 +102,7 @@ struct cleaner {
 
     bool is_tight;     /* the round began while the disk was short of room */
     bool has_given_up; /* the last round could not write */
-    uint64_t cost;     /* cost_before, at the newest checkpoint that could begin a round */
+    uint64_t cost; /* the old segments' sizes plus their written bytes; a useful round lowers it */
     uint64_t begun_cost;
     uint64_t begun_weight;
 

@@ -31,7 +31,7 @@ static void drop_in_chunk(struct lane *lane, uint64_t position, uint64_t end, st
     }
 }
 
-/* Another copy may have delivered what this one cannot read. */
+/* A quarantined message leaves the set when it is dropped, as after another replica has delivered it. */
 static void forget_dropped_set_aside(struct lane *lane)
 {
     struct positions *set = &lane->set_aside;

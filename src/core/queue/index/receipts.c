@@ -36,7 +36,8 @@ static struct sender_receipts *find_source(const struct receipts *receipts, uint
     return NULL;
 }
 
-/* No restore has the token 0. A receipt with it takes the place of the receipts of a restore. */
+/* Do these receipts record how far a `restore --queue` has come? Each run of that command has a token other than 0. A purge
+ * replaces its receipts by one with the token 0, so that the restore begins anew. */
 static bool is_of_restore(const struct sender_receipts *sender)
 {
     return sender_restores(sender->id) && sender->id.token != 0;

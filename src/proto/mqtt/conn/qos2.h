@@ -80,7 +80,8 @@ void mqtt_qos2_note_published(struct mqtt_conn *conn, uint16_t id);
 /* Store the state if it has changed. */
 void mqtt_qos2_commit(struct mqtt_conn *conn);
 
-/* The queues have answered a publish. `needs_retry`: it is refused, and the client is to send it again on a new connection. */
+/* Call this for each confirm or nack of the client's publishes. `needs_retry` is true for a nack that cannot be reported by a
+ * reason code. If QoS 2 messages are in flight, the connection is then closed, so that the client sends them again. */
 void mqtt_qos2_on_confirm(struct mqtt_conn *conn, bool needs_retry);
 /* PUBREL */
 void mqtt_qos2_on_release(struct mqtt_conn *conn, uint16_t id);
