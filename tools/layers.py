@@ -20,7 +20,7 @@ ORDERS = {
     "admin": "json request http totals views definitions metrics jobs api server",
     "admin/api": "access messaging node",
     "server": "settings config node cluster process",
-    "tools/ctl": "cli format client node queues eval table",
+    "tools/ctl": "cli format client node queues move eval table",
     "tools": "perf rabbitmqadmin ctl",
 }
 

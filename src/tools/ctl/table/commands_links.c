@@ -2,7 +2,7 @@
 /* The commands for shovels, federation and the move from another broker. */
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
-#include "tools/ctl/queues/import_from.h"
+#include "tools/ctl/move/import_from.h"
 
 #include <stdlib.h>
 

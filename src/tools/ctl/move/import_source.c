@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Only reads: nothing is changed at the old broker from here. */
-#include "tools/ctl/queues/import_source.h"
+#include "tools/ctl/move/import_source.h"
 
 #include "admin/json/json.h"
 #include "tools/ctl/client/ask.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The node's shovels move the messages; this only starts, watches and deletes them, so it may end at any time. */
-#include "tools/ctl/queues/import_from.h"
+#include "tools/ctl/move/import_from.h"
 
 #include "admin/json/json.h"
 #include "base/clock.h"
@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "core/compatibility.h"
 #include "tools/ctl/client/ask.h"
-#include "tools/ctl/queues/import_source.h"
+#include "tools/ctl/move/import_source.h"
 
 #include <stdio.h>
 #include <stdlib.h>
