@@ -294,9 +294,9 @@ class Oracle:
     else a fresh one is started on free ports and removed at the end. `listeners` are those beside AMQP; without them
     it gets the listeners and plugins that the wire tests expect of the target."""
 
-    LISTENERS = {"rabbitmq3": ["HTTP"], "rabbitmq4": ["HTTP", "METRICS", "MQTT", "STOMP", "WEB_STOMP", "STREAM"]}
-    PLUGINS_OF_4 = "shovel_management federation_management stream_management consistent_hash_exchange".split()
-    PLUGINS_OF_4 += "event_exchange jms_topic_exchange random_exchange recent_history_exchange sharding".split()
+    LISTENERS = ["HTTP", "METRICS", "MQTT", "STOMP", "WEB_STOMP", "STREAM"]
+    PLUGINS = "shovel_management federation_management stream_management consistent_hash_exchange".split()
+    PLUGINS += "event_exchange jms_topic_exchange random_exchange recent_history_exchange sharding".split()
 
     def __init__(self, target, listeners=None):
         self.script = rabbitmq_command(target)
@@ -305,9 +305,10 @@ class Oracle:
             self.port = int(os.environ["ORACLE_AMQP_PORT"])
             return
         self.directory = tempfile.mkdtemp(prefix="tokkimq-oracle-")
-        if listeners is None and target == "rabbitmq4":
-            os.environ.setdefault("ORACLE_PLUGINS", ",".join(f"rabbitmq_{name}" for name in self.PLUGINS_OF_4))
-        for name in "AMQP", "DIST", "EPMD", *(self.LISTENERS[target] if listeners is None else listeners):
+        if listeners is None:
+            plugins = self.PLUGINS + (["amqp1_0"] if target == "rabbitmq3" else [])
+            os.environ.setdefault("ORACLE_PLUGINS", ",".join(f"rabbitmq_{name}" for name in plugins))
+        for name in "AMQP", "DIST", "EPMD", *(self.LISTENERS if listeners is None else listeners):
             os.environ[f"ORACLE_{name}_PORT"] = str(free_port())
         os.environ["ORACLE_DIR"], os.environ["ORACLE_NODE"] = self.directory, f"t{os.getpid()}@localhost"
         self.port = int(os.environ["ORACLE_AMQP_PORT"])

@@ -30,13 +30,8 @@ def start_static(advanced_config):
     return broker
 
 
-def start_other(*plugins):
-    if TOKKI:
-        return start_ours()
-    rabbit = Oracle(TARGET)
-    if plugins and TARGET == "rabbitmq3":  # 4 starts with them
-        rabbit.enable(*plugins)
-    return rabbit
+def start_other():
+    return start_ours() if TOKKI else Oracle(TARGET)
 
 
 def ctl_command(broker, *words):

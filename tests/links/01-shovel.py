@@ -6,7 +6,7 @@ import itertools
 from harness import *
 from links import *
 
-ours, other = start_ours(), start_other("rabbitmq_shovel_management")
+ours, other = start_ours(), start_other()
 
 
 def ends():

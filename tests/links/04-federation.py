@@ -4,7 +4,7 @@
 from harness import *
 from links import *
 
-ours, other = start_ours(), start_other("rabbitmq_federation_management")
+ours, other = start_ours(), start_other()
 ctl(ours, "set_cluster_name", "ours")
 
 

@@ -6,7 +6,7 @@ import subprocess
 from harness import *
 from links import *
 
-ours, other = start_ours(), start_other("rabbitmq_federation_management")
+ours, other = start_ours(), start_other()
 cable = Cable(other.port)
 IMPORT = ["import-from", f"amqp://127.0.0.1:{cable.port}/", "--management", f"http://127.0.0.1:{other.http_port()}"]
 
