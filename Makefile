@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The front door: every task of a developer is one target here. Meson and tools/ do the work.
 .DEFAULT_GOAL := help
-.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-boundaries torture-cluster torture-tsan asan tsan test-clients differ differ-amqp differ-api differ-cli differ-auth bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
+.PHONY: help run cluster tls-try build install package-build deb dist rpm package-test test test-full test-steps test-upgrade torture torture-boundaries torture-cluster torture-tsan asan tsan test-clients differ differ-amqp differ-api differ-cli differ-auth differ-protocols bench bench-cluster bench-kill bench-backlog lint fuzz format cover install-deps clean
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -128,7 +128,7 @@ test-clients: build ## the client libraries of every language, operators' tools 
 	@tools/install-deps test clients
 	tests/run --bin $(BUILD)/release/tokkimq --suite clients-all $(ARGS)
 
-differ: differ-amqp $(if $(ARGS),,differ-api differ-cli differ-auth) ## the four comparisons below; with ARGS, only the first
+differ: differ-amqp $(if $(ARGS),,differ-api differ-cli differ-auth differ-protocols) ## the five comparisons below; with ARGS, only the first
 
 differ-amqp: build ## random programs on RabbitMQ and TokkiMQ, compared step by step; LEVEL=4.2 ARGS='routing --seeds 1-500'
 	@tools/rabbitmq $(if $(filter 4.2,$(LEVEL)),4,3) install
@@ -146,6 +146,11 @@ differ-auth: build ## what RabbitMQ 4.2 and TokkiMQ ask of HTTP, LDAP and OAuth 
 	@tools/install-deps test
 	@tools/rabbitmq 4 install
 	tests/differ/auth/run --bin $(BUILD)/release/tokkimq $(ARGS)
+
+differ-protocols: build ## random programs of the other protocols on RabbitMQ 3.13, 4.2 and TokkiMQ; ARGS='mqtt --seeds 1-20'
+	@tools/rabbitmq 3 install
+	@tools/rabbitmq 4 install
+	tests/differ/protocols/run --bin $(BUILD)/release/tokkimq $(ARGS)
 
 PEER_OPTIONS = $(foreach peer,$(PEERS),--peer $(peer))
 

@@ -134,7 +134,7 @@ def play(players, steps, report=lambda step, events: None):
     return done, None
 
 
-def shorten(players, steps, difference, seconds):
+def shorten(players, steps, difference, seconds, play=play):
     """Leaves steps out for as long as the same difference remains."""
     end, wanted = time.monotonic() + seconds, difference.signature()
     size = len(steps)

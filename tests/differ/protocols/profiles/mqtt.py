@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""MQTT 3.1, 3.1.1 and 5.0: sessions, subscriptions, properties, wills and retained messages.
+
+RabbitMQ has no QoS 2 and no shared subscriptions, so tests/mqtt compares those with Mosquitto."""
+import contextlib
+import itertools
+import socket
+
+import mqtt_wire as wire
+from observer import PROPERTIES, ObservedPlayer, some, weighted_program
+from program import RESTART, Known, Step
+
+TOPICS = ["a", "a/b", "a/b", "a/b/c", "b", "/a", "a/", "a//b", "a/ü", "a/b.c", "a/*"]
+FILTERS = [*TOPICS, "#", "a/#", "a/#", "+", "a/+", "+/b", "a.#", "a.*", "#/c", "a/b+", "a#"]
+KEYS = ["a", "a.b", "a.b", "a.b.c", "a.+1", "a.#", "a/b", ""]
+MESSAGE_PROPERTIES = {
+    "utf8": [0, 1],
+    "expiry": [3600],
+    "content_type": ["text/plain"],
+    "response_topic": ["a/b", "b"],
+    "correlation": [b"c1", b"\xff\0", b"c" * 300],
+    "user": [[("state", "asked")], [("b", "1"), ("a", "2")], [("x-own", "1")]],
+}
+
+KNOWN = [
+]
+
+
+def program(random, level, length):
+    numbers, online = itertools.count(), set()
+    versions = {name: random.choice([3, 4, 5, 5, 5]) for name in ("c1", "c2", "c3")}
+    retains = random.random() < 0.25
+
+    def message():
+        # RabbitMQ finds retained messages only by their exact topics.
+        retain = retains and random.random() < 0.4
+        payload = "" if random.random() < 0.1 else f"m{next(numbers)}"
+        return random.choice(TOPICS), payload, random.randrange(2), retain, some(random, MESSAGE_PROPERTIES, 0.25)
+
+    def connect(name):
+        online.add(name)
+        options = {"session_expiry": 3600} if random.random() < 0.6 else {}
+        options |= some(random, {"will": [message()], "receive_max": [2], "alias_max": [2]}, 0.2)
+        return [Step("connect", name, versions[name], clean=random.random() < 0.35, **options)]
+
+    def by_client(step, *arguments, **options):
+        name = random.choice(list(versions))
+        steps = [*([] if name in online else connect(name)), Step(step, name, *arguments, **options)]
+        if step in ("disconnect", "vanish"):
+            online.remove(name)
+        return steps
+
+    def topic_filter():
+        return random.choice(TOPICS[:-1] if retains else FILTERS)
+
+    def subscribe():
+        flags = random.choice([0, 0, wire.NO_LOCAL, wire.AS_PUBLISHED, wire.RETAINED_NEVER])
+        return by_client("subscribe", topic_filter(), random.randrange(2), flags, **some(random, {"ids": [[7]]}, 0.2))
+
+    def service_publishes():
+        props = some(random, PROPERTIES, 0.3)
+        return [Step("service_publishes", "amq.topic", random.choice(KEYS), f"m{next(numbers)}", props)]
+
+    makers = [
+        (10, subscribe),
+        (12, lambda: by_client("publish", *message())),
+        (4, service_publishes),
+        (2, lambda: [Step("service_answers", random.choice(KEYS))]),
+        (4, lambda: by_client("acknowledge")),
+        (2, lambda: by_client("unsubscribe", topic_filter())),
+        (3, lambda: by_client(random.choice(["disconnect", "vanish"]))),
+        (1, lambda: connect(random.choice(list(versions)))),
+        (0.3, lambda: [Step("permit", **{random.choice(["configure", "write", "read"]): "^$"})]),
+    ]
+    for step in weighted_program(random, length, makers):
+        if step is RESTART:
+            online.clear()
+        yield step
+
+
+class Device(wire.Client):
+    """A client that notes the end of its connection instead of raising an error."""
+
+    def __init__(self, port, version):
+        super().__init__(port, version)
+        self.is_closed, self.unacknowledged, self.aliases = False, [], {}
+
+    def ask(self, packet, answer):
+        """Sends the packet, and reads up to the answer, which stays in `kept`. With None it reads to the end."""
+        try:
+            self.write(packet)
+            while True:
+                self.kept.append(self.read())
+                if self.kept[-1].kind == answer:
+                    return
+        except ConnectionError:
+            self.is_closed = True
+
+    def describe(self, packet):
+        seen = {name: value for name, value in vars(packet).items() if name != "id"}
+        if packet.kind != wire.PUBLISH:
+            return "answers", seen
+        if packet.qos:
+            self.unacknowledged.append(packet.id)
+        if alias := packet.props.pop("alias", None):
+            seen["topic"] = self.aliases[alias] = packet.topic or self.aliases[alias]
+        if "expiry" in packet.props:
+            packet.props["expiry"] = round(packet.props["expiry"] / 3600)
+        if "user" in packet.props:
+            packet.props["user"] = dict(packet.props["user"])
+        return f"qos{packet.qos}", seen
+
+    def poll(self):
+        self.ask(wire.packet(wire.PINGREQ), wire.PINGRESP)
+        arrived, self.kept = self.kept, []
+        return [self.describe(packet) for packet in arrived if packet.kind != wire.PINGRESP]
+
+    def leave(self):
+        self.ask(wire.packet(wire.DISCONNECT), None)
+        self.drop()
+
+
+class Player(ObservedPlayer):
+    def connect(self, name, version, **options):
+        if name in self.clients:
+            self.clients[f"old {name}"] = self.clients[name]
+        client = self.clients[name] = Device(self.side.ports["MQTT"], version)
+        login = f"{self.vhost}:{self.user}", self.password
+        client.ask(client.connect_packet(name, login=login, **options), wire.CONNACK)
+
+    def disconnect(self, name):
+        if client := self.clients.pop(name, None):
+            client.leave()
+
+    def vanish(self, name):
+        if client := self.clients.pop(name, None):
+            with contextlib.suppress(OSError):
+                client.socket.shutdown(socket.SHUT_WR)
+                client.file.read()
+            client.drop()
+
+    def subscribe(self, name, topic_filter, qos, flags, **props):
+        if client := self.clients.get(name):
+            options = qos | flags if client.version == 5 else qos
+            client.ask(client.subscribe_packet({topic_filter: options}, **props), wire.SUBACK)
+
+    def unsubscribe(self, name, topic_filter):
+        if client := self.clients.get(name):
+            body = wire.u16(next(client.ids)) + client.props({}) + wire.binary(topic_filter)
+            client.ask(wire.packet(wire.UNSUBSCRIBE, body, 2), wire.UNSUBACK)
+
+    def publish(self, name, topic, payload, qos, retain, props):
+        if client := self.clients.get(name):
+            packet = client.publish_packet(topic, payload, qos, next(client.ids), retain, **props)
+            client.ask(packet + wire.packet(wire.PINGREQ) * (qos == 0), wire.PUBACK if qos else wire.PINGRESP)
+
+    def acknowledge(self, name):
+        client = self.clients.get(name)
+        while client and client.unacknowledged:
+            client.ack(wire.PUBACK, client.unacknowledged.pop(0))
