@@ -5,6 +5,8 @@
 #include "base/err.h"
 #include "core/table.h"
 
+#define HIDDEN_MARK UINT32_MAX
+
 /* Absent values are written too, instead of clearing `*out` first: gcc clears 200 bytes
  * with `rep stos`, which alone takes 10 ns. */
 static inline struct str shortstr_if(struct cursor *in, unsigned present)
@@ -31,6 +33,18 @@ HOT static inline void read_values(struct cursor *in, unsigned flags, struct con
     out->cluster_id = shortstr_if(in, flags & CONTENT_HAS_CLUSTER_ID);
 }
 
+static int read_private_parts(struct cursor in, struct content_props *out)
+{
+    if (cursor_left(&in) >= sizeof(uint32_t) && load_u32(in.pos) == HIDDEN_MARK) {
+        (void)cursor_u32(&in);
+        out->hidden = cursor_longstr(&in);
+        if (out->hidden.len == 0 || table_validate(out->hidden) != 0)
+            return ERR_CORRUPT;
+    }
+    out->origin = cursor_str(&in, cursor_left(&in));
+    return in.failed ? ERR_CORRUPT : 0;
+}
+
 HOT int content_props_parse(struct str flags_and_values, struct content_props *out)
 {
     struct cursor in = cursor_of_str(flags_and_values);
@@ -38,9 +52,8 @@ HOT int content_props_parse(struct str flags_and_values, struct content_props *o
 
     out->flags = flags & CONTENT_HAS_ALL;
     read_values(&in, out->flags, out);
-    out->origin =
-        flags & CONTENT_HAS_ORIGIN ? cursor_str(&in, cursor_left(&in)) : (struct str){NULL, 0};
-    if (!cursor_is_done(&in))
+    out->origin = out->hidden = (struct str){NULL, 0};
+    if (!cursor_is_done(&in) && (!(flags & CONTENT_HAS_ORIGIN) || read_private_parts(in, out) != 0))
         return ERR_CORRUPT;
     return out->headers.len ? table_validate(out->headers) : 0;
 }
@@ -61,7 +74,8 @@ void content_props_write(struct writer *w, const struct content_props *props)
 {
     unsigned flags = props->flags & CONTENT_HAS_ALL;
 
-    writer_u16(w, (uint16_t)(props->origin.len > 0 ? flags | CONTENT_HAS_ORIGIN : flags));
+    writer_u16(w,
+               (uint16_t)(content_has_private_parts(props) ? flags | CONTENT_HAS_ORIGIN : flags));
     if (flags & CONTENT_HAS_CONTENT_TYPE)
         writer_shortstr(w, props->content_type);
     if (flags & CONTENT_HAS_CONTENT_ENCODING)
@@ -90,5 +104,9 @@ void content_props_write(struct writer *w, const struct content_props *props)
         writer_shortstr(w, props->app_id);
     if (flags & CONTENT_HAS_CLUSTER_ID)
         writer_shortstr(w, props->cluster_id);
+    if (props->hidden.len > 0) {
+        writer_u32(w, HIDDEN_MARK);
+        writer_longstr(w, props->hidden);
+    }
     writer_str(w, props->origin);
 }

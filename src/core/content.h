@@ -23,8 +23,16 @@ enum content_has {
     CONTENT_HAS_CLUSTER_ID = 1 << 2,
 };
 #define CONTENT_HAS_ALL 0xFFFC
-/* An unused bit of the encoded flags: an origin may follow the values. Never in content_props.flags. */
+/* An unused bit of the encoded flags, never in content_props.flags. It allows two optional parts behind the values, which
+ * clients can neither see nor set:
+ *
+ *     0xFFFFFFFF, hidden headers longstr | origin
+ *
+ * An origin begins with a length, which is never that large. */
 #define CONTENT_HAS_ORIGIN 0x0002
+
+/* What hidden headers take beside their entries. */
+#define CONTENT_HIDDEN_OVERHEAD 8U
 
 #define CONTENT_TRANSIENT 1
 #define CONTENT_PERSISTENT 2
@@ -48,6 +56,8 @@ struct content_props {
     struct str app_id;
     struct str cluster_id;
     struct str origin; /* what a publisher of AMQP 1.0 sent around the body (amqp10/README.md) */
+    /* Table entries for the broker's own use. They need storage format 9 and peer protocol 9. */
+    struct str hidden;
 };
 
 /* Read a content header's bytes from the property flags on: one pass, no allocation, headers
@@ -60,8 +70,14 @@ MUST_CHECK int content_props_parse(struct str flags_and_values, struct content_p
  * short string is above 255 bytes. */
 void content_props_write(struct writer *w, const struct content_props *props);
 
-/* How many bytes at the end of `flags_and_values` are the origin. */
+/* How many bytes at the end of `flags_and_values` are hidden headers and the origin. */
 size_t content_origin_len(struct str flags_and_values);
+
+/* Properties for which this is true must not be accepted from outside. */
+static inline bool content_has_private_parts(const struct content_props *props)
+{
+    return props->origin.len + props->hidden.len > 0;
+}
 
 static inline bool content_is_persistent(const struct content_props *props)
 {

@@ -276,7 +276,8 @@ void amqp10_write_annotations(struct writer *w, const struct amqp10_outgoing *ou
     }
     if (outgoing->purpose == AMQP10_TO_STORE && !is_exact(props)) {
         amqp10_put_symbol(w, ANNOTATION_EXACT);
-        amqp10_put_binary(w, str_of(properties.data, properties.len - props->origin.len));
+        amqp10_put_binary(w,
+                          str_of(properties.data, properties.len - content_origin_len(properties)));
         count += 2;
     }
     amqp10_end(w, mark, count);

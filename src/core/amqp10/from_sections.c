@@ -216,7 +216,7 @@ static bool read_exact(struct conversion *c)
     struct table_iter iter;
     struct str name;
 
-    if (content_props_parse(c->exact, &props) != 0 || props.origin.len > 0)
+    if (content_props_parse(c->exact, &props) != 0 || content_has_private_parts(&props))
         return false;
     c->props = props;
     c->headers.pos = c->headers.start;

@@ -142,7 +142,7 @@ bool publish_checked(struct amqp_channel *channel, struct message *message, bool
         wait_or_refuse(channel, message, intake, verdict, &refusal);
         return false;
     }
-    if (UNLIKELY(intake->publication.props.origin.len > 0)) {
+    if (UNLIKELY(content_has_private_parts(&intake->publication.props))) {
         refuse_origin(channel, message);
         return false;
     }

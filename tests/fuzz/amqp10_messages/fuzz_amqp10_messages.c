@@ -70,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         apply_filters(&sections);
     }
     apply_filters(&(struct amqp10_sections){.body = input});
-    if (content_props_parse(input, &props) == 0 && props.origin.len == 0)
+    if (content_props_parse(input, &props) == 0 && !content_has_private_parts(&props))
         to_sections(input, NULL, AMQP10_TO_STORE);
     if (amqp10_address_parse(input, &address))
         BUG_ON(!str_is_utf8(address.key) || address.key.len > UINT8_MAX, "a bad key was taken");
