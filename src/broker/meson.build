@@ -140,6 +140,7 @@ sources += files(
   'session/ledger.c',
   'session/mail.c',
   'session/message_sizes.c',
+  'session/outbox.c',
   'session/overflow.c',
   'session/places.c',
   'session/publication.c',

@@ -24,7 +24,7 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
  * the broker has recorded since. These are the first entries, and the image of a dead letter has their number. It is 0
  * for every other image, and UINT32_MAX when all entries are meant. */
 uint32_t image_own_deaths(const struct message *message);
-/* `message` must come straight from image_readdress. */
+/* `message` must come straight from image_readdress or image_new. */
 void image_set_own_deaths(struct message *message, uint32_t count);
 
 /* A new message with these names and properties (flags and values), and without its body: `message->block` has one

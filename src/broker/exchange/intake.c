@@ -60,6 +60,16 @@ static int read_message(const struct session *session, struct intake *intake,
     return rc;
 }
 
+static int ask_router(struct session *session, struct intake *intake)
+{
+    struct route_result *route = &session->broker->route;
+
+    intake->router->route(intake->router, &intake->publication, route);
+    session_set_route(session, session->vhost, route->queues, route->count);
+    intake->result = (struct publish_result){.targets = route->count, .only_shard = UINT16_MAX};
+    return 0;
+}
+
 /* A job was authorized for its queue when it began. A link needs the permission for the default exchange. */
 static COLD int route_to_queue(struct session *session, struct intake *intake,
                                struct refusal *refusal)
@@ -67,13 +77,15 @@ static COLD int route_to_queue(struct session *session, struct intake *intake,
     struct publication *publication = &intake->publication;
     const struct queue_record *queue;
 
+    if (intake->origin == ORIGIN_LINK && intake->only_queue.len == 0)
+        return ask_router(session, intake);
     publication->exchange = STR("");
     publication->routing_key = intake->only_queue;
     publication->has_copies = false;
     publication->has_replies = false;
-    if (!origins[intake->origin].is_stored)
-        return session_route(session, publication, &intake->result, refusal);
     queue = view_find_queue(broker_route_view(session->broker, session->vhost), intake->only_queue);
+    if (queue && !origins[intake->origin].is_stored)
+        return session_route(session, publication, &intake->result, refusal);
     session_set_route(session, session->vhost, queue ? &queue->ref : NULL, queue != NULL);
     intake->result = (struct publish_result){.is_unroutable = intake->mandatory && !queue,
                                              .targets = queue != NULL,

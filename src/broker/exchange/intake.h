@@ -23,12 +23,19 @@ enum publish_origin {
     ORIGIN_JOB, /* an operator moves, copies or restores it */
 };
 
+/* A router finds the queues for a message that another broker has admitted and routed in part. */
+struct intake_router {
+    void (*route)(const struct intake_router *router, const struct publication *publication,
+                  struct route_result *out);
+};
+
 /* Owner: the caller, on its stack. */
 struct intake {
     /* The caller sets these. */
     enum publish_origin origin;
     bool mandatory;
     struct str only_queue; /* with data: this queue gets the message, whatever its address says */
+    const struct intake_router *router; /* intake_set_router */
 
     /* intake_check fills these. */
     struct publication publication;
@@ -42,6 +49,13 @@ static inline void intake_init(struct intake *intake, enum publish_origin origin
     intake->origin = origin;
     intake->mandatory = mandatory;
     intake->only_queue.data = NULL;
+}
+
+/* No queue has the empty name. It stands for the router, so that other messages need no second test. */
+static inline void intake_set_router(struct intake *intake, const struct intake_router *router)
+{
+    intake->only_queue = STR("");
+    intake->router = router;
 }
 
 enum intake_verdict {

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/policy/arguments.h"
 #include "broker/session/deliver.h"
+#include "broker/session/outbox.h"
 #include "core/queue/index/holds.h"
 #include "core/table.h"
 
@@ -272,6 +273,8 @@ static bool route_within_limit(struct broker_shard *here, const struct vhost_vie
     struct route_result *out = &here->route;
 
     route(view, exchange, input, out);
+    if (UNLIKELY(view->has_outbox))
+        outbox_divert(view, exchange, input, out);
     here->work += out->steps / ROUTE_STEPS_PER_WORK;
     if (LIKELY(!route_gave_up(out)))
         return true;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/ops/publish_branches.h"
 #include "broker/session/access.h"
+#include "broker/session/outbox.h"
 #include "broker/session/session.h"
 #include "core/table.h"
 
@@ -18,7 +19,7 @@ static bool default_is_current(const struct route_cache *cache, const struct vho
 {
     const struct queue_record *queue = view_find_queue(view, cached_key(cache));
     return queue ? cache->count == 1 && queue_ref_equals(queue->ref, cache->targets[0])
-                 : cache->generation == 0;
+                 : cache->generation == 0 && !view->has_outbox;
 }
 
 static bool exchange_is_current(const struct route_cache *cache, const struct vhost_view *view)
@@ -234,6 +235,8 @@ static int compute(struct session *session, const struct publication *publicatio
     if (find_exchange(session, publication, view, &exchange, refusal) != 0 ||
         find_queues(session, view, exchange, publication, refusal) != 0)
         return ERR_REFUSED;
+    if (UNLIKELY(view->has_outbox))
+        outbox_take_unroutable(view, publication, out);
     broker->work += work_of_bindings(exchange);
     set_targets(cache, out->queues, out->count);
     if (UNLIKELY(view->replicated.count > 0))

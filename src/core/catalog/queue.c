@@ -88,6 +88,7 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
     };
     hamt_put(&view->queues, &catalog->edit, &queue->item);
     view->hidden_queues += queue->is_hidden;
+    view->has_outbox |= str_equals(queue->name, STR(OUTBOX_QUEUE));
     view->definition_bytes += DEFINITION_BYTES + queue->name.len + queue->arguments.len;
     view->mark_limit = vhost->marks->next;
     return queue;
@@ -113,6 +114,7 @@ static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct ha
         (struct queue_record *)hamt_remove(&view->queues, &catalog->edit, name.hash, name.key);
     BUG_ON(!queue || queue->bindings_to.count, "queue to remove is missing or bound");
     view->hidden_queues -= queue->is_hidden;
+    view->has_outbox &= !str_equals(queue->name, STR(OUTBOX_QUEUE));
     view->definition_bytes -= DEFINITION_BYTES + queue->name.len + queue->arguments.len;
     replicated_remove(catalog, view, queue->ref.incarnation);
     if (!queue->is_ephemeral)

@@ -39,11 +39,15 @@ struct queue_record {
 /* What a queue, an exchange, a binding or a setting is taken to cost beside its names and arguments. */
 #define DEFINITION_BYTES 256U
 
+/* During a migration, this queue holds messages for the other broker (broker/session/outbox.h). */
+#define OUTBOX_QUEUE "amq.migration.outbox"
+
 /* All of one vhost at one moment. */
 struct vhost_view {
     uint64_t version;             /* rises with each commit that changed this vhost */
     uint64_t hash_seed;           /* of names and keys in all maps below */
     bool deleted;                 /* the vhost is gone; the maps are empty */
+    bool has_outbox;              /* OUTBOX_QUEUE exists */
     uint32_t mark_limit;          /* every mark is below */
     struct hamt exchanges;        /* struct exchange by name */
     struct hamt queues;           /* struct queue_record by name */

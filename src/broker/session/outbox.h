@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Routing during a migration: which messages the other broker must route. */
+#ifndef TOKKI_BROKER_SESSION_OUTBOX_H
+#define TOKKI_BROKER_SESSION_OUTBOX_H
+
+#include "core/routing/route.h"
+#include "core/routing/view.h"
+
+struct publication;
+
+/* A vhost's forwarding (links/run/forwarding.h) is the shovel parameter of this name. It binds
+ * OUTBOX_QUEUE as the other broker's subscribers are bound, and sends that queue's messages over. */
+#define MIGRATION_NAME "tokkimq.migration"
+/* The binding keys of these two direct exchanges are lists of names, which all nodes need. */
+#define OUTBOX_REMOTE_QUEUES MIGRATION_NAME ".queues"       /* Only the other broker has them. */
+#define OUTBOX_COMMON_EXCHANGES MIGRATION_NAME ".exchanges" /* Both brokers route them alike. */
+
+/* Returns the definition of the vhost's forwarding, which is empty if there is none. */
+struct str outbox_parameter(const struct vhost_view *view);
+
+/* If `route` includes the outbox, this leaves either only the outbox or only the other queues.
+ * One broker routes each message, so no queue gets it twice. */
+void outbox_divert(const struct vhost_view *view, const struct exchange *exchange,
+                   const struct route_input *input, struct route_result *route);
+
+/* Routes a message to the outbox if the default exchange has found no queue for it. A mandatory
+ * message stays unroutable unless its recipient is known to be at the other broker. */
+void outbox_take_unroutable(const struct vhost_view *view, const struct publication *publication,
+                            struct route_result *out);
+
+#endif
