@@ -30,6 +30,7 @@ struct address {
     bool
         has_command_channel; /* set by the bridge: a second channel, for exchanges and their bindings */
     bool acts_for_author; /* set by the bridge: the URI names no user, but `uri.user` counts */
+    uint64_t sharing_key; /* Ends of a shard with the same key share connections, unless it is 0. */
     char ca_file[URI_PART_MAX + 1];
     char certificate_file[URI_PART_MAX + 1];
     char key_file[URI_PART_MAX + 1];

@@ -73,6 +73,7 @@ void amqp_client_tune(struct amqp_client *client, const struct amqp_connection_t
     };
 
     client->frame_max = reply.frame_max;
+    address->channel_max = reply.channel_max;
     address->heartbeat_s = reply.heartbeat;
     address->has_command_channel &= reply.channel_max != 1;
     amqp_client_send(client, 0, AMQP_CONNECTION_TUNE_OK, &reply);

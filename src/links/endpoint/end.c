@@ -198,6 +198,12 @@ void end_ensure(struct end *end, uint32_t method, const void *args, end_replied 
     add_request(end, method, args, then, REQUEST_PASSIVE_FIRST);
 }
 
+void end_count(struct end *end, struct str queue, end_replied *then)
+{
+    end_ask(end, AMQP_QUEUE_DECLARE, &(struct amqp_queue_declare){.queue = queue, .passive = true},
+            then);
+}
+
 void end_then(struct end *end, end_replied *then)
 {
     add_request(end, NO_METHOD, NULL, then, REQUEST_MUST_WORK);

@@ -15,6 +15,7 @@
 
 struct address;
 struct end;
+struct intake_router;
 
 /* A message of a stream, by which a shovel knows that stream again (run/stream_offset.h). */
 struct stream_mark {
@@ -25,8 +26,11 @@ struct stream_mark {
 /* A message on its way over a bridge. All of it is borrowed for one call. */
 struct parcel {
     struct message_draft message;
-    struct stream_mark mark; /* set by a shovel */
+    struct stream_mark mark;            /* set by a shovel */
+    const struct intake_router *router; /* If set, it finds the queues of a local destination. */
     bool is_redelivered;
+    bool keeps_deaths; /* A local destination continues the counts in x-death. */
+    bool needs_amqp10; /* AMQP 0-9-1 cannot carry all of its fields. */
     bool is_mandatory; /* the destination fails if no queue takes it */
     struct str
         queue; /* not empty, for a local destination: only this queue gets it, whatever its address says */
@@ -38,6 +42,7 @@ struct end_reply {
     struct str text;
     struct str queue; /* of queue.declare, like the count */
     uint32_t message_count;
+    uint32_t consumer_count;
 };
 typedef void end_replied(void *context, const struct end_reply *reply);
 
@@ -73,7 +78,9 @@ struct end_ops {
 struct end_site {
     struct broker_shard *broker;
     const struct link_settings *settings;
-    struct workers *http_workers; /* NULL until the first HTTP end */
+    struct workers *http_workers;   /* NULL until the first HTTP end */
+    struct list local_connections;  /* those that further ends may share */
+    struct list remote_connections; /* the same, to other brokers */
     uint32_t outside_ends; /* with a socket or a thread: the node waits for them before it stops */
 };
 
@@ -103,6 +110,7 @@ struct end {
     /* Known from the first reply on. */
     char cluster_name[CLUSTER_NAME_MAX + 1];
     char vhost[256];
+    bool stores_amqp10; /* The other broker keeps messages of AMQP 1.0 in their own format. */
 };
 
 /* ---- for the owner ---- */
@@ -120,6 +128,9 @@ MUST_CHECK struct end *end_open_http(const struct end_owner *owner, struct str v
                                      struct str url, struct str definition,
                                      char why[END_ERROR_MAX]);
 
+/* Returns the threads for HTTP requests, or NULL if none can start. */
+struct workers *end_site_http_workers(struct end_site *site);
+
 /* Requests are AMQP 0-9-1 methods, whatever the end speaks. They are copied and run one after the other. `then` may be
  * NULL, and may run before this returns. A refusal fails the end. */
 void end_ask(struct end *end, uint32_t method, const void *args, end_replied *then);
@@ -127,6 +138,8 @@ void end_ask(struct end *end, uint32_t method, const void *args, end_replied *th
 void end_try(struct end *end, uint32_t method, const void *args, end_replied *then);
 /* Declare a queue or an exchange, unless one of this name exists, with whatever arguments. As early as end_try. */
 void end_ensure(struct end *end, uint32_t method, const void *args, end_replied *then);
+/* Ask for the numbers of ready messages and of consumers of a queue, which must exist. */
+void end_count(struct end *end, struct str queue, end_replied *then);
 /* Call `then` when the end is open and all earlier requests are done. */
 void end_then(struct end *end, end_replied *then);
 

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
+#include "links/endpoint/amqp10_fields.h"
 
 /* Our brokers and RabbitMQ say in annotations how a message was published. */
 static struct str annotated_name(const struct amqp10_sections *sections, struct str key)
@@ -16,15 +17,18 @@ static struct str annotated_name(const struct amqp10_sections *sections, struct 
 
 static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sections)
 {
-    size_t room = amqp10_properties_max(sections, STR(""));
+    struct str deaths = amqp10_fields_deaths(sections);
+    size_t room = amqp10_properties_max(sections, deaths);
     struct writer w = writer_of(mem_alloc(room), room);
     struct parcel parcel = {
         .message.exchange = annotated_name(sections, STR("x-exchange")),
         .message.routing_key = annotated_name(sections, STR("x-routing-key")),
         .message.body = sections->body,
+        .needs_amqp10 = amqp10_fields_need_protocol(sections),
     };
 
-    amqp10_write_properties(&w, sections, STR(""));
+    amqp10_write_properties(&w, sections, deaths);
+    str_free(deaths);
     parcel.message.properties = writer_text(&w);
     if (w.failed)
         end_set_stuck(&self->end, "the properties of a message are too large");

@@ -226,16 +226,24 @@ static void read_definition(struct http_end *self, struct str url, struct str de
     self->settings.stops = &self->stops;
 }
 
+struct workers *end_site_http_workers(struct end_site *site)
+{
+    const struct workers_limits limits = {.most = WORKERS_MAX, .share = WORKERS_OF_VHOST_MAX};
+
+    if (!site->http_workers)
+        site->http_workers = workers_new(limits);
+    return site->http_workers;
+}
+
 struct end *end_open_http(const struct end_owner *owner, struct str vhost, struct str url,
                           struct str definition, char why[END_ERROR_MAX])
 {
     static const struct end_ops ops = {
         .request = http_request, .publish = http_publish, .close = http_close};
-    const struct workers_limits limits = {.most = WORKERS_MAX, .share = WORKERS_OF_VHOST_MAX};
     struct end_site *site = owner->site;
     struct http_end *self;
 
-    if (!site->http_workers && !(site->http_workers = workers_new(limits))) {
+    if (!end_site_http_workers(site)) {
         snprintf(why, END_ERROR_MAX, "cannot start a thread");
         return NULL;
     }

@@ -27,6 +27,7 @@
 
 /* Unless frame_max lets clients send more. In a loop of shovels x-shovelled grows with each round. */
 #define PROPERTIES_MAX (256U * 1024U)
+#define SHARING_ENDS_MAX 10000U
 
 struct arrived {
     struct message message;
@@ -38,9 +39,14 @@ static struct local_end *of_session(struct session *session)
     return CONTAINER_OF(session, struct local_end, session);
 }
 
-static struct local_end *of_connection(struct connection *connection)
+static struct local_connection *of_connection(struct connection *connection)
 {
-    return CONTAINER_OF(connection, struct local_end, connection);
+    return CONTAINER_OF(connection, struct local_connection, connection);
+}
+
+static struct local_end *of_link(struct list *link)
+{
+    return CONTAINER_OF(link, struct local_end, link);
 }
 
 static void release(struct local_end *self, const struct message *message)
@@ -96,6 +102,7 @@ static void hand_over(struct local_end *self, const struct message *message, uin
         .message.properties = message_properties(message),
         .message.body = whole_body(message, &copy),
         .is_redelivered = message->flags & MESSAGE_REDELIVERED,
+        .needs_amqp10 = content_origin_len(message_properties(message)) > 0,
     };
 
     self->end.owner.events->delivered(self->end.owner.context, &parcel, tag);
@@ -112,7 +119,7 @@ static void take_arrived(struct local_end *self)
             hand_over(self, &first.message, first.tag);
         release(self, &first.message);
     }
-    connection_note_traffic(self->session.broker, &self->connection);
+    connection_note_traffic(self->session.broker, self->connection);
     session_set_gate(&self->session, GATE_OUTPUT_FULL, self->end.is_paused || self->end.is_closed);
 }
 
@@ -122,7 +129,7 @@ static void local_settle(struct end *end, uint64_t tag, bool multiple, enum queu
     int rc = session_settle(&self->session, tag, multiple, how);
 
     BUG_ON(rc != 0, "a bridge settles the unknown tag %llu", (unsigned long long)tag);
-    connection_note_traffic(self->session.broker, &self->connection);
+    connection_note_traffic(self->session.broker, self->connection);
 }
 
 static void local_pause(struct end *end)
@@ -144,9 +151,9 @@ static void on_timed_out(struct session *session, uint64_t timeout_ms)
 
 /* ---- publishing ---- */
 
-static void update_flow(struct connection *connection)
+static void update_flow(struct local_end *self)
 {
-    struct local_end *self = of_connection(connection);
+    struct connection *connection = self->connection;
     struct broker_shard *broker = self->session.broker;
 
     if (self->end.is_closed)
@@ -160,14 +167,22 @@ static void update_flow(struct connection *connection)
         alarm_watch(broker, &self->watcher);
 }
 
+static void on_unblocked(struct connection *connection)
+{
+    LIST_FOR_EACH (link, &of_connection(connection)->ends)
+        if (of_link(link)->is_publishing)
+            update_flow(of_link(link));
+}
+
 static void on_alarm(struct alarm_watcher *watcher)
 {
-    update_flow(&CONTAINER_OF(watcher, struct local_end, watcher)->connection);
+    update_flow(CONTAINER_OF(watcher, struct local_end, watcher));
 }
 
 static void local_begin_publishing(struct end *end)
 {
-    update_flow(&local_end_of(end)->connection);
+    local_end_of(end)->is_publishing = true;
+    update_flow(local_end_of(end));
 }
 
 static int admit(struct session *session, const struct parcel *parcel, struct message *message,
@@ -176,6 +191,8 @@ static int admit(struct session *session, const struct parcel *parcel, struct me
     intake_init(intake, ORIGIN_LINK, parcel->is_mandatory);
     if (parcel->queue.len > 0)
         intake->only_queue = parcel->queue;
+    if (parcel->router)
+        intake_set_router(intake, parcel->router);
     if (intake_check(session, intake, message, refusal) != INTAKE_ADMITTED)
         return ERR_REFUSED;
     return intake->result.is_unroutable
@@ -214,10 +231,13 @@ static void local_publish(struct end *end, const struct parcel *parcel)
         release(self, &message);
         end_fail(end, "%s - %s", amqp_reply_name(refusal.code), refusal.text);
     } else {
+        if (parcel->keeps_deaths &&
+            table_find(intake.publication.props.headers, STR("x-death"), &(struct table_value){0}))
+            image_set_own_deaths(&message, UINT32_MAX);
         (void)intake_publish(session, &intake, &message);
     }
-    connection_note_traffic(session->broker, &self->connection);
-    update_flow(&self->connection);
+    connection_note_traffic(session->broker, self->connection);
+    update_flow(self);
 }
 
 static void on_confirm(struct session *session, uint64_t tag, enum confirm_answer answer)
@@ -228,15 +248,20 @@ static void on_confirm(struct session *session, uint64_t tag, enum confirm_answe
 
 /* ---- the close: the operation under way, the session, exclusive queues ---- */
 
-static void free_end(struct local_end *self, struct broker_shard *broker)
+static void free_connection(struct local_connection *local, struct broker_shard *broker)
 {
-    broker_remove_connection(broker, &self->connection);
+    broker_remove_connection(broker, &local->connection);
+    identity_fini(&local->connection.identity);
+    str_free(local->properties);
+    mem_free(local);
+}
+
+static void free_end(struct local_end *self)
+{
     list_remove(&self->watcher.link);
     catalog_watch_stop(&self->permissions);
     end_fini(&self->end);
-    mem_free((void *)(uintptr_t)self->properties.data);
     mem_free(self->arrived.items);
-    identity_fini(&self->connection.identity);
     mem_free(self);
 }
 
@@ -244,8 +269,9 @@ static void on_queues_deleted(struct operation *operation, struct broker_shard *
 {
     struct local_end *self = operation->context;
 
-    event_connection_closed(here, &self->connection);
-    free_end(self, here);
+    event_connection_closed(here, self->connection);
+    free_connection(of_connection(self->connection), here);
+    free_end(self);
 }
 
 static void on_session_closed(struct broker_shard *here, void *context)
@@ -253,10 +279,16 @@ static void on_session_closed(struct broker_shard *here, void *context)
     struct local_end *self = context;
     const struct exclusive_queues_delete request = {
         .operation = {.done = on_queues_deleted, .context = self},
-        .vhost = self->connection.vhost,
-        .connection = &self->connection,
+        .vhost = self->connection->vhost,
+        .connection = self->connection,
     };
 
+    list_remove(&self->link);
+    if (!list_is_empty(&of_connection(self->connection)->ends)) {
+        free_end(self);
+        return;
+    }
+    list_remove(&of_connection(self->connection)->link);
     exclusive_queues_delete_start(here, &request);
 }
 
@@ -288,10 +320,13 @@ static void local_close(struct end *end)
 
 static bool on_forced_close(struct connection *connection, const char *reason)
 {
-    struct end *end = &of_connection(connection)->end;
-    bool was_open = !end->is_closed;
+    bool was_open = false;
 
-    end_fail(end, "CONNECTION_FORCED - %s", reason);
+    list_remove(&of_connection(connection)->link);
+    LIST_FOR_EACH (link, &of_connection(connection)->ends) {
+        was_open |= !of_link(link)->end.is_closed;
+        end_fail(&of_link(link)->end, "CONNECTION_FORCED - %s", reason);
+    }
     return was_open;
 }
 
@@ -305,24 +340,29 @@ static void describe_connection(const struct connection *connection,
 {
     static const struct sockaddr_storage no_peer;
     static const struct stream no_stream = {.fd = -1};
-    const struct local_end *self = CONTAINER_OF(connection, const struct local_end, connection);
+    const struct local_connection *self =
+        CONTAINER_OF(connection, const struct local_connection, connection);
+    bool is_blocked = false;
 
+    LIST_FOR_EACH (link, &self->ends)
+        is_blocked |= of_link(link)->end.is_blocked;
     *out = (struct connection_description){
         .protocol = "Direct 0-9-1",
-        .state = self->end.is_blocked ? "blocked" : "running",
+        .state = is_blocked ? "blocked" : "running",
         .peer = &no_peer,
         .stream = &no_stream,
         .direct_id = connection->id,
         .client_properties = self->properties,
         .channels = connection->session_count,
-        .memory_bytes = sizeof *self,
+        .memory_bytes = sizeof *self + connection->session_count * sizeof(struct local_end),
     };
 }
 
 static void describe_session(const struct session *session, struct session_description *out)
 {
-    (void)session;
-    *out = (struct session_description){.number = 1};
+    const struct local_end *self = CONTAINER_OF(session, const struct local_end, session);
+
+    *out = (struct session_description){.number = self->channel_number};
 }
 
 static struct str properties_new(struct str title)
@@ -342,12 +382,12 @@ static void on_catalog_change(struct catalog_watch *watch)
 
     if (self->end.is_closed)
         return;
-    if (auth_may_enter(&self->connection.identity, self->session.vhost) != 0)
-        (void)on_forced_close(&self->connection, "its user has no permissions in the vhost");
+    if (auth_may_enter(&self->connection->identity, self->session.vhost) != 0)
+        (void)on_forced_close(self->connection, "its user has no permissions in the vhost");
     else if (queue.len > 0 &&
              check_permission(session_requester(&self->session), self->session.vhost,
                               PERMISSION_READ, "queue", queue, &refusal) != 0)
-        (void)on_forced_close(&self->connection, refusal.text);
+        (void)on_forced_close(self->connection, refusal.text);
 }
 
 /* A link whose URI names a user may set another user's user-id only if that user may. */
@@ -372,7 +412,7 @@ static int enter(struct connection *connection, struct broker_shard *broker,
 {
     static const struct connection_events events = {.stop = on_stop,
                                                     .close = on_forced_close,
-                                                    .unblock = update_flow,
+                                                    .unblock = on_unblocked,
                                                     .describe = describe_connection};
     const struct uri *uri = &address->uri;
     bool is_user = uri->has_user || address->acts_for_author;
@@ -384,6 +424,46 @@ static int enter(struct connection *connection, struct broker_shard *broker,
     identity_set_name(&connection->identity, str_from_c(is_user ? uri->user : "none"));
     broker_add_connection(broker, connection);
     return connection_enter(broker, connection, str_from_c(uri->vhost), refusal);
+}
+
+static struct connection *find_or_connect(struct end_site *site, const struct address *address,
+                                          struct str title, char why[END_ERROR_MAX])
+{
+    struct local_connection *local;
+    struct refusal refusal;
+
+    LIST_FOR_EACH (link, &site->local_connections) {
+        local = CONTAINER_OF(link, struct local_connection, link);
+        if (local->sharing_key == address->sharing_key &&
+            local->connection.session_count < SHARING_ENDS_MAX)
+            return &local->connection;
+    }
+    local = mem_alloc_zero(sizeof *local);
+    list_init(&local->link);
+    list_init(&local->ends);
+    local->sharing_key = address->sharing_key;
+    local->properties = properties_new(title);
+    if (enter(&local->connection, site->broker, address, &refusal) != 0) {
+        snprintf(why, END_ERROR_MAX, "NOT_ALLOWED - %.380s", refusal.text);
+        free_connection(local, site->broker);
+        return NULL;
+    }
+    if (local->sharing_key != 0)
+        list_push_back(&site->local_connections, &local->link);
+    return &local->connection;
+}
+
+/* The end gets the lowest free channel number. */
+static void join(struct local_end *self, struct connection *connection)
+{
+    struct list *ends = &of_connection(connection)->ends;
+    struct list *next = ends->next;
+
+    self->connection = connection;
+    self->channel_number = 1;
+    for (; next != ends && of_link(next)->channel_number == self->channel_number; next = next->next)
+        self->channel_number++;
+    list_insert_before(next, &self->link);
 }
 
 struct end *end_open_local(const struct end_owner *owner, const struct address *address,
@@ -405,21 +485,18 @@ struct end *end_open_local(const struct end_owner *owner, const struct address *
         .describe = describe_session,
     };
     struct broker_shard *broker = owner->site->broker;
-    struct local_end *self = mem_alloc_zero(sizeof *self);
-    struct connection *connection = &self->connection;
-    struct refusal refusal;
+    struct connection *connection = find_or_connect(owner->site, address, title, why);
+    struct local_end *self;
 
+    if (!connection)
+        return NULL;
+    self = mem_alloc_zero(sizeof *self);
     end_init(&self->end, &ops, owner);
     self->end.is_local = true;
     list_init(&self->watcher.link);
     list_init(&self->permissions.link);
     self->watcher.on_alarm = on_alarm;
-    self->properties = properties_new(title);
-    if (enter(connection, broker, address, &refusal) != 0) {
-        snprintf(why, END_ERROR_MAX, "NOT_ALLOWED - %.380s", refusal.text);
-        free_end(self, broker);
-        return NULL;
-    }
+    join(self, connection);
     session_open(&self->session, broker, connection, connection->vhost, &connection->identity,
                  &events);
     if (!connection->identity.is_broker)

@@ -8,14 +8,25 @@
 #include "broker/state/catalog_watch.h"
 #include "links/endpoint/end.h"
 
-/* A connection without a socket, with one session. Operators see and close it like any other.
- * Owner: see struct end. Thread: its shard. Freed by: on_queues_deleted, the last step of its close. */
+/* A connection without a socket. Operators see and close it like any other.
+ * Owner: its ends. Thread: their shard. Freed by: the last of them. */
+struct local_connection {
+    struct connection connection;
+    struct list link; /* in the site, while further ends may share it */
+    struct list ends; /* by rising channel number */
+    uint64_t sharing_key;
+    struct str properties; /* heap: the client properties that listings show */
+};
+
+/* One session. Owner: see struct end. Thread: its shard. Freed by: the last step of its close. */
 struct local_end {
     struct end end;
-    struct connection connection;
+    struct connection *connection; /* of a struct local_connection */
+    struct list link;
+    uint16_t channel_number;
+    bool is_publishing;
     struct session session;
-    struct str properties; /* heap: the client properties that listings show */
-    struct ring arrived;   /* deliveries that the owner has not seen yet */
+    struct ring arrived; /* deliveries that the owner has not seen yet */
     uint64_t arrived_bytes;
     struct alarm_watcher watcher;     /* of a destination that is not blocked */
     struct catalog_watch permissions; /* runs if the end has a user */

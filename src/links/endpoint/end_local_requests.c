@@ -4,6 +4,7 @@
 #include "broker/ops/operation_exchange.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/policy/arguments.h"
+#include "broker/session/outbox.h"
 #include "broker/state/names.h"
 #include "links/endpoint/end_local.h"
 #include "proto/amqp091/conn.h"
@@ -51,7 +52,9 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
     (void)here;
     snprintf(self->last_queue, sizeof self->last_queue, "%.*s", STR_ARG(declare->name));
     answer(self, &operation->refusal,
-           (struct end_reply){.queue = declare->name, .message_count = declare->message_count});
+           (struct end_reply){.queue = declare->name,
+                              .message_count = declare->message_count,
+                              .consumer_count = declare->consumer_count});
 }
 
 static void declare_queue(struct local_end *self, const struct amqp_queue_declare *args)
@@ -69,7 +72,9 @@ static void declare_queue(struct local_end *self, const struct amqp_queue_declar
         .place_here = args->exclusive,
     };
 
-    if (args->passive || !str_starts_with(args->queue, STR("amq."))) {
+    if (args->passive || !str_starts_with(args->queue, STR("amq.")) ||
+        (str_equals(args->queue, STR(OUTBOX_QUEUE)) &&
+         outbox_parameter(catalog_view(request.vhost)).len > 0)) {
         queue_declare_start(self->session.broker, &request);
         return;
     }
@@ -156,7 +161,7 @@ static void delete_exchange(struct local_end *self, const struct amqp_exchange_d
     exchange_delete_start(self->session.broker, &request);
 }
 
-static void bind_queue(struct local_end *self, const struct amqp_queue_bind *args)
+static void bind_queue(struct local_end *self, const struct amqp_queue_bind *args, bool is_unbind)
 {
     const struct bind request = {
         .operation = begin(self, on_done),
@@ -165,9 +170,20 @@ static void bind_queue(struct local_end *self, const struct amqp_queue_bind *arg
         .destination = queue_named(self, args->queue),
         .routing_key = args->routing_key,
         .arguments = args->arguments,
+        .is_unbind = is_unbind,
     };
 
     bind_start(self->session.broker, &request);
+}
+
+static void unbind_queue(struct local_end *self, const struct amqp_queue_unbind *args)
+{
+    const struct amqp_queue_bind binding = {.queue = args->queue,
+                                            .exchange = args->exchange,
+                                            .routing_key = args->routing_key,
+                                            .arguments = args->arguments};
+
+    bind_queue(self, &binding, true);
 }
 
 static void bind_exchange(struct local_end *self, const struct amqp_exchange_bind *args,
@@ -199,7 +215,10 @@ void local_end_request(struct end *end, uint32_t method, const union amqp_args *
         delete_queue(self, &args->queue_delete);
         break;
     case AMQP_QUEUE_BIND:
-        bind_queue(self, &args->queue_bind);
+        bind_queue(self, &args->queue_bind, false);
+        break;
+    case AMQP_QUEUE_UNBIND:
+        unbind_queue(self, &args->queue_unbind);
         break;
     case AMQP_EXCHANGE_DECLARE:
         declare_exchange(self, &args->exchange_declare);

@@ -2,14 +2,9 @@
 /* An end at another broker: the channels of an AMQP 0-9-1 connection. */
 #include "base/mem.h"
 #include "core/content.h"
-#include "core/table.h"
-#include "links/client/amqp_client.h"
-#include "links/endpoint/end.h"
+#include "links/endpoint/remote_connection.h"
 #include "proto/amqp091/conn.h"
 
-#include <stdio.h>
-
-#define CHANNEL 1
 /* A channel of RabbitMQ delivers nothing while it binds. */
 #define COMMAND_CHANNEL 2
 /* Of output to a source: more acks than any prefetch allows. */
@@ -31,21 +26,21 @@ struct arrival {
 
 struct remote_end {
     struct end end;
-    struct amqp_client client;
+    struct remote_channel channel;
     struct arrival arrival;
     uint32_t awaited; /* the method that answers the request under way */
     uint16_t asked_channel;
     uint32_t opening; /* channels without their open-ok */
 };
 
-static struct remote_end *remote_of(struct amqp_client *client)
+static struct remote_end *remote_of(struct remote_channel *channel)
 {
-    return CONTAINER_OF(client, struct remote_end, client);
+    return CONTAINER_OF(channel, struct remote_end, channel);
 }
 
-static struct amqp_client *client_of(struct end *end)
+static struct remote_channel *channel_of(struct end *end)
 {
-    return &CONTAINER_OF(end, struct remote_end, end)->client;
+    return &CONTAINER_OF(end, struct remote_end, end)->channel;
 }
 
 /* ---- deliveries ---- */
@@ -120,16 +115,16 @@ static bool take_body(struct remote_end *self, struct str part)
     return true;
 }
 
-static void on_content(struct amqp_client *client, const struct amqp_frame *frame)
+static void on_content(struct remote_channel *channel, const struct amqp_frame *frame)
 {
-    struct remote_end *self = remote_of(client);
+    struct remote_end *self = remote_of(channel);
 
     if (self->end.is_stuck)
         return;
     if (frame->type != self->arrival.expects ||
         !(frame->type == AMQP_FRAME_HEADER ? take_header(self, frame->payload)
                                            : take_body(self, frame->payload)))
-        amqp_client_fail(client, "the server sent a malformed message");
+        amqp_client_fail(channel->client, "the server sent a malformed message");
 }
 
 /* ---- methods ---- */
@@ -139,9 +134,10 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
     if (self->end.is_stuck)
         return;
     if (self->arrival.expects != AMQP_FRAME_METHOD || !self->end.owner.events->delivered)
-        amqp_client_fail(&self->client, "unexpected basic.deliver");
-    else if (self->client.socket.stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
-        amqp_client_fail(&self->client, "the server delivers messages, but does not read the acks");
+        amqp_client_fail(self->channel.client, "unexpected basic.deliver");
+    else if (self->channel.client->socket.stream.out_bytes > UNREAD_ACKS_MAX_BYTES)
+        amqp_client_fail(self->channel.client,
+                         "the server delivers messages, but does not read the acks");
     else
         begin_arrival(&self->arrival, deliver);
 }
@@ -149,14 +145,16 @@ static void on_deliver(struct remote_end *self, const struct amqp_basic_deliver 
 static void open_channel(struct remote_end *self, uint16_t channel)
 {
     self->opening++;
-    amqp_client_send(&self->client, channel, AMQP_CHANNEL_OPEN, NULL);
+    self->channel.needs_close = true;
+    amqp_client_send(self->channel.client, channel, AMQP_CHANNEL_OPEN, NULL);
 }
 
 static void on_channel_closed(struct remote_end *self, uint16_t channel,
                               const struct amqp_channel_close *close)
 {
-    amqp_client_send(&self->client, channel, AMQP_CHANNEL_CLOSE_OK, NULL);
+    amqp_client_send(self->channel.client, channel, AMQP_CHANNEL_CLOSE_OK, NULL);
     self->end.is_open = false;
+    self->channel.needs_close = false;
     if (self->end.is_asking && channel == self->asked_channel && close->reply_code != 0)
         end_answer(&self->end,
                    &(struct end_reply){.code = close->reply_code, .text = close->reply_text});
@@ -171,27 +169,21 @@ static void on_reply(struct remote_end *self, uint32_t method, const union amqp_
     struct end_reply reply = {0};
 
     if (!self->end.is_asking || method != self->awaited) {
-        amqp_client_fail(&self->client, "unexpected %s", amqp_method_find(method)->name);
+        amqp_client_fail(self->channel.client, "unexpected %s", amqp_method_find(method)->name);
         return;
     }
     if (method == AMQP_QUEUE_DECLARE_OK) {
         reply.queue = args->queue_declare_ok.queue;
         reply.message_count = args->queue_declare_ok.message_count;
+        reply.consumer_count = args->queue_declare_ok.consumer_count;
     }
     end_answer(&self->end, &reply);
 }
 
-static void update_flow(struct amqp_client *client)
-{
-    struct end *end = &remote_of(client)->end;
-
-    end_set_full(end, end->is_blocked || client->socket.stream.out_bytes > END_BUFFER_BYTES);
-}
-
-static void on_method(struct amqp_client *client, uint16_t channel, uint32_t method,
+static void on_method(struct remote_channel *channel, uint16_t number, uint32_t method,
                       const union amqp_args *args)
 {
-    struct remote_end *self = remote_of(client);
+    struct remote_end *self = remote_of(channel);
     struct end *end = &self->end;
 
     switch (method) {
@@ -211,17 +203,12 @@ static void on_method(struct amqp_client *client, uint16_t channel, uint32_t met
     case AMQP_BASIC_CANCEL:
         end_fail(end, "the consumer was cancelled: its queue is gone");
         break;
-    case AMQP_CONNECTION_BLOCKED:
-    case AMQP_CONNECTION_UNBLOCKED:
-        end->is_blocked = method == AMQP_CONNECTION_BLOCKED;
-        update_flow(client);
-        break;
     case AMQP_CHANNEL_OPEN_OK:
         if (--self->opening == 0)
             end_set_open(end);
         break;
     case AMQP_CHANNEL_CLOSE:
-        on_channel_closed(self, channel, &args->channel_close);
+        on_channel_closed(self, number, &args->channel_close);
         break;
     default:
         on_reply(self, method, args);
@@ -230,32 +217,17 @@ static void on_method(struct amqp_client *client, uint16_t channel, uint32_t met
 
 /* ---- the connection ---- */
 
-static void on_greeted(struct amqp_client *client, struct str properties)
+static void on_connected(struct remote_channel *channel)
 {
-    struct end *end = &remote_of(client)->end;
-    struct str name;
-
-    if (table_find_longstr(properties, STR("cluster_name"), &name))
-        snprintf(end->cluster_name, sizeof end->cluster_name, "%.*s", STR_ARG(name));
+    open_channel(remote_of(channel), channel->number);
+    if (channel->client->address.has_command_channel)
+        open_channel(remote_of(channel), COMMAND_CHANNEL);
 }
 
-static void on_opened(struct amqp_client *client)
+static void on_left(struct remote_channel *channel)
 {
-    open_channel(remote_of(client), CHANNEL);
-    if (client->address.has_command_channel)
-        open_channel(remote_of(client), COMMAND_CHANNEL);
-}
+    struct remote_end *self = remote_of(channel);
 
-static void on_failed(struct amqp_client *client, const char *reason)
-{
-    end_fail(&remote_of(client)->end, "%s", reason);
-}
-
-static void on_closed(struct amqp_client *client)
-{
-    struct remote_end *self = remote_of(client);
-
-    self->end.owner.site->outside_ends--;
     end_fini(&self->end);
     mem_free(self->arrival.properties);
     mem_free(self->arrival.body);
@@ -266,14 +238,14 @@ static void on_closed(struct amqp_client *client)
 
 static void remote_request(struct end *end, uint32_t method, const union amqp_args *args)
 {
-    struct remote_end *self = remote_of(client_of(end));
+    struct remote_end *self = remote_of(channel_of(end));
     bool is_command =
-        self->client.address.has_command_channel && method >> 16 == AMQP_CLASS_EXCHANGE;
+        self->channel.client->address.has_command_channel && method >> 16 == AMQP_CLASS_EXCHANGE;
 
-    self->asked_channel = is_command ? COMMAND_CHANNEL : CHANNEL;
+    self->asked_channel = is_command ? COMMAND_CHANNEL : self->channel.number;
     /* With this one exception the id of a reply is that of its request plus 1. */
     self->awaited = method == AMQP_EXCHANGE_UNBIND ? AMQP_EXCHANGE_UNBIND_OK : method + 1;
-    amqp_client_send(&self->client, self->asked_channel, method, args);
+    amqp_client_send(self->channel.client, self->asked_channel, method, args);
     if ((method == AMQP_EXCHANGE_BIND && args->exchange_bind.nowait) ||
         (method == AMQP_EXCHANGE_UNBIND && args->exchange_unbind.nowait))
         end_answer(end, &(struct end_reply){0});
@@ -285,33 +257,37 @@ static void remote_publish(struct end *end, const struct parcel *parcel)
     const struct amqp_basic_publish publish = {.exchange = message->exchange,
                                                .routing_key = message->routing_key,
                                                .mandatory = parcel->is_mandatory};
+    struct remote_channel *channel = channel_of(end);
 
-    amqp_client_send(client_of(end), CHANNEL, AMQP_BASIC_PUBLISH, &publish);
-    amqp_client_send_content(client_of(end), CHANNEL, message->properties, message->body);
-    update_flow(client_of(end));
+    if (end->is_closed)
+        return;
+    amqp_client_send(channel->client, channel->number, AMQP_BASIC_PUBLISH, &publish);
+    amqp_client_send_content(channel->client, channel->number, message->properties, message->body);
+    remote_channel_update_flow(channel);
 }
 
 static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how)
 {
+    struct remote_channel *channel = channel_of(end);
+
+    if (end->is_closed)
+        return;
     if (how == QUEUE_SETTLE_ACK)
-        amqp_client_send(client_of(end), CHANNEL, AMQP_BASIC_ACK,
+        amqp_client_send(channel->client, channel->number, AMQP_BASIC_ACK,
                          &(struct amqp_basic_ack){tag, multiple});
     else
-        amqp_client_send(client_of(end), CHANNEL, AMQP_BASIC_NACK,
+        amqp_client_send(channel->client, channel->number, AMQP_BASIC_NACK,
                          &(struct amqp_basic_nack){tag, multiple, how == QUEUE_SETTLE_REQUEUE});
 }
 
 static void remote_pause(struct end *end)
 {
-    if (end->is_paused)
-        stream_pause(&client_of(end)->socket.stream);
-    else
-        stream_resume(&client_of(end)->socket.stream);
+    remote_channel_update_pause(channel_of(end));
 }
 
 static void remote_close(struct end *end)
 {
-    amqp_client_close(client_of(end));
+    remote_channel_leave(channel_of(end));
 }
 
 struct end *end_open_remote(const struct end_owner *owner, const struct address *address,
@@ -324,25 +300,17 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
         .pause = remote_pause,
         .close = remote_close,
     };
-    static const struct amqp_client_events events = {
-        .greeted = on_greeted,
-        .opened = on_opened,
-        .method = on_method,
-        .content = on_content,
-        .sent = update_flow,
-        .failed = on_failed,
-        .closed = on_closed,
-    };
+    static const struct remote_channel_events events = {on_connected, on_method, on_content,
+                                                        on_left};
     struct remote_end *self = mem_alloc_zero(sizeof *self);
 
     end_init(&self->end, &ops, owner);
     memcpy(self->end.vhost, address->uri.vhost, sizeof self->end.vhost);
     self->arrival.expects = AMQP_FRAME_METHOD;
-    if (amqp_client_start(&self->client, end_shard(&self->end), address, title, &events, why) !=
-        0) {
+    self->channel = (struct remote_channel){.end = &self->end, .events = &events};
+    if (!remote_channel_join(&self->channel, address, title, why)) {
         mem_free(self);
         return NULL;
     }
-    owner->site->outside_ends++;
     return &self->end;
 }

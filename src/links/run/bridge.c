@@ -99,19 +99,28 @@ static void finish_stop(struct bridge *bridge)
     set_state(bridge, BRIDGE_WAITING);
     bridge->stop = BRIDGE_STAYS;
     bridge->failures = 0;
+    bridge->has_switched = why == BRIDGE_SWITCHES;
     if (why == BRIDGE_GIVES_UP)
         return;
     snprintf(bridge->error, sizeof bridge->error, "%s", why == BRIDGE_FINISHES ? "autodelete" : "");
     if (why == BRIDGE_FINISHES)
         bridge->plan.kind->finished(bridge);
     else
-        start_timer(bridge, RETRY_FIRST_MS);
+        start_timer(bridge, why == BRIDGE_SWITCHES ? 1 : RETRY_FIRST_MS);
 }
 
 static void on_cleaned_up(void *bridge, const struct end_reply *reply)
 {
     (void)reply;
     finish_stop(bridge);
+}
+
+static void on_source_cleaned_up(void *context, const struct end_reply *reply)
+{
+    struct bridge *bridge = context;
+
+    (void)reply;
+    end_then(bridge->mover.destination, on_cleaned_up);
 }
 
 static void stop_if_drained(struct bridge *bridge)
@@ -123,7 +132,7 @@ static void stop_if_drained(struct bridge *bridge)
         return;
     }
     bridge->plan.kind->clean_up(bridge);
-    end_then(bridge->mover.source, on_cleaned_up);
+    end_then(bridge->mover.source, on_source_cleaned_up);
 }
 
 void bridge_stop(struct bridge *bridge, enum bridge_stop why)
@@ -183,7 +192,7 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
         bridge->failures = 0;
     pause_ms = retry_pause_ms(bridge);
     set_error(bridge, at_source, reason, pause_ms > 0);
-    if (pause_ms == 0)
+    if (pause_ms == 0 || bridge->plan.kind->drops_copies)
         mover_close(&bridge->mover);
     else if (!at_source && source_outlives_destination(bridge))
         mover_close_destination(&bridge->mover);
@@ -194,6 +203,9 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
     set_state(bridge, BRIDGE_WAITING);
     if (pause_ms > 0)
         start_timer(bridge, pause_ms);
+    bridge->has_switched = false;
+    if (bridge->plan.kind->failed)
+        bridge->plan.kind->failed(bridge);
 }
 
 bool bridge_begin_rewrite(struct bridge *bridge, const struct parcel *parcel, size_t more_bytes)
@@ -257,7 +269,8 @@ static void on_stuck(void *bridge, const char *reason)
 static struct str uri_of(const struct bridge *bridge, bool is_source)
 {
     const struct bridge_plan *plan = &bridge->plan;
-    const char *key = is_source ? plan->kind->source_key : plan->kind->destination_key;
+    const char *key =
+        is_source != bridge->is_reversed ? plan->kind->source_key : plan->kind->destination_key;
 
     return key ? definition_uri(plan->definition, key, bridge->turns[is_source]) : STR("amqp://");
 }
@@ -274,13 +287,27 @@ static void act_for_author(const struct bridge_plan *plan, struct address *addre
     address->acts_for_author = true;
 }
 
+/* A broker in an alarm stops reading from publishers, so acks need a connection of their own. */
+static uint64_t sharing_key(const struct bridge *bridge, const struct address *address,
+                            bool is_source)
+{
+    return str_hash(uri_of(bridge, is_source), is_source && !address_is_local(address)) | 1;
+}
+
 static struct end *open_address(const struct bridge *bridge, const struct end_owner *owner,
                                 struct address *address, bool is_source, char why[END_ERROR_MAX])
 {
     const struct bridge_plan *plan = &bridge->plan;
     char text[BRIDGE_TITLE_MAX];
-    struct str title = title_of(bridge, text);
+    const char *shared_title = plan->kind->shared_title;
+    struct str title = shared_title ? str_from_c(shared_title) : title_of(bridge, text);
 
+    if (shared_title)
+        address->sharing_key = sharing_key(bridge, address, is_source);
+    if (bridge->amqp10_definition.len > 0 && !address_is_local(address)) {
+        address_add_defaults(address, &owner->site->settings->amqp091_tls);
+        return end_open_amqp10(owner, address, title, bridge->amqp10_definition, why);
+    }
     if (definition_says(plan->definition, is_source ? "src-protocol" : "dest-protocol", "amqp10")) {
         if (peers_have_older(bridge_broker(bridge)->node, PEER_VERSION_AMQP10)) {
             snprintf(why, END_ERROR_MAX, "upgrade all nodes of the cluster first");
@@ -412,7 +439,8 @@ void bridge_run(void *context, const struct end_reply *reply)
     (void)reply;
     set_state(bridge, BRIDGE_RUNNING);
     bridge->error[0] = '\0';
-    tell(bridge, LOG_INFO, "is running, source ", bridge->source_uri);
+    tell(bridge, bridge->has_switched ? LOG_DEBUG : LOG_INFO, "is running, source ",
+         bridge->source_uri);
     mover_start(&bridge->mover);
     if (bridge->plan.kind->tick)
         bridge_tick_in(bridge, 1);
@@ -457,6 +485,7 @@ struct bridge *bridge_new(struct bridge_host *host, const struct bridge_plan *pl
     bridge->plan.upstream = str_place(plan->upstream, &texts);
     bridge->plan.definition = str_place(plan->definition, &texts);
     bridge->plan.author = str_place(plan->author, &texts);
+    bridge->is_reversed = plan->kind->starts_reversed;
     bridge->mover.mode = ack_mode_of(plan->definition);
     bridge->turns[0] = bridge->turns[1] = (uint32_t)token_generate();
     bridge->since_s = clock_wall_s();

@@ -24,6 +24,10 @@ struct bridge_kind {
     size_t size;                 /* of its struct, which begins with the bridge */
     const char *source_key;      /* of the URIs in the definition */
     const char *destination_key; /* NULL: the bridge's own vhost */
+    const char *shared_title;    /* If set, its ends share connections of this name. */
+    bool starts_reversed;
+    bool
+        drops_copies; /* After a failure it starts afresh, since its source has no delivery limit. */
     void (*check)(struct str definition, struct mistakes *mistakes);
     /* The source is new, and the destination is set up: ask the source for what is needed, and call bridge_run at last. */
     void (*prepare)(struct bridge *bridge);
@@ -37,8 +41,9 @@ struct bridge_kind {
     void (*tick)(struct bridge *bridge);                /* bridge_tick_in */
     void (*catalog_changed)(struct bridge *bridge);     /* while it runs */
     void (*clean_up)(
-        struct bridge *bridge); /* ask the source to delete what was made for this bridge */
+        struct bridge *bridge); /* ask the ends to delete what was made for this bridge */
     void (*stopping)(struct bridge *bridge); /* it has drained, and its ends are closed next */
+    void (*failed)(struct bridge *bridge);   /* an end has failed, and is closed */
     void (*finished)(struct bridge *bridge); /* after BRIDGE_FINISHES */
     void (*fini)(struct bridge *bridge);
 };
@@ -80,6 +85,7 @@ enum bridge_state {
 enum bridge_stop {
     BRIDGE_STAYS,
     BRIDGE_GIVES_UP, /* until an operator restarts it */
+    BRIDGE_SWITCHES, /* its kind needs other ends, at once */
     BRIDGE_RESTARTS,
     BRIDGE_FINISHES,   /* it has moved all that it should */
     BRIDGE_LEAVES,     /* it goes on later, on another node or with another definition */
@@ -100,13 +106,16 @@ struct bridge {
     struct rewrite rewrite;
     struct timer timer; /* the next attempt, the kind's tick, or a timeout */
     struct deferred end;
-    uint32_t turns[2];      /* choose among several URIs: of the destination, of the source */
-    uint32_t failures;      /* in a row */
-    uint64_t patience_ms;   /* with the end that is being set up ... */
-    uint64_t answers;       /* ... and its count at the last look */
-    bool owns_source_queue; /* its messages go when the source is closed */
-    uint64_t since_s;       /* in this state; since 1970 */
-    uint64_t since_ms;      /* the same by the shard's clock */
+    uint32_t turns[2];            /* choose among several URIs: of the destination, of the source */
+    uint32_t failures;            /* in a row */
+    uint64_t patience_ms;         /* with the end that is being set up ... */
+    uint64_t answers;             /* ... and its count at the last look */
+    bool has_switched;            /* Its last stop was BRIDGE_SWITCHES. */
+    bool is_reversed;             /* The definition's source is the destination. */
+    struct str amqp10_definition; /* If the kind sets this, a remote end is opened with AMQP 1.0. */
+    bool owns_source_queue;       /* its messages go when the source is closed */
+    uint64_t since_s;             /* in this state; since 1970 */
+    uint64_t since_ms;            /* the same by the shard's clock */
     char error[ADDRESS_SHOWN_MAX + END_ERROR_MAX +
                20]; /* why it does not run; "": it does, or never has */
     char source_uri[ADDRESS_SHOWN_MAX];
@@ -131,6 +140,9 @@ void bridge_set_prefetch(struct bridge *bridge, uint16_t prefetch, end_replied *
 void bridge_run(void *bridge, const struct end_reply *reply);
 /* While it runs, have `tick` called within `ms`. Bridges with the same period wake the shard together. */
 void bridge_tick_in(struct bridge *bridge, uint32_t ms);
+/* These two serve all kinds that a shovel parameter defines. */
+void shovel_describe(const struct bridge *bridge, struct writer *row);
+void shovel_delete_parameter(struct bridge *bridge);
 /* rewrite_begin for a delivery. False: the bridge gives up. */
 MUST_CHECK bool bridge_begin_rewrite(struct bridge *bridge, const struct parcel *parcel,
                                      size_t more_bytes);

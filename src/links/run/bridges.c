@@ -5,6 +5,7 @@
 #include "auth/backend/workers.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "links/run/component.h"
 #include "links/run/host.h"
 
 #include <unistd.h>
@@ -73,7 +74,7 @@ static void list_here(struct call *call, struct shard *here)
     do {
         LIST_FOR_EACH (link, &visit->host->buckets[visit->bucket]) {
             const struct bridge *bridge = CONTAINER_OF(link, struct bridge, link);
-            if ((bridge->plan.kind == &shovel_kind) == (visit->group == BRIDGES_SHOVELS))
+            if ((bridge->plan.kind->check == shovel_check) == (visit->group == BRIDGES_SHOVELS))
                 add_row(visit, bridge);
         }
     } while (++visit->bucket < HOST_BUCKETS && call_has_time(here));

@@ -4,6 +4,8 @@
 
 #include "base/err.h"
 #include "base/text.h"
+#include "broker/session/outbox.h"
+#include "links/client/address.h"
 #include "links/endpoint/amqp10_additions.h"
 #include "links/endpoint/rewrite.h"
 
@@ -63,6 +65,28 @@ static const struct definition_key shovel_keys[] = {
     KEY("dest-cacertfile", NAME),
     NUMBER("dest-timeout", 1, 3600),
     NUMBER("dest-max-attempts", 0, INT32_MAX),
+    {0},
+};
+
+/* The shovels of import-from and export-to. */
+static const struct definition_key migration_keys[] = {
+    {.name = "dest-uri", .type = KEY_URIS, .is_required = true},
+    {.name = "src-uri", .type = KEY_URIS, .is_required = true},
+    WORD("migration", "queue followed-queue forwarding forwarding-end"),
+    KEY("internal_owner", ANY),
+    KEY("management", TABLE),
+    KEY("trust-user-id", FLAG),
+    KEY("detect-amqp10", FLAG),
+    NUMBER("reconnect-delay", 1, INT32_MAX),
+    WORD("src-protocol", "amqp091 local"),
+    KEY("src-queue", NAME),
+    KEY("src-consumer-args", TABLE),
+    KEY("src-predeclared", FLAG),
+    KEY("src-watch-length", FLAG),
+    WORD("dest-protocol", "amqp091 local"),
+    KEY("dest-queue", NAME),
+    KEY("dest-predeclared", FLAG),
+    KEY("dest-keep-address", FLAG),
     {0},
 };
 
@@ -187,8 +211,37 @@ static void check_destination(struct str definition, struct mistakes *mistakes)
     check_properties(definition_bytes(definition, "dest-publish-properties"), mistakes);
 }
 
+bool shovel_is_forwarding(struct str definition)
+{
+    return str_starts_with(definition_text(definition, "migration", STR("")), STR("forwarding"));
+}
+
+static void check_migration(struct str definition, struct mistakes *mistakes)
+{
+    struct str management = definition_text(definition, "management", STR(""));
+    struct str queue = definition_text(definition, "src-queue", STR(""));
+    bool is_import = definition_says(definition, "dest-protocol", "local");
+
+    definition_check(definition, migration_keys, mistakes);
+    if (is_import == definition_says(definition, "src-protocol", "local"))
+        definition_complain(mistakes, "A migration needs the protocol local on exactly one side");
+    if (!shovel_is_forwarding(definition)) {
+        if (queue.len == 0 || !str_equals(queue, definition_text(definition, "dest-queue", queue)))
+            definition_complain(mistakes, "A migration needs a 'src-queue', and keeps its name");
+    } else if (!is_import || !str_starts_with(mistakes->name, STR(MIGRATION_NAME)) ||
+               !address_is_http(definition_text(management, "uri", STR("")))) {
+        definition_complain(mistakes, "A forwarding needs the name '" MIGRATION_NAME
+                                      "', a local destination, "
+                                      "and an HTTP 'uri' in 'management'");
+    }
+}
+
 void shovel_check(struct str definition, struct mistakes *mistakes)
 {
+    if (has(definition, "migration")) {
+        check_migration(definition, mistakes);
+        return;
+    }
     definition_check(definition, shovel_keys, mistakes);
     check_source(definition, mistakes);
     check_destination(definition, mistakes);
@@ -267,6 +320,9 @@ static bool uris_pass(struct str definition, uri_judge *allows, void *context)
 {
     static const char *const keys[] = {"uri", "src-uri", "dest-uri"};
 
+    /* A migration changes how the whole vhost routes, so it needs the right to every URI. */
+    if (has(definition, "migration"))
+        return allows(context, STR(""));
     for (size_t k = 0; k < ARRAY_LEN(keys); k++)
         for (size_t i = definition_uri_count(definition, keys[k]); i-- > 0;)
             if (!allows(context, definition_uri(definition, keys[k], i)))

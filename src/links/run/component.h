@@ -33,10 +33,11 @@ const struct component *component_find(struct str name);
 MUST_CHECK int component_check(const struct component *component, struct str name,
                                struct str setting, struct refusal *refusal);
 
-/* Does `allows` say yes to every URI in a checked setting? */
+/* Does `allows` say yes to every URI in a checked setting? "" stands for any URI. */
 typedef bool uri_judge(void *context, struct str uri);
 bool component_uris_pass(struct str setting, uri_judge *allows, void *context);
 
+bool shovel_is_forwarding(struct str definition);
 void shovel_check(struct str definition, struct mistakes *mistakes);
 void upstream_check(struct str definition, struct mistakes *mistakes);
 

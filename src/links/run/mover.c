@@ -82,7 +82,7 @@ static void send_transfer(struct mover *mover, uint64_t number)
 
 static bool may_retry(const struct mover *mover)
 {
-    return mover->unsent > 0 && mover_in_flight(mover) < mover->window &&
+    return mover->unsent > 0 && mover->holds == 0 && mover_in_flight(mover) < mover->window &&
            !mover->destination->is_full;
 }
 
@@ -142,7 +142,8 @@ void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t ta
         return;
     }
     number = add_transfer(mover, parcel, tag);
-    if (mover->unsent == 1 && mover->window > 0 && !mover->destination->is_blocked)
+    if (mover->unsent == 1 && mover->holds == 0 && mover->window > 0 &&
+        !mover->destination->is_blocked)
         send_transfer(mover, number);
     mover_update_flow(mover);
 }

@@ -30,6 +30,7 @@ struct mover {
         publishes;     /* the number of each one's transfer, from the oldest unanswered one on */
     uint64_t answered; /* publishes to this destination before these */
     uint64_t window;   /* unconfirmed retries at a time; 0: no destination is ready */
+    uint32_t holds;    /* Nothing is published until whoever raised this has lowered it. */
     struct timer retry;
     uint32_t rest_ms; /* before a retry; it doubles while all is refused */
 };

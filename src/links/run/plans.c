@@ -4,7 +4,9 @@
 #include "base/mem.h"
 #include "broker/state/peers.h"
 #include "links/run/component.h"
+#include "links/run/forwarding.h"
 #include "links/run/host.h"
+#include "links/run/queue_move.h"
 
 /* ---- where ---- */
 
@@ -225,6 +227,28 @@ static unsigned federated_types(const struct vhost_view *view)
 
 /* ---- shovels ---- */
 
+/* All bridges of a vhost's migration run on one shard, where they share connections and state. */
+static void want_migration(struct bridge_host *host, struct bridge_plan plan,
+                           const struct bridge_kind *kind, struct str name)
+{
+    uint64_t place = shovel_id(plan.vhost->name, STR(MIGRATION_NAME));
+
+    plan.kind = kind;
+    plan.name = name;
+    if (is_of_this_shard(host, place))
+        host_want(host, &plan, shovel_id(plan.vhost->name, name),
+                  is_of_this_node(host->site.broker->node, place));
+}
+
+static void want_forwarding(struct bridge_host *host, const struct bridge_plan *plan)
+{
+    want_migration(host, *plan, &forwarding_kind, STR(MIGRATION_NAME));
+    if (!forwarding_find(host, plan->vhost))
+        return;
+    want_migration(host, *plan, &inbound_kind, STR(FORWARDING_INBOUND));
+    want_migration(host, *plan, &outbound_kind, STR(FORWARDING_OUTBOUND));
+}
+
 static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct str name,
                         struct str definition, struct str author)
 {
@@ -238,7 +262,11 @@ static void want_shovel(struct bridge_host *host, struct vhost *vhost, struct st
     };
     uint64_t id = shovel_id(vhost ? vhost->name : STR(""), name);
 
-    if (is_of_this_shard(host, id))
+    if (vhost && shovel_is_forwarding(definition))
+        want_forwarding(host, &plan);
+    else if (vhost && definition_bytes(definition, "migration").data)
+        want_migration(host, plan, &queue_move_kind, name);
+    else if (is_of_this_shard(host, id))
         host_want(host, &plan, id, !vhost || is_of_this_node(host->site.broker->node, id));
 }
 

@@ -136,9 +136,7 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 
 static void ask_length(struct shovel *self, end_replied *then)
 {
-    const struct amqp_queue_declare declare = {.queue = str_from_c(self->queue), .passive = true};
-
-    end_ask(self->bridge.mover.source, AMQP_QUEUE_DECLARE, &declare, then);
+    end_count(self->bridge.mover.source, str_from_c(self->queue), then);
 }
 
 static void on_length(void *context, const struct end_reply *reply)
@@ -352,7 +350,7 @@ static void on_deleted(struct operation *operation, struct broker_shard *here)
         bridge_stop(bridge, BRIDGE_LEAVES);
 }
 
-static void delete_parameter(struct bridge *bridge)
+void shovel_delete_parameter(struct bridge *bridge)
 {
     const struct vhost *vhost = bridge->plan.vhost;
     const struct setting_change change = {
@@ -372,7 +370,6 @@ static void describe_running(const struct shovel *self, struct writer *row)
 {
     const struct mover *mover = &self->bridge.mover;
 
-    table_put_longstr(row, STR("state"), STR("running"));
     if (self->limit == UNLIMITED)
         table_put_longstr(row, STR("remaining"), STR("unlimited"));
     else
@@ -381,7 +378,7 @@ static void describe_running(const struct shovel *self, struct writer *row)
         table_put_i64(row, STR("src_messages"), self->length);
 }
 
-static void describe(const struct bridge *bridge, struct writer *row)
+void shovel_describe(const struct bridge *bridge, struct writer *row)
 {
     struct str definition = bridge->plan.definition;
 
@@ -393,13 +390,20 @@ static void describe(const struct bridge *bridge, struct writer *row)
                       definition_text(definition, "dest-protocol", STR("amqp091")));
     put_places(bridge, true, row);
     if (bridge->state == BRIDGE_RUNNING)
-        describe_running(CONTAINER_OF(bridge, const struct shovel, bridge), row);
+        table_put_longstr(row, STR("state"), STR("running"));
     else
         table_put_longstr(row, STR("state"),
                           bridge->error[0] || bridge->stop > BRIDGE_RESTARTS ? STR("terminated")
                                                                              : STR("starting"));
     if (bridge_trouble(bridge))
         table_put_longstr(row, STR("reason"), str_from_c(bridge_trouble(bridge)));
+}
+
+static void describe(const struct bridge *bridge, struct writer *row)
+{
+    shovel_describe(bridge, row);
+    if (bridge->state == BRIDGE_RUNNING)
+        describe_running(CONTAINER_OF(bridge, const struct shovel, bridge), row);
 }
 
 const struct bridge_kind shovel_kind = {
@@ -416,6 +420,6 @@ const struct bridge_kind shovel_kind = {
     .confirmed = on_progress,
     .stopping = on_stopping,
     .tick = tick,
-    .finished = delete_parameter,
+    .finished = shovel_delete_parameter,
     .fini = fini,
 };

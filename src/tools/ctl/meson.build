@@ -20,6 +20,7 @@ ctl_sources += files(
   'format/cell.c',
   'format/rows.c',
   'format/terms.c',
+  'move/forwarding.c',
   'move/import_from.c',
   'move/import_source.c',
   'node/auth_attempts.c',

@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A closed end stays on the list until the turn ends, so that any event may close any end. */
+#include "links/endpoint/remote_connection.h"
+
+#include "base/array.h"
+#include "base/mem.h"
+#include "core/table.h"
+
+#include <stdio.h>
+
+/* AMQP cannot pause one channel. A shared socket is read until its paused ends hold this much. */
+#define EXCESS_BYTES_MAX (64U << 20)
+
+struct channel_slot {
+    struct remote_channel *channel; /* NULL while the slot waits for channel.close-ok */
+    bool is_taken;
+};
+
+/* Owner: its ends. Thread: their shard. Freed by: free_if_unused. */
+struct remote_connection {
+    struct amqp_client client;
+    struct end_site *site;
+    struct list link;
+    struct list channels;
+    struct channel_slot *slots; /* Channel 1 has the first. */
+    uint32_t slot_count;
+    uint32_t slot_capacity;
+    uint32_t taken_slots;
+    uint32_t open_ends;
+    uint64_t excess_bytes;
+    bool is_shared;
+    bool is_blocked;
+    bool is_full;
+    bool is_closed;
+    bool stores_amqp10;
+    char cluster_name[CLUSTER_NAME_MAX + 1];
+};
+
+static struct remote_connection *connection_of(struct amqp_client *client)
+{
+    return CONTAINER_OF(client, struct remote_connection, client);
+}
+
+static struct remote_channel *channel_of(struct list *link)
+{
+    return CONTAINER_OF(link, struct remote_channel, link);
+}
+
+/* ---- channel numbers ---- */
+
+static bool has_free_slot(const struct remote_connection *self)
+{
+    uint32_t most = self->client.address.channel_max;
+
+    return self->taken_slots < (most != 0 ? most : UINT16_MAX);
+}
+
+static void connect_channel(struct remote_connection *self, struct remote_channel *channel)
+{
+    struct end *end = channel->end;
+    uint32_t i = 0;
+
+    while (i < self->slot_count && self->slots[i].is_taken)
+        i++;
+    ARRAY_RESERVE(self->slots, self->slot_capacity, i + 1, 1);
+    self->slot_count = MAX(self->slot_count, i + 1);
+    self->slots[i] = (struct channel_slot){channel, true};
+    self->taken_slots++;
+    channel->number = (uint16_t)(i + 1);
+    memcpy(end->cluster_name, self->cluster_name, sizeof end->cluster_name);
+    end->stores_amqp10 = self->stores_amqp10;
+    end->is_blocked = self->is_blocked;
+    end->is_full = self->is_full;
+    channel->events->connected(channel);
+}
+
+static void free_slot(struct remote_connection *self, struct channel_slot *slot)
+{
+    *slot = (struct channel_slot){0};
+    self->taken_slots--;
+}
+
+/* Returns NULL after it has failed the connection. */
+static struct channel_slot *find_slot(struct remote_connection *self, uint16_t number)
+{
+    uint32_t i = self->is_shared ? number - 1U : 0;
+
+    if (i < self->slot_count && self->slots[i].is_taken)
+        return &self->slots[i];
+    amqp_client_fail(&self->client, "the server uses channel %u, which is not open", number);
+    return NULL;
+}
+
+/* ---- flow control ---- */
+
+static void set_flow(struct remote_connection *self, bool is_blocked)
+{
+    bool is_full = is_blocked || self->client.socket.stream.out_bytes > END_BUFFER_BYTES;
+
+    if (is_blocked == self->is_blocked && is_full == self->is_full)
+        return;
+    self->is_blocked = is_blocked;
+    self->is_full = is_full;
+    LIST_FOR_EACH (link, &self->channels) {
+        channel_of(link)->end->is_blocked = is_blocked;
+        end_set_full(channel_of(link)->end, is_full);
+    }
+}
+
+static void on_sent(struct amqp_client *client)
+{
+    set_flow(connection_of(client), connection_of(client)->is_blocked);
+}
+
+void remote_channel_update_flow(struct remote_channel *channel)
+{
+    on_sent(channel->client);
+}
+
+void remote_channel_update_pause(struct remote_channel *channel)
+{
+    struct remote_connection *self = channel->connection;
+    bool is_paused = channel->end->is_paused && !channel->end->is_closed;
+
+    if (!is_paused) {
+        self->excess_bytes -= channel->excess_bytes;
+        channel->excess_bytes = 0;
+    }
+    if (self->client.state != CLIENT_OPEN)
+        return;
+    if (self->is_shared ? self->excess_bytes > EXCESS_BYTES_MAX : is_paused)
+        stream_pause(&self->client.socket.stream);
+    else if (self->client.socket.stream.is_paused)
+        stream_resume(&self->client.socket.stream);
+}
+
+/* ---- events of the client ---- */
+
+static void on_greeted(struct amqp_client *client, struct str properties)
+{
+    struct remote_connection *self = connection_of(client);
+    struct str text;
+
+    if (table_find_longstr(properties, STR("cluster_name"), &text))
+        snprintf(self->cluster_name, sizeof self->cluster_name, "%.*s", STR_ARG(text));
+    self->stores_amqp10 = table_find_longstr(properties, STR("tokkimq_version"), &text) ||
+                          (table_find_longstr(properties, STR("version"), &text) &&
+                           !str_starts_with(text, STR("3.")));
+}
+
+/* An end that finds no free channel gets another connection when its link tries again. */
+static void on_opened(struct amqp_client *client)
+{
+    struct remote_connection *self = connection_of(client);
+
+    LIST_FOR_EACH (link, &self->channels) {
+        struct remote_channel *channel = channel_of(link);
+        if (!has_free_slot(self))
+            end_fail(channel->end, "the shared connection has reached channel_max");
+        else if (!channel->end->is_closed)
+            connect_channel(self, channel);
+    }
+}
+
+static void on_method(struct amqp_client *client, uint16_t number, uint32_t method,
+                      const union amqp_args *args)
+{
+    struct remote_connection *self = connection_of(client);
+    struct channel_slot *slot;
+
+    if (method == AMQP_CONNECTION_BLOCKED || method == AMQP_CONNECTION_UNBLOCKED) {
+        set_flow(self, method == AMQP_CONNECTION_BLOCKED);
+        return;
+    }
+    if (!(slot = find_slot(self, number)))
+        return;
+    if (slot->channel)
+        slot->channel->events->method(slot->channel, number, method, args);
+    else if (method == AMQP_CHANNEL_CLOSE)
+        amqp_client_send(client, number, AMQP_CHANNEL_CLOSE_OK, NULL);
+    else if (method == AMQP_CHANNEL_CLOSE_OK)
+        free_slot(self, slot);
+}
+
+static void on_content(struct amqp_client *client, const struct amqp_frame *frame)
+{
+    struct channel_slot *slot = find_slot(connection_of(client), frame->channel);
+    struct remote_channel *channel = slot ? slot->channel : NULL;
+
+    if (!channel)
+        return;
+    if (channel->end->is_paused) {
+        channel->excess_bytes += frame->payload.len;
+        channel->connection->excess_bytes += frame->payload.len;
+        remote_channel_update_pause(channel);
+    }
+    channel->events->content(channel, frame);
+}
+
+static void on_failed(struct amqp_client *client, const char *reason)
+{
+    list_remove(&connection_of(client)->link);
+    LIST_FOR_EACH (link, &connection_of(client)->channels)
+        end_fail(channel_of(link)->end, "%s", reason);
+}
+
+static void free_if_unused(struct remote_connection *self)
+{
+    if (!self->is_closed || !list_is_empty(&self->channels))
+        return;
+    self->site->outside_ends--;
+    mem_free(self->slots);
+    mem_free(self);
+}
+
+static void on_closed(struct amqp_client *client)
+{
+    connection_of(client)->is_closed = true;
+    free_if_unused(connection_of(client));
+}
+
+/* ---- joining and leaving ---- */
+
+static struct remote_connection *find_shared(struct end_site *site, uint64_t sharing_key)
+{
+    LIST_FOR_EACH (link, &site->remote_connections) {
+        struct remote_connection *self = CONTAINER_OF(link, struct remote_connection, link);
+        if (self->client.address.sharing_key == sharing_key && has_free_slot(self))
+            return self;
+    }
+    return NULL;
+}
+
+static struct remote_connection *open_connection(struct end_site *site,
+                                                 const struct address *address, struct str title,
+                                                 char why[END_ERROR_MAX])
+{
+    static const struct amqp_client_events events = {
+        .greeted = on_greeted,
+        .opened = on_opened,
+        .method = on_method,
+        .content = on_content,
+        .sent = on_sent,
+        .failed = on_failed,
+        .closed = on_closed,
+    };
+    struct remote_connection *self = mem_alloc_zero(sizeof *self);
+
+    self->site = site;
+    self->is_shared = address->sharing_key != 0;
+    list_init(&self->link);
+    list_init(&self->channels);
+    if (amqp_client_start(&self->client, site->broker->shard, address, title, &events, why) != 0) {
+        mem_free(self);
+        return NULL;
+    }
+    if (self->is_shared)
+        list_push_back(&site->remote_connections, &self->link);
+    site->outside_ends++;
+    return self;
+}
+
+bool remote_channel_join(struct remote_channel *channel, const struct address *address,
+                         struct str title, char why[END_ERROR_MAX])
+{
+    struct end_site *site = channel->end->owner.site;
+    struct remote_connection *self = find_shared(site, address->sharing_key);
+
+    if (!self && !(self = open_connection(site, address, title, why)))
+        return false;
+    channel->connection = self;
+    channel->client = &self->client;
+    list_push_back(&self->channels, &channel->link);
+    self->open_ends++;
+    if (self->client.state == CLIENT_OPEN)
+        connect_channel(self, channel);
+    return true;
+}
+
+static void on_left(struct deferred *work, struct shard *shard)
+{
+    struct remote_channel *channel = CONTAINER_OF(work, struct remote_channel, leaving);
+    struct remote_connection *self = channel->connection;
+
+    (void)shard;
+    list_remove(&channel->link);
+    channel->events->left(channel);
+    free_if_unused(self);
+}
+
+void remote_channel_leave(struct remote_channel *channel)
+{
+    const struct amqp_channel_close close = {.reply_code = AMQP_REPLY_SUCCESS};
+    struct remote_connection *self = channel->connection;
+
+    remote_channel_update_pause(channel);
+    shard_defer(self->client.shard, &channel->leaving, on_left);
+    if (--self->open_ends == 0) {
+        list_remove(&self->link);
+        amqp_client_close(&self->client);
+    } else if (channel->needs_close && self->client.state == CLIENT_OPEN) {
+        self->slots[channel->number - 1].channel = NULL;
+        amqp_client_send(&self->client, channel->number, AMQP_CHANNEL_CLOSE, &close);
+    } else if (channel->number != 0) {
+        free_slot(self, &self->slots[channel->number - 1]);
+    }
+}

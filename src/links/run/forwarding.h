@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Forwarding serves subscribers and callers of both brokers while applications migrate. */
+#ifndef TOKKI_LINKS_RUN_FORWARDING_H
+#define TOKKI_LINKS_RUN_FORWARDING_H
+
+#include "broker/session/outbox.h"
+#include "links/run/bridge.h"
+#include "links/run/component.h"
+#include "links/run/topology.h"
+
+/* README.md has the design. A forwarding is three bridges on one shard: one keeps the bindings of
+ * both brokers current, and the other two carry messages. */
+extern const struct bridge_kind forwarding_kind;
+extern const struct bridge_kind inbound_kind;
+extern const struct bridge_kind outbound_kind;
+#define FORWARDING_INBOUND MIGRATION_NAME ".in"
+#define FORWARDING_OUTBOUND MIGRATION_NAME ".out"
+
+/* All kinds of a migration begin with these members. */
+#define MIGRATION_KIND                                                                             \
+    .title = "Shovel", .log = LOG_DEFAULT, .source_key = "src-uri", .destination_key = "dest-uri", \
+    .shared_title = "TokkiMQ migration", .check = shovel_check
+
+/* These queues are on the other broker. A proxy's name ends with the reply address that it stands for. */
+#define FORWARDING_TAP MIGRATION_NAME ".tap"
+#define FORWARDING_PROXY_PREFIX MIGRATION_NAME ".reply."
+
+#define FORWARDING_RECENT_CALLERS 4096U
+
+enum forwarding_stage {
+    FORWARDING_STARTS,
+    FORWARDING_RUNS,
+    FORWARDING_DRAINS_OUTBOX,
+    FORWARDING_DRAINS_TAP,
+    FORWARDING_DELETES_QUEUES,
+};
+
+/* Its source is the other broker, and its destination is this one. Owner and thread: see struct bridge. */
+struct forwarding {
+    struct bridge bridge;
+    enum forwarding_stage stage;
+    struct topology_fetch *fetch;
+    struct topology remote;
+    struct binding_set mirrored; /* what the other broker was asked to bind */
+    uint64_t mirrored_version;   /* of the view that they were made from */
+    uint64_t round_began_ms;
+    uint32_t rest_ms; /* between two rounds */
+    uint64_t rounds;
+    uint64_t bindings_changed;
+    uint32_t remote_binds;   /* that have no answer yet */
+    uint32_t new_callers;    /* in this round */
+    struct end_reply outbox; /* Only the counts of these two are valid. */
+    struct end_reply tap;
+    struct ring awaiting_local; /* ids of the bridges that wait for requests to this broker */
+    struct ring awaiting_remote;
+    struct recent_caller {
+        uint64_t hash;
+        uint64_t round;
+    } callers[FORWARDING_RECENT_CALLERS];
+    char trouble[END_ERROR_MAX];
+    uint64_t trouble_round;
+};
+
+static inline struct forwarding *forwarding_of(struct bridge *bridge)
+{
+    return CONTAINER_OF(bridge, struct forwarding, bridge);
+}
+
+/* Returns NULL unless the vhost has a forwarding that is ready for messages. */
+struct forwarding *forwarding_find(const struct bridge_host *host, const struct vhost *vhost);
+
+/* Each of these three may hold back what `carrier` publishes, until a broker has answered. */
+
+/* The other broker gets the bindings that were made here up to now. */
+void forwarding_await_bindings(struct forwarding *self, struct bridge *carrier);
+/* A request from the other broker names this queue, so a mandatory reply must not be returned. */
+void forwarding_expect_remote_caller(struct forwarding *self, struct bridge *carrier,
+                                     struct str queue);
+/* A request to the other broker names this proxy, so it must exist there. */
+void forwarding_declare_proxy(struct forwarding *self, struct bridge *carrier, struct str proxy);
+
+/* ---- for forwarding_bindings.c ---- */
+
+bool forwarding_knows_caller(const struct forwarding *self, struct str queue);
+/* This end_replied shows a refusal in the status. */
+void forwarding_note_reply(void *context, const struct end_reply *reply);
+
+/* ---- forwarding_bindings.c ---- */
+
+/* A queue that both brokers have gets its messages by its own shovel, and never by forwarding. */
+bool forwarding_is_common_queue(const struct forwarding *self, struct str name);
+/* Passes changes of this broker's bindings on to the other broker. */
+void forwarding_mirror_changes(struct forwarding *self);
+/* Makes the bindings of the tap and of the outbox agree with a new snapshot. */
+void forwarding_reconcile(struct forwarding *self);
+
+#endif

@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The tap is bound like this broker's subscribers, and the outbox like those of the other broker. */
+#include "links/run/forwarding.h"
+
+static const struct vhost_view *view_of(const struct forwarding *self)
+{
+    return catalog_view(self->bridge.plan.vhost);
+}
+
+static bool is_own_object(struct str name)
+{
+    return str_starts_with(name, STR(MIGRATION_NAME)) || str_equals(name, STR(OUTBOX_QUEUE));
+}
+
+bool forwarding_is_common_queue(const struct forwarding *self, struct str name)
+{
+    const struct topology_object *there = topology_find(&self->remote.queues, name);
+    const struct queue_record *here = view_find_queue(view_of(self), name);
+
+    return here && there && !here->exclusive && !there->is_private;
+}
+
+static bool has_common_destination(const struct forwarding *self,
+                                   const struct topology_binding *binding)
+{
+    if (!binding->is_to_exchange)
+        return forwarding_is_common_queue(self, binding->destination);
+    return view_find_exchange(view_of(self), binding->destination) &&
+           topology_find(&self->remote.exchanges, binding->destination);
+}
+
+/* With the other types, one more binding would change what the remaining ones get. */
+static bool is_forwarded(const struct forwarding *self, const struct exchange *exchange)
+{
+    return exchange && exchange->type <= EXCHANGE_HEADERS && exchange->name.len > 0 &&
+           !is_own_object(exchange->name) &&
+           !str_starts_with(exchange->name, STR("amq.rabbitmq.")) &&
+           topology_find(&self->remote.exchanges, exchange->name);
+}
+
+/* ---- collecting ---- */
+
+/* Protocols keep options in a binding's arguments, but only a headers exchange routes by them. */
+static void add_for_routing(struct binding_set *set, const struct exchange *exchange,
+                            struct topology_binding binding)
+{
+    if (exchange->type != EXCHANGE_HEADERS)
+        binding.arguments = STR("");
+    binding_set_add(set, binding);
+}
+
+static struct topology_binding from_catalog(const struct binding *binding)
+{
+    return (struct topology_binding){binding->source, binding->destination, binding->routing_key,
+                                     binding->arguments, binding->kind == DESTINATION_EXCHANGE};
+}
+
+static struct topology_binding redirected(struct topology_binding binding, struct str queue)
+{
+    binding.destination = queue;
+    binding.is_to_exchange = false;
+    return binding;
+}
+
+/* Returns the bindings that the other broker needs in order to route for this one. */
+static struct binding_set collect_local(const struct forwarding *self)
+{
+    struct binding_set set = {0};
+    const struct exchange *exchange;
+    struct hamt_iter exchanges;
+
+    hamt_iter_init(&exchanges, &view_of(self)->exchanges);
+    while (self->stage < FORWARDING_DRAINS_TAP && (exchange = view_next_exchange(&exchanges))) {
+        const struct binding *next;
+        struct hamt_iter bindings;
+        if (!is_forwarded(self, exchange))
+            continue;
+        hamt_iter_init(&bindings, &exchange->bindings_from);
+        while ((next = view_next_binding(&bindings))) {
+            struct topology_binding binding = from_catalog(next);
+            if (!has_common_destination(self, &binding))
+                binding = redirected(binding, STR(FORWARDING_TAP));
+            if (!is_own_object(next->destination))
+                add_for_routing(&set, exchange, binding);
+        }
+    }
+    binding_set_sort(&set);
+    return set;
+}
+
+static struct binding_set collect_remote(const struct forwarding *self)
+{
+    struct binding_set set = {0};
+
+    for (uint32_t i = 0; i < self->remote.bindings.count; i++) {
+        const struct topology_binding *binding = &self->remote.bindings.all[i];
+        const struct exchange *exchange = view_find_exchange(view_of(self), binding->source);
+        if (is_forwarded(self, exchange))
+            add_for_routing(&set, exchange, *binding);
+    }
+    binding_set_sort(&set);
+    return set;
+}
+
+/* ---- asking ---- */
+
+static void on_remote_bound(void *context, const struct end_reply *reply)
+{
+    forwarding_of(context)->remote_binds--;
+    forwarding_note_reply(context, reply);
+}
+
+static void bind_at(struct forwarding *self, struct end *end,
+                    const struct topology_binding *binding)
+{
+    const struct amqp_queue_bind to_queue = {.queue = binding->destination,
+                                             .exchange = binding->source,
+                                             .routing_key = binding->key,
+                                             .arguments = binding->arguments};
+    const struct amqp_exchange_bind to_exchange = {.destination = binding->destination,
+                                                   .source = binding->source,
+                                                   .routing_key = binding->key,
+                                                   .arguments = binding->arguments};
+    end_replied *then = end == self->bridge.mover.source ? on_remote_bound : forwarding_note_reply;
+
+    self->remote_binds += then == on_remote_bound;
+    if (binding->is_to_exchange)
+        end_try(end, AMQP_EXCHANGE_BIND, &to_exchange, then);
+    else
+        end_try(end, AMQP_QUEUE_BIND, &to_queue, then);
+}
+
+static void unbind_at(struct end *end, const struct topology_binding *binding)
+{
+    const struct amqp_queue_unbind request = {.queue = binding->destination,
+                                              .exchange = binding->source,
+                                              .routing_key = binding->key,
+                                              .arguments = binding->arguments};
+
+    end_try(end, AMQP_QUEUE_UNBIND, &request, forwarding_note_reply);
+}
+
+/* ---- the other broker ---- */
+
+static bool is_of_tap(const struct topology_binding *binding)
+{
+    return str_equals(binding->destination, STR(FORWARDING_TAP));
+}
+
+static void unbind_tap(struct forwarding *self, const struct binding_set *bound,
+                       const struct binding_set *wanted)
+{
+    for (uint32_t i = 0; i < bound->count; i++)
+        if (is_of_tap(&bound->all[i]) && !binding_set_has(wanted, &bound->all[i]))
+            unbind_at(self->bridge.mover.source, &bound->all[i]);
+}
+
+/* A common queue's binding is the application's own. It is passed on once, and never removed. */
+static void mirror(struct forwarding *self, const struct binding_set *listed, bool is_listing_new)
+{
+    struct binding_set wanted = collect_local(self);
+
+    self->mirrored_version = view_of(self)->version;
+    for (uint32_t i = 0; i < wanted.count; i++) {
+        const struct topology_binding *binding = &wanted.all[i];
+        bool is_new = !binding_set_has(&self->mirrored, binding);
+        bool is_missing = !binding_set_has(listed, binding);
+        if (is_of_tap(binding) ? is_new || (is_missing && is_listing_new) : is_new && is_missing)
+            bind_at(self, self->bridge.mover.source, binding);
+    }
+    unbind_tap(self, &self->mirrored, &wanted);
+    if (is_listing_new)
+        unbind_tap(self, &self->remote.bindings, &wanted);
+    binding_set_clear(&self->mirrored);
+    self->mirrored = wanted;
+}
+
+void forwarding_mirror_changes(struct forwarding *self)
+{
+    struct binding_set listed;
+
+    if (self->stage == FORWARDING_STARTS || self->mirrored_version == view_of(self)->version)
+        return;
+    listed = collect_remote(self);
+    mirror(self, &listed, false);
+    binding_set_clear(&listed);
+}
+
+/* ---- this broker ---- */
+
+static void add_name(struct binding_set *set, struct str list, struct str name)
+{
+    binding_set_add(set, (struct topology_binding){list, STR(OUTBOX_QUEUE), name, STR(""), false});
+}
+
+static void want_for_outbox(const struct forwarding *self, const struct binding_set *listed,
+                            struct binding_set *set)
+{
+    const struct topology *remote = &self->remote;
+
+    for (uint32_t i = 0; i < listed->count; i++)
+        if (!is_own_object(listed->all[i].destination) &&
+            !binding_set_has(&self->mirrored, &listed->all[i]))
+            binding_set_add(set, redirected(listed->all[i], STR(OUTBOX_QUEUE)));
+    for (size_t i = 0; i < remote->queues.count; i++) {
+        struct str name = remote->queues.all[i].name;
+        if (!is_own_object(name) && !view_find_queue(view_of(self), name))
+            add_name(set, STR(OUTBOX_REMOTE_QUEUES), name);
+    }
+    for (size_t i = 0; i < remote->exchanges.count; i++) {
+        const struct topology_object *exchange = &remote->exchanges.all[i];
+        if (!exchange->is_private &&
+            is_forwarded(self, view_find_exchange(view_of(self), exchange->name)))
+            add_name(set, STR(OUTBOX_COMMON_EXCHANGES), exchange->name);
+    }
+    binding_set_sort(set);
+}
+
+static struct binding_set collect_outbox(const struct vhost_view *view)
+{
+    const struct queue_record *outbox = view_find_queue(view, STR(OUTBOX_QUEUE));
+    struct binding_set set = {0};
+    const struct binding *binding;
+    struct hamt_iter iter;
+
+    if (!outbox)
+        return set;
+    hamt_iter_init(&iter, &outbox->bindings_to);
+    while ((binding = view_next_binding_to(view, &iter)))
+        binding_set_add(&set, from_catalog(binding));
+    binding_set_sort(&set);
+    return set;
+}
+
+/* A caller's queue may be newer than the snapshot. */
+static bool is_of_recent_caller(const struct forwarding *self,
+                                const struct topology_binding *binding)
+{
+    return str_equals(binding->source, STR(OUTBOX_REMOTE_QUEUES)) &&
+           forwarding_knows_caller(self, binding->key);
+}
+
+void forwarding_reconcile(struct forwarding *self)
+{
+    struct end *here = self->bridge.mover.destination;
+    struct binding_set listed = collect_remote(self);
+    struct binding_set bound = collect_outbox(view_of(self));
+    struct binding_set wanted = {0};
+
+    mirror(self, &listed, true);
+    if (self->stage == FORWARDING_RUNS)
+        want_for_outbox(self, &listed, &wanted);
+    for (uint32_t i = 0; i < wanted.count; i++)
+        if (!binding_set_has(&bound, &wanted.all[i]))
+            bind_at(self, here, &wanted.all[i]);
+    for (uint32_t i = 0; i < bound.count; i++)
+        if (!binding_set_has(&wanted, &bound.all[i]) && !is_of_recent_caller(self, &bound.all[i]))
+            unbind_at(here, &bound.all[i]);
+    binding_set_clear(&listed);
+    binding_set_clear(&bound);
+    binding_set_clear(&wanted);
+}

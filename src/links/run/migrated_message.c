@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Most messages pass unchanged. The exceptions concern reply addresses and user ids. */
+#include "links/run/migrated_message.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "broker/session/deliver.h"
+#include "links/endpoint/amqp10_fields.h"
+#include "links/run/forwarding.h"
+
+/* Owner: the stack of migrated_message_forward. */
+struct adaptation {
+    struct bridge *bridge;
+    struct content_props *props;
+    bool has_changed;
+    char reply_to[UINT8_MAX];
+};
+
+/* ---- replies ---- */
+
+static bool set_reply_to(struct adaptation *self, struct str first, struct str second)
+{
+    struct writer w = writer_of(self->reply_to, sizeof self->reply_to);
+
+    writer_str(&w, first);
+    writer_str(&w, second);
+    if (w.failed)
+        return false;
+    self->props->reply_to = writer_text(&w);
+    self->has_changed = true;
+    return true;
+}
+
+static bool is_direct_address(struct str address)
+{
+    return reply_address_parse(address, &(struct reply_address){0});
+}
+
+struct str migrated_message_remote_address(struct str address)
+{
+    struct str suffix = STR(REMOTE_REPLY_SUFFIX);
+    struct str bare = str_of(address.data, address.len - MIN(address.len, suffix.len));
+
+    return is_direct_address(bare) ? bare : address;
+}
+
+static bool is_local_queue(const struct adaptation *self, struct str name)
+{
+    return view_find_queue(catalog_view(self->bridge->plan.vhost), name) != NULL;
+}
+
+static void adapt_incoming_request(struct adaptation *self, struct forwarding *forwarding)
+{
+    struct str address = self->props->reply_to;
+
+    if (text_skip(&address, STR(FORWARDING_PROXY_PREFIX)))
+        set_reply_to(self, address, STR(""));
+    else if (is_direct_address(address))
+        set_reply_to(self, address, STR(REMOTE_REPLY_SUFFIX));
+    else if (forwarding && !str_starts_with(address, STR(REPLY_TO_PREFIX)) &&
+             !is_local_queue(self, address))
+        forwarding_expect_remote_caller(forwarding, self->bridge, address);
+}
+
+/* The other broker drops a reply to an address that it does not know, so the caller gets a proxy there. */
+static void adapt_outgoing_request(struct adaptation *self, struct forwarding *forwarding)
+{
+    struct str address = self->props->reply_to;
+    struct str remote = migrated_message_remote_address(address);
+    bool needs_proxy =
+        forwarding &&
+        (is_direct_address(address) ||
+         (is_local_queue(self, address) && !forwarding_is_common_queue(forwarding, address)));
+
+    if (remote.len < address.len)
+        set_reply_to(self, remote, STR(""));
+    else if (needs_proxy && set_reply_to(self, STR(FORWARDING_PROXY_PREFIX), address))
+        forwarding_declare_proxy(forwarding, self->bridge, self->props->reply_to);
+}
+
+/* ---- other properties ---- */
+
+/* The other broker takes the id of another user only from an impersonator. */
+static void adapt_user_id(struct adaptation *self)
+{
+    const struct bridge *bridge = self->bridge;
+    struct str uri =
+        definition_uri(bridge->plan.definition, bridge->is_reversed ? "src-uri" : "dest-uri", 0);
+    char why[URI_ERROR_MAX];
+    struct address address;
+
+    if (definition_flag(bridge->plan.definition, "trust-user-id") ||
+        (address_parse(uri, &address, why) == 0 &&
+         str_equals(self->props->user_id, str_from_c(address.uri.user))))
+        return;
+    self->props->flags &= (uint16_t)~CONTENT_HAS_USER_ID;
+    self->props->origin = STR(""); /* It has the user id, too. */
+    self->has_changed = true;
+}
+
+static void remove_headers(struct adaptation *self, struct str names)
+{
+    struct writer *kept = &self->bridge->rewrite.headers;
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    table_iter_init(&iter, self->props->headers);
+    while (table_next(&iter, &name, &value))
+        if (!str_has_word(names, name))
+            table_put(kept, name, &value);
+    if (writer_len(kept) == self->props->headers.len)
+        return;
+    self->props->headers = STR("");
+    self->props->flags &= (uint16_t)~CONTENT_HAS_HEADERS;
+    self->has_changed = true;
+}
+
+void migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
+                              struct str unwanted_headers)
+{
+    struct adaptation self = {.bridge = bridge, .props = &bridge->rewrite.props};
+    bool is_outgoing = bridge->mover.source->is_local;
+    void *origin = NULL;
+
+    if (!bridge_begin_rewrite(bridge, parcel, parcel->message.properties.len))
+        return;
+    if (self.props->reply_to.len > 0 && str_is_utf8(self.props->reply_to))
+        (is_outgoing ? adapt_outgoing_request : adapt_incoming_request)(
+            &self, forwarding_find(bridge->host, bridge->plan.vhost));
+    if (is_outgoing && (self.props->flags & CONTENT_HAS_USER_ID))
+        adapt_user_id(&self);
+    if (!is_outgoing)
+        origin = amqp10_fields_restore(self.props, parcel->message.body.len);
+    if (unwanted_headers.len > 0)
+        remove_headers(&self, unwanted_headers);
+    if (self.has_changed || origin)
+        parcel->message.properties = rewrite_finish(&bridge->rewrite);
+    mem_free(origin);
+    parcel->keeps_deaths = true;
+    mover_forward(&bridge->mover, parcel, tag);
+}

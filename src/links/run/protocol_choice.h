@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses the protocol in which a queue's next message migrates without losing a field. */
+#ifndef TOKKI_LINKS_RUN_PROTOCOL_CHOICE_H
+#define TOKKI_LINKS_RUN_PROTOCOL_CHOICE_H
+
+#include "links/endpoint/end.h"
+
+/* AMQP 0-9-1 loses fields of AMQP 1.0, and AMQP 1.0 loses nested headers of AMQP 0-9-1. So a message
+ * that arrives in the wrong protocol goes back to its queue, and is read again in the other one.
+ *
+ * A quorum queue counts each such delivery, and RabbitMQ's may reorder returned messages. So the
+ * shovel is careful at first: it takes one message at a time until the queue has shown a long run of
+ * one kind. After that, it changes the protocol only for a classic queue. */
+struct protocol_choice {
+    /* The owner sets these before each connection. */
+    bool may_switch;
+    bool may_probe;      /* It may read a message over AMQP 1.0 just to learn its kind. */
+    bool expects_amqp10; /* The fields of a redelivered message matter more than its place. */
+    bool is_classic;
+    bool is_source_local;
+
+    bool wants_amqp10;
+    bool is_careful;
+    bool has_returned_head; /* The next delivery was returned for a switch. */
+    bool is_head_plain;     /* AMQP 1.0 has shown that the next delivery does not need it. */
+    bool has_seen_amqp10;
+    bool is_run_amqp10;
+    uint64_t run_length;
+    uint64_t converted; /* messages that are known to have moved in the wrong protocol */
+};
+
+/* Call this for each new consumer. Returns true if its prefetch must be 1. */
+bool protocol_choice_begin(struct protocol_choice *choice);
+
+/* Returns false if the delivery must go back, and be read again as `wants_amqp10` says. */
+MUST_CHECK bool protocol_choice_accepts(struct protocol_choice *choice,
+                                        const struct parcel *parcel);
+
+#endif

@@ -1,0 +1,409 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The shovel counts its queue regularly, and reopens its ends to change direction or protocol. */
+#include "links/run/queue_move.h"
+
+#include "base/percent.h"
+#include "links/run/forwarding.h"
+#include "links/run/host.h"
+#include "links/run/migrated_message.h"
+#include "links/run/protocol_choice.h"
+#include "links/run/stream_offset.h"
+
+#include <stdio.h>
+
+#define COUNT_MS 200U
+#define SETTLE_MS 100U
+/* Thousands of followed queues are counted less often, to spare the other broker. */
+#define COUNT_MS_PER_QUEUE 2U
+/* An old consumer that is back within this time finds its queue untouched. */
+#define RESTART_GRACE_MS 3000U
+/* Applications get a message first, if they can take it. */
+#define FOLLOWING_PRIORITY (-1000)
+/* Each queue needs a whole connection for AMQP 1.0, so the queues of a shard take turns. */
+#define AMQP10_MOVES_MAX 2U
+#define AMQP10_TURN_MS 5000U
+#define AMQP10_WAIT_MS 10U
+/* A queue with a lower delivery limit cannot afford the deliveries that a change of protocol costs. */
+#define SWITCH_DELIVERY_LIMIT 10U
+
+enum course { COURSE_FORWARD, COURSE_BACK, COURSE_REST };
+
+struct queue_move {
+    struct bridge bridge;
+    struct stream_offset offset;
+    struct protocol_choice choice;
+    struct str queue;
+    bool is_followed;
+    bool is_consuming;
+    bool awaits_turn;
+    enum course course;
+    int64_t length;            /* of the source queue; -1: not known */
+    uint32_t source_consumers; /* without this shovel */
+    uint64_t grace_ends_ms;
+    uint64_t counts_from_ms; /* Consumers are not counted before. */
+    uint64_t active_ms;      /* of the last confirm */
+    uint64_t forwarded_other_way;
+    char exchange[sizeof MIGRATION_NAME + 17]; /* on the other broker, bound to this queue only */
+    uint8_t amqp10_definition[2 * UINT8_MAX];
+};
+
+static struct queue_move *move_of(struct bridge *bridge)
+{
+    return CONTAINER_OF(bridge, struct queue_move, bridge);
+}
+
+static uint64_t now_ms(const struct queue_move *self)
+{
+    return bridge_broker(&self->bridge)->shard->now_ms;
+}
+
+static struct end *remote_end(const struct mover *mover)
+{
+    return mover->source->is_local ? mover->destination : mover->source;
+}
+
+/* Both brokers have the same definitions, so the local queue also tells about the remote one. */
+static const struct queue_record *find_queue(const struct queue_move *self,
+                                             struct queue_effective *effective)
+{
+    const struct vhost_view *view = catalog_view(self->bridge.plan.vhost);
+    const struct queue_record *queue = view_find_queue(view, self->queue);
+
+    if (queue)
+        *effective = policy_queue_effective(&bridge_broker(&self->bridge)->policies, view,
+                                            queue->name, queue->arguments);
+    return queue;
+}
+
+/* ---- AMQP 1.0 ---- */
+
+static bool has_turn(const struct queue_move *self)
+{
+    return self->bridge.amqp10_definition.len > 0;
+}
+
+/* A turn does not end while the destination is stuck, since each new one would be another delivery. */
+static bool is_turn_over(const struct queue_move *self)
+{
+    const struct bridge *bridge = &self->bridge;
+
+    if (bridge->mover.source->is_paused)
+        return false;
+    if (now_ms(self) > MAX(self->active_ms, bridge->since_ms) + COUNT_MS)
+        return bridge->mover.pending == 0;
+    return self->is_followed && now_ms(self) > bridge->since_ms + AMQP10_TURN_MS;
+}
+
+static void end_turn(struct queue_move *self)
+{
+    self->bridge.host->amqp10_moves -= has_turn(self);
+    self->bridge.amqp10_definition = STR("");
+}
+
+/* Returns an empty definition if the queue's address is too long. */
+static struct str write_amqp10_definition(struct queue_move *self)
+{
+    char text[UINT8_MAX];
+    struct writer address = writer_of(text, sizeof text);
+    struct writer w = writer_of(self->amqp10_definition, sizeof self->amqp10_definition);
+
+    writer_str(&address, STR("/queues/"));
+    percent_encode(&address, self->queue);
+    if (!address.failed)
+        table_put_longstr(&w,
+                          self->choice.is_source_local ? STR("dest-address") : STR("src-address"),
+                          writer_text(&address));
+    return writer_text(&w);
+}
+
+/* An MQTT message converts better to AMQP 0-9-1, and a stream must be read by offsets. */
+static void prepare_choice(struct queue_move *self)
+{
+    struct protocol_choice *choice = &self->choice;
+    struct queue_effective effective = {0};
+    const struct queue_record *queue = find_queue(self, &effective);
+
+    choice->is_source_local = self->bridge.mover.source->is_local;
+    choice->expects_amqp10 = definition_flag(self->bridge.plan.definition, "detect-amqp10");
+    choice->is_classic = queue && queue->ref.type == QUEUE_CLASSIC;
+    choice->may_switch = queue && queue->ref.type != QUEUE_STREAM &&
+                         remote_end(&self->bridge.mover)->stores_amqp10 &&
+                         effective.delivery_limit >= SWITCH_DELIVERY_LIMIT &&
+                         effective.ttl_ms > 0 &&
+                         !str_starts_with(self->queue, STR("mqtt-subscription-")) &&
+                         write_amqp10_definition(self).len > 0;
+    choice->wants_amqp10 &= choice->may_switch;
+}
+
+/* ---- messages ---- */
+
+/* RabbitMQ cannot put a message into one queue under another address. An exchange of the queue's
+ * own at least keeps the routing key. */
+static void set_address(const struct queue_move *self, struct parcel *parcel)
+{
+    struct message_draft *message = &parcel->message;
+    struct content_props props;
+
+    parcel->is_mandatory = true;
+    if (!self->choice.is_source_local)
+        parcel->queue = self->queue;
+    else if (message->exchange.len > 0 || !str_equals(message->routing_key, self->queue) ||
+             content_props_parse(message->properties, &props) != 0 ||
+             table_find(props.headers, STR("CC"), &(struct table_value){0}))
+        message->exchange = str_from_c(self->exchange);
+}
+
+static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
+{
+    struct queue_move *self = move_of(bridge);
+    bool was_returned = self->choice.has_returned_head;
+
+    self->length = self->length == 0 ? -1 : self->length;
+    if (!protocol_choice_accepts(&self->choice, parcel)) {
+        self->awaits_turn = self->choice.wants_amqp10;
+        bridge_stop(bridge, BRIDGE_SWITCHES);
+    } else if (stream_offset_note(&self->offset, bridge, parcel, tag)) {
+        set_address(self, parcel);
+        migrated_message_forward(bridge, parcel, tag,
+                                 was_returned ? STR("x-delivery-count") : STR(""));
+    }
+}
+
+static void on_confirmed(struct bridge *bridge)
+{
+    struct queue_move *self = move_of(bridge);
+
+    self->active_ms = now_ms(self);
+    stream_offset_update(&self->offset, bridge);
+}
+
+static void consume(struct queue_move *self, end_replied *then)
+{
+    struct bridge *bridge = &self->bridge;
+    uint8_t priority[32];
+    struct writer w = writer_of(priority, sizeof priority);
+    struct amqp_basic_consume request = {.queue = self->queue, .consumer_tag = STR(MIGRATION_NAME)};
+
+    table_put_i32(&w, STR("x-priority"), FOLLOWING_PRIORITY);
+    request.arguments =
+        self->is_followed ? writer_text(&w) : stream_offset_begin(&self->offset, bridge);
+    self->is_consuming = true;
+    bridge_set_prefetch(bridge, protocol_choice_begin(&self->choice) ? 1 : BRIDGE_PREFETCH, NULL);
+    end_ask(bridge->mover.source, AMQP_BASIC_CONSUME, &request, then);
+}
+
+/* ---- steering ---- */
+
+/* Such a queue empties itself. To move its messages would restart their delay. */
+static bool is_delay_queue(const struct queue_move *self)
+{
+    struct queue_effective effective = {0};
+
+    return find_queue(self, &effective) && effective.dead_letter_exchange.data &&
+           effective.ttl_ms != QUEUE_NO_TTL;
+}
+
+static enum course choose_course(struct queue_move *self, uint32_t old_consumers,
+                                 uint32_t new_consumers)
+{
+    if (new_consumers > 0)
+        return COURSE_FORWARD;
+    if (old_consumers == 0)
+        return now_ms(self) < self->grace_ends_ms || is_delay_queue(self) ? COURSE_REST
+                                                                          : COURSE_FORWARD;
+    self->grace_ends_ms = now_ms(self) + RESTART_GRACE_MS;
+    return COURSE_BACK;
+}
+
+static void steer(struct queue_move *self)
+{
+    struct bridge *bridge = &self->bridge;
+    bool is_starting = bridge->state == BRIDGE_STARTING;
+    bool rests = self->course == COURSE_REST;
+
+    if (is_starting)
+        prepare_choice(self);
+    else if (bridge->state != BRIDGE_RUNNING)
+        return;
+    self->awaits_turn = !rests && self->choice.wants_amqp10 && self->length > 0 &&
+                        (!self->is_followed || self->choice.has_returned_head ||
+                         now_ms(self) >= self->counts_from_ms);
+    if ((self->course == COURSE_BACK) != bridge->is_reversed || (rests && self->is_consuming))
+        bridge_stop(bridge, BRIDGE_SWITCHES);
+    else if (!rests && !self->is_consuming && !self->choice.wants_amqp10)
+        consume(self, is_starting ? bridge_run : NULL);
+    else if (is_starting)
+        bridge_run(bridge, NULL);
+    else if (self->awaits_turn)
+        bridge_tick_in(bridge, 1);
+}
+
+static void on_destination_counted(void *context, const struct end_reply *reply)
+{
+    struct queue_move *self = move_of(context);
+
+    self->course = self->bridge.is_reversed
+                       ? choose_course(self, reply->consumer_count, self->source_consumers)
+                       : choose_course(self, self->source_consumers, reply->consumer_count);
+    steer(self);
+}
+
+static void on_source_counted(void *context, const struct end_reply *reply)
+{
+    struct queue_move *self = move_of(context);
+    struct bridge *bridge = &self->bridge;
+
+    self->length = reply->message_count;
+    self->source_consumers =
+        reply->consumer_count - (self->is_consuming && reply->consumer_count > 0);
+    /* Right after a switch, the shovel's last consumer may still be counted. */
+    if (!self->is_followed || now_ms(self) < self->counts_from_ms)
+        steer(self);
+    else if (bridge->mover.has_destination && !bridge->mover.destination->is_asking)
+        end_count(bridge->mover.destination, self->queue, on_destination_counted);
+}
+
+static void tick(struct bridge *bridge)
+{
+    struct queue_move *self = move_of(bridge);
+    uint32_t spread_ms = self->is_followed ? COUNT_MS_PER_QUEUE * bridge->host->count : 0;
+
+    bridge_tick_in(bridge, self->awaits_turn ? AMQP10_WAIT_MS : MAX(COUNT_MS, spread_ms));
+    stream_offset_update(&self->offset, bridge);
+    if (has_turn(self)) {
+        if (is_turn_over(self))
+            bridge_stop(bridge, BRIDGE_SWITCHES);
+    } else if (self->awaits_turn) {
+        if (bridge->host->amqp10_moves < AMQP10_MOVES_MAX)
+            bridge_stop(bridge, BRIDGE_SWITCHES);
+    } else if (!bridge->mover.source->is_asking && !self->offset.arguments.data) {
+        end_count(bridge->mover.source, self->queue, on_source_counted);
+    }
+}
+
+/* ---- the bridge ---- */
+
+static void read_definition(struct queue_move *self, struct str definition)
+{
+    struct table_value detects;
+
+    self->queue = definition_bytes(definition, "src-queue");
+    self->is_followed = definition_says(definition, "migration", "followed-queue");
+    self->choice.may_probe =
+        !definition_find(definition, "detect-amqp10", &detects) || detects.boolean;
+    snprintf(self->exchange, sizeof self->exchange, MIGRATION_NAME ".%016llx",
+             (unsigned long long)str_hash(self->queue, 0));
+}
+
+static void prepare_destination(struct bridge *bridge)
+{
+    struct queue_move *self = move_of(bridge);
+    struct end *end = bridge->mover.destination;
+    struct amqp_exchange_declare declare = {
+        .type = STR("fanout"), .durable = true, .auto_delete = true};
+
+    if (!self->queue.data)
+        read_definition(self, bridge->plan.definition);
+    if (has_turn(self))
+        return;
+    end_count(end, self->queue, NULL);
+    if (end->is_local)
+        return;
+    declare.exchange = str_from_c(self->exchange);
+    end_ask(end, AMQP_EXCHANGE_DECLARE, &declare, NULL);
+    end_ask(end, AMQP_QUEUE_BIND,
+            &(struct amqp_queue_bind){.queue = self->queue, .exchange = declare.exchange}, NULL);
+}
+
+static void prepare(struct bridge *bridge)
+{
+    struct queue_move *self = move_of(bridge);
+
+    self->length = -1;
+    self->is_consuming = false;
+    self->awaits_turn = false;
+    if (has_turn(self))
+        consume(self, bridge_run);
+    else
+        end_count(bridge->mover.source, self->queue, on_source_counted);
+}
+
+/* An earlier definition of this shovel may have declared the exchange, even if this one has not. */
+static void clean_up(struct bridge *bridge)
+{
+    const struct amqp_exchange_delete request = {.exchange = str_from_c(move_of(bridge)->exchange)};
+
+    end_try(remote_end(&bridge->mover), AMQP_EXCHANGE_DELETE, &request, NULL);
+}
+
+static void reverse(struct queue_move *self)
+{
+    uint64_t forwarded = self->bridge.mover.forwarded;
+
+    self->bridge.is_reversed = !self->bridge.is_reversed;
+    self->bridge.mover.forwarded = self->forwarded_other_way;
+    self->forwarded_other_way = forwarded;
+    self->choice = (struct protocol_choice){.may_probe = self->choice.may_probe,
+                                            .converted = self->choice.converted,
+                                            .has_seen_amqp10 = self->choice.has_seen_amqp10};
+}
+
+/* The ends have drained, so this is where their successors get another direction or protocol. */
+static void on_stopping(struct bridge *bridge)
+{
+    struct queue_move *self = move_of(bridge);
+
+    stream_offset_stop(&self->offset, bridge);
+    self->counts_from_ms = has_turn(self) || self->is_consuming ? now_ms(self) + SETTLE_MS : 0;
+    end_turn(self);
+    if ((self->course == COURSE_BACK) != bridge->is_reversed) {
+        reverse(self);
+    } else if (bridge->stop == BRIDGE_SWITCHES && self->awaits_turn &&
+               bridge->host->amqp10_moves < AMQP10_MOVES_MAX) {
+        bridge->amqp10_definition = write_amqp10_definition(self);
+        bridge->host->amqp10_moves++;
+    }
+}
+
+/* A proxy or a connection limit may keep AMQP 1.0 out, which must not stop a queue that may not need it. */
+static void on_failed(struct bridge *bridge)
+{
+    struct queue_move *self = move_of(bridge);
+
+    if (!has_turn(self) || bridge->mover.has_source)
+        return;
+    end_turn(self);
+    self->choice.may_probe = false;
+    self->choice.wants_amqp10 = self->choice.has_seen_amqp10;
+}
+
+static void fini(struct bridge *bridge)
+{
+    stream_offset_fini(&move_of(bridge)->offset);
+}
+
+static void describe(const struct bridge *bridge, struct writer *row)
+{
+    const struct queue_move *self = CONTAINER_OF(bridge, const struct queue_move, bridge);
+
+    shovel_describe(bridge, row);
+    table_put_bool(row, STR("reversed"), bridge->is_reversed);
+    table_put_i64(row, STR("converted"), (int64_t)self->choice.converted);
+    if (bridge->state == BRIDGE_RUNNING && self->length >= 0 && !self->offset.arguments.data)
+        table_put_i64(row, STR("src_messages"), self->length);
+}
+
+const struct bridge_kind queue_move_kind = {
+    MIGRATION_KIND,
+    .size = sizeof(struct queue_move),
+    .prepare_destination = prepare_destination,
+    .prepare = prepare,
+    .forward = forward,
+    .describe = describe,
+    .confirmed = on_confirmed,
+    .tick = tick,
+    .clean_up = clean_up,
+    .stopping = on_stopping,
+    .failed = on_failed,
+    .fini = fini,
+};

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The listings come from another machine, so a name that AMQP cannot carry is ignored. */
+#include "links/run/topology.h"
+
+#include "base/array.h"
+#include "base/mem.h"
+#include "core/table.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+
+#define ARGUMENTS_BYTES_MAX 16384U
+/* The shortest entry with an integer has 3 bytes, and 10 when it is widened. */
+#define WIDENING_MAX 4U
+
+/* ---- sets of bindings ---- */
+
+static int compare_bindings(const void *left, const void *right)
+{
+    const struct topology_binding *a = left;
+    const struct topology_binding *b = right;
+    int order = str_compare(a->source, b->source);
+
+    order = order != 0 ? order : str_compare(a->destination, b->destination);
+    order = order != 0 ? order : str_compare(a->key, b->key);
+    order = order != 0 ? order : str_compare(a->arguments, b->arguments);
+    return order != 0 ? order : a->is_to_exchange - b->is_to_exchange;
+}
+
+static struct str widen_integers(struct arena *arena, struct str arguments)
+{
+    size_t room = WIDENING_MAX * arguments.len + 1;
+    struct writer w = writer_of(arena_take(arena, room), room);
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    table_iter_init(&iter, arguments);
+    while (table_next(&iter, &name, &value)) {
+        if (table_tag_is_integer(value.tag))
+            value.tag = 'l';
+        table_put(&w, name, &value);
+    }
+    return writer_text(&w);
+}
+
+void binding_set_add(struct binding_set *set, struct topology_binding binding)
+{
+    binding.source = arena_copy(&set->arena, binding.source);
+    binding.destination = arena_copy(&set->arena, binding.destination);
+    binding.key = arena_copy(&set->arena, binding.key);
+    binding.arguments = widen_integers(&set->arena, binding.arguments);
+    ARRAY_RESERVE(set->all, set->capacity, set->count + 1, 16);
+    set->all[set->count++] = binding;
+}
+
+void binding_set_sort(struct binding_set *set)
+{
+    uint32_t kept = 1;
+
+    if (set->count == 0)
+        return;
+    qsort(set->all, set->count, sizeof *set->all, compare_bindings);
+    for (uint32_t i = 1; i < set->count; i++)
+        if (compare_bindings(&set->all[kept - 1], &set->all[i]) != 0)
+            set->all[kept++] = set->all[i];
+    set->count = kept;
+}
+
+bool binding_set_has(const struct binding_set *set, const struct topology_binding *binding)
+{
+    return set->count > 0 &&
+           bsearch(binding, set->all, set->count, sizeof *set->all, compare_bindings);
+}
+
+void binding_set_clear(struct binding_set *set)
+{
+    arena_fini(&set->arena);
+    mem_free(set->all);
+    *set = (struct binding_set){0};
+}
+
+/* ---- reading listings ---- */
+
+static struct str text_in(const json_t *row, const char *key)
+{
+    const json_t *value = json_object_get(row, key);
+
+    return json_is_string(value) ? str_of(json_string_value(value), json_string_length(value))
+                                 : STR("");
+}
+
+/* This also compares objects, which begin with their name. */
+static int compare_names(const void *a, const void *b)
+{
+    return str_compare(*(const struct str *)a, *(const struct str *)b);
+}
+
+static bool read_objects(struct arena *arena, struct str json, const char *private_key,
+                         struct topology_objects *out)
+{
+    json_t *rows = json_loadb(json.data, json.len, JSON_ALLOW_NUL, NULL);
+    bool is_list = json_is_array(rows);
+
+    out->all = arena_take(arena, (json_array_size(rows) + 1) * sizeof *out->all);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        struct str name = text_in(row, "name");
+        if (name.len <= UINT8_MAX)
+            out->all[out->count++] = (struct topology_object){
+                arena_copy(arena, name), json_is_true(json_object_get(row, private_key))};
+    }
+    qsort(out->all, out->count, sizeof *out->all, compare_names);
+    json_decref(rows);
+    return is_list;
+}
+
+bool topology_read_queues(struct topology *topology, struct str json)
+{
+    return read_objects(&topology->arena, json, "exclusive", &topology->queues);
+}
+
+bool topology_read_exchanges(struct topology *topology, struct str json)
+{
+    return read_objects(&topology->arena, json, "internal", &topology->exchanges);
+}
+
+/* Any other value becomes void, which matches every value of a header. A binding that matches too
+ * much does no harm, because the other broker routes the message again. */
+static void write_argument(struct writer *w, const json_t *arguments, struct str name)
+{
+    const json_t *value = json_object_get(arguments, name.data);
+
+    if (json_is_string(value))
+        table_put_longstr(w, name, text_in(arguments, name.data));
+    else if (json_is_integer(value))
+        table_put_i64(w, name, json_integer_value(value));
+    else if (json_is_boolean(value))
+        table_put_bool(w, name, json_is_true(value));
+    else
+        table_put(w, name, &(struct table_value){.tag = 'V'});
+}
+
+static void write_arguments(struct writer *w, json_t *arguments)
+{
+    struct str *names = mem_alloc((json_object_size(arguments) + 1) * sizeof *names);
+    size_t count = 0;
+
+    for (void *at = json_object_iter(arguments); at; at = json_object_iter_next(arguments, at))
+        names[count++] = str_from_c(json_object_iter_key(at));
+    qsort(names, count, sizeof *names, compare_names);
+    for (size_t i = 0; i < count; i++)
+        write_argument(w, arguments, names[i]);
+    mem_free(names);
+}
+
+static void read_binding(struct binding_set *set, const json_t *row)
+{
+    uint8_t arguments[ARGUMENTS_BYTES_MAX];
+    struct writer w = writer_of(arguments, sizeof arguments);
+    struct topology_binding binding = {
+        .source = text_in(row, "source"),
+        .destination = text_in(row, "destination"),
+        .key = text_in(row, "routing_key"),
+        .is_to_exchange = str_equals(text_in(row, "destination_type"), STR("exchange")),
+    };
+
+    write_arguments(&w, json_object_get(row, "arguments"));
+    binding.arguments = w.failed ? STR("") : writer_text(&w);
+    if (binding.source.len > 0 && binding.source.len <= UINT8_MAX &&
+        binding.destination.len <= UINT8_MAX && binding.key.len <= UINT8_MAX)
+        binding_set_add(set, binding);
+}
+
+bool topology_read_bindings(struct topology *topology, struct str json)
+{
+    json_t *rows = json_loadb(json.data, json.len, JSON_ALLOW_NUL, NULL);
+    bool is_list = json_is_array(rows);
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        read_binding(&topology->bindings, json_array_get(rows, i));
+    binding_set_sort(&topology->bindings);
+    json_decref(rows);
+    return is_list;
+}
+
+const struct topology_object *topology_find(const struct topology_objects *objects, struct str name)
+{
+    return bsearch(&name, objects->all, objects->count, sizeof *objects->all, compare_names);
+}
+
+void topology_clear(struct topology *topology)
+{
+    arena_fini(&topology->arena);
+    binding_set_clear(&topology->bindings);
+    *topology = (struct topology){0};
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sorted sets of bindings, and a snapshot of what a vhost of another broker has. */
+#ifndef TOKKI_LINKS_RUN_TOPOLOGY_H
+#define TOKKI_LINKS_RUN_TOPOLOGY_H
+
+#include "base/arena.h"
+
+struct topology_binding {
+    struct str source;
+    struct str destination;
+    struct str key;
+    struct str arguments;
+    bool is_to_exchange;
+};
+
+/* A zeroed set is empty. It copies its strings. Freed by: binding_set_clear. */
+struct binding_set {
+    struct arena arena;
+    struct topology_binding *all;
+    uint32_t count;
+    uint32_t capacity;
+};
+
+/* The arguments are sorted by name. Their integers are widened, since JSON hides the width. */
+void binding_set_add(struct binding_set *set, struct topology_binding binding);
+/* Call this after the last binding_set_add. It also removes duplicates. */
+void binding_set_sort(struct binding_set *set);
+/* `binding` is a member of some set. */
+bool binding_set_has(const struct binding_set *set, const struct topology_binding *binding);
+void binding_set_clear(struct binding_set *set);
+
+struct topology_object {
+    struct str name;
+    bool is_private; /* an exclusive queue, or an internal exchange */
+};
+
+struct topology_objects {
+    struct topology_object *all;
+    size_t count;
+};
+
+/* Owner: a forwarding. Freed by: topology_clear. */
+struct topology {
+    struct arena arena;
+    struct topology_objects queues;
+    struct topology_objects exchanges;
+    struct binding_set bindings; /* without those of the default exchange */
+};
+
+/* These read a listing of the management API, and return false if `json` is no list. */
+MUST_CHECK bool topology_read_queues(struct topology *topology, struct str json);
+MUST_CHECK bool topology_read_exchanges(struct topology *topology, struct str json);
+MUST_CHECK bool topology_read_bindings(struct topology *topology, struct str json);
+
+const struct topology_object *topology_find(const struct topology_objects *objects,
+                                            struct str name);
+void topology_clear(struct topology *topology);
+
+#endif

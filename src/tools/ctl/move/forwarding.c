@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node does the work (links/run/forwarding.h). The command only sets its parameter and waits. */
+#include "tools/ctl/move/forwarding.h"
+
+#include "admin/json/json.h"
+#include "base/clock.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "base/percent.h"
+#include "broker/session/outbox.h"
+#include "tools/ctl/client/client.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define POLL_US 50000U
+#define PATIENCE_MS 20000U
+#define SEGMENT_MAX (3U * UINT8_MAX + 1)
+/* One shovel keeps the bindings, and one carries messages in each direction. */
+#define SHOVELS 3U
+
+struct watch {
+    const struct invocation *invocation;
+    const char *vhost;
+    char segment[SEGMENT_MAX]; /* the vhost in a URL */
+    long status;               /* of the last answer */
+    char reason[1000];
+    unsigned running;
+    bool is_ready;
+    uint64_t requests;
+    uint64_t forwarded;
+};
+
+bool forwarding_owns(const char *name)
+{
+    return str_starts_with(str_from_c(name), STR(MIGRATION_NAME)) ||
+           strcmp(name, OUTBOX_QUEUE) == 0;
+}
+
+static void watch_init(struct watch *watch, const struct invocation *invocation, const char *vhost)
+{
+    struct writer w;
+
+    *watch = (struct watch){.invocation = invocation, .vhost = vhost};
+    w = writer_of(watch->segment, sizeof watch->segment - 1);
+    percent_encode(&w, str_from_c(vhost));
+}
+
+/* The caller owns the answer. */
+static json_t *ask(struct watch *watch, const char *kind, const char *name, const json_t *body)
+{
+    char path[SEGMENT_MAX + 100];
+    struct answer answer = {0};
+
+    snprintf(path, sizeof path, "/api/%s/%s%s", kind, watch->segment, name);
+    client_request(watch->invocation, body ? "PUT" : "GET", path, body, false, &answer);
+    watch->status = answer.status;
+    if (answer.status / 100 != 2)
+        snprintf(watch->reason, sizeof watch->reason, "%.900s",
+                 answer.status == 0 ? answer.error : json_string_in(answer.body, "reason"));
+    mem_free(answer.rows);
+    return answer.body;
+}
+
+static json_t *get_parameter(struct watch *watch)
+{
+    return ask(watch, "parameters/shovel", "/" MIGRATION_NAME, NULL);
+}
+
+/* Takes `parameter`. */
+static bool put_parameter(struct watch *watch, json_t *parameter, const char *role)
+{
+    json_object_set_new(json_object_get(parameter, "value"), "migration", json_string(role));
+    json_decref(ask(watch, "parameters/shovel", "/" MIGRATION_NAME, parameter));
+    json_decref(parameter);
+    return watch->status / 100 == 2;
+}
+
+static void read_status(struct watch *watch)
+{
+    json_t *rows;
+
+    watch->reason[0] = '\0';
+    watch->running = 0;
+    watch->is_ready = false;
+    watch->requests = watch->forwarded = 0;
+    rows = ask(watch, "shovels", "", NULL);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        if (!forwarding_owns(json_string_in(row, "name")))
+            continue;
+        watch->running += strcmp(json_string_in(row, "state"), "running") == 0;
+        watch->is_ready |= json_is_true(json_object_get(row, "ready"));
+        watch->requests += json_count(row, "bindings_changed");
+        watch->forwarded += json_count(row, "forwarded");
+        if (json_string_in(row, "reason")[0])
+            snprintf(watch->reason, sizeof watch->reason, "%s", json_string_in(row, "reason"));
+    }
+    json_decref(rows);
+}
+
+static bool has_started(struct watch *watch)
+{
+    return watch->is_ready && watch->running == SHOVELS && !watch->reason[0];
+}
+
+static bool has_ended(struct watch *watch)
+{
+    json_decref(get_parameter(watch));
+    return watch->status == 404;
+}
+
+static bool await(struct watch *watch, bool (*is_done)(struct watch *))
+{
+    uint64_t deadline_ms = clock_mono_ms() + PATIENCE_MS;
+
+    while (clock_mono_ms() < deadline_ms) {
+        uint64_t before = watch->requests + watch->forwarded;
+        usleep(POLL_US);
+        read_status(watch);
+        if (is_done(watch))
+            return true;
+        if (watch->requests + watch->forwarded > before && !watch->reason[0])
+            deadline_ms = clock_mono_ms() + PATIENCE_MS;
+    }
+    return false;
+}
+
+static bool complain(const struct watch *watch, const char *action, const char *advice)
+{
+    escape_print_line(stderr, "Error: cannot %s the forwarding of vhost '%s': %s. %s", action,
+                      watch->vhost, watch->reason[0] ? watch->reason : "it makes no progress",
+                      advice);
+    return false;
+}
+
+bool forwarding_start(struct invocation *invocation, const char *vhost,
+                      const struct forwarding_peer *peer)
+{
+    struct watch watch;
+    json_t *parameter;
+
+    watch_init(&watch, invocation, vhost);
+    parameter = json_pack("{s:{s:s, s:o, s:s, s:{s:s}, s:b, s:s}}", "value", "src-uri", peer->uri,
+                          "dest-uri", json_sprintf("amqp:///%s", watch.segment), "dest-protocol",
+                          "local", "management", "uri", peer->management, "trust-user-id",
+                          peer->trusts_user_id, "internal_owner", "migration");
+    return (put_parameter(&watch, parameter, "forwarding") && await(&watch, has_started)) ||
+           complain(&watch, "start", "Do not move applications yet");
+}
+
+bool forwarding_end(struct invocation *invocation, const char *vhost)
+{
+    struct watch watch;
+    json_t *parameter;
+
+    watch_init(&watch, invocation, vhost);
+    parameter = get_parameter(&watch);
+    if (watch.status != 200) {
+        json_decref(parameter);
+        return watch.status == 404 || complain(&watch, "find", "Run the command again");
+    }
+    return (put_parameter(&watch, parameter, "forwarding-end") && await(&watch, has_ended)) ||
+           complain(&watch, "end",
+                    "It takes no new messages, and ends by itself when the other broker "
+                    "has taken those in queue '" OUTBOX_QUEUE "'");
+}

@@ -1,0 +1,194 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# The shovels of a migration serve clients of both brokers once, over few connections, and keep what a message has.
+import uuid
+
+from harness import TARGET, check, eq, main, skip, until
+from links import Site, keys, numbers, start_other, start_ours
+from proton import Message, symbol, ulong
+from proton.utils import BlockingConnection
+
+ours, other = start_ours(), start_other()
+FORWARDING, TAP, OUTBOX = "tokkimq.migration", "tokkimq.migration.tap", "amq.migration.outbox"
+
+
+def sites():
+    there = Site(other)
+    return Site(ours, there.vhost), there
+
+
+def ends(old, new):
+    if new.broker is ours:
+        return {"src_uri": old.uri, "dest_uri": new.local, "dest_protocol": "local"}
+    return {"src_uri": old.local, "src_protocol": "local", "dest_uri": new.uri}
+
+
+def move(old, new, queue, role="queue", **more):
+    here = new if new.broker is ours else old
+    here.set("shovel", queue, **{"migration": role, "src_queue": queue, **ends(old, new), **more})
+
+
+def forward(here, there, role="forwarding", login="guest:guest"):
+    management = {"uri": f"http://{login}@127.0.0.1:{other.http_port()}"}
+    here.set("shovel", FORWARDING, migration=role, management=management, **ends(there, here))
+
+
+def await_binding(site, queue, key):
+    path = f"/bindings/{site.vhost}"
+    until(lambda: (queue, key) in [(row["destination"], row["routing_key"]) for row in site.api.get(path)], key)
+
+
+@check
+def subscribers_and_work_queues_get_each_message_once():
+    here, there = sites()
+    subscribers = [site.channel() for site in (here, there)]
+    for site, channel in zip((here, there), subscribers):
+        channel.bind(site.queue("work"), channel.exchange("news", "topic", durable=True), "#")
+        queue = channel.queue(exclusive=True)
+        channel.bind(queue, "news", "sport.*")
+        channel.bind(queue, "amq.headers", "by-header", league=1)
+        channel.consume(queue, no_ack=True)
+    forward(here, there)
+    move(there, here, "work", "followed-queue")
+    here.status(FORWARDING, ready=True)
+    for site, first in (here, 0), (there, 100):
+        site.fill("sport.chess", numbers(50, first), "news")
+        site.fill("weather", numbers(50, first + 50), "news")
+        for channel in subscribers:
+            got = [(m.exchange, m.routing_key, m.body.decode()) for m in channel.deliveries(50)]
+            eq(got, [("news", "sport.chess", n) for n in numbers(50, first)])
+        site.fill("", ["headers"], "amq.headers", headers={"league": 1})
+        eq([channel.delivery().body for channel in subscribers], [b"headers"] * 2)
+    forward(here, there, "forwarding-end")
+    until(lambda: here.names("parameters/shovel") == ["work"], "the end of the forwarding")
+    eq(sorted(here.bodies("work", 200)), sorted(numbers(200)))
+    for site, channel in zip((here, there), subscribers):
+        channel.quiet()
+        eq([name for name in site.names("queues") + site.names("exchanges") if "migration" in name], [])
+
+
+@check
+def requests_follow_the_server_and_replies_find_the_caller():
+    here, there = sites()
+    here.queue("rpc"), there.queue("rpc")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    for serving, calling in (there, here), (here, there):
+        server, caller = serving.channel(), calling.channel()
+        server.consume("rpc", no_ack=True)
+        move(there, here, "rpc", "followed-queue")
+        here.status("rpc", reversed=serving is there, state="running")
+        for address in caller.queue(exclusive=True), "amq.rabbitmq.reply-to":
+            caller.consume(address, no_ack=True)
+            caller.publish("", "rpc", "question", {"reply_to": address})
+            server.publish("", server.delivery().props["reply_to"], "answer", {"correlation_id": "7"}, mandatory=True)
+            reply = caller.delivery()
+            eq((reply.body, reply.props), (b"answer", {"correlation_id": "7"}))
+        for exchange in "", "amq.direct":
+            server.publish(exchange, "nobody", "lost", mandatory=True)
+            eq(server.wait("basic.return").body, b"lost")
+        server.c.end()
+    here.delete_shovel("rpc")
+    eq([name for name in there.names("exchanges") if "migration" in name], [])
+
+
+@check
+def a_deleted_forwarding_diverts_nothing():
+    here, there = sites()
+    forward(here, there, login="guest:wrong")
+    assert "wrong" not in here.status(FORWARDING, reason="401")["reason"]
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.ch.bind(here.queue("late"), "amq.direct", "k")
+    there.ch.bind(there.ch.queue(exclusive=True), "amq.direct", "k")
+    await_binding(there, TAP, "k")
+    await_binding(here, OUTBOX, "k")
+    here.delete_shovel(FORWARDING)
+    here.fill("k", ["stays"], "amq.direct")
+    eq(here.bodies("late", 1), ["stays"])
+
+
+@check
+def queues_share_connections_and_fail_alone():
+    here, there = sites()
+    for queue in numbers(12):
+        here.queue(queue), there.queue(queue)
+        move(there, here, queue, src_uri=there.uri + "?channel_max=8", detect_amqp10=False)
+    for queue in numbers(12):
+        here.status(queue, state="running")
+    for site, count in (there, 2), (here, 1):
+        until(lambda: len(site.api.get(f"/vhosts/{site.vhost}/connections")) == count + 1, "few connections")
+    there.ch.rpc("queue.delete", queue="0")
+    here.status("0", reason="NOT_FOUND")
+    there.fill("1", numbers(2000))
+    eq(here.bodies("1", 2000), numbers(2000))
+
+
+@check
+def retry_counts_go_on():
+    here, there = sites()
+    for site in there, here:
+        site.queue("q", x_dead_letter_exchange="")
+        if site is there:
+            there.fill("q", ["job"])
+        else:
+            move(there, here, "q")
+        site.ch.send("basic.reject", delivery_tag=until(lambda: site.ch.get("q", no_ack=False)).delivery_tag)
+        until(lambda: site.ch.count("q") == 1)
+    eq(here.ch.get("q").props["headers"]["x-death"][0]["count"], 2)
+
+
+def amqp10(site):
+    url = f"amqp://guest:guest@127.0.0.1:{site.broker.port}"
+    return BlockingConnection(url, virtual_host=f"vhost:{site.vhost}", allowed_mechs="PLAIN", allow_insecure_mechs=True)
+
+
+@check
+def each_protocol_keeps_its_fields_there_and_back():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    nested = {"limits": [1, {"soft": 2}]}
+    typed = [
+        Message(body=b"data", inferred=True, id=uuid.uuid4(), subject="created", properties={"kind": symbol("a")}),
+        Message(body="value", id=ulong(7), group_id="g", group_sequence=3, creation_time=1700000000.5),
+    ]
+    fields = "body id subject properties group_sequence creation_time".split()
+    here, there = sites()
+    connection = amqp10(there)
+    for queue in "classic", "quorum":
+        here.queue(queue, x_queue_type=queue), there.queue(queue, x_queue_type=queue)
+        sender = connection.create_sender(f"/queues/{queue}")
+        for message in typed:
+            sender.send(message)
+        there.fill(queue, ["plain"], headers=nested)
+        for old, new in (there, here), (here, there):
+            move(old, new, queue)
+            here.status(queue, forwarded=3, converted=0)
+            here.delete_shovel(queue)
+        receiver = connection.create_receiver(f"/queues/{queue}", name=f"reader of {queue}", credit=0)
+        for message in typed:
+            got = receiver.receive()
+            eq([repr(getattr(got, field)) for field in fields[2:]], [repr(getattr(message, f)) for f in fields[2:]])
+            eq((got.body, got.id), (message.body, message.id))
+            receiver.accept()
+        receiver.close()
+        eq(there.take(queue, 1)[0].props["headers"]["limits"], nested["limits"])
+    connection.close()
+
+
+@check
+def only_administrators_migrate():
+    here, there = sites()
+    here.api.put("/users/maker", {"password": "p", "tags": "policymaker"})
+    here.api.put(f"/permissions/{here.vhost}/maker", dict.fromkeys(("configure", "write", "read"), ".*"))
+    value = keys({"migration": "queue", "src_queue": "q", **ends(there, here)})
+    here.api.as_user("maker", "p").put(f"/parameters/shovel/{here.vhost}/s", {"value": value}, 400)
+    assert "'management'" in here.set("shovel", FORWARDING, 400, migration="forwarding", **ends(there, here))["reason"]
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + other.stop(), [])
+
+
+main()
