@@ -16,8 +16,8 @@ def rows(*words):
     return sorted(line.split("\t") for line in server.streams(*words).splitlines())
 
 
-def metrics():
-    with urllib.request.urlopen(f"http://127.0.0.1:{server.broker.http_port('metrics')}/metrics") as page:
+def metrics(path=""):
+    with urllib.request.urlopen(f"http://127.0.0.1:{server.broker.http_port('metrics')}/metrics{path}") as page:
         return set(page.read().decode().splitlines())
 
 
@@ -100,6 +100,7 @@ def metrics_count_entries():
     ch.rpc("basic.qos", prefetch_count=1)
     ch.rpc("basic.consume", queue="busy", arguments={"x-stream-offset": 5})
     until(lambda: "rabbitmq_stream_consumer_max_offset_lag 25" in metrics(), "the lag of a stalled reader")
+    assert 'rabbitmq_stream_consumer_max_offset_lag{vhost="/",queue="busy"} 25' in metrics("/per-object")
 
 
 @check

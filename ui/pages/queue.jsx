@@ -145,7 +145,7 @@ const Gone = ({ names: [vhost, name] }) => (
 
 function UsersOfStream({ queue }) {
   const { consumer_details: consumers = [] } = queue;
-  const others = consumers.filter(({ arguments: all }) => !all["x-stream-chunks"] && !all["x-stream-group"]);
+  const others = consumers.filter(({ consumer_tag: tag }) => !/^stream\.(subid|group-member)-/.test(tag));
   return (
     <div class="nested">
       <StreamClients queue={queue} />

@@ -113,6 +113,7 @@ static void label_row(const struct node *node, struct listing *listing, struct f
     case OF_EXCHANGE:
     case OF_QUEUE:
     case OF_REPLICA:
+    case OF_STREAM_LAG:
         labels_add(&labels, "vhost", row->vhost);
         labels_add(&labels, row->subject == OF_EXCHANGE ? "exchange" : "queue", row->name);
         break;
@@ -334,7 +335,8 @@ static bool is_wished(const struct figures_wish *wish, const struct figures_row 
 {
     bool is_in = !wish->vhosts;
 
-    if (row->subject != OF_QUEUE && row->subject != OF_REPLICA && row->subject != OF_EXCHANGE)
+    if (row->subject != OF_QUEUE && row->subject != OF_REPLICA && row->subject != OF_STREAM_LAG &&
+        row->subject != OF_EXCHANGE)
         return true;
     for (size_t i = 0; i < wish->vhost_count; i++)
         is_in |= str_equals(wish->vhosts[i], row->vhost);
@@ -364,7 +366,7 @@ static bool joins(struct figures_row *last, const struct figures_row *row)
 {
     const uint32_t listed = SUBJECT_BIT(OF_CONNECTION) | SUBJECT_BIT(OF_CHANNEL) |
                             SUBJECT_BIT(OF_QUEUE) | SUBJECT_BIT(OF_REPLICA) |
-                            SUBJECT_BIT(OF_EXCHANGE);
+                            SUBJECT_BIT(OF_STREAM_LAG) | SUBJECT_BIT(OF_EXCHANGE);
     const struct exchange_figures *part;
     struct exchange_figures *sum;
 

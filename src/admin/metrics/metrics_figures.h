@@ -26,7 +26,8 @@ enum metric_subject {
     OF_CHANNEL,
     OF_EXCHANGE,
     OF_QUEUE,
-    OF_REPLICA, /* this node's member of a quorum queue */
+    OF_REPLICA,    /* this node's member of a quorum queue */
+    OF_STREAM_LAG, /* of a stream with consumers on this node: a count */
     OF_VHOST,
     OF_DECLARED_EXCHANGE,
     OF_LOGIN_SOURCE,

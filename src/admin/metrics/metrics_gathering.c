@@ -194,6 +194,21 @@ static void add_replica(struct listing *listing, const struct queue *queue)
     figures->commit_ns = MAX(figures->commit_ns, replica ? lag.ms * 1000000U : all->last_sync_ns);
 }
 
+static void add_stream_lag(struct listing *listing, const struct queue *stream)
+{
+    struct gathering *all = listing->context;
+    uint64_t lag = stream_max_lag(stream_of(stream));
+    struct figures_row *row;
+
+    all->node.stream_lag = MAX(all->node.stream_lag, lag);
+    if (all->sums || stream->consumer_count == 0 || !(all->subjects & SUBJECT_BIT(OF_STREAM_LAG)))
+        return;
+    row = gathering_add_row(listing, OF_STREAM_LAG,
+                            memcpy(listing_reserve(listing, sizeof lag), &lag, sizeof lag));
+    row->vhost = listing_keep(listing, stream->vhost);
+    row->name = listing_keep(listing, stream->name);
+}
+
 static void add_queue(struct listing *listing, const struct queue *queue)
 {
     struct gathering *all = listing->context;
@@ -203,14 +218,14 @@ static void add_queue(struct listing *listing, const struct queue *queue)
 
     all->queue = NULL;
     if (queue->ref.type == QUEUE_STREAM)
-        all->node.stream_lag = MAX(all->node.stream_lag, stream_max_lag(stream_of(queue)));
+        add_stream_lag(listing, queue);
     if (queue->ref.type == QUEUE_QUORUM && !queue->is_hidden &&
         (all->subjects & SUBJECT_BIT(OF_REPLICA)))
         add_replica(listing, queue);
     if (queue->is_hidden || queue->state != QUEUE_LIVE)
         return;
     all->node.queues++;
-    all->node.consumers += queue->consumer_count;
+    all->node.consumers += queue_listed_consumers(queue);
     all->measure = (struct queue_measure){0};
     all->queue = &all->queues;
     if (!all->sums && (all->subjects & SUBJECT_BIT(OF_QUEUE))) {
@@ -227,7 +242,7 @@ static void add_queue(struct listing *listing, const struct queue *queue)
     all->queue->ready += counts.ready;
     all->queue->unacked += counts.unacked;
     all->queue->messages += counts.ready + counts.unacked;
-    all->queue->consumers += queue->consumer_count;
+    all->queue->consumers += queue_listed_consumers(queue);
     all->queue->capacity_ppm += (uint64_t)(queue_capacity(queue) * 1e6);
 }
 
@@ -300,7 +315,8 @@ struct gathering *gathering_new(const struct figures_wish *wish)
         all->collector.connection = add_connection;
     if (wish->subjects & (SUBJECT_BIT(OF_PROTOCOL) | SUBJECT_BIT(OF_CHANNEL)))
         all->collector.session = add_session;
-    if (wish->subjects & (SUBJECT_BIT(OF_NODE) | SUBJECT_BIT(OF_QUEUE) | SUBJECT_BIT(OF_REPLICA)))
+    if (wish->subjects & (SUBJECT_BIT(OF_NODE) | SUBJECT_BIT(OF_QUEUE) | SUBJECT_BIT(OF_REPLICA) |
+                          SUBJECT_BIT(OF_STREAM_LAG)))
         all->collector.queue = add_queue;
     all->collector.takes_followers =
         true; /* they are replicas, and those of streams have readers */

@@ -5,6 +5,7 @@
 #include "admin/request/reach.h"
 #include "broker/stats/listing.h"
 #include "core/catalog/catalog.h"
+#include "core/stream/stream.h"
 
 #define ANSWER_MS 60000U
 
@@ -46,7 +47,7 @@ static void count_connection(struct listing *listing, struct connection *connect
 static void count_queue(struct listing *listing, const struct queue *queue)
 {
     if (queue->consumer_count > 0)
-        row_of(listing, false, queue->vhost)->consumers += queue->consumer_count;
+        row_of(listing, false, queue->vhost)->consumers += queue_listed_consumers(queue);
 }
 
 json_t *object_totals_own_rows(struct request *request)

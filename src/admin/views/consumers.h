@@ -32,6 +32,7 @@ struct consumer_row {
     struct consumer_trend trend;
     bool
         is_far; /* the queue is on another node: `trend` and `is_exclusive` are not known, nor whose turn it is */
+    uint8_t in_group; /* enum activity, of a single active consumer of the stream protocol */
     bool no_ack;
     bool lacks_credit; /* a receiver of AMQP 1.0 */
     bool is_exclusive;

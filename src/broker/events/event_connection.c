@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Events about clients: logins, connections, channels, consumers. */
 #include "broker/events/event.h"
+#include "broker/session/subscriptions.h"
 #include "broker/state/connection_name.h"
 #include "broker/state/pid.h"
 
@@ -231,16 +232,19 @@ static void put_consumer(struct event *event, const struct subscription *subscri
 
 void event_consumer_created(const struct subscription *subscription, bool exclusive)
 {
+    struct subscription_description terms;
     struct event event;
 
     if (!subscription->session->connection || /* its client is on another node, which tells of it */
+        !subscription_describe(subscription).is_listed ||
         !event_begin(&event, subscription->session->broker))
         return;
     put_consumer(&event, subscription);
+    terms = subscription_describe(subscription);
     table_put_bool(&event.headers, STR("exclusive"), exclusive);
-    table_put_bool(&event.headers, STR("ack_required"), !subscription->no_ack);
-    event_put_number(&event, "prefetch_count", subscription->prefetch);
-    event_put_terms(&event, "arguments", subscription->arguments);
+    table_put_bool(&event.headers, STR("ack_required"), !terms.no_ack);
+    event_put_number(&event, "prefetch_count", terms.prefetch);
+    event_put_terms(&event, "arguments", terms.arguments);
     event_end(&event, "consumer.created");
 }
 
@@ -249,6 +253,7 @@ void event_consumer_deleted(const struct subscription *subscription)
     struct event event;
 
     if (!subscription->session->connection || /* its client is on another node, which tells of it */
+        !subscription_describe(subscription).is_listed ||
         !event_begin(&event, subscription->session->broker))
         return;
     put_consumer(&event, subscription);

@@ -11,6 +11,7 @@
 #include "broker/state/memory_use.h"
 #include "broker/state/port.h"
 #include "broker/stats/listing.h"
+#include "core/stream/stream.h"
 #include "io/listener.h"
 
 #include <stdarg.h>
@@ -95,7 +96,7 @@ static void count_queue(struct listing *listing, const struct queue *queue)
     struct queue_counts counts = queue_count(queue);
 
     totals->queues++;
-    totals->consumers += queue->consumer_count;
+    totals->consumers += queue_listed_consumers(queue);
     totals->ready += counts.ready;
     totals->unacknowledged += counts.unacked;
     totals->dead += counts.dead;

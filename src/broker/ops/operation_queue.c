@@ -26,6 +26,7 @@
 #include "broker/events/biography.h"
 #include "broker/policy/queue_controls.h"
 #include "broker/stats/sampler.h"
+#include "core/stream/stream.h"
 
 /* ---- declare ---- */
 
@@ -408,7 +409,7 @@ static void declare_count(struct operation *operation, struct broker_shard *here
     queue->ops->dispatch(
         queue); /* what the client has published before is delivered, or too much */
     declare->message_count = (uint32_t)MIN(queue_count(queue).ready, (uint64_t)UINT32_MAX);
-    declare->consumer_count = queue->consumer_count;
+    declare->consumer_count = queue_listed_consumers(queue);
     if (!declare->passive && !declare->awaits_copies)
         sampler_count(here, COUNTER_QUEUE_DECLARED);
     declare_counted(declare, here);

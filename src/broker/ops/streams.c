@@ -171,6 +171,14 @@ static bool joins_group(struct str arguments)
     return table_find_longstr(arguments, STR(STREAM_GROUP), &name);
 }
 
+/* Only the stream protocol, whose messages are batches, may use these. A session without a connection serves another node. */
+static bool has_private_argument(const struct session *session, struct str arguments)
+{
+    return session->connection && !session->events->count_batched &&
+           (joins_group(arguments) || table_is_true(arguments, STR(STREAM_AS_CHUNKS)) ||
+            table_is_true(arguments, STR(STREAM_UNLISTED)));
+}
+
 static void prefer_own_copy(struct broker_shard *here, struct consume *consume)
 {
     const struct replicated_queue *stream =
@@ -187,6 +195,10 @@ int streams_check_consumer(struct broker_shard *here, struct consume *consume, s
 
     if (rc != 0 || consume->queue.type != QUEUE_STREAM)
         return rc;
+    if (has_private_argument(consume->session, arguments))
+        return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
+                      "the consumer arguments " STREAM_AS_CHUNKS ", " STREAM_GROUP
+                      " and " STREAM_UNLISTED " are reserved for the broker");
     if (consume->prefetch == 0)
         return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                       "consumer prefetch count is not set for stream queue '%.*s' in vhost '%.*s'",

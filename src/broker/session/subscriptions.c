@@ -4,6 +4,8 @@
 
 #include "base/id_map.h"
 #include "base/mem.h"
+#include "core/stream/requests.h"
+#include "core/table.h"
 
 #define UNINDEXED_MAX 8U
 
@@ -158,4 +160,37 @@ struct subscription *session_find_subscription_by_id(const struct session *sessi
             return subscription;
     }
     return NULL;
+}
+
+/* ---- listings ---- */
+
+/* While it is a member's turn, its session has a reader with the same tag. */
+static enum activity activity_of_member(const struct subscription *member)
+{
+    LIST_FOR_EACH (link, &member->session->subscriptions) {
+        const struct subscription *other = CONTAINER_OF(link, struct subscription, link);
+        if (other != member && !other->is_cancelling && str_equals(other->tag, member->tag))
+            return ACTIVITY_ACTIVE;
+    }
+    return ACTIVITY_WAITING;
+}
+
+struct subscription_description subscription_describe(const struct subscription *subscription)
+{
+    struct subscription_description out = {.is_listed = true,
+                                           .no_ack = subscription->no_ack,
+                                           .prefetch = subscription->prefetch,
+                                           .arguments = subscription->arguments};
+    struct table_value found;
+
+    if (!subscription->session->events->count_batched)
+        return out;
+    if (!table_find(subscription->arguments, STR(STREAM_PROPERTIES), &found))
+        return (struct subscription_description){.is_listed = false};
+    out.no_ack = true;
+    out.prefetch = 0;
+    out.arguments = found.bytes;
+    if (table_find(subscription->arguments, STR(STREAM_GROUP), &found))
+        out.in_group = activity_of_member(subscription);
+    return out;
 }

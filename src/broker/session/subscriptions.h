@@ -13,4 +13,16 @@ void subscriptions_remove(struct subscription *subscription);
 void subscriptions_join_peers(struct subscription *subscription);
 void subscriptions_leave_peers(struct subscription *subscription);
 
+/* What listings and events tell of a subscription. The stream protocol's are shown as their client has asked for them,
+ * and not as the broker reads the stream for them. */
+struct subscription_description {
+    bool is_listed;
+    bool no_ack;
+    uint32_t prefetch;
+    struct str arguments;   /* borrowed */
+    enum activity in_group; /* known for a single active consumer of the stream protocol */
+};
+
+struct subscription_description subscription_describe(const struct subscription *subscription);
+
 #endif

@@ -112,6 +112,7 @@ static struct stream_reader *reader_new(struct str arguments)
     memcpy(reader->filters, hashes, count * sizeof *hashes);
     reader->filter_count = count;
     reader->wants_chunks = table_is_true(arguments, STR(STREAM_AS_CHUNKS));
+    reader->is_unlisted = table_is_true(arguments, STR(STREAM_UNLISTED));
     reader->within.position = STREAM_NONE;
     return reader;
 }
@@ -125,6 +126,7 @@ void stream_reader_begin(struct consumer *consumer, struct str arguments)
 
     reader->consumer = consumer;
     reader->cursor.stream = stream_of(consumer->queue);
+    reader->cursor.stream->unlisted_readers += reader->is_unlisted;
     stream_close_chunk(reader->cursor.stream);
     if (table_find_longstr(arguments, STR(STREAM_GROUP), &group))
         stream_group_join(reader, group, table_number(arguments, STR(STREAM_PARTITION)));
@@ -147,6 +149,7 @@ void stream_reader_end(struct consumer *consumer)
 {
     if (consumer->reader->group)
         stream_group_leave(consumer->reader);
+    consumer->reader->cursor.stream->unlisted_readers -= consumer->reader->is_unlisted;
     sharing_forget(consumer->reader->cursor.stream);
     queue_mark_dirty(&consumer->reader->cursor.stream->queue); /* others may wait for its reads */
     tape_cursor_close(&consumer->reader->cursor);

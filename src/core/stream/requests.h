@@ -55,6 +55,11 @@
  * in the order in which they came. Without it the oldest member is. */
 #define STREAM_PARTITION "x-stream-partition"
 
+/* A table: the properties of a subscription of the stream protocol. Listings and events show them in place of the arguments. */
+#define STREAM_PROPERTIES "x-stream-properties"
+/* True: the consumer only serves another one or a query, so it is neither listed nor counted. */
+#define STREAM_UNLISTED "x-stream-unlisted"
+
 enum stream_turn { STREAM_TURN_ENDS, STREAM_TURN_BEGINS };
 
 /* ---- asking (broker/ops/operation_stream.h) ---- */

@@ -22,6 +22,7 @@ struct stream_queue {
     struct list unstored;      /* on host->unstored */
     struct timer age_timer;    /* for its oldest segment */
     struct list groups;        /* group.c */
+    uint32_t unlisted_readers; /* STREAM_UNLISTED */
     uint64_t transaction;      /* of the last publish, and so of the open chunk; 0: none */
     struct list holds;         /* of open transactions (transaction.c) */
     uint64_t safe_position;    /* how far it would be committed without these */
@@ -37,6 +38,14 @@ extern const struct queue_ops stream_queue_ops;
 static inline struct stream_queue *stream_of(const struct queue *queue)
 {
     return queue->ref.type == QUEUE_STREAM ? (struct stream_queue *)(uintptr_t)queue : NULL;
+}
+
+/* The consumers of any queue that users are told of. */
+static inline uint32_t queue_listed_consumers(const struct queue *queue)
+{
+    const struct stream_queue *stream = stream_of(queue);
+
+    return queue->consumer_count - (stream ? stream->unlisted_readers : 0);
 }
 
 static inline struct stream_host *stream_host_of(const struct stream_queue *stream)

@@ -55,7 +55,7 @@ void rsp_on_cancelled(struct subscription *subscription);
 /* ---- consumer_arguments.c: both return a table on the heap ---- */
 
 /* `properties` is the table of a subscription. */
-struct str rsp_reader_arguments(struct rsp_start start, struct str properties);
+struct str rsp_reader_arguments(struct rsp_start start, struct str properties, bool is_listed);
 struct str rsp_member_arguments(const struct rsp_consumer_facts *facts);
 
 /* ---- deliver.c ---- */

@@ -7,7 +7,7 @@
 #include "core/table.h"
 
 /* For all entries but the client's strings. */
-#define FIXED_BYTES 160U
+#define FIXED_BYTES 200U
 
 static void put_start(struct writer *w, struct rsp_start start)
 {
@@ -53,23 +53,33 @@ static void put_filters(struct writer *w, struct str properties)
         table_put_bool(w, STR("x-stream-match-unfiltered"), str_equals(unfiltered, STR("true")));
 }
 
-struct str rsp_reader_arguments(struct rsp_start start, struct str properties)
+static void put_properties(struct writer *w, struct str properties)
 {
-    size_t size = FIXED_BYTES + properties.len;
+    table_put(w, STR(STREAM_PROPERTIES), &(struct table_value){.tag = 'F', .bytes = properties});
+}
+
+struct str rsp_reader_arguments(struct rsp_start start, struct str properties, bool is_listed)
+{
+    size_t size = FIXED_BYTES + 2 * properties.len;
     struct writer w = writer_of(mem_alloc(size), size);
 
     table_put_bool(&w, STR(STREAM_AS_CHUNKS), true);
     put_start(&w, start);
     put_filters(&w, properties);
+    if (is_listed)
+        put_properties(&w, properties);
+    else
+        table_put_bool(&w, STR(STREAM_UNLISTED), true);
     return writer_text(&w);
 }
 
 struct str rsp_member_arguments(const struct rsp_consumer_facts *facts)
 {
-    size_t size = FIXED_BYTES + facts->group.len;
+    size_t size = FIXED_BYTES + facts->group.len + facts->properties.len;
     struct writer w = writer_of(mem_alloc(size), size);
 
     table_put_longstr(&w, STR(STREAM_GROUP), facts->group);
+    put_properties(&w, facts->properties);
     if (facts->partition >= 0)
         table_put_i32(&w, STR(STREAM_PARTITION), facts->partition);
     return writer_text(&w);

@@ -74,7 +74,7 @@ static void start_probe(struct rsp_conn *conn, struct str stream)
         .session = &conn->session,
         .queue_name = stream,
         .tag = STR("stream.resolve-offset"),
-        .arguments = rsp_reader_arguments(conn->current.start, STR("")),
+        .arguments = rsp_reader_arguments(conn->current.start, STR(""), false),
         .prefetch = 1,
     };
 

@@ -114,8 +114,7 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
 }
 
 /* Takes `arguments`. The consumer may be gone after this. */
-static void consume(struct rsp_consumer *consumer, const char *kind, struct str arguments,
-                    uint32_t prefetch)
+static void consume(struct rsp_consumer *consumer, struct str arguments, uint32_t prefetch)
 {
     struct rsp_conn *conn = consumer->conn;
     struct consume request = {.session = &conn->session,
@@ -124,7 +123,7 @@ static void consume(struct rsp_consumer *consumer, const char *kind, struct str 
                               .prefetch = prefetch};
     char tag[32];
 
-    snprintf(tag, sizeof tag, "stream.%s-%u", kind, consumer->id);
+    snprintf(tag, sizeof tag, "stream.subid-%u", consumer->id);
     request.tag = str_from_c(tag);
     request.operation = rsp_operation(conn, on_consuming);
     conn->current.id = consumer->id;
@@ -135,8 +134,14 @@ static void consume(struct rsp_consumer *consumer, const char *kind, struct str 
 void rsp_reader_start(struct rsp_consumer *consumer, struct rsp_start start)
 {
     consumer->facts.is_active = true;
-    consume(consumer, "subid", rsp_reader_arguments(start, consumer->facts.properties),
+    consume(consumer,
+            rsp_reader_arguments(start, consumer->facts.properties, consumer->facts.group.len == 0),
             consumer->conn->session.places.count < FEW ? PREFETCH : 1);
+}
+
+static void join_group(struct rsp_consumer *consumer)
+{
+    consume(consumer, rsp_member_arguments(&consumer->facts), PREFETCH);
 }
 
 void rsp_reader_stop(struct rsp_consumer *consumer)
@@ -228,8 +233,7 @@ void rsp_on_subscribe(struct rsp_conn *conn, const struct rsp_request *request)
     if (code != RSP_OK)
         rsp_answer(conn, code);
     else if (facts.group.len > 0)
-        consume(consumer_new(conn, request, &facts), "group-member", rsp_member_arguments(&facts),
-                PREFETCH);
+        join_group(consumer_new(conn, request, &facts));
     else
         rsp_reader_start(consumer_new(conn, request, &facts), request->start);
 }

@@ -11,6 +11,7 @@
 #include "admin/views/reasons.h"
 #include "broker/limits/ack_timeout.h"
 #include "broker/policy/arguments.h"
+#include "broker/session/subscriptions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,8 +41,12 @@ static void add_half(struct listing *listing, const struct session *session,
                      const struct connection_description *connection)
 {
     struct session_description about;
-    struct consumer_row *row = listing_add(listing);
+    struct subscription_description terms = subscription_describe(subscription);
+    struct consumer_row *row;
 
+    if (!terms.is_listed)
+        return;
+    row = listing_add(listing);
     session->events->describe(session, &about);
     row->key = (struct consumer_key){session->ref.shard, session->ref.slot, session->ref.generation,
                                      subscription->id};
@@ -52,10 +57,11 @@ static void add_half(struct listing *listing, const struct session *session,
     row->user = listing_keep(listing, identity_name(session->identity));
     row->vhost = session->vhost->name; /* a handle stays valid */
     row->tag = listing_keep(listing, subscription->tag);
-    row->arguments = listing_keep(listing, subscription->arguments);
-    row->no_ack = subscription->no_ack;
+    row->arguments = listing_keep(listing, terms.arguments);
+    row->no_ack = terms.no_ack;
+    row->in_group = terms.in_group;
     row->lacks_credit = subscription->credit == 0;
-    row->prefetch = subscription->prefetch;
+    row->prefetch = terms.prefetch;
     row->timeout_ms = ack_timeout_of_consumer_ms(subscription);
     session_trend_read(session, &row->session_trend);
     if (subscription->queue.shard == node_link_shard(session->broker->node))
@@ -154,15 +160,18 @@ json_t *consumer_queue(const struct consumer_row *row)
 static void add_activity(const struct request *request, json_t *json,
                          const struct consumer_row *row)
 {
-    const char *turn = row->is_active ? "single_active" : "waiting";
+    bool is_member = row->in_group != ACTIVITY_UNKNOWN;
+    bool is_active = is_member ? row->in_group == ACTIVITY_ACTIVE : row->is_active;
+    const char *turn = is_active ? "single_active" : "waiting";
 
     if (row->is_far && row->is_one_at_a_time) {
         row_add(request, json, "active", json_null());
         row_add(request, json, "activity_status", json_null());
         return;
     }
-    row_add_flag(request, json, "active", row->is_active);
-    row_add_word(request, json, "activity_status", row->is_one_at_a_time ? turn : "up");
+    row_add_flag(request, json, "active", is_active);
+    row_add_word(request, json, "activity_status",
+                 row->is_one_at_a_time || is_member ? turn : "up");
 }
 
 static json_t *describe(const struct request *request, const struct consumer_row *row)

@@ -21,6 +21,7 @@
 
 #include <stdlib.h>
 #include "core/queue/features/past.h"
+#include "core/stream/stream.h"
 
 #define ANSWER_MS 60000U
 
@@ -68,7 +69,7 @@ static void add_row(struct listing *listing, const struct queue *queue)
     row->owner = queue->settings.owner;
     row->counts = queue_count(queue);
     row->history = queue_past_totals(queue, PAST_ACKED).count;
-    row->consumers = queue->consumer_count;
+    row->consumers = queue_listed_consumers(queue);
     row->capacity = queue_capacity(queue);
     row->has_exclusive_consumer = queue->exclusive_consumer != NULL;
     queue_trend_read(queue, &row->trend);
