@@ -10,6 +10,7 @@ static const struct compatibility levels[COMPATIBILITY_LEVELS] = {
             .name = COMPATIBILITY_NAME_3_13,
             .version = "3.13.7",
             .amqp10_version = "4.2.0",
+            .has_amqp10_plugin = true,
             .keeps_client_deaths = true,
             .names_classic_type = false,
             .quorum = {.delivery_limit = UINT64_MAX},

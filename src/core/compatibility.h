@@ -30,8 +30,9 @@ struct compatibility {
     const char *name;
     const char *version;        /* that clients, the API and the tools are told */
     const char *amqp10_version; /* RabbitMQ's clients of AMQP 1.0 refuse a 3.x */
-    bool keeps_client_deaths;   /* a dead letter continues the x-death that its publisher sent */
-    bool names_classic_type;    /* a classic queue gets x-queue-type into its arguments */
+    bool has_amqp10_plugin;   /* the routing key is a subject, and the reply-to /queue/Q means Q */
+    bool keeps_client_deaths; /* a dead letter continues the x-death that its publisher sent */
+    bool names_classic_type;  /* a classic queue gets x-queue-type into its arguments */
     struct quorum_rules quorum;
     /* These are the defaults of keys of the configuration. */
     uint64_t message_max_bytes;

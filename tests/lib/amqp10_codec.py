@@ -21,11 +21,13 @@ NUMBERS |= dict(int=(0x71, "i"), float=(0x72, "f"), ulong=(0x80, "Q"), long=(0x8
 NUMBERS |= dict(timestamp=(0x83, "q"))
 FORMATS = dict(NUMBERS.values()) | {0x52: "B", 0x53: "B", 0x54: "b", 0x55: "b", 0x56: "?"}
 CONSTANTS = {0x40: None, 0x41: True, 0x42: False, 0x43: 0, 0x44: 0, 0x45: []}
+TYPES = {code: name for name, (code, _) in NUMBERS.items()} | {0xA3: "symbol", 0xB3: "symbol"}
+TYPES |= {0x43: "uint", 0x44: "ulong", 0x52: "uint", 0x53: "ulong", 0x54: "int", 0x55: "long"}
 TERMINUS = "address durable expiry_policy timeout dynamic node_properties"
 LISTS = {
     "open": (0x10, "container_id hostname max_frame_size channel_max idle_time_out _ _ offered _ properties"),
     "begin": (0x11, "remote_channel next_outgoing_id incoming_window outgoing_window handle_max"),
-    "attach": (0x12, "name handle role snd_mode rcv_mode source target unsettled _ count max_size _ _ properties"),
+    "attach": (0x12, "name handle role snd_mode rcv_mode source target unsettled _ count max_size offer _ properties"),
     "flow": (0x13, "next_in in_window next_out out_window handle count credit available drain echo properties"),
     "transfer": (0x14, "handle id tag format settled more rcv_mode state resume aborted"),
     "disposition": (0x15, "role first last settled state"),
@@ -97,10 +99,13 @@ def encode(v):
     return sized(0xD1 if isinstance(v, dict) else 0xD0, struct.pack(">I", len(items)) + b"".join(map(encode, items)))
 
 
-def decode(file, code=None):
+def decode(file, code=None, typed=False):
+    """With `typed`, numbers and symbols keep their types."""
     code = code or file.read(1)[0]
+    if typed and code in TYPES:
+        return Typed(TYPES[code], decode(file, code))
     if code == 0:
-        descriptor, value = decode(file), decode(file)
+        descriptor, value = decode(file), decode(file, typed=typed)
         kind = KINDS.get(descriptor)
         return Fields(kind, **dict(zip(LISTS[kind][1].split(), value))) if kind else Described(descriptor, value)
     if code in CONSTANTS:
@@ -115,7 +120,7 @@ def decode(file, code=None):
         return file.read(size).decode() if code & 1 else file.read(size)
     end, count = file.tell() + size, int.from_bytes(file.read(width), "big")
     item_code = file.read(1)[0] if code >= 0xE0 else None
-    items = [decode(file, item_code) for _ in range(count)]
+    items = [decode(file, item_code, typed) for _ in range(count)]
     assert file.tell() == end, "the size of a list, map or array is wrong"
     return dict(zip(items[::2], items[1::2])) if code & 1 else items
 

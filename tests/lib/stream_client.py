@@ -76,18 +76,20 @@ class Fields(io.BytesIO):
 
 
 class Chunk:
-    """Of a Deliver frame. `bodies` are those that entry() has made; a sub-entry batch stays as sub_batch() made it."""
+    """Of a Deliver frame. `bodies` are those that entry() has made; a sub-entry batch stays as sub_batch() made it.
+    `messages` has the sections of each entry that is no batch."""
 
     def __init__(self, fields):
         self.subscription = fields.number("B")
         self.committed = fields.number("Q") if fields.version == 2 else None
         magic, kind, entries, self.records, self.time, self.epoch, self.offset, crc, size, _ = fields.number("BBHIqQQIIQ")
-        data, at, self.bodies = fields.read(), 0, []
+        data, at, self.bodies, self.messages = fields.read(), 0, [], []
         eq((magic, kind, size, crc), (0x50, 0, len(data), zlib.crc32(data)), "the chunk's header")
         for _ in range(entries):
             head = 11 if data[at] & 0x80 else 4
             end = at + head + int.from_bytes(data[at + head - 4 : at + head], "big")
             self.bodies.append(data[at if head == 11 else at + 12 : end])
+            self.messages += [data[at + head : end]] * (head == 4)
             at = end
 
 

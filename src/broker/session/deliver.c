@@ -186,11 +186,12 @@ void session_answered(struct session *session, uint64_t first, uint64_t count, b
 
 /* ---- direct reply-to ---- */
 
-struct str reply_address_format(const struct session *session, char text[REPLY_TO_MAX])
+struct str reply_address_format(const struct subscription *requester, char text[REPLY_TO_MAX])
 {
+    const struct session *session = requester->session;
     int n = snprintf(text, REPLY_TO_MAX, REPLY_TO_PREFIX "%04x%08x%08x%08x.%016llx",
                      session->ref.shard, session->ref.slot, session->ref.generation,
-                     session->broker->node->home, (unsigned long long)session->reply_token);
+                     session->broker->node->home, (unsigned long long)requester->reply_token);
     return str_of(text, (size_t)n);
 }
 
@@ -245,25 +246,41 @@ bool reply_address_shard(const struct node *node, const struct reply_address *ad
     return *shard < node->shards->count;
 }
 
-bool reply_address_lives(struct broker_shard *here, const struct reply_address *address)
+static struct subscription *find_requester(struct broker_shard *here,
+                                           const struct reply_address *address)
 {
     const struct session *session =
         session_find(here, address->session.slot, address->session.generation);
-    return session && session->reply && session->reply_token == address->token;
+
+    if (!session)
+        return NULL;
+    if (session->reply && session->reply->reply_token == address->token)
+        return session->reply;
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        struct subscription *subscription = CONTAINER_OF(link, struct subscription, link);
+        if (subscription->is_reply && subscription->reply_token == address->token)
+            return subscription;
+    }
+    return NULL;
+}
+
+bool reply_address_lives(struct broker_shard *here, const struct reply_address *address)
+{
+    return find_requester(here, address) != NULL;
 }
 
 void deliver_reply(struct broker_shard *here, const struct reply_address *to,
                    struct message *message)
 {
-    const struct session *session;
+    struct subscription *requester;
 
     if (far_is_here(here)) {
         here->far->ops->reply(here, to, message);
         return;
     }
-    session = session_find(here, to->session.slot, to->session.generation);
-    if (reply_address_lives(here, to) && !(session->gate & GATE_CLOSING))
-        session_deliver(session->reply, message, 0);
+    requester = find_requester(here, to);
+    if (requester && !(requester->session->gate & GATE_CLOSING))
+        session_deliver(requester, message, 0);
     else
         drops_note(here->node, DROP_DIRECT_REPLY, STR(""), STR("the requester has gone"));
     message_unref(here->shard, &here->queues.descriptors, message);
@@ -288,7 +305,7 @@ struct subscription *session_subscribe_to_replies(struct session *session, struc
 {
     session->reply = session_add_subscription(session, tag, STR(REPLY_TO_NAME), true);
     session->reply->is_reply = true;
-    session->reply_token = token_generate();
+    session->reply->reply_token = token_generate();
     return session->reply;
 }
 

@@ -36,9 +36,9 @@ void session_answered(struct session *session, uint64_t first, uint64_t count, b
 #define REPLY_TO_NAME "amq.rabbitmq.reply-to"
 #define REPLY_TO_PREFIX REPLY_TO_NAME "."
 #define REPLY_TO_MAX 96
-/* Begin the direct reply-to consumer of a session that has none. */
+/* Begin a direct reply-to consumer. Only a session of AMQP 1.0 has several. */
 struct subscription *session_subscribe_to_replies(struct session *session, struct str tag);
-struct str reply_address_format(const struct session *session, char text[REPLY_TO_MAX]);
+struct str reply_address_format(const struct subscription *requester, char text[REPLY_TO_MAX]);
 /* False when `address` is no such address. */
 MUST_CHECK bool reply_address_parse(struct str address, struct reply_address *out);
 /* The shard where to ask for it, and where replies go: of another node, the link shard. False: there is none. */

@@ -43,7 +43,7 @@ static COLD void set_reply_address(const struct session *session,
     struct content_props props = publication->props;
     char address[REPLY_TO_MAX];
 
-    props.reply_to = reply_address_format(session, address);
+    props.reply_to = reply_address_format(session->reply, address);
     image_replace_properties(broker->shard, &broker->queues.descriptors, message, &props,
                              sizeof address);
 }

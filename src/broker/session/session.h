@@ -101,6 +101,7 @@ struct subscription {
     struct list peers;        /* a ring of the session's subscriptions to the same queue */
     struct consumer_standing standing; /* at a replicated queue's leader; `activity` has the rest */
     struct message_name delivered;     /* of its last delivery, if that had a name */
+    uint64_t reply_token;              /* with is_reply: the secret in its address */
     struct holding *holding;           /* remote/holdings.h; NULL: it has none */
     void *context;                     /* the protocol's */
     char names[];
@@ -205,9 +206,8 @@ struct session {
     struct subscription_index *index; /* subscriptions.c; NULL while they are few */
     uint32_t subscription_count;
     struct list confirming;     /* on broker->confirming */
-    struct subscription *reply; /* direct reply-to consumer */
-    uint64_t reply_token;
-    struct route_cache *route; /* heap; NULL until the first publish */
+    struct subscription *reply; /* the newest direct reply-to consumer, until it ends */
+    struct route_cache *route;  /* heap; NULL until the first publish */
     struct session_counts counts;
     struct published *published;       /* published.h; NULL: nothing was sampled */
     struct history *history;           /* of what it has counted; NULL: it never did anything */

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/amqp10/convert_internal.h"
+#include "core/amqp10/data_sections.h"
 
 /* Lengths of a table and an origin, and the beginning of a section. */
 #define FIXED_BYTES 32U
@@ -77,6 +78,7 @@ static struct str merge_origin(struct writer w, const struct amqp10_value *newer
 
     amqp10_put_descriptor(&w, AMQP10_MESSAGE_ANNOTATIONS);
     merge(&w, newer, origin.annotations);
+    writer_str(&w, amqp10_layout_behind(origin.annotations));
     table_end(&w, mark);
     writer_longstr(&w, origin.before_body);
     writer_str(&w, origin.footer);

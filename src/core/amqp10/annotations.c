@@ -4,6 +4,8 @@
 
 #include "base/text.h"
 #include "core/amqp10/annotate.h"
+#include "core/amqp10/plugin_headers.h"
+#include "core/amqp10/private.h"
 
 #define SECONDS_MAX ((uint64_t)INT64_MAX / 1000)
 
@@ -119,7 +121,7 @@ static void put_deaths(struct writer *w, struct str deaths)
 static bool changes_on_the_way(struct str name)
 {
     static const struct str names[] = {
-        STR("x-death"),          STR("x-opt-deaths"),
+        STR("x-death"),          ANNOTATION_DEATHS,
         STR("x-delivery-count"), STR("x-stream-offset"),
         STR("x-delay"),          STR("x-received-from"),
         STR("x-shovelled"),      STR("x-shovelled-timestamp"),
@@ -139,7 +141,7 @@ static bool is_reserved(struct str name)
 {
     return is_broker_annotation(name) || str_equals(name, ANNOTATION_TYPE) ||
            str_equals(name, STR(AMQP10_RELEASES_HEADER)) || str_equals(name, STR("x-cc")) ||
-           str_equals(name, STR("x-opt-deaths"));
+           str_equals(name, ANNOTATION_DEATHS);
 }
 
 /* The header that becomes ANNOTATION_RECEIVED_TIME. It takes the place of any other annotation of that name. */
@@ -154,7 +156,22 @@ static bool find_received_time(const struct content_props *props, int64_t *unix_
     return true;
 }
 
-static uint32_t put_headers(struct writer *w, const struct content_props *props, bool has_time)
+static bool is_hidden(struct str name, const struct table_value *field)
+{
+    return is_reserved(name) || str_starts_with(name, PLUGIN_HEADER_PREFIX) ||
+           amqp10_is_private_annotation(name, field->tag == 'S' && str_is_utf8(field->bytes));
+}
+
+/* The response topic has no address if the message came through the default exchange. */
+static bool is_in_properties(const struct amqp10_outgoing *outgoing,
+                             const struct content_props *props, struct str name,
+                             const struct table_value *field)
+{
+    return outgoing->draft.exchange.len > 0 && header_becomes_property(props, name, field);
+}
+
+static uint32_t put_headers(struct writer *w, const struct amqp10_outgoing *outgoing,
+                            const struct content_props *props, bool has_original, bool has_time)
 {
     struct table_value field;
     struct unique_headers iter;
@@ -163,12 +180,13 @@ static uint32_t put_headers(struct writer *w, const struct content_props *props,
 
     unique_headers_init(&iter, props->headers);
     while (unique_headers_next(&iter, &name, &field)) {
-        if (!is_annotation_header(name) || is_reserved(name) || !str_is_utf8(name) ||
-            (props->origin.len > 0 && !changes_on_the_way(name)) ||
+        if (!is_annotation_header(name) || is_hidden(name, &field) || !str_is_utf8(name) ||
+            (has_original && !changes_on_the_way(name)) ||
+            is_in_properties(outgoing, props, name, &field) ||
             (has_time && str_equals(name, ANNOTATION_RECEIVED_TIME)))
             continue;
         if (field.tag == 'A' && str_equals(name, STR("x-death"))) {
-            amqp10_put_symbol(w, STR("x-opt-deaths"));
+            amqp10_put_symbol(w, ANNOTATION_DEATHS);
             put_deaths(w, field.bytes);
         } else {
             amqp10_put_symbol(w, str_equals(name, STR("CC")) ? STR("x-cc") : name);
@@ -189,6 +207,7 @@ static uint32_t put_original(struct writer *w, struct str annotations, bool has_
 
     while (amqp10_next_pair(&items, &key, &value)) {
         if (is_broker_annotation(amqp10_text(&key)) || changes_on_the_way(amqp10_text(&key)) ||
+            amqp10_is_private_annotation(amqp10_text(&key), amqp10_is_text(&value)) ||
             (has_time && str_equals(amqp10_text(&key), ANNOTATION_RECEIVED_TIME)))
             continue;
         writer_str(w, key.encoded);
@@ -202,16 +221,11 @@ static uint32_t put_original(struct writer *w, struct str annotations, bool has_
 
 static bool is_header_exact(struct str name, const struct table_value *field)
 {
-    if (!str_is_utf8(name) || is_reserved(name) || str_equals(name, HEADER_RECEIVED_TIME))
+    if (!str_is_utf8(name) || is_hidden(name, field) || str_equals(name, HEADER_RECEIVED_TIME))
         return false;
     if (field->tag == 'S')
         return str_is_utf8(field->bytes);
     return !strchr("AFDT", field->tag);
-}
-
-static bool becomes_property(struct str header)
-{
-    return str_equals(header, HEADER_REPLY_TOPIC) || str_equals(header, HEADER_CORRELATION_ID);
 }
 
 /* Do the sections surely give the same properties back? */
@@ -239,7 +253,8 @@ static bool is_exact(const struct content_props *props)
             return false;
     unique_headers_init(&iter, props->headers);
     while (unique_headers_next(&iter, &name, &field))
-        if (!is_header_exact(name, &field) || (props->origin.len == 0 && becomes_property(name)))
+        if (!is_header_exact(name, &field) ||
+            (props->origin.len == 0 && header_becomes_property(props, name, &field)))
             return false;
     return !iter.has_skipped;
 }
@@ -252,7 +267,7 @@ static uint32_t put_text(struct writer *w, struct str name, struct str text)
 }
 
 void amqp10_write_annotations(struct writer *w, const struct amqp10_outgoing *outgoing,
-                              const struct content_props *props, bool has_type)
+                              const struct content_props *props, bool has_type, struct str original)
 {
     struct str properties = outgoing->draft.properties;
     int64_t received_ms = 0;
@@ -266,9 +281,10 @@ void amqp10_write_annotations(struct writer *w, const struct amqp10_outgoing *ou
     count += put_text(w, ANNOTATION_ROUTING_KEY, outgoing->draft.routing_key);
     if (has_type)
         count += put_text(w, ANNOTATION_TYPE, props->type);
-    if (props->origin.len > 0)
-        count += put_original(w, origin_read(props->origin).annotations, has_time);
-    count += put_headers(w, props, has_time);
+    if (original.len > 0)
+        count += put_original(w, original, has_time);
+    if (props->headers.len > 0)
+        count += put_headers(w, outgoing, props, props->origin.len + original.len > 0, has_time);
     if (has_time) {
         amqp10_put_symbol(w, ANNOTATION_RECEIVED_TIME);
         amqp10_put_number(w, AMQP10_TIMESTAMP, (uint64_t)received_ms);

@@ -18,7 +18,9 @@
 
 enum amqp10_purpose {
     AMQP10_TO_DELIVER, /* for a client: with first-acquirer and delivery-count */
-    AMQP10_TO_STORE,   /* for a stream: amqp10_message_from_stored gives all properties back */
+    /* The same, as RabbitMQ 3.13 does it: the routing key at a named exchange becomes the subject of a converted message. */
+    AMQP10_TO_DELIVER_WITH_SUBJECT,
+    AMQP10_TO_STORE, /* for a stream: amqp10_message_from_stored gives all properties back */
 };
 
 /* The sections of `message` take at most so many bytes. */
@@ -33,13 +35,14 @@ struct amqp10_outgoing {
     uint64_t body_bytes;
     enum amqp10_purpose purpose;
     bool is_redelivered;
+    bool is_dead_letter; /* it has died since it was last published */
 };
 
 struct amqp10_outgoing amqp10_outgoing_of(const struct message *message,
                                           enum amqp10_purpose purpose);
 /* What stands before and after the body takes at most so many bytes. */
 size_t amqp10_head_max(const struct message_draft *draft);
-/* Append what stands before the body. Returns what stands after it, borrowed from the properties. */
+/* Append what stands before the body, which is one section (see data_sections.h). Returns what stands after it, borrowed from the properties. */
 struct str amqp10_write_head(struct writer *w, const struct amqp10_outgoing *outgoing);
 
 /* ---- from sections to a message ---- */
@@ -49,6 +52,7 @@ struct amqp10_incoming {
     struct str routing_key;  /* ... like this */
     struct str more_headers; /* a few table entries; they replace headers of the same name */
     struct block *block;     /* it holds the body, as image_around asks; NULL: the body is copied */
+    bool has_v1_reply_to; /* the reply-to address /queue/Q means the queue Q, as in RabbitMQ 3.13 */
 };
 
 /* Make `*out` of an entry of a stream, as image_new does. ERR_CORRUPT: these are no sections.

@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/text.h"
+#include "core/amqp10/data_sections.h"
+#include "core/amqp10/private.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +21,7 @@ struct conversion {
     const struct amqp10_sections *sections;
     struct amqp10_incoming incoming;
     bool is_stored;
-    bool has_annotations; /* others than the broker's */
+    bool has_annotations; /* others than the broker's, or the layout of data sections */
     struct str exact;     /* ANNOTATION_EXACT */
     struct content_props props;
     struct writer headers;
@@ -56,10 +58,18 @@ static unsigned set_text(struct str *property, const struct amqp10_value *value,
     return flag;
 }
 
+/* A binary becomes a long string, as in RabbitMQ. In an entry that the broker has written it may have been a byte array. */
+static void convert_binary(const struct conversion *c, struct amqp10_value *value)
+{
+    if (value->type == AMQP10_BINARY &&
+        !(c->is_stored && amqp10_annotations_are_ours(c->sections->annotations)))
+        value->type = AMQP10_STRING;
+}
+
 static void read_stored_annotation(struct conversion *c, struct str name, struct str bytes)
 {
     if (str_equals(name, ANNOTATION_EXACT))
-        c->exact = bytes;
+        c->exact = amqp10_annotations_are_ours(c->sections->annotations) ? bytes : STR("");
     else if (bytes.len <= UINT8_MAX && str_equals(name, ANNOTATION_EXCHANGE))
         c->incoming.exchange = bytes;
     else if (bytes.len <= UINT8_MAX)
@@ -68,6 +78,9 @@ static void read_stored_annotation(struct conversion *c, struct str name, struct
 
 static void read_annotation(struct conversion *c, struct str name, struct amqp10_value *value)
 {
+    if (!c->is_stored && amqp10_is_private_annotation(name, amqp10_is_text(value)))
+        return;
+    convert_binary(c, value);
     /* Queues want it in ms, and a timestamp in a table has seconds. */
     if (value->type == AMQP10_TIMESTAMP && str_equals(name, STR("x-opt-delivery-time")))
         value->type = AMQP10_LONG;
@@ -79,6 +92,8 @@ static void read_annotation(struct conversion *c, struct str name, struct amqp10
     }
     if (str_equals(name, ANNOTATION_TYPE))
         c->props.flags |= (uint16_t)set_text(&c->props.type, value, CONTENT_HAS_TYPE);
+    else if (str_equals(name, ANNOTATION_DEATHS) && value->type >= AMQP10_LIST)
+        amqp10_deaths_to_header(&c->headers, value);
     else if (str_starts_with(name, STR("x-")))
         add_header(c, str_equals(name, STR("x-cc")) ? STR("CC") : name, value);
 }
@@ -111,8 +126,7 @@ static void read_application_properties(struct conversion *c)
     while (amqp10_next_pair(&items, &key, &value)) {
         if (c->has_received_time && str_equals(amqp10_text(&key), HEADER_RECEIVED_TIME))
             continue;
-        if (value.type == AMQP10_BINARY && !c->is_stored)
-            value.type = AMQP10_STRING; /* a long string, as in RabbitMQ */
+        convert_binary(c, &value);
         if (amqp10_is_short_text(&key) && (c->is_stored || !str_has_word(STR("CC BCC"), key.bytes)))
             add_header(c, key.bytes, &value);
     }
@@ -171,6 +185,11 @@ static unsigned set_reply_to(struct conversion *c, const struct amqp10_value *ad
         if (!w.failed)
             return CONTENT_HAS_REPLY_TO;
     }
+    if (c->incoming.has_v1_reply_to && amqp10_is_short_text(address) &&
+        text_skip(&queue, STR("/queue/"))) {
+        c->props.reply_to = queue;
+        return CONTENT_HAS_REPLY_TO;
+    }
     return set_text(&c->props.reply_to, address, CONTENT_HAS_REPLY_TO);
 }
 
@@ -219,6 +238,8 @@ static bool read_exact(struct conversion *c)
     if (content_props_parse(c->exact, &props) != 0 || content_has_private_parts(&props))
         return false;
     c->props = props;
+    if (c->sections->is_joined && str_equals(props.type, AMQP10_TYPE_ENCODED))
+        c->props.flags &= (uint16_t)~CONTENT_HAS_TYPE;
     c->headers.pos = c->headers.start;
     table_iter_init(&iter, props.headers);
     while (table_next(&iter, &name, &field))
@@ -288,7 +309,7 @@ static void conversion_init(struct conversion *c, const struct amqp10_sections *
     c->sections = sections;
     c->incoming = *incoming;
     c->is_stored = is_stored;
-    c->has_annotations = false;
+    c->has_annotations = sections->is_joined;
     c->has_received_time = false;
     c->exact = (struct str){0};
     c->props = (struct content_props){0};
@@ -331,6 +352,23 @@ static int make_message(struct shard *shard, struct pool *descriptors, struct co
     return w.failed ? ERR_TOO_BIG : 0;
 }
 
+/* The body is not one data section, but it may be several. */
+static int make_of_encoded(struct shard *shard, struct pool *descriptors,
+                           const struct conversion *given, struct message *out)
+{
+    struct amqp10_sections sections = *given->sections;
+    void *joined = amqp10_join_data(&sections);
+    struct conversion c;
+    int rc;
+
+    conversion_init(&c, &sections, &given->incoming, given->is_stored);
+    if (joined)
+        c.incoming.block = NULL;
+    rc = make_message(shard, descriptors, &c, out);
+    mem_free(joined);
+    return rc;
+}
+
 int amqp10_message_new(struct shard *shard, struct pool *descriptors,
                        const struct amqp10_sections *sections,
                        const struct amqp10_incoming *incoming, struct message *out)
@@ -338,7 +376,8 @@ int amqp10_message_new(struct shard *shard, struct pool *descriptors,
     struct conversion c;
 
     conversion_init(&c, sections, incoming, false);
-    return make_message(shard, descriptors, &c, out);
+    return sections->is_body_encoded ? make_of_encoded(shard, descriptors, &c, out)
+                                     : make_message(shard, descriptors, &c, out);
 }
 
 int amqp10_message_from_stored(struct shard *shard, struct pool *descriptors, struct str encoded,
@@ -350,5 +389,6 @@ int amqp10_message_from_stored(struct shard *shard, struct pool *descriptors, st
     if (amqp10_sections_parse(encoded, &sections) != 0)
         return ERR_CORRUPT;
     conversion_init(&c, &sections, incoming, true);
-    return make_message(shard, descriptors, &c, out);
+    return sections.is_body_encoded ? make_of_encoded(shard, descriptors, &c, out)
+                                    : make_message(shard, descriptors, &c, out);
 }

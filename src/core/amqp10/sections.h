@@ -57,6 +57,7 @@ struct amqp10_sections {
     struct str body;        /* the content of the only data section, else all body sections */
     struct str footer;
     bool is_body_encoded; /* `body` is sections */
+    bool is_joined;       /* by amqp10_join_data */
 };
 
 /* ERR_CORRUPT: bad values, unknown sections, a wrong order, or no body. The items of a body are

@@ -6,6 +6,8 @@
 #include "base/percent.h"
 #include "base/text.h"
 #include "core/amqp10/annotate.h"
+#include "core/amqp10/data_sections.h"
+#include "core/amqp10/plugin_headers.h"
 
 /* Descriptors, sizes, null fields and the keys of the broker's annotations. */
 #define HEAD_FIXED_MAX 256U
@@ -34,8 +36,34 @@ static struct writer *at_field(struct field_list *list, unsigned field)
     return list->w;
 }
 
+/* What the headers say about a message. One walk finds all of it. */
+struct header_facts {
+    bool has_delivery_count;
+    bool has_reply_topic;
+    bool has_plugin_sections;
+    struct str correlation_id; /* header_becomes_property */
+};
+
+static void read_facts(const struct content_props *props, struct header_facts *out)
+{
+    struct table_value field;
+    struct table_iter iter;
+    struct str name;
+
+    table_iter_init(&iter, props->headers);
+    while (table_next(&iter, &name, &field)) {
+        if (!str_starts_with(name, STR("x-")))
+            continue;
+        out->has_delivery_count |= str_equals(name, STR("x-delivery-count"));
+        out->has_reply_topic |= str_equals(name, HEADER_REPLY_TOPIC);
+        out->has_plugin_sections |= str_starts_with(name, PLUGIN_HEADER_PREFIX);
+        if (str_equals(name, HEADER_CORRELATION_ID) && header_becomes_property(props, name, &field))
+            out->correlation_id = field.bytes;
+    }
+}
+
 static void write_header(struct writer *w, const struct amqp10_outgoing *outgoing,
-                         const struct content_props *props)
+                         const struct content_props *props, const struct header_facts *facts)
 {
     struct field_list list = list_begin(w, AMQP10_HEADER);
     uint64_t ttl_ms;
@@ -46,9 +74,12 @@ static void write_header(struct writer *w, const struct amqp10_outgoing *outgoin
         amqp10_put_number(at_field(&list, AMQP10_PRIORITY), AMQP10_UBYTE, props->priority);
     if (text_to_number(props->expiration, UINT32_MAX, &ttl_ms))
         amqp10_put_number(at_field(&list, AMQP10_TTL), AMQP10_UINT, ttl_ms);
-    if (outgoing->purpose == AMQP10_TO_DELIVER) {
-        uint32_t count = (uint32_t)table_number(props->headers, STR("x-delivery-count"));
-        amqp10_put_boolean(at_field(&list, AMQP10_FIRST_ACQUIRER), !outgoing->is_redelivered);
+    if (outgoing->purpose != AMQP10_TO_STORE) {
+        uint32_t count = facts->has_delivery_count
+                             ? (uint32_t)table_number(props->headers, STR("x-delivery-count"))
+                             : 0;
+        amqp10_put_boolean(at_field(&list, AMQP10_FIRST_ACQUIRER),
+                           !outgoing->is_redelivered && !outgoing->is_dead_letter);
         if (count > 0)
             count -= (uint32_t)MIN(table_number(props->headers, STR(AMQP10_RELEASES_HEADER)),
                                    (uint64_t)count);
@@ -94,26 +125,28 @@ static void put_reply_topic(struct field_list *list, struct str exchange, struct
     percent_encode(list->w, key);
 }
 
-static void write_properties(struct writer *w, struct str exchange,
-                             const struct content_props *props)
+static void write_properties(struct writer *w, const struct amqp10_outgoing *outgoing,
+                             const struct content_props *props, const struct header_facts *facts)
 {
+    struct str exchange = outgoing->draft.exchange;
     uint8_t *start = w->pos;
     struct field_list list = list_begin(w, AMQP10_PROPERTIES);
-    struct str id;
 
     if (props->flags & CONTENT_HAS_MESSAGE_ID)
         put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id);
     if (props->flags & CONTENT_HAS_USER_ID)
         amqp10_put_binary(at_field(&list, AMQP10_USER_ID), props->user_id);
+    if (outgoing->purpose == AMQP10_TO_DELIVER_WITH_SUBJECT && exchange.len > 0 &&
+        str_is_utf8(outgoing->draft.routing_key))
+        amqp10_put_string(at_field(&list, AMQP10_SUBJECT), outgoing->draft.routing_key);
     if (props->flags & CONTENT_HAS_REPLY_TO)
         put_queue_address(at_field(&list, AMQP10_REPLY_TO), props->reply_to);
-    else if (props->headers.len > 0)
+    else if (facts->has_reply_topic)
         put_reply_topic(&list, exchange, props->headers);
     if (props->flags & CONTENT_HAS_CORRELATION_ID)
         put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id);
-    else if (props->headers.len > 0 &&
-             table_find_longstr(props->headers, HEADER_CORRELATION_ID, &id))
-        amqp10_put_binary(at_field(&list, AMQP10_CORRELATION_ID), id);
+    else if (facts->correlation_id.len > 0)
+        amqp10_put_binary(at_field(&list, AMQP10_CORRELATION_ID), facts->correlation_id);
     if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && str_is_utf8(props->content_type))
         amqp10_put_symbol(at_field(&list, AMQP10_CONTENT_TYPE), props->content_type);
     if ((props->flags & CONTENT_HAS_CONTENT_ENCODING) && str_is_utf8(props->content_encoding))
@@ -167,40 +200,60 @@ static bool is_body_encoded(const struct amqp10_outgoing *outgoing,
            sections.body.len == outgoing->body_bytes;
 }
 
-static void write_converted(struct writer *w, const struct amqp10_outgoing *outgoing,
-                            const struct content_props *props)
+/* Returns the footer. */
+static struct str write_converted(struct writer *w, const struct amqp10_outgoing *outgoing,
+                                  const struct content_props *props,
+                                  const struct header_facts *facts)
 {
     bool is_data = !is_body_encoded(outgoing, props);
+    bool has_type = is_data && (props->flags & CONTENT_HAS_TYPE);
+    struct plugin_sections kept = {0};
 
-    amqp10_write_annotations(w, outgoing, props, is_data && (props->flags & CONTENT_HAS_TYPE));
-    write_properties(w, outgoing->draft.exchange, props);
-    if (props->flags & CONTENT_HAS_HEADERS)
+    if (UNLIKELY(facts->has_plugin_sections))
+        kept = plugin_sections_find(props);
+    amqp10_write_annotations(w, outgoing, props, has_type && kept.annotations.len == 0,
+                             kept.annotations);
+    if (kept.properties.len > 0)
+        writer_str(w, kept.properties);
+    else
+        write_properties(w, outgoing, props, facts);
+    if (kept.application_properties.len > 0)
+        writer_str(w, kept.application_properties);
+    else if (props->flags & CONTENT_HAS_HEADERS)
         write_application_properties(w, props->headers);
     if (is_data) {
         amqp10_put_descriptor(w, AMQP10_DATA);
         amqp10_put_length(w, AMQP10_BINARY, outgoing->body_bytes);
     }
+    return kept.footer.len > 0 ? kept.footer : STR("");
 }
 
-struct str amqp10_write_head(struct writer *w, const struct amqp10_outgoing *outgoing)
+/* Returns the message's origin. For a converted message only the footer may be set. */
+static struct origin write_head(struct writer *w, const struct amqp10_outgoing *outgoing)
 {
     const unsigned in_header =
         CONTENT_HAS_DELIVERY_MODE | CONTENT_HAS_PRIORITY | CONTENT_HAS_EXPIRATION;
     struct content_props props;
+    struct header_facts facts = {0};
     struct origin origin;
 
     BUG_ON(content_props_parse(outgoing->draft.properties, &props) != 0,
            "a queued message has broken properties");
-    if (outgoing->purpose == AMQP10_TO_DELIVER || (props.flags & in_header))
-        write_header(w, outgoing, &props);
-    if (props.origin.len == 0) {
-        write_converted(w, outgoing, &props);
-        return STR("");
-    }
+    if (props.headers.len > 0)
+        read_facts(&props, &facts);
+    if (outgoing->purpose != AMQP10_TO_STORE || (props.flags & in_header))
+        write_header(w, outgoing, &props, &facts);
+    if (props.origin.len == 0)
+        return (struct origin){.footer = write_converted(w, outgoing, &props, &facts)};
     origin = origin_read(props.origin);
-    amqp10_write_annotations(w, outgoing, &props, false);
+    amqp10_write_annotations(w, outgoing, &props, false, origin.annotations);
     writer_str(w, origin.before_body);
-    return origin.footer;
+    return origin;
+}
+
+struct str amqp10_write_head(struct writer *w, const struct amqp10_outgoing *outgoing)
+{
+    return write_head(w, outgoing).footer;
 }
 
 size_t amqp10_head_max(const struct message_draft *draft)
@@ -219,6 +272,7 @@ struct amqp10_outgoing amqp10_outgoing_of(const struct message *message,
         .body_bytes = message->body_bytes,
         .purpose = purpose,
         .is_redelivered = message->flags & MESSAGE_REDELIVERED,
+        .is_dead_letter = image_own_deaths(message) > 0,
     };
 
     body_next(&(struct body_reader){.message = message}, &outgoing.draft.body);
@@ -235,11 +289,13 @@ void amqp10_write_sections(struct writer *w, const struct message *message,
                            enum amqp10_purpose purpose)
 {
     struct amqp10_outgoing outgoing = amqp10_outgoing_of(message, purpose);
-    struct str footer = amqp10_write_head(w, &outgoing);
+    struct origin origin = write_head(w, &outgoing);
     struct body_reader reader = {.message = message};
     struct str part;
 
     while (body_next(&reader, &part))
         writer_str(w, part);
-    writer_str(w, footer);
+    if (origin.annotations.len > 0)
+        amqp10_split_data(w, amqp10_layout_behind(origin.annotations), message->body_bytes);
+    writer_str(w, origin.footer);
 }

@@ -2,6 +2,7 @@
 /* A reader gets the committed chunks that it wants: whole, or record by record as messages. */
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
+#include "core/stream/client_chunk.h"
 #include "core/stream/sharing.h"
 #include "core/stream/unpack.h"
 
@@ -85,7 +86,7 @@ static enum tape_answer write_chunks(struct stream_reader *reader, struct writer
 
     writer_u64(w, stream->tape.committed.last_chunk);
     do {
-        chunk_write_for_client(w, chunk->data, &chunk->header);
+        client_chunk_write(w, chunk->data, &chunk->header);
         stream->queue.stats.delivered_ack += chunk->header.records;
         stream->delivered_in_chunks += chunk->header.records;
         reader->cursor.position += chunk_bytes(&chunk->header);

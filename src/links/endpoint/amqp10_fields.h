@@ -9,9 +9,6 @@
 /* Returns true if the message has a field or a type that AMQP 0-9-1 lacks. */
 bool amqp10_fields_need_protocol(const struct amqp10_sections *sections);
 
-/* Returns the header x-death for the annotation x-opt-deaths, on the heap. It has no data if there is none. */
-struct str amqp10_fields_deaths(const struct amqp10_sections *sections);
-
 /* RabbitMQ 3 keeps a message's sections in headers. This makes them the origin of `props`, and
  * returns its heap memory. It returns NULL if there are no such headers. */
 void *amqp10_fields_restore(struct content_props *props, size_t body_bytes);

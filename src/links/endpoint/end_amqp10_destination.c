@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
+#include "core/amqp10/data_sections.h"
 
 void amqp10_end_update_flow(struct amqp10_end *self)
 {
@@ -11,6 +12,26 @@ void amqp10_end_update_flow(struct amqp10_end *self)
                      self->client.socket.stream.out_bytes;
 
     end_set_full(&self->end, pn_link_credit(self->link) <= 0 || bytes > END_BUFFER_BYTES);
+}
+
+static void send_head_and_body(pn_link_t *link, struct str head,
+                               const struct message_draft *message)
+{
+    struct str layout = amqp10_layout_of(message->properties);
+    size_t room = head.len + layout.len + message->body.len;
+    struct writer w;
+
+    if (layout.len == 0) {
+        pn_link_send(link, head.data, head.len);
+        pn_link_send(link, message->body.data, message->body.len);
+        return;
+    }
+    w = writer_of(mem_alloc(room), room);
+    writer_str(&w, head);
+    writer_str(&w, message->body);
+    amqp10_split_data(&w, layout, message->body.len);
+    pn_link_send(link, (const char *)w.start, writer_len(&w));
+    mem_free(w.start);
 }
 
 static void send_sections(struct amqp10_end *self, const struct parcel *parcel, struct str headers)
@@ -30,8 +51,7 @@ static void send_sections(struct amqp10_end *self, const struct parcel *parcel, 
         amqp10_additions_apply(&self->additions, plain, headers, &head);
     }
     BUG_ON(head.failed, "sections outgrew %zu bytes", room);
-    pn_link_send(self->link, (const char *)head.start, writer_len(&head));
-    pn_link_send(self->link, parcel->message.body.data, parcel->message.body.len);
+    send_head_and_body(self->link, writer_text(&head), &parcel->message);
     pn_link_send(self->link, footer.data, footer.len);
     mem_free(bytes);
 }

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/amqp10/convert.h"
+#include "core/amqp10/data_sections.h"
 #include "links/endpoint/amqp10_fields.h"
 
 /* Our brokers and RabbitMQ say in annotations how a message was published. */
@@ -15,10 +16,10 @@ static struct str annotated_name(const struct amqp10_sections *sections, struct 
     return amqp10_is_text(&value) && value.bytes.len <= UINT8_MAX ? value.bytes : STR("");
 }
 
-static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sections)
+static void hand_over(struct amqp10_end *self, struct amqp10_sections *sections)
 {
-    struct str deaths = amqp10_fields_deaths(sections);
-    size_t room = amqp10_properties_max(sections, deaths);
+    void *joined = amqp10_join_data(sections);
+    size_t room = amqp10_properties_max(sections, STR(""));
     struct writer w = writer_of(mem_alloc(room), room);
     struct parcel parcel = {
         .message.exchange = annotated_name(sections, STR("x-exchange")),
@@ -27,8 +28,7 @@ static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sec
         .needs_amqp10 = amqp10_fields_need_protocol(sections),
     };
 
-    amqp10_write_properties(&w, sections, deaths);
-    str_free(deaths);
+    amqp10_write_properties(&w, sections, STR(""));
     parcel.message.properties = writer_text(&w);
     if (w.failed)
         end_set_stuck(&self->end, "the properties of a message are too large");
@@ -36,6 +36,7 @@ static void hand_over(struct amqp10_end *self, const struct amqp10_sections *sec
         self->end.owner.events->delivered(self->end.owner.context, &parcel,
                                           self->settled + self->unsettled.count);
     mem_free(w.start);
+    mem_free(joined);
 }
 
 static void take_whole(struct amqp10_end *self, pn_delivery_t *delivery)

@@ -35,10 +35,11 @@ static bool parse_v1(struct str text, struct amqp10_address *out)
 {
     out->is_v1 = true;
     if (text_skip(&text, STR("/exchange/"))) {
-        out->has_subject = !has_slash(text);
         if (!decode_v1(text_cut(&text, '/'), out->names[0], &out->exchange))
             return false;
+        out->has_subject = text.len == 0;
     } else if (text_skip(&text, STR("/topic/"))) {
+        out->has_subject = text.len == 0;
         out->exchange = STR("amq.topic");
     } else if (str_equals(text, STR("/queue"))) {
         out->has_subject = true;

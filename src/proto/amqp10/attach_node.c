@@ -221,11 +221,9 @@ static enum handled prepare_replies(struct amqp10_link *link)
     if (link->mode != SEND_SETTLED)
         return refuse_link(link, REFUSAL_SYNTAX_ERROR,
                            "a volatile queue needs the snd-settle-mode 'settled'");
-    if (core->reply)
-        return refuse_link(link, REFUSAL_RESOURCE_ERROR, "a session may have one volatile queue");
     link->node = NODE_REPLIES;
     outgoing_subscribe(link, session_subscribe_to_replies(core, tag_of(link)));
-    set_queue_address(link, reply_address_format(core, name));
+    set_queue_address(link, reply_address_format(link->out.subscription, name));
     return DONE;
 }
 

@@ -3,10 +3,12 @@
 #include "proto/amqp10/link.h"
 
 #include "base/mem.h"
-#include "core/table.h"
+#include "core/amqp10/fields.h"
 
 /* Of a session or link, without its name and address. */
 #define ROW_BYTES 1024U
+/* A filter is listed with at most so many bytes for each of its own. */
+#define FILTER_GROWTH 24U
 
 void amqp10_describe(const struct client *client, struct connection_description *out)
 {
@@ -32,6 +34,58 @@ void amqp10_describe_session(const struct session *core, struct session_descript
         .number = CONTAINER_OF(core, const struct amqp10_session, core)->channel + 1U};
 }
 
+static void put_field(struct writer *w, struct str name, const struct amqp10_value *value)
+{
+    writer_shortstr(w, name);
+    amqp10_to_field(w, value);
+}
+
+static void put_filter_entries(struct writer *w, const struct amqp10_value *map)
+{
+    struct amqp10_items items = amqp10_items_of(map);
+    size_t mark = table_begin_nested(w, STR("value"), 'A');
+    struct amqp10_value key;
+    struct amqp10_value value;
+
+    while (amqp10_next_pair(&items, &key, &value)) {
+        size_t entry = array_begin_nested(w, 'F');
+        put_field(w, STR("key"), &key);
+        put_field(w, STR("value"), &value);
+        table_end(w, entry);
+    }
+    table_end(w, mark);
+}
+
+static void put_filters(struct writer *w, struct str set)
+{
+    struct amqp10_value value = amqp10_decode(set);
+    struct amqp10_items items = amqp10_items_of(&value);
+    size_t mark = table_begin_nested(w, STR("filter"), 'A');
+    struct amqp10_value name;
+
+    while (amqp10_next_pair(&items, &name, &value)) {
+        struct amqp10_value descriptor = amqp10_decode(value.descriptor);
+        size_t entry = array_begin_nested(w, 'F');
+        put_field(w, STR("name"), &name);
+        put_field(w, STR("descriptor"), descriptor.type < AMQP10_LIST ? &descriptor : &name);
+        if (value.type == AMQP10_TIMESTAMP)
+            value.type = AMQP10_LONG; /* a timestamp in a table has only seconds */
+        if (value.type == AMQP10_MAP)
+            put_filter_entries(w, &value);
+        else
+            put_field(w, STR("value"), &value);
+        table_end(w, entry);
+    }
+    table_end(w, mark);
+}
+
+static size_t room_for(const struct amqp10_link *link)
+{
+    size_t filter_bytes = link->is_outgoing ? link->out.filter.in_effect.len : 0;
+
+    return ROW_BYTES + link->name.len + link->address_text.len + FILTER_GROWTH * filter_bytes;
+}
+
 static void put_link(struct writer *w, const struct amqp10_link *link)
 {
     static const struct str modes[] = {STR("unsettled"), STR("settled"), STR("mixed")};
@@ -52,6 +106,7 @@ static void put_link(struct writer *w, const struct amqp10_link *link)
         table_put_longstr(w, STR("queue_name"),
                           link->out.subscription ? link->out.subscription->queue_name : STR(""));
         table_put_bool(w, STR("send_settled"), link->mode == SEND_SETTLED);
+        put_filters(w, link->out.filter.in_effect);
     } else {
         table_put_longstr(w, STR("snd_settle_mode"), modes[link->mode]);
         table_put_i64(w, STR("unconfirmed_messages"), link->in.unconfirmed);
@@ -79,8 +134,7 @@ struct str amqp10_describe_links(const struct session *core)
     struct writer w;
 
     LIST_FOR_EACH (at, &session->links)
-        room += ROW_BYTES + LINK_OF(at, in_session)->name.len +
-                LINK_OF(at, in_session)->address_text.len;
+        room += room_for(LINK_OF(at, in_session));
     w = writer_of(mem_alloc(room), room);
     table_put_longstr(&w, STR("user"), identity_name(core->identity));
     table_put_longstr(&w, STR("vhost"), core->vhost->name);

@@ -14,7 +14,7 @@ struct cursor engine_peek(struct engine *engine)
     return cursor_of(bytes.start, bytes.size);
 }
 
-static void drop_output(struct engine *engine)
+void engine_drop_output(struct engine *engine)
 {
     pn_bytes_t bytes = pn_connection_driver_write_buffer(&engine->driver);
 
@@ -88,7 +88,7 @@ struct engine *engine_new(const struct frame *open, const struct engine_offer *o
     pn_collector_release(driver->collector); /* no events: they are costly, and we need none */
     set_offer(driver, offer);
     pn_connection_driver_bind(driver);
-    drop_output(engine); /* its header */
+    engine_drop_output(engine); /* its header */
     pn_transport_push(driver->transport, AMQP10_PROTOCOL_HEADER.data, AMQP10_PROTOCOL_HEADER.len);
     engine_feed(engine, open);
     return engine;
@@ -141,7 +141,7 @@ pn_session_t *engine_begin(struct engine *engine, const struct frame *begin, uin
     output = engine_peek(engine);
     cursor_bytes(&output, AMQP10_FRAME_HEADER - sizeof *channel);
     *channel = cursor_u16(&output);
-    drop_output(engine);
+    engine_drop_output(engine);
     return session;
 }
 

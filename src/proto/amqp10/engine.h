@@ -49,31 +49,12 @@ void engine_ended(struct engine *engine, struct pn_session_t *session, const str
 
 /* ---- links (engine_link.c) ---- */
 
-struct engine_terminus {
-    bool is_there;
-    bool is_dynamic;
-    uint32_t durable;
-    struct str address;     /* without data: null */
-    const char *capability; /* or NULL */
-};
-
-/* A zeroed one refuses the link. */
-struct engine_answer {
-    struct engine_terminus source;
-    struct engine_terminus target;
-    enum send_mode mode;
-    uint64_t message_max;
-    struct str filter;   /* an encoded map, or empty */
-    bool copies;         /* the distribution mode */
-    bool settles_second; /* the receiver */
-    bool is_paired;
-};
-
 /* An `attach` with a handle that is not in use, and below 2^31. NULL: it has failed. */
 struct pn_link_t *engine_attach(struct engine *engine, const struct frame *attach);
-/* Returns our handle. */
-uint32_t engine_answer(struct engine *engine, struct pn_link_t *link,
-                       const struct engine_answer *answer);
+/* Returns our handle. The caller answers, because Proton cannot write all fields of an attach. */
+uint32_t engine_accept(struct engine *engine, struct pn_link_t *link);
+/* Answers without a source and a target. engine_detach must follow. */
+void engine_refuse(struct engine *engine, struct pn_link_t *link);
 void engine_detach(struct engine *engine, struct pn_link_t *link, const struct amqp10_error *error);
 /* The client's `detach`, which is answered if need be. Frees the link. */
 void engine_detached(struct engine *engine, struct pn_link_t *link, const struct frame *detach);

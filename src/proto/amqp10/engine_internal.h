@@ -22,6 +22,7 @@ struct engine {
 bool engine_feed(struct engine *engine, const struct frame *frame);
 void engine_set_error(pn_condition_t *condition, const struct amqp10_error *error);
 void engine_flush(struct engine *engine);
+void engine_drop_output(struct engine *engine);
 /* The beginning of the output that is pending. Only there Proton tells which channel or handle it has chosen. */
 struct cursor engine_peek(struct engine *engine);
 

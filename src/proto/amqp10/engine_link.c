@@ -18,22 +18,6 @@ pn_link_t *engine_attach(struct engine *engine, const struct frame *attach)
     return engine_feed(engine, attach) ? newest_link(engine) : NULL;
 }
 
-static void set_terminus(pn_terminus_t *terminus, const struct engine_terminus *to)
-{
-    struct str address = to->address.data ? str_dup(to->address) : to->address;
-
-    if (!to->is_there)
-        pn_terminus_set_type(terminus, PN_UNSPECIFIED);
-    pn_terminus_set_address(terminus, address.data);
-    pn_terminus_set_dynamic(terminus, to->is_dynamic);
-    pn_terminus_set_durability(terminus, to->durable > 0 ? PN_CONFIGURATION : PN_NONDURABLE);
-    if (to->is_dynamic)
-        pn_terminus_set_expiry_policy(terminus, PN_EXPIRE_WITH_LINK);
-    if (to->capability)
-        pn_data_fill(pn_terminus_capabilities(terminus), "@T[s]", PN_SYMBOL, to->capability);
-    str_free(address);
-}
-
 /* A long attach is not all there, so only its beginning is read. */
 static uint32_t read_handle(struct cursor attach)
 {
@@ -48,28 +32,22 @@ static uint32_t read_handle(struct cursor attach)
     return (uint32_t)field.number;
 }
 
-uint32_t engine_answer(struct engine *engine, pn_link_t *link, const struct engine_answer *answer)
+uint32_t engine_accept(struct engine *engine, pn_link_t *link)
 {
-    pn_terminus_t *source = pn_link_source(link);
     uint32_t handle;
 
-    set_terminus(source, &answer->source);
-    set_terminus(pn_link_target(link), &answer->target);
-    if (pn_link_is_sender(link))
-        pn_terminus_set_distribution_mode(source,
-                                          answer->copies ? PN_DIST_MODE_COPY : PN_DIST_MODE_MOVE);
-    if (answer->filter.len > 0 &&
-        pn_data_decode(pn_terminus_filter(source), answer->filter.data, answer->filter.len) < 0)
-        pn_data_clear(pn_terminus_filter(source));
-    if (answer->is_paired)
-        pn_data_fill(pn_link_properties(link), "{so}", "paired", true);
-    pn_link_set_snd_settle_mode(link, (pn_snd_settle_mode_t)answer->mode);
-    pn_link_set_rcv_settle_mode(link, answer->settles_second ? PN_RCV_SECOND : PN_RCV_FIRST);
-    pn_link_set_max_message_size(link, answer->message_max);
     pn_link_open(link);
     handle = read_handle(engine_peek(engine));
-    engine_flush(engine);
+    engine_drop_output(engine);
     return handle;
+}
+
+void engine_refuse(struct engine *engine, pn_link_t *link)
+{
+    pn_terminus_set_type(pn_link_source(link), PN_UNSPECIFIED);
+    pn_terminus_set_type(pn_link_target(link), PN_UNSPECIFIED);
+    pn_link_open(link);
+    engine_flush(engine);
 }
 
 void engine_detach(struct engine *engine, pn_link_t *link, const struct amqp10_error *error)

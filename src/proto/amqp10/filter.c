@@ -78,7 +78,7 @@ static const char *read_one(enum kind kind, const struct amqp10_value *value, st
     return arguments->failed ? "it is too long" : error;
 }
 
-/* The engine keeps each filter as long as its link, and needs some 70 bytes for an item of one byte. */
+/* A link keeps its filters, and a listing needs many bytes for an item of one byte. */
 static bool has_few_items(const struct amqp10_value *key, const struct amqp10_value *value)
 {
     struct amqp10_items items = amqp10_items_of(value);
@@ -88,6 +88,36 @@ static bool has_few_items(const struct amqp10_value *key, const struct amqp10_va
         if (item.count > 0)
             return false;
     return key->count == 0 && value->count <= STREAM_FILTER_VALUES_MAX;
+}
+
+static void put_known(struct writer *w, const struct amqp10_value *set)
+{
+    struct amqp10_items items = amqp10_items_of(set);
+    size_t mark = amqp10_begin(w, AMQP10_MAP);
+    struct amqp10_value key;
+    struct amqp10_value value;
+    uint32_t count = 0;
+
+    while (amqp10_next_pair(&items, &key, &value)) {
+        if (kind_of(&key, &value) == KINDS)
+            continue;
+        writer_str(w, key.encoded);
+        writer_str(w, value.encoded);
+        count += 2;
+    }
+    amqp10_end(w, mark, count);
+}
+
+static struct str copy_known(const struct amqp10_value *set)
+{
+    size_t room = set->encoded.len + 16;
+    struct writer w = writer_of(mem_alloc(room), room);
+    struct str copy;
+
+    put_known(&w, set);
+    copy = str_dup(writer_text(&w));
+    mem_free(w.start);
+    return copy;
 }
 
 int filter_read(const struct amqp10_value *set, struct filter *out, struct writer *arguments,
@@ -111,31 +141,16 @@ int filter_read(const struct amqp10_value *set, struct filter *out, struct write
                           kinds[kind].name.data, error);
         is_seen[kind] = true;
     }
+    if (set->type == AMQP10_MAP)
+        out->in_effect = copy_known(set);
     return 0;
-}
-
-void filter_put_known(struct writer *w, const struct amqp10_value *set)
-{
-    struct amqp10_items items = amqp10_items_of(set);
-    size_t mark = amqp10_begin(w, AMQP10_MAP);
-    struct amqp10_value key;
-    struct amqp10_value value;
-    uint32_t count = 0;
-
-    while (amqp10_next_pair(&items, &key, &value)) {
-        if (kind_of(&key, &value) == KINDS)
-            continue;
-        writer_str(w, key.encoded);
-        writer_str(w, value.encoded);
-        count += 2;
-    }
-    amqp10_end(w, mark, count);
 }
 
 void filter_fini(struct filter *filter)
 {
     str_free(filter->properties);
     str_free(filter->application_properties);
+    str_free(filter->in_effect);
     mem_free(filter->sql);
     *filter = (struct filter){0};
 }

@@ -11,14 +11,13 @@ struct filter {
     struct str properties; /* these two: heap, encoded maps */
     struct str application_properties;
     struct sql_program *sql;
+    struct str in_effect; /* heap: all known filters of the set, as an encoded map; or empty */
 };
 
 /* Read a valid filter set. What the stream does itself is appended to the consumer's `arguments`.
  * Unknown filters are passed over. ERR_REFUSED: a known one is wrong; `out` still needs filter_fini. */
 MUST_CHECK int filter_read(const struct amqp10_value *set, struct filter *out,
                            struct writer *arguments, struct refusal *refusal);
-/* The filters of `set` that are in effect, as a map for the answer. */
-void filter_put_known(struct writer *w, const struct amqp10_value *set);
 bool filter_matches(const struct filter *filter, const struct amqp10_sections *message,
                     uint64_t now_ms);
 void filter_fini(struct filter *filter);

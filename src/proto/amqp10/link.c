@@ -54,7 +54,7 @@ enum handled amqp10_link_fail(struct amqp10_link *link, const char *condition, c
     client_log(&conn->client, LOG_WARN, "link '%.100s' is detached with %s: %s", link->name.data,
                condition, text);
     if (link->state == LINK_ATTACHING)
-        engine_answer(conn->engine, link->in_engine, &(struct engine_answer){0});
+        engine_refuse(conn->engine, link->in_engine);
     link->state = LINK_DETACHED;
     engine_detach(conn->engine, link->in_engine, &(struct amqp10_error){condition, text});
     amqp10_link_add_chore(link);

@@ -68,7 +68,8 @@ struct amqp10_link {
     enum link_node node;
     enum send_mode mode;
     bool is_outgoing;
-    uint32_t handle; /* the client's */
+    bool converts_like_plugin; /* compatibility.has_amqp10_plugin, at the attach */
+    uint32_t handle;           /* the client's */
     uint32_t own_handle;
     uint32_t delivery_count;
     uint32_t credit;
@@ -127,12 +128,15 @@ void amqp10_send_disposition(struct amqp10_session *session, const struct dispos
 struct stream *amqp10_begin_transfer(struct amqp10_link *link, size_t payload_bytes, bool has_more);
 void amqp10_send_transfer(struct amqp10_link *link, struct str payload, bool has_more);
 
-/* ---- attach.c, attach_node.c ---- */
+/* ---- attach.c, attach_answer.c, attach_node.c ---- */
 
 /* The capability of a dynamic source that asks for direct reply-to. */
 #define VOLATILE_QUEUE "rabbitmq:volatile-queue"
 
 enum handled amqp10_on_attach(struct amqp10_link *link, const struct frame *attach);
+/* Accepts the link. `terminus` is the broker's end of it, as the client has asked for it. */
+void amqp10_answer_attach(const struct amqp10_link *link, const struct frame *attach,
+                          const struct fields *terminus);
 /* Find or make what `terminus` names, and start the consumer. DONE: see progress.refusal. */
 enum handled amqp10_prepare_node(struct amqp10_link *link, const struct frame *attach,
                                  const struct fields *terminus);

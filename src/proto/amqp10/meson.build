@@ -4,6 +4,7 @@
 sources += files(
   'address.c',
   'attach.c',
+  'attach_answer.c',
   'attach_node.c',
   'conn.c',
   'describe.c',

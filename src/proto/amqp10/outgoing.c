@@ -6,6 +6,7 @@
 #include "broker/session/places.h"
 #include "broker/state/drops.h"
 #include "core/amqp10/convert.h"
+#include "core/amqp10/data_sections.h"
 
 #define REPLIES_HELD_MAX 256U
 /* A body from this size on is sent from where it lies. Shorter runs of it are copied: one send takes only 64 runs. */
@@ -88,6 +89,11 @@ static void ack_later(struct amqp10_link *link, uint64_t tag)
 {
     *RING_PUSH(&link->out.acks, uint64_t) = tag;
     amqp10_link_add_chore(link);
+}
+
+static enum amqp10_purpose purpose_of(const struct amqp10_link *link)
+{
+    return link->converts_like_plugin ? AMQP10_TO_DELIVER_WITH_SUBJECT : AMQP10_TO_DELIVER;
 }
 
 static bool may_send(const struct amqp10_link *link)
@@ -247,11 +253,12 @@ static bool send_by_reference(struct amqp10_link *link, struct message *message,
     struct str footer;
 
     if (link->out.held.count > 0 || !may_send(link) || client->stream.fd == -1 ||
-        amqp10_sections_max(message) - message->body_bytes > sizeof head)
+        amqp10_sections_max(message) - message->body_bytes > sizeof head ||
+        amqp10_layout_of(message_properties(message)).len > 0)
         return false;
     if (!(message->flags & MESSAGE_CHAINED))
         message_prepare_hold(client->broker->shard, message, 1); /* the footer is borrowed */
-    outgoing = amqp10_outgoing_of(message, AMQP10_TO_DELIVER);
+    outgoing = amqp10_outgoing_of(message, purpose_of(link));
     footer = amqp10_write_head(&w, &outgoing);
     cutter.left = writer_len(&w) + message->body_bytes + footer.len;
     if (cutter.left > link->message_max ||
@@ -330,7 +337,7 @@ void outgoing_deliver(struct subscription *subscription, struct message *message
         send_by_reference(link, message, tag))
         return;
     w = writer_of(room > sizeof on_stack ? mem_alloc(room) : on_stack, room);
-    amqp10_write_sections(&w, message, AMQP10_TO_DELIVER);
+    amqp10_write_sections(&w, message, purpose_of(link));
     BUG_ON(w.failed, "the sections of a message outgrew %zu bytes", room);
     if (!filter_is_set(&link->out.filter) || passes_filter(link, writer_text(&w)))
         outgoing_send(link, writer_text(&w), tag);

@@ -9,6 +9,7 @@
 
 #define MAGIC 0x50U
 #define CRC_AT 32U
+#define ENTRY_BYTES_AT 36U
 #define TRAILER_BYTES_AT 40U
 #define FILTER_BYTES_AT 44U
 #define CHECK_MASK 0xFFFFFFU
@@ -21,7 +22,7 @@ struct chunk_header chunk_header_read(const uint8_t *chunk)
                                  .time_ms = load_u64(chunk + 8),
                                  .term = load_u64(chunk + 16),
                                  .offset = load_u64(chunk + 24),
-                                 .entry_bytes = load_u32(chunk + 36),
+                                 .entry_bytes = load_u32(chunk + ENTRY_BYTES_AT),
                                  .trailer_bytes = load_u32(chunk + TRAILER_BYTES_AT),
                                  .filter_bytes = chunk[FILTER_BYTES_AT]};
 }
@@ -101,12 +102,18 @@ uint64_t chunk_locate_bit(const uint8_t *chunk)
     return bit == NO_BIT ? NO_BIT : 8 * CHUNK_HEADER_BYTES + bit;
 }
 
-void chunk_write_for_client(struct writer *w, const uint8_t *chunk,
-                            const struct chunk_header *header)
+void chunk_write_client_header(struct writer *w, const uint8_t *chunk)
 {
     writer_bytes(w, chunk, TRAILER_BYTES_AT);
     writer_u64(w, 0);
-    writer_str(w, chunk_entries(chunk, header));
+}
+
+void chunk_update_client_header(uint8_t *chunk, uint32_t entry_bytes)
+{
+    const struct chunk_header header = {.entry_bytes = entry_bytes};
+
+    store_u32(chunk + CRC_AT, crc_of_entries(chunk, &header));
+    store_u32(chunk + ENTRY_BYTES_AT, entry_bytes);
 }
 
 /* ---- filters: bit 0 stands for entries without a value, and each value sets two of the others ---- */

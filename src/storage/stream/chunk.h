@@ -76,9 +76,10 @@ size_t chunk_claimed_bytes(struct str bytes);
 bool chunk_is_whole(struct str bytes, uint64_t position);
 /* Which flipped bit of the entries would explain their checksum (format/one_bit.h)? It counts from the chunk's beginning. */
 uint64_t chunk_locate_bit(const uint8_t *chunk);
-/* Write header and entries, as a client gets them. */
-void chunk_write_for_client(struct writer *w, const uint8_t *chunk,
-                            const struct chunk_header *header);
+/* Write the header as a client gets it. The entries must follow. */
+void chunk_write_client_header(struct writer *w, const uint8_t *chunk);
+/* The entries behind that header are not the stored ones: set their size and checksum. */
+void chunk_update_client_header(uint8_t *chunk, uint32_t entry_bytes);
 
 /* ---- entries ---- */
 

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+# What the broker notes for itself is in no entry that a stream client gets, and in no listing.
+import io
+import re
+
+import amqp10_codec
+from codec import Tagged
+from harness import check, eq, main
+from stream_client import Server, pack
+
+
+def annotations_of(encoded):
+    file = io.BytesIO(encoded)
+    while isinstance(section := amqp10_codec.decode(file), amqp10_codec.Fields):
+        pass
+    return section.value
+
+
+def reader_of(stream):
+    ch = server.amqp()
+    ch.rpc("basic.qos", prefetch_count=10)
+    ch.consume(stream, arguments={"x-stream-offset": "first"})
+    return ch
+
+
+@check
+def entries_have_only_public_annotations():
+    client = server.client()
+    ch, entries = reader_of(stream := client.create()), []
+    sent = [{"trace": {"id": "1"}}, {}, {"list": ["long" * 100]}, {"x-mqtt-qos2": Tagged("l", 7)}]
+    for headers in sent:
+        ch.publish("", stream, b"body", {"delivery_mode": 2, "headers": headers | {"x-mqtt-topic": "own"}})
+    eq(ch.deliveries(len(sent))[0].props["headers"]["trace"], {"id": "1"})
+    client.subscribe(stream)
+    while len(entries) < len(sent):
+        entries += client.chunk().messages
+    for encoded in entries:
+        eq(annotations_of(encoded), {"x-exchange": "", "x-routing-key": stream, "x-mqtt-topic": "own"})
+        assert encoded.endswith(b"body"), encoded
+
+
+@check
+def an_annotation_of_a_stream_client_sets_no_properties():
+    client = server.client()
+    sent = amqp10_codec.message(b"a", annotations={"x-opt-basic-properties": b"\x80\0\3a/b"}, application={"n": 1})
+    client.subscribe(stream := client.declare(client.create()))
+    client.send_entries([pack("I", len(sent)) + sent])
+    eq(client.chunk().messages, [sent])
+    eq(reader_of(stream).delivery().props, {"headers": {"n": 1, "x-stream-offset": 0}})
+
+
+@check
+def a_subscription_is_listed_once_with_its_own_properties():
+    client, ch = server.client(), server.amqp()
+    stream = client.declare(client.create())
+    for subscription in range(2):
+        client.join(stream, subscription=subscription)
+    client.turn(True)
+    client.publish([b"a"])
+    client.chunk()
+    queue = server.api().get(f"/queues/%2F/{stream}")
+    rows = sorted(queue["consumer_details"], key=lambda row: row["consumer_tag"])
+    eq((queue["consumers"], [row["activity_status"] for row in rows]), (2, ["single_active", "waiting"]))
+    eq([rows[0][name] for name in ("consumer_tag", "ack_required", "prefetch_count")], ["stream.subid-0", False, 0])
+    eq(rows[0]["arguments"], {"single-active-consumer": "true", "name": "group"})
+    ch.rpc("basic.qos", prefetch_count=1)
+    ch.refused(406, re.compile(".*reserved.*"), "basic.consume", queue=stream, arguments={"x-stream-group": "group"})
+
+
+with Server("stream.heartbeat = 0") as server:
+    main()
