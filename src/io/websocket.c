@@ -11,6 +11,8 @@
 
 /* wslay keeps a pong for every ping until the client reads them. */
 #define PONGS_MAX 1024U
+/* This bounds the payload that waits to be decompressed. */
+#define COMPRESSED_READ_MAX ((size_t)32 * 1024)
 
 static void fail(struct websocket *self, uint16_t code, const char *why)
 {
@@ -55,9 +57,19 @@ static void on_frame(wslay_event_context_ptr frames,
 
     (void)frames;
     self->is_in_data_frame = !wslay_is_ctrl_frame(frame->opcode);
+    self->is_in_final_frame = frame->fin;
+    if (self->is_in_data_frame && frame->opcode != WSLAY_CONTINUATION_FRAME)
+        self->is_in_compressed_message = wslay_get_rsv1(frame->rsv);
     if (frame->opcode == WSLAY_TEXT_FRAME && self->rules->is_binary)
         fail(self, WSLAY_CODE_UNSUPPORTED_DATA,
              "a WebSocket text message, where only binary ones are allowed");
+}
+
+static void keep_payload(struct websocket *self, struct str bytes, bool ends_message)
+{
+    websocket_buffer_add(&self->payload, bytes.data, bytes.len);
+    *RING_PUSH(&self->runs, struct websocket_run) =
+        (struct websocket_run){(uint32_t)bytes.len, self->is_in_compressed_message, ends_message};
 }
 
 static void on_payload(wslay_event_context_ptr frames,
@@ -66,8 +78,22 @@ static void on_payload(wslay_event_context_ptr frames,
     struct websocket *self = context;
 
     (void)frames;
-    if (self->is_in_data_frame && !self->failure)
+    if (!self->is_in_data_frame || self->failure || chunk->data_length == 0)
+        return;
+    if (self->is_in_compressed_message || self->runs.count > 0)
+        keep_payload(self, str_of(chunk->data, chunk->data_length), false);
+    else
         writer_bytes(&self->decoded, chunk->data, chunk->data_length);
+}
+
+static void on_frame_end(wslay_event_context_ptr frames, void *context)
+{
+    struct websocket *self = context;
+
+    (void)frames;
+    if (self->is_in_data_frame && self->is_in_final_frame && self->is_in_compressed_message &&
+        !self->failure)
+        keep_payload(self, DEFLATE_TAIL, true);
 }
 
 /* ---- the handshake ---- */
@@ -79,10 +105,13 @@ static void begin_frames(struct websocket *self)
         .send_callback = on_write,
         .on_frame_recv_start_callback = on_frame,
         .on_frame_recv_chunk_callback = on_payload,
+        .on_frame_recv_end_callback = on_frame_end,
     };
     int rc = wslay_event_context_server_init(&self->frames, &callbacks, self);
 
     BUG_ON(rc != 0, "wslay has no memory: %d", rc);
+    if (self->window_bits != 0)
+        wslay_event_config_set_allowed_rsv_bits(self->frames, WSLAY_RSV1_BIT);
     wslay_event_config_set_no_buffering(self->frames, 1);
     wslay_event_config_set_max_recv_msg_length(self->frames, self->rules->message_max_bytes);
 }
@@ -115,6 +144,7 @@ static long shake_hands(struct websocket *self, int fd, void *scratch, size_t ca
     if (self->rules->uses_http_auth && answer.credentials.data)
         keep_credentials(self, answer.credentials);
     websocket_buffer_drop(request, used);
+    self->window_bits = answer.window_bits;
     self->failure = answer.failure;
     self->has_ended = answer.failure != NULL;
     if (!self->has_ended)
@@ -154,21 +184,78 @@ static size_t decode(struct websocket *self, void *buffer, size_t len)
     return writer_len(&self->decoded);
 }
 
+/* Returns false if the run is refused. */
+static bool unpack_run(struct websocket *self, struct websocket_run *run, struct writer *out)
+{
+    struct str left = str_of(self->payload.data + self->payload.start, run->len);
+
+    if (!run->is_compressed) {
+        size_t len = MIN(left.len, (size_t)(out->end - out->pos));
+        writer_bytes(out, left.data, len);
+        left.len -= len;
+    } else if (!websocket_inflate(&self->inflater, &left, out)) {
+        fail(self, WSLAY_CODE_INVALID_FRAME_PAYLOAD_DATA,
+             "a compressed WebSocket message is corrupt");
+        return false;
+    } else if (self->inflater.message_bytes > self->rules->message_max_bytes) {
+        fail(self, WSLAY_CODE_MESSAGE_TOO_BIG,
+             "a compressed WebSocket message expands beyond max_frame_size");
+        return false;
+    }
+    self->payload.start += run->len - left.len;
+    run->len = (uint32_t)left.len;
+    return true;
+}
+
+static void free_payload(struct websocket *self)
+{
+    mem_free(self->payload.data);
+    mem_free(self->runs.items);
+    self->payload = (struct websocket_buffer){0};
+    self->runs = (struct ring){0};
+}
+
+/* Decompresses no more than the protocol asks for, so its limits and its flow control hold for any ratio. */
+static long unpack(struct websocket *self, void *buffer, size_t capacity)
+{
+    struct writer out = writer_of(buffer, capacity);
+
+    self->heard_ms = self->transport.stream->shard->now_ms;
+    for (; self->runs.count > 0; ring_pop(&self->runs)) {
+        struct websocket_run *run = RING_AT(&self->runs, struct websocket_run, 0);
+        uint8_t *before = out.pos;
+        if (!unpack_run(self, run, &out)) {
+            self->has_ended = true;
+            out.pos = before;
+            break;
+        }
+        if (out.pos == out.end)
+            return (long)capacity;
+        if (run->ends_message)
+            websocket_inflater_reset(&self->inflater);
+    }
+    free_payload(self);
+    return writer_len(&out) > 0 ? (long)writer_len(&out) : ERR_AGAIN;
+}
+
 static long websocket_receive(struct transport *transport, int fd, void *buffer, size_t capacity)
 {
     struct websocket *self = CONTAINER_OF(transport, struct websocket, transport);
     long n;
 
+    if (self->runs.count > 0)
+        return unpack(self, buffer, capacity);
     if (self->has_ended)
         return self->failure ? -EPROTO : ERR_EOF;
     if (!self->frames)
         return shake_hands(self, fd, buffer, capacity);
-    n = read_encoded(self, fd, buffer, capacity);
+    n = read_encoded(self, fd, buffer,
+                     self->window_bits ? MIN(capacity, COMPRESSED_READ_MAX) : capacity);
     if (n < 0)
         return n;
     self->heard_ms = transport->stream->shard->now_ms;
     n = (long)decode(self, buffer, (size_t)n);
-    return n > 0 ? n : ERR_AGAIN;
+    return n > 0 ? n : unpack(self, buffer, capacity);
 }
 
 /* ---- the transport ---- */
@@ -178,7 +265,7 @@ static bool websocket_holds_input(const struct transport *transport)
     const struct websocket *self = CONTAINER_OF(transport, const struct websocket, transport);
     const struct transport *lower = transport->lower;
 
-    return self->has_ended || (self->frames && self->request.data) ||
+    return self->has_ended || self->runs.count > 0 || (self->frames && self->request.data) ||
            (lower && lower->ops->holds_input(lower));
 }
 
@@ -198,6 +285,8 @@ static void websocket_free(struct transport *transport)
         transport->lower->ops->free(transport->lower);
     if (self->credentials.data)
         explicit_bzero(self->credentials.data, self->credentials.end);
+    free_payload(self);
+    websocket_inflater_reset(&self->inflater);
     wslay_event_context_free(self->frames);
     mem_free(self->credentials.data);
     mem_free(self->request.data);

@@ -13,6 +13,10 @@
 #define KEY_BYTES 24U /* 16 in base64 */
 /* The most that the configuration adds to a request, which is kept and searched before anybody has logged in. */
 #define MORE_BYTES_MAX ((size_t)128 * 1024)
+/* zlib cannot compress with a window of 8 bits. A window above 4 KiB costs more to set up than it saves. */
+#define WINDOW_BITS_MIN 9U
+#define WINDOW_BITS_USED 12U
+#define WINDOW_BITS_MAX 15U
 #define KEY_SUFFIX "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
 static bool equals_any_case(struct str a, struct str b)
@@ -72,6 +76,45 @@ static struct str choose_subprotocol(struct str headers, const struct websocket_
     return STR("");
 }
 
+/* ---- permessage-deflate (RFC 7692, section 7.1) ---- */
+
+/* Returns our window bits for this offer of an extension, or 0 to decline it. */
+static uint8_t accept_offer(struct str offer)
+{
+    uint64_t bits = WINDOW_BITS_MAX;
+
+    if (!str_equals(text_trim(text_cut(&offer, ';')), STR("permessage-deflate")))
+        return 0;
+    while (offer.len > 0) {
+        struct str value = text_trim(text_cut(&offer, ';'));
+        struct str name = text_trim(text_cut(&value, '='));
+        (void)text_skip(&value, STR("\""));
+        if (str_has_word(STR("client_max_window_bits client_no_context_takeover "
+                             "server_no_context_takeover"),
+                         name))
+            continue;
+        if (!str_equals(name, STR("server_max_window_bits")) ||
+            !text_to_number(text_trim(text_cut(&value, '"')), WINDOW_BITS_MAX, &bits) ||
+            bits < WINDOW_BITS_MIN)
+            return 0;
+    }
+    return (uint8_t)MIN(bits, (uint64_t)WINDOW_BITS_USED);
+}
+
+static uint8_t choose_window_bits(struct str headers)
+{
+    uint8_t bits = 0;
+
+    while (bits == 0 && headers.len > 0) {
+        struct str offers = next_header(&headers, "Sec-WebSocket-Extensions");
+        while (bits == 0 && offers.len > 0)
+            bits = accept_offer(text_cut(&offers, ','));
+    }
+    return bits;
+}
+
+/* ---- the answer ---- */
+
 static void set_length(struct websocket_answer *out, int len)
 {
     BUG_ON(len < 0 || (size_t)len >= sizeof out->text, "an answer of %d bytes", len);
@@ -94,7 +137,18 @@ static void upgrade(struct websocket_answer *out, struct str headers, struct str
     uint8_t key[KEY_BYTES + sizeof KEY_SUFFIX];
     uint8_t digest[SHA_DIGEST_LENGTH];
     uint8_t proof[2 * SHA_DIGEST_LENGTH];
+    char extension[160] = "";
 
+    /* Some clients refuse a window size that they have not asked for. */
+    if (out->window_bits != 0) {
+        struct str limit = STR("server_max_window_bits");
+        int len = snprintf(extension, sizeof extension,
+                           "\r\nSec-WebSocket-Extensions: permessage-deflate; "
+                           "client_no_context_takeover; server_no_context_takeover");
+        if (memmem(headers.data, headers.len, limit.data, limit.len))
+            snprintf(extension + len, sizeof extension - (size_t)len, "; %s=%u", limit.data,
+                     out->window_bits);
+    }
     memcpy(key, header(headers, "Sec-WebSocket-Key").data, KEY_BYTES);
     memcpy(key + KEY_BYTES, KEY_SUFFIX, sizeof KEY_SUFFIX);
     SHA1(key, sizeof key - 1, digest);
@@ -102,9 +156,9 @@ static void upgrade(struct websocket_answer *out, struct str headers, struct str
     set_length(out,
                snprintf(out->text, sizeof out->text,
                         "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
-                        "Upgrade: websocket\r\nSec-WebSocket-Accept: %s%s%.*s\r\n\r\n",
+                        "Upgrade: websocket\r\nSec-WebSocket-Accept: %s%s%.*s%s\r\n\r\n",
                         (const char *)proof, subprotocol.len ? "\r\nSec-WebSocket-Protocol: " : "",
-                        STR_ARG(subprotocol)));
+                        STR_ARG(subprotocol), extension));
     if (equals_any_case(text_cut(&authorization, ' '), STR("Basic")))
         out->credentials = text_trim(authorization);
 }
@@ -135,6 +189,7 @@ static void answer(struct str request, const struct websocket_rules *rules,
     struct str target = text_cut(&line, ' ');
     struct str subprotocol = choose_subprotocol(request, rules);
 
+    out->window_bits = rules->compresses ? choose_window_bits(request) : 0;
     if (exceeds(line_bytes, rules->request.line))
         reject(out, "414 URI Too Long",
                "the request line exceeds cowboy_opts.max_request_line_length");

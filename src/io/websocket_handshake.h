@@ -26,15 +26,17 @@ struct websocket_rules {
     uint64_t
         idle_ms; /* a silent client is pinged after half of this, then closed; UINT64_MAX: never */
     struct websocket_request_limits request;
-    bool is_binary; /* text messages are refused, and so are clients that name no subprotocol */
+    bool compresses; /* permessage-deflate is accepted */
+    bool is_binary;  /* text messages are refused, and so are clients that name no subprotocol */
     bool uses_http_auth; /* Basic credentials of the request are kept for the login */
 };
 
 struct websocket_answer {
     const char *failure;    /* for the log; NULL: the answer is 101 */
     struct str credentials; /* of "Authorization: Basic", in base64; borrowed from the request */
+    uint8_t window_bits;    /* of the messages that we compress; 0 without permessage-deflate */
     size_t len;
-    char text[384];
+    char text[512];
 };
 
 /* Answer the request at the start of `input`. Returns the request's size, or 0 when more bytes are needed. */

@@ -7,6 +7,7 @@
 #include "base/ring.h"
 #include "io/transport.h"
 #include "io/websocket.h"
+#include "io/websocket_deflate.h"
 
 #include <wslay/wslay.h>
 
@@ -23,6 +24,13 @@ struct websocket_mark {
     bool is_text;
 };
 
+/* A run of received payload that waits to be decompressed or copied. */
+struct websocket_run {
+    uint32_t len;
+    bool is_compressed;
+    bool ends_message;
+};
+
 /* Owner: the stream. Thread: its shard's. Freed by: stream_close. */
 struct websocket {
     struct transport transport;
@@ -30,6 +38,7 @@ struct websocket {
     wslay_event_context_ptr frames; /* NULL until the handshake has succeeded */
     const char *failure;
     struct websocket_buffer credentials;
+    uint8_t window_bits; /* 0 without permessage-deflate */
 
     /* Receiving. */
     struct websocket_buffer request; /* the HTTP request so far; then frames that came with it */
@@ -40,11 +49,20 @@ struct websocket {
     bool is_in_data_frame;
     bool has_ended; /* no more input follows */
 
+    /* Compressed payload grows, so it cannot be decoded in place. It waits here, with all payload behind it. */
+    struct websocket_buffer payload;
+    struct ring runs;
+    struct websocket_inflater inflater;
+    bool is_in_compressed_message;
+    bool is_in_final_frame;
+
     /* Sending. */
+    bool is_compressing;            /* the current message, which has a frame for each part */
+    uint8_t next_opcode;            /* of its next frame */
     struct websocket_buffer unsent; /* encoded, and not taken by the layer below */
     struct ring marks;
     uint64_t
-        frame_left; /* payload that the current frame still needs; no control frame may come between */
+        frame_left; /* payload that the current message still needs; no control frame may come between */
 };
 
 /* websocket_send.c */

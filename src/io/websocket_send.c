@@ -10,6 +10,9 @@
  * message, and ours lie in pieces in the stream. */
 #define HEADER_MAX 10U
 #define FINAL_FRAME 0x80U
+#define COMPRESSED_MESSAGE 0x40U
+/* Shorter messages gain too little from compression. */
+#define COMPRESSED_MIN 512U
 #define LENGTH_16 126U
 #define LENGTH_64 127U
 #define BATCH_BYTES (64U * 1024U)
@@ -68,8 +71,23 @@ static int flush_with_control_frames(struct websocket *self, int fd)
     return wslay_event_send(self->frames) == 0 ? flush(self, fd) : -EPIPE;
 }
 
-/* Begin the message at `offset` of the stream's output (RFC 6455, section 5.2). */
-static void begin_frame(struct websocket *self, struct writer *w, uint64_t offset)
+/* RFC 6455, section 5.2. */
+static void write_header(struct writer *w, unsigned first_byte, uint64_t len)
+{
+    writer_u8(w, (uint8_t)first_byte);
+    if (len < LENGTH_16) {
+        writer_u8(w, (uint8_t)len);
+    } else if (len <= UINT16_MAX) {
+        writer_u8(w, LENGTH_16);
+        writer_u16(w, (uint16_t)len);
+    } else {
+        writer_u8(w, LENGTH_64);
+        writer_u64(w, len);
+    }
+}
+
+/* Begin the message at `offset` of the stream's output. */
+static void begin_message(struct websocket *self, struct writer *w, uint64_t offset)
 {
     const struct stream *stream = self->transport.stream;
     struct websocket_mark mark = {.end = stream->sent_total + stream->out_bytes};
@@ -79,16 +97,34 @@ static void begin_frame(struct websocket *self, struct writer *w, uint64_t offse
         ring_pop(&self->marks);
     }
     self->frame_left = mark.end - offset;
-    writer_u8(w, FINAL_FRAME | (mark.is_text ? WSLAY_TEXT_FRAME : WSLAY_BINARY_FRAME));
-    if (self->frame_left < LENGTH_16) {
-        writer_u8(w, (uint8_t)self->frame_left);
-    } else if (self->frame_left <= UINT16_MAX) {
-        writer_u8(w, LENGTH_16);
-        writer_u16(w, (uint16_t)self->frame_left);
-    } else {
-        writer_u8(w, LENGTH_64);
-        writer_u64(w, self->frame_left);
-    }
+    self->next_opcode = mark.is_text ? WSLAY_TEXT_FRAME : WSLAY_BINARY_FRAME;
+    self->is_compressing = self->window_bits != 0 && self->frame_left >= COMPRESSED_MIN;
+    if (!self->is_compressing)
+        write_header(w, FINAL_FRAME | self->next_opcode, self->frame_left);
+}
+
+/* This function and the next take the front of `part`, and return its length. */
+static size_t write_plain(struct writer *w, struct str part)
+{
+    part.len = MIN(part.len, BATCH_BYTES - writer_len(w));
+    writer_str(w, part);
+    return part.len;
+}
+
+static size_t write_compressed(struct websocket *self, struct writer *w, struct str part)
+{
+    uint8_t room[DEFLATE_ROOM];
+    size_t len = MIN(part.len, (size_t)DEFLATE_PART_MAX);
+    bool is_last = len == self->frame_left;
+    struct str packed = websocket_deflate(str_of(part.data, len), is_last, self->window_bits, room);
+    unsigned start = self->next_opcode;
+
+    if (start != WSLAY_CONTINUATION_FRAME)
+        start |= COMPRESSED_MESSAGE;
+    write_header(w, is_last ? start | FINAL_FRAME : start, packed.len);
+    writer_str(w, packed);
+    self->next_opcode = WSLAY_CONTINUATION_FRAME;
+    return len;
 }
 
 /* The runs of one send, and how far they are taken. */
@@ -102,14 +138,17 @@ struct source {
 /* The batch ends early at the end of a frame when a control frame waits. */
 static void fill_batch(struct websocket *self, struct writer *w, struct source *source)
 {
-    while (source->run < source->end && writer_len(w) + HEADER_MAX < BATCH_BYTES &&
+    size_t spare = HEADER_MAX + (self->window_bits != 0 ? DEFLATE_ROOM : 0);
+
+    while (source->run < source->end && writer_len(w) + spare < BATCH_BYTES &&
            !has_control_frames(self)) {
-        size_t part = source->run->iov_len - source->in_run;
+        struct str rest = str_of((const uint8_t *)source->run->iov_base + source->in_run,
+                                 source->run->iov_len - source->in_run);
+        size_t part;
         if (self->frame_left == 0)
-            begin_frame(self, w, self->transport.stream->sent_total + source->taken);
-        part = MIN(part, BATCH_BYTES - writer_len(w));
-        part = (size_t)MIN((uint64_t)part, self->frame_left);
-        writer_bytes(w, (const uint8_t *)source->run->iov_base + source->in_run, part);
+            begin_message(self, w, self->transport.stream->sent_total + source->taken);
+        rest.len = (size_t)MIN((uint64_t)rest.len, self->frame_left);
+        part = self->is_compressing ? write_compressed(self, w, rest) : write_plain(w, rest);
         self->frame_left -= part;
         source->taken += part;
         source->in_run += part;

@@ -117,7 +117,7 @@
         WEB_REQUEST_LIMIT(begin, "max_headers", field.websocket.request.headers),                  \
         WEB_REQUEST_LIMIT(begin, "max_header_name_length", field.websocket.request.header_name),   \
         WEB_REQUEST_LIMIT(begin, "max_header_value_length", field.websocket.request.header_value), \
-        WARNED(begin ".ws_opts.compress", "messages are never compressed"),                        \
+        WORKS(begin ".ws_opts.compress", SETTING_BOOL, field.websocket.compresses, 0, 0),          \
         WARNED(begin ".cowboy_opts.timeout", WEB_TIMEOUTS),                                        \
         WARNED(begin ".cowboy_opts.idle_timeout", WEB_TIMEOUTS),                                   \
         TUNING(begin ".cowboy_opts.*",                                                             \

@@ -66,7 +66,8 @@ struct web_ports {
         .tcp = {.clients_max = NO_LIMIT}, .http = HTTP_SETTING_DEFAULT(number, 0), .websocket = {  \
             .path = "/ws",                                                                         \
             .message_max_bytes = NO_LIMIT,                                                         \
-            .idle_ms = 60000                                                                       \
+            .idle_ms = 60000,                                                                      \
+            .compresses = true                                                                     \
         }                                                                                          \
     }
 

@@ -4,8 +4,16 @@ import base64
 import hashlib
 import os
 import struct
+import zlib
 
 CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
+COMPRESSED = 0x40
+DEFLATE_OFFER = {"Sec-WebSocket-Extensions": "permessage-deflate; client_max_window_bits"}
+
+
+def deflated(data):
+    packer = zlib.compressobj(wbits=-15)
+    return (packer.compress(data) + packer.flush(zlib.Z_SYNC_FLUSH))[:-4]
 
 
 def ws_frame(opcode, payload=b"", final=True, masked=True):
@@ -25,6 +33,7 @@ class WebSocket:
 
     def __init__(self, sock, subprotocols=None, path="/ws", headers=(), early=b""):
         self.sock, self.file, self.opcode, self.close_code = sock, sock.makefile("rb"), None, None
+        self.inflater, self.payload_bytes = zlib.decompressobj(-15), 0
         key = base64.b64encode(os.urandom(16)).decode()
         fields = {"Host": "localhost", "Connection": "keep-alive, Upgrade", "Upgrade": "websocket"}
         fields |= {"Sec-WebSocket-Key": key, "Sec-WebSocket-Version": "13", "Sec-WebSocket-Protocol": subprotocols}
@@ -37,14 +46,27 @@ class WebSocket:
         proof = hashlib.sha1(f"{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11".encode()).digest()
         assert self.status != 101 or self.headers["sec-websocket-accept"] == base64.b64encode(proof).decode()
 
-    def frame(self):
-        """Opcode and payload of the next frame; None and b"" at the socket's end."""
+    def raw_frame(self):
         head = self.file.read(2)
         if not head:
             return None, b""
-        assert head[0] & 0xF0 == 0x80 and head[1] < 128, head
+        assert head[1] < 128, head
         n = head[1] if head[1] < 126 else int.from_bytes(self.file.read(2 if head[1] == 126 else 8), "big")
-        return head[0] & 15, self.file.read(n)
+        self.payload_bytes += n
+        return head[0], self.file.read(n)
+
+    def frame(self):
+        """Opcode and payload of the next frame or compressed message; None and b"" at the socket's end."""
+        first, payload = self.raw_frame()
+        if first is None or first & 0xF0 == 0x80:
+            return first and first & 15, payload
+        assert first & 0x70 == COMPRESSED and "sec-websocket-extensions" in self.headers, first
+        last = first
+        while not last & 0x80:
+            last, more = self.raw_frame()
+            assert last & 0x7F == CONTINUATION, last
+            payload += more
+        return first & 15, self.inflater.decompress(payload + b"\0\0\xff\xff")
 
     def recv(self, _size=0):
         """The next message, whose kind is in `opcode`; b"" at the end, with `close_code`. Answers pings."""

@@ -87,6 +87,47 @@ def wrong_frames_close_with_their_code():
         eq(ws.close_code, code, wrong[:2])
 
 
+@check
+def messages_are_compressed_in_both_directions():
+    topic, ws = f"/topic/{unique()}", server.websocket(headers=DEFLATE_OFFER)
+    client = Client(ws).login().subscribe(topic)
+    for body in b"", b"a" * 2_000_000, os.urandom(100_000).hex().encode():
+        packed = deflated(frame("SEND", body, destination=topic))
+        parts = ws_frame(TEXT | COMPRESSED, packed[:9], False), ws_frame(PING), ws_frame(CONTINUATION, packed[9:])
+        ws.sock.sendall(b"".join(parts) + ws_frame(TEXT, frame("SEND", b"plain", destination=topic)))
+        assert client.bodies(2) == [body, b"plain"]
+    assert ws.payload_bytes < 200_000
+
+
+@only("tokkimq")
+def offers_of_compression():
+    plain = "permessage-deflate; client_no_context_takeover; server_no_context_takeover"
+    for offer, answer in (
+        ("x-other, permessage-deflate; unknown, permessage-deflate", plain),
+        ('permessage-deflate; server_max_window_bits="10"', f"{plain}; server_max_window_bits=10"),
+        ("permessage-deflate; server_max_window_bits=8", None),
+    ):
+        eq(server.websocket(headers={"Sec-WebSocket-Extensions": offer}).headers.get("sec-websocket-extensions"), answer)
+
+
+@only("tokkimq")
+def compressed_input_is_checked():
+    client = Client(ws := server.websocket(headers=DEFLATE_OFFER)).login()
+    ws.sock.sendall(ws_frame(BINARY | COMPRESSED, b"\xff" * 9))
+    client.ends()
+    eq(ws.close_code, 1007)
+    client = Client(ws := server.websocket(headers=DEFLATE_OFFER))
+    ws.sock.sendall(ws_frame(BINARY | COMPRESSED, deflated(b"SEND\n\n" + b"a" * 10_000_000)))
+    client.error("Invalid frame", "max_frame_size")
+    with Server("web_stomp.ws_opts.compress = false") as plain:
+        assert "sec-websocket-extensions" not in plain.websocket(headers=DEFLATE_OFFER).headers
+    with Server("web_stomp.ws_opts.max_frame_size = 999") as small:
+        ws = small.websocket(headers=DEFLATE_OFFER)
+        ws.sock.sendall(ws_frame(BINARY | COMPRESSED, deflated(b"\n" * 1000)))
+        Client(ws).ends()
+        eq(ws.close_code, 1009)
+
+
 with Server() as server:
     if not server.web_port:
         skip("needs ORACLE_WEB_STOMP_PORT")

@@ -49,6 +49,7 @@ static uint64_t run(struct str input, size_t piece)
                                                  .subprotocols = "v2 v1",
                                                  .origins = "http://a http://b",
                                                  .message_max_bytes = 5000,
+                                                 .compresses = true,
                                                  .uses_http_auth = true};
     static struct shard shard;
     struct stream stream = {.shard = &shard};
