@@ -232,12 +232,22 @@ static void keep_alive(struct client *client)
         wake_at(client, MIN(silence_ms, heartbeat_ms));
 }
 
+bool client_awaits_answers(struct client *client)
+{
+    if (!flow_awaits_answers(&client->flow, false))
+        return false;
+    wake_at(client, now_ms(client) + FLOW_ANSWER_POLL_MS);
+    return true;
+}
+
 static void on_timer(struct timer *timer)
 {
     struct client *client = CONTAINER_OF(timer, struct client, timer);
 
     if (client->state == CLIENT_OPEN) {
         keep_alive(client);
+        if (client->has_input_end)
+            client_schedule(client);
     } else if (client->state == CLIENT_CLOSING && now_ms(client) < client->deadline_ms) {
         wake_at(client, now_ms(client) + CLOSE_POLL_MS);
         client_schedule(client);

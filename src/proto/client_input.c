@@ -121,6 +121,8 @@ static void close_at_input_end(struct client *client)
     const struct transport *transport = client->stream.transport;
     const char *why = transport ? transport->ops->why(transport) : NULL;
 
+    if (!why && client_awaits_answers(client))
+        return;
     if (why)
         client_log_end(client, LOG_ERROR, why);
     else if (client->stream.received_total > 0)

@@ -10,6 +10,8 @@ void client_drop(struct client *client);
 /* Parse what was read before, or advance the end, at the end of this turn: now another connection may be parsed in
  * the shard's receive block. */
 void client_schedule(struct client *client);
+/* As flow_awaits_answers. After true, the timer asks again. */
+bool client_awaits_answers(struct client *client);
 void client_dismiss(struct client *client, enum client_dismissal why, const char *reason);
 
 /* The client has closed its socket, and an alarm holds its next frame: give up the next thing that it holds. Each wait

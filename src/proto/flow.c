@@ -238,6 +238,28 @@ bool flow_depart(struct flow *flow, uint64_t unfinished_bytes)
     return true;
 }
 
+/* A client that has really gone keeps its unacknowledged deliveries for this long at worst. */
+#define ANSWERS_MS 5000U
+
+bool flow_awaits_answers(struct flow *flow, bool is_busy)
+{
+    struct stream *stream = flow->stream;
+
+    if (flow->answers_until_ms == 0)
+        flow->answers_until_ms = stream->shard->now_ms + ANSWERS_MS;
+    LIST_FOR_EACH (link, &flow->connection->sessions) {
+        const struct confirms *confirms = &CONTAINER_OF(link, struct session, link)->confirms;
+        is_busy |= confirms->pending > 0 || confirms_pending(confirms);
+    }
+    if (!is_busy || stream->fd == -1 || stream->has_failed ||
+        stream->shard->now_ms >= flow->answers_until_ms)
+        return false;
+    LIST_FOR_EACH (link, &flow->connection->sessions)
+        session_set_gate(CONTAINER_OF(link, struct session, link), GATE_CLOSING, true);
+    stream_pause(stream);
+    return true;
+}
+
 void flow_check(struct flow *flow)
 {
     if (flow->has_published || flow->may_be_congested) {

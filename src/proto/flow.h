@@ -47,8 +47,9 @@ struct flow {
     uint64_t blocked_ms; /* when STOP_ALARM was set */
     uint64_t old_bytes;  /* of all that it has sent, so many do not count as recent any more ... */
     uint64_t aged_ms;    /* ... as of then */
-    uint8_t stops;       /* enum flow_stop */
-    uint8_t passes;      /* alarms that do not hold the frame at which STOP_ALARM was set */
+    uint64_t answers_until_ms; /* flow_awaits_answers; 0 until the input has ended */
+    uint8_t stops;             /* enum flow_stop */
+    uint8_t passes;            /* alarms that do not hold the frame at which STOP_ALARM was set */
     bool
         outlasts_memory_alarm; /* its client has departed, and only reading on frees what it holds */
     bool is_output_full;       /* consumers wait */
@@ -153,5 +154,12 @@ static inline void flow_note_output(struct flow *flow, const struct stream *stre
         flow_count_output(flow);
     }
 }
+
+#define FLOW_ANSWER_POLL_MS 10U
+
+/* The client's input has ended, but it may only have shut down its sending side. Returns true, for some seconds at most, while
+ * confirms are outstanding or the protocol `is_busy`. Reading and deliveries then stop, and the caller asks again after
+ * FLOW_ANSWER_POLL_MS. */
+bool flow_awaits_answers(struct flow *flow, bool is_busy);
 
 #endif

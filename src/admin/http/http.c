@@ -262,11 +262,12 @@ const char *http_cookie(const struct request *request, const char *name)
     return MHD_lookup_connection_value(request->connection, MHD_COOKIE_KIND, name);
 }
 
-bool http_peer_has_left(const struct request *request)
+bool http_peer_has_left(const struct request *request, uint64_t since_ns)
 {
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    struct pollfd peer = {.fd = info->connect_fd, .events = POLLRDHUP};
+    bool has_waited = clock_mono_ns() - since_ns >= 1000000000U;
+    struct pollfd peer = {.fd = info->connect_fd, .events = has_waited ? POLLRDHUP : 0};
 
     return poll(&peer, 1, 0) != 0;
 }

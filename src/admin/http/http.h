@@ -80,8 +80,9 @@ void http_peer(const struct request *request, struct sockaddr_storage *out);
 #define HTTP_ACCOUNT_MAX 64U
 /* Returns the operating system's account of a tool on this machine, in `room`; "" for a tool of another machine. */
 struct str http_peer_account(const struct request *request, char room[HTTP_ACCOUNT_MAX]);
-/* Has he left meanwhile? */
-bool http_peer_has_left(const struct request *request);
+/* Has the client left? Over TCP that looks the same as a client that has only shut down its sending side and still waits
+ * for the answer. So the end of its input counts only a second after `since_ns`. */
+bool http_peer_has_left(const struct request *request, uint64_t since_ns);
 /* Did it come to the port with TLS? */
 bool http_has_tls(const struct request *request);
 /* A cookie of the request; NULL: it has none. Borrowed. */

@@ -243,6 +243,8 @@ static void serve(struct visitor *self)
     self->server = ends[0];
     pthread_mutex_unlock(&self->door->mutex);
     self->door->take(self->door->context, ends[1], &self->peer);
+    /* A client that shuts down its sending side without close_notify still gets its answer. */
+    SSL_set_options(self->ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
     carry(self);
     (void)SSL_shutdown(self->ssl);
 }

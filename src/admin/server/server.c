@@ -18,6 +18,7 @@
 #include "admin/server/request_audit.h"
 #include "admin/server/routes.h"
 #include "admin/server/shared_answers.h"
+#include "base/clock.h"
 #include "base/mem.h"
 
 #include <pthread.h>
@@ -132,6 +133,7 @@ static uint64_t watermark(void *context)
 static void run_change(struct admin_server *server, const struct admin_operation *operation,
                        struct request *request)
 {
+    uint64_t since_ns = clock_mono_ns();
     struct timespec until;
 
     clock_gettime(CLOCK_REALTIME, &until);
@@ -140,7 +142,7 @@ static void run_change(struct admin_server *server, const struct admin_operation
         request_refuse(request, REQUEST_UNAVAILABLE, "Another change is still in progress");
         return;
     }
-    if (http_peer_has_left(request))
+    if (http_peer_has_left(request, since_ns))
         request_refuse(request, REQUEST_UNAVAILABLE, "The client has disconnected");
     else
         run(server, operation, request);

@@ -27,8 +27,6 @@
 #define BROKEN_LINGER_MS 3000U
 /* How long clients may take to answer while the node stops. */
 #define STOP_MS 2000U
-/* How often the connection of a departed client looks whether its channels have handled all frames. */
-#define FINISH_POLL_MS 50U
 
 static void conn_maybe_free(struct amqp_conn *conn);
 
@@ -70,6 +68,8 @@ void conn_set_state(struct amqp_conn *conn, enum conn_state state)
 
 static void start_close_timer(struct amqp_conn *conn, uint64_t ms)
 {
+    if (conn->has_input_end)
+        ms = FLOW_ANSWER_POLL_MS;
     timer_start(&conn->stream.shard->timers, &conn->timer, conn->stream.shard->now_ms + ms);
 }
 
@@ -170,13 +170,19 @@ void conn_drop(struct amqp_conn *conn)
 
 void conn_end_input(struct amqp_conn *conn)
 {
-    if (!conn_must_finish_frames(conn)) {
+    bool has_frames = conn_has_busy_channel(conn);
+    bool is_busy = has_frames || stream_holds_output(&conn->stream) ||
+                   (conn->state == CONN_ENDING && !conn->queues_are_gone);
+
+    /* The publishes that an alarm has held back have no deadline. */
+    if (!(has_frames && conn->base.has_departed) && !flow_awaits_answers(&conn->flow, is_busy)) {
         conn_drop(conn);
         return;
     }
     conn->has_input_end = true;
+    conn->is_settled = true;
     stream_pause(&conn->stream);
-    start_close_timer(conn, FINISH_POLL_MS);
+    start_close_timer(conn, FLOW_ANSWER_POLL_MS);
 }
 
 /* Channels and exclusive queues are gone: now a client that asked for the close gets its answer. */

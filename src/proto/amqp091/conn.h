@@ -102,8 +102,7 @@ struct amqp_conn {
     bool is_freeing;
     bool discards_input; /* frames are broken: nothing that follows can be read */
     bool is_parsing;
-    bool
-        has_input_end; /* a departed client's input is read, and channels are still at work on it */
+    bool has_input_end;    /* all input is read, and answers are still to come */
     uint8_t probed_second; /* when conn_probe_blocked has last looked at it, modulo 256 */
     bool has_log_end;      /* the log needs no (other) line about its end */
     uint16_t move_to;

@@ -136,9 +136,9 @@ void conn_depart(struct amqp_conn *conn)
     count_stopped_channel(conn);
 }
 
-bool conn_must_finish_frames(const struct amqp_conn *conn)
+bool conn_has_busy_channel(const struct amqp_conn *conn)
 {
-    if (!conn->base.has_departed || conn->state != CONN_OPEN)
+    if (conn->state != CONN_OPEN)
         return false;
     LIST_FOR_EACH (link, &conn->channels)
         if (conn_channel_at(link)->busy > 0)

@@ -101,7 +101,8 @@ static void channel_0_frame(struct amqp_conn *conn, const struct amqp_frame *fra
     uint32_t id;
 
     /* A connection.close must not overtake the parked frames of a client that has left. The end of the input follows. */
-    if (frame->type == AMQP_FRAME_HEARTBEAT || conn_must_finish_frames(conn))
+    if (frame->type == AMQP_FRAME_HEARTBEAT ||
+        (conn->base.has_departed && conn_has_busy_channel(conn)))
         return;
     if (frame->type != AMQP_FRAME_METHOD) {
         conn_fail_frame(conn, REFUSAL_UNEXPECTED_FRAME, frame, "");
@@ -342,6 +343,7 @@ static void on_readable(struct stream *stream)
     if (n < 0) {
         if (conn->state <= CONN_OPEN)
             log_lost(conn);
+        input_settle(&conn->input, stream->shard);
         conn_end_input(conn);
         return;
     }

@@ -35,10 +35,10 @@ void conn_depart(struct amqp_conn *conn);
 /* An alarm still blocks the connection. Now and then this finds out whether a client that has filled its socket is still there. */
 void conn_probe_blocked(struct amqp_conn *conn);
 void conn_send_heartbeat(struct amqp_conn *conn);
-/* Has the client departed, and is a channel still at work on its frames? To end the connection would drop them. */
-bool conn_must_finish_frames(const struct amqp_conn *conn);
+/* Is a channel still at work on the client's frames? To end the connection would drop them. */
+bool conn_has_busy_channel(const struct amqp_conn *conn);
 
-/* conn.c: all input is read. Close the socket, but not before conn_must_finish_frames is false. */
+/* conn.c: all input is read. Close the socket when the client has its answers. */
 void conn_end_input(struct amqp_conn *conn);
 
 /* describe.c: connection_events.describe */

@@ -85,7 +85,7 @@ static int walk(struct request *request, struct browsing *browsing, struct brows
     int rc = 0;
 
     while (!browsing->is_over && clock_mono_ns() < answer->until_ns &&
-           !http_peer_has_left(request)) {
+           !http_peer_has_left(request, answer->until_ns - ANSWER_NS)) {
         rc = browse_next(browsing);
         if (rc != 0)
             break;
