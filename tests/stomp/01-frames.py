@@ -123,5 +123,38 @@ def a_refusal_of_the_broker_ends_it():
         client.ends()
 
 
+@check
+def only_version_1_0_drops_the_space_behind_the_colon():
+    old, topic = server.client(accept_version=None, login=" guest", passcode=" guest"), f"/topic/{unique()}"
+    old.subscribe(f" {topic}", ack=" auto").publish(f" {topic}", b"", note=" a ")
+    eq(old.message()["note"], "a ")
+    server.client().publish(topic, b"", note=" a ", priority=" +3 ")
+    got = old.message()
+    eq((got["note"], got["priority"]), (" a ", "3"))
+
+
+@check
+def an_ack_may_repeat_the_headers_of_its_message():
+    queue = f"/queue/{unique()}"
+    client = server.client(accept_version="1.1").subscribe(queue, ack="client", auto_delete="true")
+    client.publish(queue, b"body")
+    client.call("ACK", **{name: value for name, value in client.message().items() if name != "receipt"})
+
+
+@check
+def a_queue_that_is_not_durable_goes_with_its_client():
+    queue = f"/queue/{unique()}"
+    server.client().subscribe(queue, durable="false").disconnect()
+    server.client().subscribe(queue, auto_delete="true").disconnect()
+
+
+@check
+def a_later_subscription_inherits_the_prefetch_count():
+    client, name, ch = server.client(), unique(), server.amqp()
+    client.subscribe(f"/topic/{name}", prefetch_count=1).subscribe(f"/queue/{name}", id="2", ack="client")
+    client.publish(f"/queue/{name}", b"1", b"2")
+    eq((client.message().body, ch.drain(name)), (b"1", ["2"]))
+
+
 with Server() as server:
     main()

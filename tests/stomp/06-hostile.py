@@ -36,7 +36,7 @@ def broken_and_oversized_frames():
         client.error("Invalid frame", detail)
         client.ends()
     stranger = server.raw()
-    stranger.sock.sendall(b"CONNECT\ncontent-length:70000\n\n")
+    stranger.sock.sendall(b"SEND\ncontent-length:70000\n\n")
     stranger.error("Invalid frame", "max_frame_size")
     for header in "login", "passcode", "host":
         stranger = server.raw()

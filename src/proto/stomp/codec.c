@@ -74,6 +74,20 @@ struct str stomp_header(const struct stomp_frame *frame, struct str name)
     return str_of(NULL, 0);
 }
 
+void stomp_trim_values(struct stomp_frame *frame)
+{
+    for (uint32_t i = 0; i < frame->header_count; i++)
+        while (text_skip(&frame->headers[i].value, STR(" ")))
+            continue;
+}
+
+bool stomp_number(struct str value, uint64_t max, uint64_t *out)
+{
+    value = text_trim(value);
+    (void)text_skip(&value, STR("+"));
+    return text_to_number(value, max, out);
+}
+
 /* Python's clients write "True". */
 bool stomp_flag(const struct stomp_frame *frame, struct str name, bool otherwise)
 {
@@ -126,10 +140,10 @@ static enum stomp_status read_new_head(struct str input, struct stomp_scan *scan
     if (status != STOMP_FRAME)
         return status;
     length = stomp_header(out, STR("content-length"));
-    if (!length.data)
+    /* Some clients copy all headers of a MESSAGE into its ACK, which has no body. */
+    if (!length.data || !str_equals(out->command, STR("SEND")))
         return STOMP_FRAME;
-    /* Clients of STOMP 1.0 write "name: value". */
-    if (!text_to_number(text_trim(length), SIZE_MAX / 2, &body_size))
+    if (!stomp_number(length, SIZE_MAX / 2, &body_size))
         return STOMP_BAD_LENGTH;
     scan->size = scan->head_size + (size_t)body_size + 1;
     return STOMP_FRAME;

@@ -51,6 +51,10 @@ size_t stomp_padding(struct str input);
  * be used with the same input, or a longer one. */
 MUST_CHECK enum stomp_status stomp_parse(struct str input, size_t size_max, struct stomp_scan *scan,
                                          struct stomp_frame *out);
+/* Clients of STOMP 1.0 may write "name: value". */
+void stomp_trim_values(struct stomp_frame *frame);
+/* Reads a header's value as a number, which may have a plus sign and spaces around it. */
+MUST_CHECK bool stomp_number(struct str value, uint64_t max, uint64_t *out);
 /* What is wrong, as a sentence. */
 const char *stomp_status_text(enum stomp_status status);
 

@@ -153,6 +153,8 @@ static size_t parse(struct client *client, struct str input)
     if (client->state == CLIENT_STARTING)
         size_max = MIN(size_max, conn->settings->frame_max_before_login);
     status = stomp_parse(input, size_max, &conn->progress.scan, &frame);
+    if (status == STOMP_FRAME && stomp_version_of(conn, &frame) == STOMP_1_0)
+        stomp_trim_values(&frame);
     if (status == STOMP_FRAME)
         return handle_frame(conn, &frame) ? frame.size : 0;
     if (status != STOMP_INCOMPLETE)

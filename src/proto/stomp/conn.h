@@ -125,6 +125,8 @@ void stomp_release(struct stomp_conn *conn, size_t bytes);
 
 /* Log in for a client whose first frame is no CONNECT. */
 enum stomp_result stomp_connect_implicitly(struct stomp_conn *conn);
+/* The version in which the frame is written. Before the login, that is the best one that it offers. */
+enum stomp_version stomp_version_of(const struct stomp_conn *conn, const struct stomp_frame *frame);
 void stomp_logged_in(struct client *client, enum client_admission admission, const char *reason);
 void stomp_describe(const struct client *client, struct connection_description *out);
 

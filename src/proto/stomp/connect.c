@@ -24,29 +24,40 @@ static const struct {
     [STOMP_1_2] = {STR("1.2"), {"STOMP 1.2", "Web STOMP 1.2"}},
 };
 
-static bool agree_on_version(struct stomp_conn *conn, struct str offered)
+static bool agree_on_version(const struct stomp_frame *frame, enum stomp_version *best)
 {
+    struct str offered = stomp_header(frame, STR("accept-version"));
     bool is_found = !offered.data;
 
     while (offered.len > 0) {
         struct str number = text_trim(text_cut(&offered, ','));
-        for (enum stomp_version version = conn->version; version <= STOMP_1_2; version++)
+        for (enum stomp_version version = *best; version <= STOMP_1_2; version++)
             if (str_equals(number, versions[version].number)) {
-                conn->version = version;
+                *best = version;
                 is_found = true;
             }
     }
     return is_found;
 }
 
+enum stomp_version stomp_version_of(const struct stomp_conn *conn, const struct stomp_frame *frame)
+{
+    enum stomp_version version = conn->version;
+
+    if (conn->client.state == CLIENT_STARTING)
+        (void)agree_on_version(frame, &version);
+    return version;
+}
+
 static bool read_interval(struct str text, uint32_t *out_ms)
 {
+    bool is_negative = text_skip(&text, STR("-"));
     uint64_t ms;
 
-    if (!text_to_number(text_trim(text), UINT64_MAX, &ms))
+    if (!stomp_number(text, UINT64_MAX, &ms))
         return false;
     ms = MIN(ms, (uint64_t)HEARTBEAT_MAX_MS);
-    *out_ms = ms == 0 ? 0 : MAX((uint32_t)ms, HEARTBEAT_MIN_MS);
+    *out_ms = ms == 0 || is_negative ? 0 : MAX((uint32_t)ms, HEARTBEAT_MIN_MS);
     return true;
 }
 
@@ -100,7 +111,7 @@ enum stomp_result stomp_on_connect(struct stomp_conn *conn, const struct stomp_f
 
     if (conn->client.state != CLIENT_STARTING)
         return stomp_fail(conn, "Illegal command", "You are logged in already");
-    if (!agree_on_version(conn, stomp_header(frame, STR("accept-version"))))
+    if (!agree_on_version(frame, &conn->version))
         return stomp_fail(conn, "Version mismatch", "Supported versions are " STOMP_VERSIONS "\n");
     if (!agree_on_heartbeats(conn, stomp_header(frame, STR("heart-beat"))))
         return stomp_reject_header(conn, STR("heart-beat"));

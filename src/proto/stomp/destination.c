@@ -67,6 +67,14 @@ bool stomp_destination_parse(struct str text, struct str topic_exchange,
     return text.len > 0 && text.len <= STOMP_NAME_MAX && str_is_utf8(text);
 }
 
+bool stomp_looks_like_destination(struct str text)
+{
+    for (size_t i = 0; i < ARRAY_LEN(types); i++)
+        if (str_starts_with(text, types[i].prefix))
+            return types[i].kind != STOMP_TO_TEMP_QUEUE;
+    return str_starts_with(text, STR(STOMP_REPLY_QUEUE));
+}
+
 static void put_name(struct writer *w, struct str name)
 {
     size_t start = 0;

@@ -39,4 +39,7 @@ void stomp_destination_put(struct writer *w, struct str exchange, struct str key
 /* The queue of the durable subscription `id` to `key`, both at most STOMP_NAME_MAX long. */
 struct str stomp_durable_queue_name(struct str key, struct str id, char text[GENERATED_NAME_MAX]);
 
+/* Can a receiver use this reply-to as it is? Any other one is the name of a queue. */
+bool stomp_looks_like_destination(struct str text);
+
 #endif

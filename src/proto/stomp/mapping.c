@@ -32,11 +32,11 @@ static const struct text_property {
 
 static bool put_integer(struct writer *table, const struct stomp_header *header)
 {
-    struct str digits = header->value;
+    struct str digits = text_trim(header->value);
     bool is_negative = text_skip(&digits, STR("-"));
     uint64_t number;
 
-    if (!text_to_number(digits, INT64_MAX, &number))
+    if (!stomp_number(digits, INT64_MAX, &number))
         return false;
     table_put_i64(table, header->name, is_negative ? -(int64_t)number : (int64_t)number);
     return true;
@@ -53,11 +53,11 @@ static bool read_header(const struct stomp_header *header, struct writer *table,
         }
     if (str_equals(header->name, STR("timestamp"))) {
         out->flags |= CONTENT_HAS_TIMESTAMP;
-        return text_to_number(header->value, UINT64_MAX, &out->timestamp);
+        return stomp_number(header->value, UINT64_MAX, &out->timestamp);
     }
     if (str_equals(header->name, STR("priority"))) {
         uint64_t priority;
-        bool is_number = text_to_number(header->value, UINT8_MAX, &priority);
+        bool is_number = stomp_number(header->value, UINT8_MAX, &priority);
         out->flags |= CONTENT_HAS_PRIORITY;
         out->priority = (uint8_t)priority;
         return is_number;
@@ -98,7 +98,7 @@ const struct stomp_header *stomp_read_queue_arguments(const struct stomp_frame *
         if (rule->value == VALUE_FLAG)
             table_put_bool(table, header->name, stomp_flag(frame, header->name, false));
         else if (rule->value != VALUE_NUMBER && rule->value != VALUE_TIME)
-            table_put_longstr(table, header->name, header->value);
+            table_put_longstr(table, header->name, text_trim(header->value));
         else if (!put_integer(table, header))
             return header;
     }
@@ -191,7 +191,7 @@ static void put_text_property(struct writer *w, const struct text_property *prop
 
     writer_str(w, property->name);
     writer_u8(w, ':');
-    if (property->flag == CONTENT_HAS_REPLY_TO && !str_starts_with(value, STR("/")))
+    if (property->flag == CONTENT_HAS_REPLY_TO && !stomp_looks_like_destination(value))
         writer_str(w, STR(STOMP_REPLY_QUEUE));
     stomp_put_escaped(w, value);
     writer_u8(w, '\n');

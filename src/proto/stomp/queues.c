@@ -83,6 +83,23 @@ static void insert_declared(struct stomp_declared *declared, uint64_t hash, size
     declared->count++;
 }
 
+/* As in RabbitMQ, durable:false also makes exclusive and auto-delete the defaults. RabbitMQ reads persistent:false in the same way,
+ * and so loses the messages when their sender leaves. Here that header only accepts a transient queue that exists. */
+static struct queue_declare shared_defaults(const struct stomp_conn *conn,
+                                            const struct stomp_frame *frame, struct str name)
+{
+    const struct queue_record *queue =
+        view_find_queue(broker_view(conn->client.broker, conn->session.vhost), name);
+    bool is_durable =
+        stomp_flag(frame, STR("durable"),
+                   !queue || queue->durable || stomp_flag(frame, STR("persistent"), true));
+
+    return (struct queue_declare){.name = name,
+                                  .durable = is_durable,
+                                  .exclusive = !is_durable && (!queue || queue->exclusive),
+                                  .auto_delete = !is_durable && (!queue || queue->auto_delete)};
+}
+
 enum stomp_result stomp_declare_shared(struct stomp_conn *conn, const struct stomp_frame *frame,
                                        struct str name, bool must_exist)
 {
@@ -94,9 +111,7 @@ enum stomp_result stomp_declare_shared(struct stomp_conn *conn, const struct sto
         (!is_known ||
          (must_exist &&
           !view_find_queue(broker_view(conn->client.broker, conn->session.vhost), name))))
-        return declare(conn, frame,
-                       (struct queue_declare){.name = name,
-                                              .durable = stomp_flag(frame, STR("durable"), true)});
+        return declare(conn, frame, shared_defaults(conn, frame, name));
     if (!is_known) {
         insert_declared(&conn->declared, hash, at);
         stomp_keep(conn, sizeof hash);
@@ -115,7 +130,8 @@ static struct str keep_name(struct stomp_conn *conn, struct str name)
 }
 
 static enum stomp_result declare_for_subscription(struct stomp_conn *conn,
-                                                  const struct stomp_frame *frame, struct str key)
+                                                  const struct stomp_frame *frame,
+                                                  const struct stomp_destination *destination)
 {
     struct queue_declare request = {.durable = stomp_is_durable(frame), .auto_delete = true};
     struct str name = stomp_header(frame, STR("x-queue-name"));
@@ -124,11 +140,12 @@ static enum stomp_result declare_for_subscription(struct stomp_conn *conn,
     if (name.len > STOMP_NAME_MAX || !str_is_utf8(name))
         return stomp_reject_header(conn, STR("x-queue-name"));
     if (name.len == 0 && request.durable) {
-        name = stomp_durable_queue_name(key, stomp_header(frame, STR("id")), text);
+        name = stomp_durable_queue_name(destination->key, stomp_header(frame, STR("id")), text);
     } else if (name.len == 0) {
         name = name_generate(STR(STOMP_QUEUE_PREFIX), text);
         /* Exclusive, so that it also goes when the binding fails and it never gets its consumer. */
-        request.exclusive = stomp_flag(frame, STR("auto-delete"), true);
+        request.exclusive =
+            destination->kind == STOMP_TO_EXCHANGE || stomp_flag(frame, STR("auto-delete"), true);
         request.is_server_named = true;
         request.place_here = true;
     }
@@ -149,7 +166,7 @@ enum stomp_result stomp_declare_bound(struct stomp_conn *conn, const struct stom
     if (conn->progress.stage >= STAGE_BOUND)
         return FRAME_DONE;
     if (conn->progress.stage < STAGE_DECLARED)
-        return declare_for_subscription(conn, frame, destination->key);
+        return declare_for_subscription(conn, frame, destination);
     request.operation = stomp_operation(conn, STAGE_BOUND);
     bind_start(conn->client.broker, &request);
     return FRAME_AGAIN;

@@ -131,9 +131,10 @@ static enum stomp_result read_options(struct stomp_conn *conn, const struct stom
     if (!request->no_ack && !conn->progress.consumer.is_cumulative &&
         !str_equals(ack, STR("client-individual")))
         return stomp_reject_header(conn, STR("ack"));
-    if (prefetch.data && !text_to_number(text_trim(prefetch), UINT16_MAX, &count))
+    if (prefetch.data && !stomp_number(prefetch, UINT16_MAX, &count))
         return stomp_reject_header(conn, STR("prefetch-count"));
-    request->prefetch = (uint32_t)count;
+    /* As in RabbitMQ, later subscriptions without the header inherit it. */
+    request->prefetch = conn->session.prefetch = (uint32_t)count;
     request->arguments = str_of(arguments->start, writer_len(arguments));
     return wrong ? stomp_reject_header(conn, wrong->name) : FRAME_DONE;
 }
