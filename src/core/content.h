@@ -33,6 +33,8 @@ enum content_has {
 
 /* What hidden headers take beside their entries. */
 #define CONTENT_HIDDEN_OVERHEAD 8U
+/* The storage format that has brought them. */
+#define CONTENT_HIDDEN_FORMAT 9U
 
 #define CONTENT_TRANSIENT 1
 #define CONTENT_PERSISTENT 2

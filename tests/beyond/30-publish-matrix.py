@@ -52,7 +52,8 @@ def under_a_quota():
 
 @check
 def during_an_alarm():
-    cells = cells_of(site, ORIGINS, [alarm])
+    """The first wills pass an alarm, which hostile/24 tests."""
+    cells = [cell for cell in cells_of(site, ORIGINS, [alarm]) if cell.origin.name != "will"]
     run(cells, Cell.declare, Cell.prepare)
     broker.ctl("set_vm_memory_high_watermark", "0")
     until(lambda: broker.status()["alarms"] != "none", "the alarm")

@@ -390,18 +390,20 @@ def an_amqp10_receiver_goes_on_beside_a_rejected_sender():
 
 
 @check
-def a_will_waits_until_the_alarm_ends_or_its_client_comes_back():
+def beyond_half_a_megabyte_a_will_waits_until_the_alarm_ends_or_its_client_comes_back():
     with Site() as site:
         site.set_alarm()
-        for name in "gone", "back":
-            mqtt_wire.Client(MQTT_PORT).connect(name, will=("t", name, 1, False, {})).drop()
+        for name in *"12345678", "gone", "back":
+            mqtt_wire.Client(MQTT_PORT).connect(name, will=("t", name.ljust(60_000), 1, False, {})).drop()
+            if name.isdigit():
+                eq(until(lambda: site.watcher.get("q"), "the will").body.strip(), name.encode())
         until(lambda: len(site.api.get("/connections")) == 1, "the end of their connections")
         eq(site.taken(), 0)
         mqtt_wire.Client(MQTT_PORT).connect("back").disconnect()
-        eq(until(lambda: site.watcher.get("q"), "the will").body, b"back")
+        eq(until(lambda: site.watcher.get("q"), "the will").body.strip(), b"back")
         eq(site.taken(), 0)
         site.clear_alarm()
-        eq(until(lambda: site.watcher.get("q"), "the will").body, b"gone")
+        eq(until(lambda: site.watcher.get("q"), "the will").body.strip(), b"gone")
         eq(site.taken(), 0)
 
 

@@ -56,8 +56,8 @@ def wildcards():
 @but("rabbitmq")
 def dots_stay_and_wildcards_pass_over_a_dollar():
     name = unique()
-    c, system = b.client().subscribe(f"+/{name}/#"), b.client().subscribe(f"$own/{name}")
-    c.publish(f"$own/{name}", "hidden")
+    c, system = b.client().subscribe(f"+/{name}/#"), b.client().subscribe(f"$SYSTEM/{name}")
+    c.publish(f"$SYSTEM/{name}", "hidden")
     c.publish(f"hosts/{name}/10.0.0.1")
     eq(c.receive().topic, f"hosts/{name}/10.0.0.1")
     system.gets("hidden")

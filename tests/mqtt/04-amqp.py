@@ -33,6 +33,7 @@ def from_mqtt():
         "headers": headers,
     }
     eq({name: got.props.get(name) for name in wanted}, wanted)
+    assert got.props["timestamp"] > 0
     c.publish(f"{root}/a", qos=0)
     eq(ch.delivery().props["delivery_mode"], 1)
 
@@ -56,11 +57,27 @@ def to_mqtt():
     eq(c.receive().qos, 0)
 
 
+@check
+def filters_and_keys_in_the_style_of_amqp():
+    for pattern, key in ("{}.#", "{}.a"), ("{}/#", "{}.+1555"), ("#/{}/#/z", "a.{}.z.b.z"), ("+/{}", "$aws.{}"):
+        root = unique()
+        c = b.client().subscribe(pattern.format(root), ids=[7])
+        ch.publish("amq.topic", key.format(root))
+        m = c.receive()
+        eq((m.topic, m.props), (key.format(root).replace(".", "/"), {"ids": [7]}))
+    c.subscribe(f"{root}/+1555").publish(f"{root}/+1555")
+    eq(c.receive().topic, f"{root}/+1555")
+    c = b.lasting(version=4).subscribe(root)
+    ch.bind(f"mqtt-subscription-{c.id}qos1", ch.exchange(root, "fanout", auto_delete=True))
+    ch.publish(root, "", "no key")
+    c.gets("no key")
+
+
 @ours
 def amqp_cannot_forge_or_break_a_topic():
     root = unique()
     c = b.client().subscribe(f"{root}/#")
-    ch.publish("amq.topic", f"{root}.#", b"", {"delivery_mode": 2})
+    ch.publish("amq.topic", root.encode() + b".\xff", b"", {"delivery_mode": 2})
     forged = {"x-mqtt-topic": Tagged("x", b"other"), "x-mqtt-properties": Tagged("x", b"\xff")}
     ch.publish("amq.topic", root, b"", {"headers": forged})
     m = c.receive()

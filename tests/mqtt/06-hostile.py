@@ -62,9 +62,11 @@ def bad_filters_are_refused_one_by_one():
     for version, code in (4, 0x80), (5, 0x8F):
         c = b.client(version=version)
         c.write(
-            c.subscribe_packet(dict.fromkeys(["", "a#", "#/a", "a/+b", "$share/g", "$share//a", "a" * 256, "good"], 1))
+            c.subscribe_packet(dict.fromkeys(["", "$share/+/a", "$share/g", "$share//a", "a" * 256, "good"], 1))
         )
-        eq(list(c.wait(SUBACK).payload), [code] * 7 + [1])
+        eq(list(c.wait(SUBACK).payload), [code] * 5 + [1])
+    c.write(c.subscribe_packet({f"inner/#/{i}": 0 for i in range(101)}))
+    eq(list(c.wait(SUBACK).payload), [0] * 100 + [0x97])
 
 
 @check

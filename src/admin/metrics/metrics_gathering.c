@@ -87,7 +87,7 @@ static void add_connection(struct listing *listing, struct connection *connectio
         return;
     all->node.connections++;
     all->protocols[connection->label].connections++;
-    all->node.channels += connection->session_count;
+    all->node.channels += connection->channel_count;
     if (!all->sums && (all->subjects & SUBJECT_BIT(OF_CONNECTION))) {
         figures = listing_reserve(listing, sizeof *figures);
         gathering_add_row(listing, OF_CONNECTION, figures)->id = connection->id;
@@ -95,7 +95,7 @@ static void add_connection(struct listing *listing, struct connection *connectio
         figures->received_bytes = counted.values[COUNTER_RECEIVED_BYTES];
         figures->sent_bytes = counted.values[COUNTER_SENT_BYTES];
     }
-    figures->channels += connection->session_count;
+    figures->channels += connection->channel_count;
 }
 
 static void add_channel_levels(struct channel_figures *figures, const struct session *session,

@@ -41,7 +41,7 @@ static void count_connection(struct listing *listing, struct connection *connect
     struct count_row *row = row_of(listing, true, identity_name(&connection->identity));
 
     row->connections++;
-    row->channels += connection->session_count;
+    row->channels += connection->channel_count;
 }
 
 static void count_queue(struct listing *listing, const struct queue *queue)

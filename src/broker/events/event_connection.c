@@ -166,6 +166,10 @@ void event_connection_closed(struct broker_shard *here, const struct connection 
     put_pid(&event, "pid", connection, 0);
     event_put_text(&event, "node", here->node->settings.name);
     event_put_terms(&event, "client_properties", about.description.client_properties);
+    if (about.description.tells_login_at_end && connection->vhost) {
+        event_put_text(&event, "vhost", connection->vhost->name);
+        event_put_text(&event, "user", identity_name(&connection->identity));
+    }
     event_end(&event, "connection.closed");
 }
 
@@ -191,7 +195,7 @@ void event_channel_created(const struct session *session)
     char name[sizeof about.names.name + 16];
     uint32_t number;
 
-    if (!event_begin(&event, session->broker))
+    if (session->events->is_channel_less || !event_begin(&event, session->broker))
         return;
     describe(session->connection, &about);
     number = number_of(session);
@@ -210,7 +214,8 @@ void event_channel_closed(struct session *session)
 {
     struct event event;
 
-    if (!session->connection || !event_begin(&event, session->broker))
+    if (!session->connection || session->events->is_channel_less ||
+        !event_begin(&event, session->broker))
         return;
     put_pid(&event, "pid", session->connection, number_of(session));
     put_user(&event, session);

@@ -135,6 +135,9 @@ enum intake_verdict intake_check(struct session *session, struct intake *intake,
 
     if (UNLIKELY(rc != 0))
         return INTAKE_REFUSED;
+    if (UNLIKELY(publication->has_mqtt_headers) && !session->events->is_mqtt &&
+        (intake->origin == ORIGIN_CLIENT || intake->origin == ORIGIN_API))
+        publication_drop_mqtt_headers(session->broker, &intake->publication, message);
     if (UNLIKELY(interceptors_are_on(session->broker->node)) && rules->is_new)
         interceptors_apply(session->broker, &intake->publication, message);
     if (UNLIKELY(rules->publisher != NULL))
@@ -201,6 +204,7 @@ bool intake_is_repeatable(const struct session *session, const struct intake *in
     const struct publication *publication = &intake->publication;
 
     return !publication->has_replies && !publication->has_copies && !publication->wants_reply &&
-           !publication->mandatory && publication->due_ms == 0 && session->route->is_valid &&
-           session->route->copies == 1 && !interceptors_are_on(session->broker->node);
+           !publication->has_mqtt_headers && !publication->mandatory && publication->due_ms == 0 &&
+           session->route->is_valid && session->route->copies == 1 &&
+           !interceptors_are_on(session->broker->node);
 }

@@ -87,6 +87,8 @@ static bool has_taken_share(const struct node *node, enum catalog_command_kind k
     if (!node->agreed || limit == NO_LIMIT)
         return false;
     count = vhost ? view_queue_count(catalog_working_view(vhost)) : count_declared(node, kind);
+    if (vhost)
+        count -= catalog_working_view(vhost)->state_queues;
     return count < limit &&
            agreed_count_pending(node->agreed, kind, vhost) > (limit - count) / (2 * nodes);
 }

@@ -27,6 +27,7 @@
 #include "broker/policy/queue_controls.h"
 #include "broker/stats/sampler.h"
 #include "core/stream/stream.h"
+#include "core/mqtt_names.h"
 
 /* ---- declare ---- */
 
@@ -56,6 +57,15 @@ static void declare_attach(struct operation *operation, struct broker_shard *her
     operation_return(operation, here);
 }
 
+/* MQTT's queues of packet ids do not count, unless a client gives its own queue such a name. */
+static bool is_within_limit(const struct queue_declare *declare, const struct vhost_view *view,
+                            uint64_t limit)
+{
+    if (!mqtt_names_state_queue(declare->name))
+        return view_queue_count(view) - view->state_queues < limit;
+    return declare->is_internal || view_queue_count(view) < limit;
+}
+
 /* In the catalog as it is now: others may have declared queues. */
 static int check_room(struct queue_declare *declare, const struct node *node)
 {
@@ -67,7 +77,7 @@ static int check_room(struct queue_declare *declare, const struct node *node)
     if (share_check_definition(declare->vhost, view, declare->name.len + declare->arguments.len,
                                &declare->operation.refusal) != 0)
         return ERR_REFUSED;
-    if (view_queue_count(view) < limit)
+    if (is_within_limit(declare, view, limit))
         return check_room_for_queue(node, declare->name, &declare->operation.refusal);
     return refuse(&declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
                   "cannot declare queue '%.*s': queue limit in vhost '%.*s' (%llu) is reached",
@@ -104,8 +114,8 @@ static void declare_follow_policies(struct queue_declare *declare, struct broker
 
     (void)policy_find(&here->policies, catalog_working_view(declare->vhost), type, declare->name,
                       &match);
-    declare->settings.effective = queue_effective_of(declare->settings.level, declare->arguments,
-                                                     match.definition, match.operator_definition);
+    declare->settings.effective = policy_apply(&match, declare->settings.level, declare->name,
+                                               declare->arguments, declare->exclusive);
     if (queue_name_is_hidden(declare->name))
         policy_bound_hidden_queue(&here->policies, catalog_working_view(declare->vhost),
                                   &declare->settings.effective);

@@ -16,6 +16,7 @@ struct queue_declare {
     bool exclusive;
     bool auto_delete;
     bool is_server_named; /* the broker has made up the name, which no client can guess */
+    bool is_internal;     /* the broker needs it for its own state */
     bool place_here;      /* a new one belongs on the shard that asks */
 
     /* Results. */

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 #include "broker/policy/queue_controls.h"
+#include "core/mqtt_names.h"
 
 struct policy {
     struct str name; /* the catalog's, like the definition */
@@ -362,6 +363,24 @@ void policy_bound_hidden_queue(struct policy_cache *cache, const struct vhost_vi
         cache, view, effective->dead_letter_exchange, STR("max-delayed-bytes"));
 }
 
+/* Only the newest state of an MQTT session counts. The limit keeps clients from avoiding policies by such a name. */
+#define MQTT_STATES_MAX 16U
+
+struct queue_effective policy_apply(const struct policy_match *match,
+                                    enum compatibility_level level, struct str name,
+                                    struct str arguments, bool is_exclusive)
+{
+    bool is_mqtt_buffer = is_exclusive && mqtt_names_queue_of_qos(name, 0);
+    struct queue_effective effective;
+
+    if (!mqtt_names_state_queue(name))
+        return queue_effective_of(level, arguments, is_mqtt_buffer ? STR("") : match->definition,
+                                  match->operator_definition);
+    effective = queue_effective_of(level, arguments, STR(""), STR(""));
+    effective.max_length = MQTT_STATES_MAX;
+    return effective;
+}
+
 struct queue_effective policy_queue_effective(struct policy_cache *cache,
                                               const struct vhost_view *view, struct str name,
                                               struct str arguments)
@@ -372,8 +391,8 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
     struct policy_match match;
 
     (void)policy_find(cache, view, type, name, &match);
-    effective = queue_effective_of(queue ? queue->level : COMPATIBILITY_3_13, arguments,
-                                   match.definition, match.operator_definition);
+    effective = policy_apply(&match, queue ? queue->level : COMPATIBILITY_3_13, name, arguments,
+                             queue && queue->exclusive);
     if (queue_name_is_hidden(name))
         policy_bound_hidden_queue(cache, view, &effective);
     effective.is_traced = view_has_biographies(view);

@@ -110,4 +110,10 @@ bool policies_divide(struct policy_cache *cache, const struct vhost_view *view);
 bool policy_divides(struct policy_cache *cache, const struct vhost_view *view, struct str exchange,
                     struct division *out);
 
+/* The limits of a queue with these policies. Two queues of MQTT have no counterpart in RabbitMQ, so policies for all queues are
+ * not meant for them: the QoS 0 buffer of a clean session follows only operator policies, and the packet ids follow none. */
+struct queue_effective policy_apply(const struct policy_match *match,
+                                    enum compatibility_level level, struct str name,
+                                    struct str arguments, bool is_exclusive);
+
 #endif

@@ -10,6 +10,7 @@
 #include "broker/policy/arguments.h"
 #include "broker/session/deliver.h"
 #include "broker/session/outbox.h"
+#include "core/mqtt_names.h"
 #include "core/queue/index/holds.h"
 #include "core/table.h"
 
@@ -74,6 +75,8 @@ static void read_headers(struct publication *out)
             out->due_ms = read_due(&value);
         else if (str_equals(name, STR("x-delay")))
             out->delay_ms = read_delay(&value);
+        else if (value.tag != 'S' && mqtt_names_private_header(name))
+            out->has_mqtt_headers = true;
     }
 }
 
@@ -108,6 +111,7 @@ static int read_properties(const struct session *session, const struct identity 
     out->is_persistent = content_is_persistent(props);
     out->has_copies = false;
     out->has_bcc = false;
+    out->has_mqtt_headers = false;
     out->due_ms = 0;
     out->delay_ms = 0;
     if (props->flags & CONTENT_HAS_HEADERS)

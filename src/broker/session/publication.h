@@ -24,7 +24,8 @@ struct publication {
     bool is_persistent;
     bool has_copies; /* the headers name further routing keys in CC or BCC */
     bool has_bcc;
-    bool wants_reply; /* reply-to is the direct reply-to name */
+    bool has_mqtt_headers; /* private ones (core/mqtt_names.h), as it was published */
+    bool wants_reply;      /* reply-to is the direct reply-to name */
     bool has_replies; /* one of its keys for the default exchange is a direct reply-to address */
 };
 
@@ -62,6 +63,9 @@ void publication_apply(const struct session *session, const struct publication *
 
 /* ... and without BCC. Other references to the message keep theirs. */
 void publication_hide_bcc(struct broker_shard *here, struct message *message);
+/* Removes the headers that MQTT would take for its private ones. */
+void publication_drop_mqtt_headers(struct broker_shard *here, struct publication *publication,
+                                   struct message *message);
 
 /* Every routed message goes to its targets by this function. They are the session's route (session_route,
  * session_set_route). It takes the reference of `message`, and one number of the session's confirms. */

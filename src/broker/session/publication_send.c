@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/session/deliver.h"
 #include "core/image.h"
+#include "core/mqtt_names.h"
 #include "core/table.h"
 
 /* ---- what consumers get ---- */
@@ -34,6 +35,25 @@ void publication_hide_bcc(struct broker_shard *here, struct message *message)
     props.headers = without_bcc(props.headers, &w);
     image_replace_properties(here->shard, &here->queues.descriptors, message, &props, 0);
     mem_free(w.start);
+}
+
+COLD void publication_drop_mqtt_headers(struct broker_shard *here, struct publication *publication,
+                                        struct message *message)
+{
+    struct content_props props = publication->props;
+    struct writer w = writer_of(mem_alloc(props.headers.len), props.headers.len);
+    struct table_iter iter;
+    struct table_value value;
+    struct str name;
+
+    table_iter_init(&iter, props.headers);
+    while (table_next(&iter, &name, &value))
+        if (value.tag == 'S' || !mqtt_names_private_header(name))
+            table_put(&w, name, &value);
+    props.headers = writer_text(&w);
+    image_replace_properties(here->shard, &here->queues.descriptors, message, &props, 0);
+    mem_free(w.start);
+    publication_follow(publication, message);
 }
 
 static COLD void set_reply_address(const struct session *session,

@@ -51,7 +51,10 @@ struct session *session_find(struct broker_shard *broker, uint32_t slot, uint32_
 /* For the limits of its user and of the node. UINT32_MAX: one less. */
 static void count_channel(const struct session *session, uint32_t more)
 {
-    if (!session->connection || !session->connection->user_usage)
+    if (!session->connection || session->events->is_channel_less)
+        return;
+    session->connection->channel_count += more;
+    if (!session->connection->user_usage)
         return;
     usage_count_channel(session->broker->node->usage, session->connection->user_usage, more);
     atomic_fetch_add_explicit(&session->broker->node->open_channels, more, memory_order_relaxed);

@@ -43,6 +43,10 @@ struct session_events {
     /* With GATE_RELAYING, else NULL: the queue asks for a place / gives back so many. */
     void (*asked)(struct subscription *subscription);
     void (*returned)(struct subscription *subscription, uint32_t places);
+    /* The protocol has no channels, so the session is in no limit, count, listing or event of channels. */
+    bool is_channel_less;
+    /* Its messages may have MQTT's private headers in their older form (core/mqtt_names.h). */
+    bool is_mqtt;
 };
 
 /* What the folders above this one do in the life of each session (node/services.c). All members are set. Only the

@@ -57,6 +57,7 @@ struct connection {
     struct connection_safety safety;
     bool has_departed; /* its client has left, and its publishes wait (limits/departed.h) */
     uint32_t session_count;
+    uint32_t channel_count; /* the sessions that users see as channels */
     uint32_t
         label; /* in node_settings.protocol_labels; the first until its protocol says otherwise */
     struct list changed;     /* on the sampler's list */

@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/mem.h"
+#include "core/mqtt_names.h"
 #include "core/table.h"
 
 static const struct {
@@ -89,6 +90,7 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
     hamt_put(&view->queues, &catalog->edit, &queue->item);
     view->hidden_queues += queue->is_hidden;
     view->has_outbox |= str_equals(queue->name, STR(OUTBOX_QUEUE));
+    view->state_queues += mqtt_names_state_queue(queue->name);
     view->definition_bytes += DEFINITION_BYTES + queue->name.len + queue->arguments.len;
     view->mark_limit = vhost->marks->next;
     return queue;
@@ -115,6 +117,7 @@ static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct ha
     BUG_ON(!queue || queue->bindings_to.count, "queue to remove is missing or bound");
     view->hidden_queues -= queue->is_hidden;
     view->has_outbox &= !str_equals(queue->name, STR(OUTBOX_QUEUE));
+    view->state_queues -= mqtt_names_state_queue(queue->name);
     view->definition_bytes -= DEFINITION_BYTES + queue->name.len + queue->arguments.len;
     replicated_remove(catalog, view, queue->ref.incarnation);
     if (!queue->is_ephemeral)

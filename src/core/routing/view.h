@@ -52,6 +52,7 @@ struct vhost_view {
     struct hamt exchanges;        /* struct exchange by name */
     struct hamt queues;           /* struct queue_record by name */
     size_t hidden_queues;         /* of them */
+    size_t state_queues;          /* likewise: those with packet ids of MQTT (core/mqtt_names.h) */
     size_t unswept_exchanges;     /* deleted ones that still have bindings (catalog_sweep) */
     uint64_t definition_bytes;    /* of its queues, exchanges, bindings, policies and parameters */
     struct hamt replicated;       /* struct replicated_queue by incarnation (replicated.h) */

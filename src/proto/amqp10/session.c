@@ -103,16 +103,14 @@ static const struct session_events events = {
     .timed_out = on_ack_timeout,
     .describe = amqp10_describe_session,
     .describe_links = amqp10_describe_links,
+    .is_channel_less = true,
 };
 
 static enum handled on_begin(struct amqp10_conn *conn, const struct frame *begin)
 {
     struct amqp10_session *session;
-    struct refusal refusal;
 
     conn->client.broker->work += ENDPOINT_WORK;
-    if (connection_check_channels(conn->client.broker, &conn->client.base, &refusal) != 0)
-        return amqp10_fail(conn, "amqp:resource-limit-exceeded", refusal.text);
     session = mem_alloc(sizeof *session);
     *session = (struct amqp10_session){
         .conn = conn,

@@ -168,6 +168,7 @@ void rsp_open_session(struct rsp_conn *conn)
         .cancelled = rsp_on_cancelled,
         .describe = describe_session,
         .count_batched = count_messages,
+        .is_channel_less = true,
     };
 
     conn->client.base.label = protocol_label_find(conn->client.broker->node, rsp_module.labels[0]);

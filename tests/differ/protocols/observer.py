@@ -2,6 +2,7 @@
 """The part that the profiles of MQTT and STOMP share: an AMQP 0-9-1 service beside their clients, and an operator."""
 import contextlib
 import select
+import time
 
 from codec import Tagged
 from program import RESTART, BasePlayer, Step
@@ -96,6 +97,8 @@ class ObservedPlayer(BasePlayer):
         for message in self.service.c.methods:
             self.last_seen = message
             seen = {"key": message.routing_key, "body": message.body, "headers": {}, **message.props}
+            if abs(seen.get("timestamp", 0) - time.time()) < 3600:
+                seen["timestamp"] = "recent"
             arrived.setdefault("service", []).append(seen | {"reply_to": self.stable(seen.get("reply_to", ""))})
         self.service.c.methods.clear()
         return arrived

@@ -38,7 +38,7 @@ static void check_mapping(const struct mqtt_message *message)
 
     mqtt_map_to_amqp(message, &marks, &w, &props);
     BUG_ON(table_validate(props.headers) != 0, "invalid headers");
-    mqtt_marks_read(props.headers, &marks);
+    mqtt_marks_read(&props, &marks);
     BUG_ON(marks.qos2_token || marks.retain || marks.topic.len, "a user property became a mark");
     BUG_ON(check_from_amqp(&props) != forwarded_bytes(message->properties), "a property is lost");
     mem_free(w.start);
@@ -73,7 +73,7 @@ static void check_filters(const struct mqtt_subscribe *subscribe, enum mqtt_type
     for (uint32_t i = 0; i < subscribe->count; i++) {
         struct str filter = mqtt_read_filter(&in, type, version, &options);
         (void)mqtt_shared_filter(filter);
-        if (mqtt_filter_is_valid(filter) && mqtt_topic_to_key(filter, true, &key) &&
+        if (filter.len > 0 && mqtt_topic_to_key(filter, true, &key) &&
             mqtt_key_to_topic(mqtt_name_str(&key), true, &topic))
             BUG_ON(!mqtt_key_matches(mqtt_name_str(&key), mqtt_name_str(&key)),
                    "a key does not match itself");

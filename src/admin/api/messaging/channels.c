@@ -17,6 +17,7 @@ struct channel_row {
     struct str client;
     struct session_description about;
     bool is_confirming;
+    bool is_listed; /* else only the link from one of its consumers finds it */
     uint64_t consumers;
     uint64_t unacknowledged;
     uint64_t unconfirmed;
@@ -40,6 +41,7 @@ static void add_channel(struct listing *listing, const struct session *session)
     row->user = listing_keep(listing, identity_name(session->identity));
     row->vhost = session->vhost->name; /* a handle stays valid */
     row->client = listing_keep(listing, client_name(&connection));
+    row->is_listed = !session->events->is_channel_less;
     row->is_confirming = session->is_confirming;
     row->consumers = session->places.count;
     row->unacknowledged = session->ledger.total;
@@ -120,7 +122,7 @@ static json_t *describe_all(struct request *request, const struct connection_fil
     statistics_init(&statistics, &listing->ranges);
     for (size_t i = 0; i < listing->count; i++) {
         json_t *json;
-        if (number != 0 && rows[i].about.number != number)
+        if (number != 0 ? rows[i].about.number != number : !rows[i].is_listed)
             continue;
         json = describe(request, &rows[i]);
         statistics_clear(&statistics);

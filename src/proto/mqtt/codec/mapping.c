@@ -33,7 +33,7 @@ static bool is_reserved(struct str name)
 {
     return str_equals(name, STR("CC")) || str_equals(name, STR("BCC")) ||
            str_equals(name, HEADER_REPLY_TOPIC) || str_equals(name, HEADER_CORRELATION_ID) ||
-           str_starts_with(name, STR("x-mqtt-"));
+           mqtt_names_private_header(name);
 }
 
 /* ---- to AMQP ---- */
@@ -72,9 +72,6 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
     struct mqtt_name key;
 
     switch (property->id) {
-    case MQTT_PAYLOAD_FORMAT:
-        table_put_bool(headers, IS_UTF8, property->number);
-        return true;
     case MQTT_CONTENT_TYPE:
         if (property->bytes.len > UINT8_MAX)
             return false;
@@ -88,7 +85,7 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
         if (!mqtt_topic_to_key(property->bytes, false, &key))
             return false;
         table_put_longstr(headers, HEADER_REPLY_TOPIC, mqtt_name_str(&key));
-        return !memchr(property->bytes.data, '.', property->bytes.len);
+        return mqtt_key_keeps_topic(property->bytes);
     case MQTT_USER_PROPERTY:
         if (property->name.len > UINT8_MAX || is_reserved(property->name))
             return false;
@@ -128,28 +125,44 @@ void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_mark
     *out = (struct content_props){.flags = CONTENT_HAS_DELIVERY_MODE,
                                   .delivery_mode =
                                       message->qos > 0 ? CONTENT_PERSISTENT : CONTENT_TRANSIENT};
-    put_marks(w, marks);
     while (mqtt_property_next(&in, &property))
         is_complete &= map_property(&property, w, out);
-    if (!is_complete)
-        put_bytes(w, ORIGINAL, message->properties);
     out->headers = str_of(w->start, writer_len(w));
     if (out->headers.len > 0)
         out->flags |= CONTENT_HAS_HEADERS;
+    put_marks(w, marks);
+    if (!is_complete)
+        put_bytes(w, ORIGINAL, message->properties);
+    else if (mqtt_property_find(message->properties, MQTT_PAYLOAD_FORMAT, &property))
+        table_put_bool(w, IS_UTF8, property.number);
+    out->hidden = str_of(w->start + out->headers.len, writer_len(w) - out->headers.len);
     map_expiry(message->properties, w, out);
     BUG_ON(w->failed, "no room for %zu bytes of MQTT properties", message->properties.len);
 }
 
+/* mqtt_map_to_amqp has written the hidden headers right behind the others. */
+void mqtt_map_for_older_nodes(struct content_props *props)
+{
+    props->flags |= CONTENT_HAS_HEADERS;
+    props->headers.len += props->hidden.len;
+    props->hidden.len = 0;
+}
+
 /* ---- from AMQP ---- */
 
-void mqtt_marks_read(struct str headers, struct mqtt_marks *out)
+static struct str private_headers(const struct content_props *props)
+{
+    return props->hidden.len > 0 ? props->hidden : props->headers;
+}
+
+void mqtt_marks_read(const struct content_props *props, struct mqtt_marks *out)
 {
     struct table_iter iter;
     struct table_value value;
     struct str name;
 
     *out = (struct mqtt_marks){0};
-    table_iter_init(&iter, headers);
+    table_iter_init(&iter, private_headers(props));
     while (table_next(&iter, &name, &value)) {
         if (value.tag == 'l' && str_equals(name, QOS2_TOKEN))
             out->qos2_token = (uint64_t)value.integer;
@@ -196,6 +209,8 @@ static void write_user_properties(struct str headers, struct writer *w)
             property.bytes = value.bytes;
         else if (table_tag_is_integer(value.tag) || strchr("tfdT", value.tag))
             property.bytes = str_of(text, table_value_text(&value, text, sizeof text));
+        else if (value.tag == 'V')
+            property.bytes = STR("");
         else
             continue;
         if (!is_reserved(property.name) && mqtt_is_text(property.name) &&
@@ -237,23 +252,24 @@ static void write_response_topic(const struct content_props *props, const char *
 
     if (!table_find_longstr(props->headers, HEADER_REPLY_TOPIC, &key))
         key = key_of_address(props->reply_to, exchange, writer_of(bytes, sizeof bytes));
-    if (key.len > 0 && key.len <= UINT8_MAX && mqtt_key_to_topic(key, false, &topic))
+    if (key.len > 0 && key.len <= UINT8_MAX && mqtt_key_to_topic(key, false, &topic) &&
+        mqtt_topic_is_valid(mqtt_name_str(&topic)))
         mqtt_property_put_bytes(w, MQTT_RESPONSE_TOPIC, mqtt_name_str(&topic));
 }
 
 /* A float without a name grows most: from 6 bytes to 5 and its text. */
 size_t mqtt_map_from_amqp_room(const struct content_props *props)
 {
-    return FIXED_ROOM + 6 * props->headers.len;
+    return FIXED_ROOM + 6 * props->headers.len + props->hidden.len;
 }
 
 void mqtt_map_from_amqp(const struct content_props *props, const char *exchange, struct writer *w)
 {
     struct table_value value;
 
-    if (write_original(props->headers, w))
+    if (write_original(private_headers(props), w))
         return;
-    if (table_find(props->headers, IS_UTF8, &value) && value.tag == 't')
+    if (table_find(private_headers(props), IS_UTF8, &value) && value.tag == 't')
         mqtt_property_put_number(w, MQTT_PAYLOAD_FORMAT, value.boolean);
     if (str_equals(props->type, AMQP10_TYPE_ENCODED))
         mqtt_property_put_bytes(w, MQTT_CONTENT_TYPE, ENCODED_SECTIONS);

@@ -12,8 +12,7 @@
 /* Limit for the properties of one message. As headers they must fit into a frame of the usual 128 KiB. */
 #define MQTT_PROPERTIES_MAX (32U * 1024U)
 
-/* What only MQTT subscribers need. It travels in headers "x-mqtt-...", and only in messages that need it. None of
- * these headers is a string, so a user property cannot pose as one. */
+/* What only MQTT subscribers need. It travels in hidden headers (core/content.h), and only in messages that need it. */
 struct mqtt_marks {
     uint64_t qos2_token; /* not 0: published with QoS 2; identifies the message after a reconnect */
     struct str topic;    /* when the routing key does not translate back to it */
@@ -28,8 +27,11 @@ size_t mqtt_map_to_amqp_room(const struct mqtt_message *message);
 void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_marks *marks,
                       struct writer *w, struct content_props *out);
 
-/* `out` borrows from the headers, which an AMQP client may have written. */
-void mqtt_marks_read(struct str headers, struct mqtt_marks *out);
+/* Turns the hidden headers of that result into ordinary ones, which nodes before peer protocol 9 expect. */
+void mqtt_map_for_older_nodes(struct content_props *props);
+
+/* Reads both forms. `out` borrows from `props`. */
+void mqtt_marks_read(const struct content_props *props, struct mqtt_marks *out);
 
 /* Bytes that mqtt_map_from_amqp writes at most. */
 size_t mqtt_map_from_amqp_room(const struct content_props *props);

@@ -20,29 +20,34 @@ bool mqtt_name_join(struct mqtt_name *out, struct str first, struct str second, 
 
 /* ---- checks ---- */
 
-bool mqtt_topic_is_valid(struct str topic)
+static bool has_wildcard_character(struct str text)
 {
-    return topic.len > 0 && !memchr(topic.data, '+', topic.len) &&
-           !memchr(topic.data, '#', topic.len) && mqtt_is_text(topic);
+    return memchr(text.data, '+', text.len) || memchr(text.data, '#', text.len);
 }
 
-bool mqtt_filter_is_valid(struct str filter)
+static COLD bool has_wildcard_level(struct str topic)
 {
-    for (size_t i = 0; i < filter.len; i++) {
-        bool begins_level = i == 0 || filter.data[i - 1] == '/';
-        bool is_last = i + 1 == filter.len;
-        if (filter.data[i] == '#' && !(begins_level && is_last))
-            return false;
-        if (filter.data[i] == '+' && !(begins_level && (is_last || filter.data[i + 1] == '/')))
-            return false;
+    while (topic.len > 0) {
+        struct str level = text_cut(&topic, '/');
+        if (level.len == 1 && has_wildcard_character(level))
+            return true;
     }
-    return filter.len > 0;
+    return false;
+}
+
+bool mqtt_topic_is_valid(struct str topic)
+{
+    return topic.len > 0 && !(has_wildcard_character(topic) && has_wildcard_level(topic)) &&
+           mqtt_is_text(topic);
 }
 
 struct str mqtt_shared_filter(struct str shared)
 {
+    struct str group;
+
     (void)text_cut(&shared, '/');
-    return mqtt_topic_is_valid(text_cut(&shared, '/')) ? shared : STR("");
+    group = text_cut(&shared, '/');
+    return mqtt_topic_is_valid(group) && !has_wildcard_character(group) ? shared : STR("");
 }
 
 /* ---- translation ---- */
@@ -78,19 +83,19 @@ bool mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out)
 
 HOT bool mqtt_key_to_topic(struct str key, bool sparkplug, struct mqtt_name *out)
 {
-    bool is_plain = key.len > 0; /* ASCII above the wildcards needs no further check */
+    bool is_plain = true; /* ASCII needs no further check */
 
     out->len = (uint8_t)key.len;
     for (size_t i = 0; i < key.len; i++) {
         char c = key.data[i];
         out->text[i] = c == '.' ? '/' : c;
-        is_plain &= (signed char)c > '+';
+        is_plain &= (signed char)c > 0;
     }
     if (UNLIKELY(sparkplug)) {
         struct mqtt_name plain = *out;
         (void)copy_sparkplug(mqtt_name_str(&plain), STR("___"), STR("."), out);
     }
-    return is_plain || mqtt_topic_is_valid(mqtt_name_str(out));
+    return is_plain || mqtt_is_text(mqtt_name_str(out));
 }
 
 /* ---- matching ---- */
@@ -105,18 +110,35 @@ struct str mqtt_key_next_level(struct str *rest)
     return level;
 }
 
+bool mqtt_key_has_inner_hash(struct str pattern)
+{
+    return str_starts_with(pattern, STR("#.")) || memmem(pattern.data, pattern.len, ".#.", 3);
+}
+
+/* After a mismatch the last '#' takes one more level, and matching starts again behind it. */
 bool mqtt_key_matches(struct str pattern, struct str key)
 {
-    if (str_starts_with(key, STR("$")) && !str_starts_with(pattern, STR("$")))
+    struct str behind_hash = {0};
+    struct str not_taken = {0};
+
+    if (mqtt_is_system(key) && !mqtt_is_system(pattern))
         return false;
-    while (pattern.data) {
-        struct str wanted = mqtt_key_next_level(&pattern);
-        if (str_equals(wanted, STR("#")))
-            return true;
-        if (!key.data)
-            return false;
-        if (!str_equals(wanted, mqtt_key_next_level(&key)) && !str_equals(wanted, STR("*")))
-            return false;
+    while (pattern.data || key.data) {
+        struct str wanted = pattern.data ? mqtt_key_next_level(&pattern) : pattern;
+        if (wanted.data && str_equals(wanted, STR("#"))) {
+            if (!pattern.data)
+                return true;
+            behind_hash = pattern;
+            not_taken = key;
+        } else if (!wanted.data || !key.data ||
+                   (!str_equals(wanted, mqtt_key_next_level(&key)) &&
+                    !str_equals(wanted, STR("*")))) {
+            if (!not_taken.data)
+                return false;
+            (void)mqtt_key_next_level(&not_taken);
+            pattern = behind_hash;
+            key = not_taken;
+        }
     }
-    return !key.data;
+    return true;
 }

@@ -4,6 +4,7 @@
 #define TOKKI_MQTT_TOPIC_H
 
 #include "base/str.h"
+#include "core/mqtt_names.h"
 
 /* The translation is RabbitMQ's: '/' becomes '.', and '+' becomes '*'. A dot in a topic stays a dot, so for routing it
  * separates levels, too. With `sparkplug` the dot of a leading "spBv1.0/" becomes "___". */
@@ -22,23 +23,33 @@ static inline struct str mqtt_name_str(const struct mqtt_name *name)
 /* The three parts in a row. False: they are too long. */
 bool mqtt_name_join(struct mqtt_name *out, struct str first, struct str second, struct str third);
 
-#define MQTT_SHARE_PREFIX "$share/"
-
-/* Text that is not empty and has no wildcard. */
+/* Text that is not empty, and of which no level is a wildcard. As in RabbitMQ, "sms/+1555" is a topic. */
 bool mqtt_topic_is_valid(struct str topic);
-/* Not empty, each wildcard is a whole level, and '#' is the last. */
-bool mqtt_filter_is_valid(struct str filter);
 /* Of "$share/group/filter" the filter; empty when the group is invalid. */
 struct str mqtt_shared_filter(struct str shared);
 
 /* For topics and filters. False: the key would be too long. */
 MUST_CHECK bool mqtt_topic_to_key(struct str topic, bool sparkplug, struct mqtt_name *out);
-/* False: `key` (at most 255 bytes) gives no valid topic. */
+/* False: `key` (at most 255 bytes) is not text. */
 MUST_CHECK bool mqtt_key_to_topic(struct str key, bool sparkplug, struct mqtt_name *out);
+
+/* Does the topic's key translate back to the topic? */
+static inline bool mqtt_key_keeps_topic(struct str topic)
+{
+    return !memchr(topic.data, '.', topic.len) && !memchr(topic.data, '+', topic.len);
+}
+
+/* A leading wildcard does not match such a topic or key. As in RabbitMQ, it matches the others that begin with '$'. */
+static inline bool mqtt_is_system(struct str name)
+{
+    return str_starts_with(name, STR("$SYS"));
+}
 
 /* Take the first level of a key. `rest->data` is NULL when it was the last. */
 struct str mqtt_key_next_level(struct str *rest);
-/* Does the key of a filter match the key of a topic? A leading wildcard does not match a leading '$' (MQTT 5, 4.7.2). */
+/* Do levels follow a '#'? MQTT forbids that, but a topic exchange allows it. */
+bool mqtt_key_has_inner_hash(struct str pattern);
+/* Does the key of a filter match the key of a topic? */
 bool mqtt_key_matches(struct str pattern, struct str key);
 
 #endif

@@ -239,6 +239,8 @@ static const struct session_events channel_events = {
     .cancelled = on_cancelled,
     .timed_out = on_timed_out,
     .describe = describe_channel,
+    .is_channel_less = true,
+    .is_mqtt = true,
 };
 
 static void on_logged_in(struct client *client, enum client_admission admission, const char *reason)

@@ -63,7 +63,7 @@ static void apply_options(const struct mqtt_conn *conn, struct mqtt_delivery *de
     const struct mqtt_marks *marks = &delivery->marks;
     struct mqtt_message *message = &delivery->publish.message;
     struct mqtt_options options = delivery->source->options;
-    bool is_system = str_starts_with(message->topic, STR("$"));
+    bool is_system = mqtt_is_system(message->topic);
     bool needs_match = is_system || is_own(conn, delivery);
     uint8_t qos = marks->qos2_token != 0 ? 2 : content_is_persistent(&delivery->props);
 
@@ -78,7 +78,7 @@ static void apply_options(const struct mqtt_conn *conn, struct mqtt_delivery *de
 
 /* ---- reading ---- */
 
-/* An AMQP client can write the header, too. It must not get around topic permissions by that. */
+/* Dead-lettering or a shovel may have given the message another key since. */
 static bool is_topic_of(struct str topic, struct str key, bool sparkplug)
 {
     struct mqtt_name own_key;
@@ -106,7 +106,7 @@ HOT void mqtt_delivery_read(const struct mqtt_conn *conn, const struct mqtt_sour
     BUG_ON(rc != 0, "a queued message has broken properties");
     out->message = message;
     out->source = source;
-    mqtt_marks_read(out->props.headers, &out->marks);
+    mqtt_marks_read(&out->props, &out->marks);
     out->publish = (struct mqtt_publish){.message.payload.len = message->body_bytes};
     out->publish.message.topic = topic_of(out, conn->shard->settings->sparkplug);
     apply_options(conn, out);
@@ -161,7 +161,7 @@ static void put_properties(const struct mqtt_conn *conn, const struct mqtt_deliv
     uint64_t now_ms = conn->client.broker->shard->now_ms;
     uint64_t expires_ms = delivery->message->expires_ms;
 
-    if (delivery->props.flags & ~CONTENT_HAS_DELIVERY_MODE)
+    if ((delivery->props.flags & ~CONTENT_HAS_DELIVERY_MODE) || delivery->props.hidden.len > 0)
         mqtt_map_from_amqp(&delivery->props, conn->shard->settings->exchange, w);
     if ((delivery->props.flags & CONTENT_HAS_EXPIRATION) && expires_ms != 0)
         mqtt_property_put_number(w, MQTT_MESSAGE_EXPIRY,
@@ -176,8 +176,9 @@ static bool write_with_alias(struct mqtt_conn *conn, const struct mqtt_delivery 
     struct mqtt_aliases *aliases = &conn->sent_aliases;
     struct mqtt_publish publish = delivery->publish;
     uint16_t known = mqtt_aliases_find(aliases, publish.message.topic);
-    uint16_t fresh =
-        known == 0 && aliases->count < aliases->max ? (uint16_t)(aliases->count + 1) : 0;
+    uint16_t fresh = known == 0 && publish.message.topic.len > 0 && aliases->count < aliases->max
+                         ? (uint16_t)(aliases->count + 1)
+                         : 0;
 
     if (known != 0 || fresh != 0)
         mqtt_property_put_number(properties, MQTT_TOPIC_ALIAS, known != 0 ? known : fresh);
@@ -213,7 +214,8 @@ HOT bool mqtt_delivery_send(struct mqtt_conn *conn, struct mqtt_delivery *delive
 {
     if (!delivery->is_wanted)
         return false;
-    if (UNLIKELY(delivery->publish.message.topic.len == 0)) {
+    if (UNLIKELY(delivery->publish.message.topic.len == 0) &&
+        message_routing_key(delivery->message).len > 0) {
         drops_note(conn->client.broker->node, DROP_MQTT_INVALID_TOPIC, conn->channel.vhost->name,
                    conn->client_id);
         return false;

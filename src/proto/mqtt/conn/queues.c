@@ -88,6 +88,7 @@ void mqtt_queue_declare_durable(struct mqtt_conn *conn, struct str name,
     uint8_t arguments[ARGUMENTS_ROOM];
     struct writer w = writer_of(arguments, sizeof arguments);
 
+    request.is_internal = mqtt_names_state_queue(name);
     if (conn->shard->settings->has_quorum_queues)
         table_put_longstr(&w, STR("x-queue-type"), STR("quorum"));
     else

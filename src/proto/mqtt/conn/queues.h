@@ -6,7 +6,6 @@
 #include "proto/mqtt/codec/topic.h"
 #include "proto/mqtt/conn/session.h"
 
-#define MQTT_QUEUE_PREFIX "mqtt-subscription-"
 /* With this the name of a queue has at most 255 bytes. */
 #define MQTT_CLIENT_ID_MAX 230U
 

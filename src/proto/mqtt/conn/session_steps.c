@@ -209,7 +209,7 @@ static bool follow_catalog(struct mqtt_session *session)
 /* ---- the will ---- */
 
 #define ALARM_POLL_MS 500U
-/* So much of the wills that cannot wait does a vhost take during an alarm. */
+/* A vhost takes this many bytes of wills during an alarm. */
 #define WILLS_ALARM_BYTES (1024U * 1024U)
 
 /* Time until so many seconds have passed since the connection ended. */
@@ -250,15 +250,35 @@ static bool awaits_links(const struct mqtt_session *session)
     return broker->shard->now_ms < session->links_until_ms && !are_all_nodes_up(broker->node);
 }
 
-/* A resource alarm delays a will like any other message. A node that stops cannot wait, and neither can a client that
- * comes back: the session has room for one will, and the new connection brings its own. */
+/* What the vhost has used during the present alarm. */
+static struct mqtt_usage *usage_in_alarm(const struct mqtt_session *session)
+{
+    struct mqtt_usage *usage = mqtt_usage_of(session->shard->service, session->vhost);
+    const struct share *share = session->vhost->share;
+    uint64_t period = alarm_periods(session->shard->broker->node) + (share ? share->periods : 0);
+
+    if (atomic_exchange(&usage->alarm_period, period) != period)
+        usage->wills_in_alarm = 0;
+    return usage;
+}
+
+/* Wills pass the node's alarms, as in RabbitMQ, but leave half of the allowance to those that cannot wait. */
+static bool does_alarm_hold_will(const struct mqtt_session *session)
+{
+    uint32_t alarms = vhost_alarms(session->shard->broker->node, session->vhost);
+
+    return (alarms & ALARMS_OF_VHOST) ||
+           (alarms != 0 && usage_in_alarm(session)->wills_in_alarm + session->record.will.len >
+                               WILLS_ALARM_BYTES / 2);
+}
+
+/* A node that stops cannot wait, and neither can a client that comes back: the session has room for one will, and the new
+ * connection brings its own. */
 static bool must_will_wait(struct mqtt_session *session)
 {
-    const struct broker_shard *broker = session->shard->broker;
-
-    if (broker->shard->stopping || session->next || !is_will_due(session))
+    if (session->shard->broker->shard->stopping || session->next || !is_will_due(session))
         return false;
-    if (vhost_alarms(broker->node, session->vhost) == 0 && !awaits_links(session))
+    if (!does_alarm_hold_will(session) && !awaits_links(session))
         return false;
     mqtt_session_wake_in(session, ALARM_POLL_MS);
     return true;
@@ -267,17 +287,15 @@ static bool must_will_wait(struct mqtt_session *session)
 /* Each new connection of a client could bring another will past the alarm, without an end. */
 static void limit_wills_in_alarm(struct mqtt_session *session)
 {
-    struct mqtt_usage *usage = mqtt_usage_of(session->shard->service, session->vhost);
-    const struct node *node = session->shard->broker->node;
+    struct mqtt_usage *usage = usage_in_alarm(session);
     size_t bytes = session->record.will.len;
-    const struct share *share = session->vhost->share;
-    bool has_alarm = vhost_alarms(node, session->vhost) != 0;
-    uint64_t period = alarm_periods(node) + (share ? share->periods : 0);
+    bool has_alarm = vhost_alarms(session->shard->broker->node, session->vhost) != 0;
 
-    if (atomic_exchange(&usage->alarm_period, period) != period || !has_alarm)
+    if (!has_alarm)
         usage->wills_in_alarm = 0;
-    if (!has_alarm || !session->next || !is_will_due(session) ||
-        atomic_fetch_add(&usage->wills_in_alarm, bytes) + bytes <= WILLS_ALARM_BYTES)
+    if (!has_alarm || !is_will_due(session) ||
+        atomic_fetch_add(&usage->wills_in_alarm, bytes) + bytes <= WILLS_ALARM_BYTES ||
+        !session->next)
         return;
     log_warn_rarely("an MQTT will was dropped, because its client reconnected during a resource "
                     "alarm and the vhost's 1 MiB for such wills is used up. Clear the alarm",

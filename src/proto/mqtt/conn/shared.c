@@ -114,7 +114,7 @@ static void set_source(struct subscription *consumer, struct str key,
 {
     struct mqtt_source *source = mem_resize(consumer->context, sizeof *source);
 
-    *source = (struct mqtt_source){*options, true, str_starts_with(key, STR("$"))};
+    *source = (struct mqtt_source){*options, true, mqtt_is_system(key)};
     consumer->context = source;
 }
 

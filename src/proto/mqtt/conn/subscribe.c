@@ -40,6 +40,11 @@ static int check_filter(struct mqtt_conn *conn, const struct wish *wish)
     if (!request->was_subscribed && conn->filters.count >= MQTT_FILTERS_MAX)
         return refuse(&request->refusal, REFUSAL_RESOURCE_ERROR,
                       "a session may have %u subscriptions", MQTT_FILTERS_MAX);
+    if (!request->was_subscribed && conn->filters.with_inner_hash >= MQTT_INNER_HASHES_MAX &&
+        mqtt_key_has_inner_hash(wish->key))
+        return refuse(&request->refusal, REFUSAL_RESOURCE_ERROR,
+                      "a session may have %u filters with levels behind a '#'",
+                      MQTT_INNER_HASHES_MAX);
     return mqtt_check_topic(conn, PERMISSION_READ, wish->key, &request->refusal);
 }
 
@@ -245,7 +250,7 @@ static int read_wish(struct mqtt_conn *conn, struct cursor *in, enum mqtt_type t
     /* What a member has not acknowledged goes to another one, which QoS 2 forbids. */
     if (out->is_shared && out->options.qos == 2)
         out->options.qos = 1;
-    if (!mqtt_filter_is_valid(filter))
+    if (filter.len == 0)
         return refuse(refusal, REFUSAL_SYNTAX_ERROR, "the topic filter is invalid");
     if (!mqtt_topic_to_key(filter, conn->shard->settings->sparkplug, &out->key_text) ||
         (out->is_shared && !mqtt_share_queue_name(out->filter, &queue)))

@@ -32,8 +32,11 @@ static bool has_at(const struct mqtt_filters *filters, uint32_t place, struct st
 
 void mqtt_filters_append(struct mqtt_filters *filters, struct str key, struct mqtt_options options)
 {
+    bool has_inner_hash = mqtt_key_has_inner_hash(key);
+
     filters->all = mem_resize(filters->all, (filters->count + 1) * sizeof *filters->all);
-    filters->all[filters->count++] = (struct mqtt_filter){str_dup(key), options};
+    filters->all[filters->count++] = (struct mqtt_filter){str_dup(key), options, has_inner_hash};
+    filters->with_inner_hash += has_inner_hash;
     filters->with_id += options.id != 0;
     filters->with_no_local += options.no_local;
 }
@@ -69,6 +72,7 @@ void mqtt_filters_remove(struct mqtt_filters *filters, struct str key)
         struct mqtt_filter *filter = &filters->all[place];
         filters->with_id -= filter->options.id != 0;
         filters->with_no_local -= filter->options.no_local;
+        filters->with_inner_hash -= filter->has_inner_hash;
         str_free(filter->key);
         memmove(filter, filter + 1, (--filters->count - place) * sizeof *filter);
     }
@@ -124,7 +128,8 @@ static void try_level(struct search *search, size_t len, struct str level, struc
     place = find_place(filters, path);
     for (; !rest.data && has_at(filters, place, path); place++)
         search->visit(search->context, &filters->all[place]);
-    if (place == filters->count || !str_starts_with(filters->all[place].key, path))
+    if (place == filters->count || str_equals(level, STR("#")) ||
+        !str_starts_with(filters->all[place].key, path))
         return;
     search->path[path.len] = '.';
     search_from(search, path.len + 1, rest);
@@ -132,7 +137,7 @@ static void try_level(struct search *search, size_t len, struct str level, struc
 
 static void search_from(struct search *search, size_t len, struct str rest)
 {
-    bool takes_wildcard = len > 0 || !str_starts_with(rest, STR("$"));
+    bool takes_wildcard = len > 0 || !mqtt_is_system(rest);
     struct str level;
 
     if (takes_wildcard)
@@ -150,6 +155,9 @@ void mqtt_filters_match(const struct mqtt_filters *filters, struct str key,
                         mqtt_filter_visit *visit, void *context)
 {
     search_from(&(struct search){.filters = filters, .visit = visit, .context = context}, 0, key);
+    for (uint32_t i = 0; filters->with_inner_hash > 0 && i < filters->count; i++)
+        if (filters->all[i].has_inner_hash && mqtt_key_matches(filters->all[i].key, key))
+            visit(context, &filters->all[i]);
 }
 
 /* ---- options ---- */

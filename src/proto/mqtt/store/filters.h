@@ -7,10 +7,13 @@
 
 /* A CONNECT reads every binding of its session in one turn. */
 #define MQTT_FILTERS_MAX 10000U
+/* Filters with levels behind a '#' are compared with a message one by one. */
+#define MQTT_INNER_HASHES_MAX 100U
 
 struct mqtt_filter {
     struct str key; /* heap */
     struct mqtt_options options;
+    bool has_inner_hash;
 };
 
 /* All 0: empty. Owner: the connection. Thread: its shard. Freed by: mqtt_filters_fini. */
@@ -18,6 +21,7 @@ struct mqtt_filters {
     struct mqtt_filter *all; /* sorted by key */
     uint32_t count;
     uint32_t with_id;
+    uint32_t with_inner_hash;
     uint32_t with_no_local;
 };
 

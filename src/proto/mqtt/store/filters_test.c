@@ -9,10 +9,10 @@
 
 #include <cmocka.h>
 
-static const char *const keys[] = {"a",  "a.b", "a.b.c", "a..c", "a.", ".a",
-                                   "ab", "a-",  "$s.b",  "*.b",  "a.#"};
-static const char *const patterns[] = {"#",  "*",     "a",     "a.#", "a.*",  "*.b",
-                                       ".#", "a.*.c", "*.*.#", "a-",  "$s.#", "a."};
+static const char *const keys[] = {"a",  "a.b", "a.b.c",  "a..c", "a.", ".a",
+                                   "ab", "a-",  "$SYS.b", "*.b",  "a.#"};
+static const char *const patterns[] = {"#",     "*",     "a",  "a.#",    "a.*", "*.b", ".#",
+                                       "a.*.c", "*.*.#", "a-", "$SYS.#", "a.",  "#.c", "a.#.#"};
 
 static void note_filter(void *found, const struct mqtt_filter *filter)
 {

@@ -2,12 +2,23 @@
 /* Building images of MQTT messages; packing and unpacking them. */
 #include "proto/mqtt/store/message.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
+#include "broker/state/peers.h"
 #include "core/image.h"
 #include "proto/mqtt/store/repeats.h"
+#include "storage/log/log.h"
 
 /* Enough for most messages, which then need no allocation. */
 #define STACK_BYTES 4096U
+
+static void choose_form(const struct node *node, struct content_props *props)
+{
+    if (peers_have_older(node, PEER_VERSION_0_12))
+        mqtt_map_for_older_nodes(props);
+    else if (node->log)
+        log_need_format(node->log, CONTENT_HIDDEN_FORMAT);
+}
 
 HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqtt_message *message,
                                       struct str key, struct mqtt_marks *marks)
@@ -25,9 +36,15 @@ HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqt
     marks->retain = message->retain;
     if (message->qos == 2 && marks->qos2_token == 0)
         marks->qos2_token = ++shard->last_token | TOKEN_BEGINS_BATCH;
-    if (memchr(message->topic.data, '.', message->topic.len))
+    if (!mqtt_key_keeps_topic(message->topic))
         marks->topic = message->topic;
     mqtt_map_to_amqp(message, marks, &values, &props);
+    if (props.hidden.len > 0)
+        choose_form(shard->broker->node, &props);
+    if (props.flags & CONTENT_HAS_EXPIRATION) { /* AMQP consumers can then tell when it expires. */
+        props.flags |= CONTENT_HAS_TIMESTAMP;
+        props.timestamp = clock_wall_s();
+    }
     content_props_write(&encoded, &props);
     BUG_ON(encoded.failed, "no room for headers of %zu bytes", props.headers.len);
     draft.properties = str_of(encoded.start, writer_len(&encoded));

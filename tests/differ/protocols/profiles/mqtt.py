@@ -10,8 +10,8 @@ import mqtt_wire as wire
 from observer import PROPERTIES, ObservedPlayer, some, weighted_program
 from program import RESTART, Known, Step
 
-TOPICS = ["a", "a/b", "a/b", "a/b/c", "b", "/a", "a/", "a//b", "a/ü", "a/b.c", "a/*"]
-FILTERS = [*TOPICS, "#", "a/#", "a/#", "+", "a/+", "+/b", "a.#", "a.*", "#/c", "a/b+", "a#"]
+TOPICS = ["a", "a/b", "a/b", "a/b/c", "b", "/a", "a/", "a//b", "a/ü", "a/b.c", "a/b+", "a/*"]
+FILTERS = [*TOPICS, "#", "a/#", "a/#", "+", "a/+", "+/b", "a.#", "a.*", "#/c", "a#"]
 KEYS = ["a", "a.b", "a.b", "a.b.c", "a.+1", "a.#", "a/b", ""]
 MESSAGE_PROPERTIES = {
     "utf8": [0, 1],
@@ -23,6 +23,19 @@ MESSAGE_PROPERTIES = {
 }
 
 KNOWN = [
+    Known(r"/props/(has_shared|qos_max): \d \| absent", "TokkiMQ has shared subscriptions and QoS 2."),
+    Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
+    Known(r"answers(/\d)?: absent \| \[?\{'kind': 14", "TokkiMQ says why it disconnects."),
+    Known(r"/topic: ('a/b/c' \| 'a/b.c'|'a/\+' \| 'a/\*')", "A topic arrives as it was published."),
+    Known(r"/present: False \| True", "A session exists without a subscription."),
+    Known(r"/arguments/x-expires: \d+ \| absent", "The expiry is stored with the session."),
+    Known(r"/arguments/x-queue-type: absent \| 'classic'", "All classic queues name their type.", level="4.2"),
+    Known(r"qos0/0/(type: 'rabbit_mqtt_qos0_queue'|arguments/x-max-length: absent)", "QoS 0 has a real queue."),
+    Known(r"list_events/answer/consumer\.", "That queue has a consumer."),
+    Known(r"/durable: True \| False", "An exclusive queue is listed as transient."),
+    Known(r"/(x-binding-key|retain-handling): .* \| absent", "Routing needs neither."),
+    Known(r"-opts: \{'no-local': False, 'qos': \d, 'retain-as-published': False", "Default options are not stored."),
+    Known(r"/props/expiry: absent \| 1", "MQTT learns the expiration of an AMQP message."),
 ]
 
 

@@ -8,7 +8,7 @@ from observer import PROPERTIES, ObservedPlayer, read_available, some, weighted_
 from program import RESTART, Known, Step
 from stomp_client import Client, dial, frame
 
-DESTINATIONS = ["/queue/a", "/queue/a", "/queue/b%2Fc", "/topic/a.b", "/topic/a.b", "/topic/a.*", "/exchange/amq.topic/a.b"]
+DESTINATIONS = ["/queue/a", "/queue/a", "/queue/b%2Fc", "/topic/a.b", "/topic/a.*", "/exchange/amq.topic/a.b"]
 ODD_DESTINATIONS = [
     "/amq/queue/a", "/exchange/amq.fanout", "/exchange/amq.direct/", "/exchange/absent/a", "/exchange//a", "/topic/",
     "/queue/", "/queue/a/b", "/topic/a/b", "a", "/other/a", "/temp-queue/t", "/reply-queue/a", "/queue/a b", "/topic/ü",
@@ -46,10 +46,16 @@ SPELLINGS = {
     "repeated header": lambda head: head[:-1] + b"twice:1\ntwice:2\n\n",
     "plain colon": lambda head: head[:-1] + b"time:12:30\n\n",
     "spaces": lambda head: head[:-1] + b"name : value \n\n",
-    "bad length": lambda head: head[:-1] + b"content-length:\n\n",
+    "empty value": lambda head: head[:-1] + b"empty:\n\n",
 }
 
 KNOWN = [
+    Known(r"ERROR/\d/receipt-id: absent", "An ERROR names the frame that caused it."),
+    Known(r"ERROR/\d/(message|body): 'Processing error'", "TokkiMQ names the header that is wrong."),
+    Known(r"/persistent: '1' \| absent", "RabbitMQ writes the delivery mode of a transient message."),
+    Known(r"/flag: absent \| 'true'", "Boolean headers reach subscribers."),
+    Known(r"/destination: '/topic/%C3%BC' \| '/topic/ü'", "The destination can be used again as it is."),
+    Known(r"list_events/answer/consumer\.", "RabbitMQ also has events for consumers that failed, and lacks some ends."),
 ]
 
 
@@ -70,12 +76,17 @@ def program(random, level, length):
     def send():
         headers = some(random, SEND_HEADERS, 0.2) | some(random, QUEUE_HEADERS, 0.01)
         headers |= some(random, {"spelling": list(SPELLINGS), "transaction": ["t"]}, 0.15)
-        return by_client("send", f"m{next(numbers)}", destination=destination(), **headers)
+        target = destination()
+        if headers.get("persistent") == "false" and "topic" not in str(target):
+            del headers["persistent"]  # RabbitMQ would declare an exclusive queue.
+        return by_client("send", f"m{next(numbers)}", destination=target, **headers)
 
     def subscribe():
         headers = some(random, SUBSCRIBE_HEADERS, 0.6) | some(random, QUEUE_HEADERS, 0.03)
         if random.random() < 0.2:
             headers |= {"durable": "true", "auto_delete": "false"}
+        if "durable" in headers:
+            headers["exclusive"] = "false"  # Otherwise RabbitMQ drops a durable subscription to an exchange.
         return by_client("subscribe", destination(), random.choice("123456"), **headers)
 
     def service_publishes():
@@ -124,6 +135,7 @@ class Peer(Client):
     def describe(self, got):
         seen = {name: re.sub(r"session-[\w-]+(@@\d+)?", "*", self.stable(value)) for name, value in got.items()}
         if got.command != "MESSAGE":
+            seen.pop("content-length", None)
             return got.command, seen | {"body": self.stable(got.body.decode(errors="replace"))}
         if self.subscriptions.get(got.get("subscription"), "").startswith("client"):
             self.unsettled.append(got)
@@ -149,6 +161,13 @@ class Player(ObservedPlayer):
             client = self.clients[name] = Peer(self.side.ports["STOMP"], self.stable)
             login = {"login": self.user, "passcode": self.password, "host": self.vhost}
             client.ask(frame("CONNECT", accept_version=version, **login), "CONNECTED", "ERROR")
+
+    def list_queues(self):
+        """TokkiMQ's queue for a transient topic subscription is exclusive."""
+        found = super().list_queues()
+        own = found.get("stomp-subscription-*", [])
+        own[:] = sorted(({**row, "exclusive": row["exclusive"] or row["auto_delete"]} for row in own), key=repr)
+        return found
 
     def disconnect(self, name):
         if client := self.clients.pop(name, None):

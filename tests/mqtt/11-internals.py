@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+# MQTT's private headers, queues and channels stay away from other clients, and from the policies and limits of users.
+from amqp10_client import session_at
+from harness import Tagged, check, eq, unique, until
+from mqtt_brokers import MqttNode, run
+from mqtt_wire import AS_PUBLISHED, NO_LOCAL, PUBREC
+
+b = MqttNode()
+
+
+def new_vhost():
+    """Returns its name, and the login of MQTT clients."""
+    b.api.put(f"/vhosts/{(name := unique())}")
+    return name, (f"{name}:guest", "guest")
+
+
+@check
+def an_answer_with_the_headers_of_the_request_arrives():
+    ch, root = b.connect().channel(), unique()
+    ch.bind(queue := ch.queue(), "amq.topic", f"{root}.ask.#")
+    device = b.client().subscribe(f"{root}/a.b", 2 | NO_LOCAL | AS_PUBLISHED)
+    device.publish(f"{root}/ask.me", "?", 2, retain=True, utf8=1, response_topic=f"{root}/a.b", user=[("state", "new")])
+    props = ch.get(queue).props
+    eq(props["headers"], {"x-reply-to-topic": f"{root}.a.b", "state": "new"})
+    forged = {"x-mqtt-publisher": Tagged("x", device.id.encode()), "x-mqtt-qos2": Tagged("l", 7), "x-mqtt-retain": True}
+    for more in {}, forged, forged:  # A repeated publish could take the fast path.
+        ch.publish("amq.topic", f"{root}.a.b", "!", props | {"headers": props["headers"] | {"state": "done"} | more})
+        answer = device.receive()
+        eq((answer.props["user"], answer.qos, answer.retain), ([("state", "done")], 1, False))
+
+
+@check
+def private_headers_outlive_a_crash():
+    topic, device = f"{unique()}/a.b", b.lasting()
+    device.subscribe(topic, 2 | AS_PUBLISHED).disconnect()
+    b.client().publish(topic, "kept", 2, retain=True, utf8=1)
+    b.crash()
+    got = b.lasting(device.id).receive()
+    eq((got.topic, got.qos, got.retain, got.props), (topic, 2, True, {"utf8": 1}))
+
+
+@check
+def devices_and_sessions_are_no_channels():
+    b.api.put("/users/fleet", {"password": "fleet", "tags": ""})
+    b.api.put("/permissions/%2F/fleet", {"configure": ".*", "write": ".*", "read": ".*"})
+    b.api.put("/user-limits/fleet/max-channels", {"value": 1})
+    clients = [b.client(login=("fleet", "fleet")), session_at(b, "fleet", "fleet")]
+    clients.append(b.connect(user="fleet", password="fleet").channel())
+    clients.append(session_at(b, "fleet", "fleet"))
+    until(lambda: [row["user"] for row in b.api.get("/channels")].count("fleet") == 1, "one channel")
+
+
+@check
+def packet_ids_meet_no_policy_and_no_limit():
+    vhost, login = new_vhost()
+    b.api.put(f"/vhost-limits/{vhost}/max-queues", {"value": 1})
+    for kind in "policies", "operator-policies":
+        policy = {"pattern": "^mqtt", "apply-to": "queues", "definition": {"max-length": 0, "message-ttl": 0}}
+        b.api.put(f"/{kind}/{vhost}/all", policy)
+    b.lasting(login=login).publish("before", qos=2)
+    ch = b.connect(vhost=vhost).channel()
+    ch.bind(queue := ch.queue(), "amq.topic", "once")
+    for is_repeated in False, True:
+        device = b.lasting("device", login=login)
+        device.write(device.publish_packet("once", "m", 2, dup=is_repeated))
+        eq(device.wait(PUBREC).reason, 0)
+        device.disconnect()
+    eq(ch.drain(queue), ["m"])
+    ch.send("queue.declare", queue="mqtt-subscription-pretenderqos2")
+    assert "queue limit" in ch.wait("channel.close").reply_text
+
+
+@check
+def the_buffer_of_a_clean_session_meets_no_policy():
+    vhost, login = new_vhost()
+    early = b.client(login=login).subscribe("t", 0)
+    definition = {"max-length": 0, "overflow": "reject-publish"}
+    b.api.put(f"/policies/{vhost}/all", {"pattern": ".*", "definition": definition})
+    late = b.client(login=login).subscribe("t", 0)
+    eq(late.publish("t", "m"), 0)
+    early.gets("m")
+    late.gets("m")
+
+
+run(b)
