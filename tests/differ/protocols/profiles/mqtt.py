@@ -10,8 +10,10 @@ import mqtt_wire as wire
 from observer import PROPERTIES, ObservedPlayer, some, weighted_program
 from program import RESTART, Known, Step
 
-TOPICS = ["a", "a/b", "a/b", "a/b/c", "b", "/a", "a/", "a//b", "a/ü", "a/b.c", "a/b+", "a/*"]
-FILTERS = [*TOPICS, "#", "a/#", "a/#", "+", "a/+", "+/b", "a.#", "a.*", "#/c", "a#"]
+PLAIN_TOPICS = ["a", "a/b", "a/b", "b", "/a", "a/", "a//b", "a/ü", "$a/b"]
+TOPICS = [*PLAIN_TOPICS, "a/b/c", "a/b.c", "a/b+", "a/*"]
+# No two filters have the same routing key: TokkiMQ takes those for one subscription.
+FILTERS = [*PLAIN_TOPICS, "a/b/c", "a/b+", "#", "a/#", "a/#", "+", "a/+", "+/b", "a.b.#", "a.*.c", "#/c", "a#"]
 KEYS = ["a", "a.b", "a.b", "a.b.c", "a.+1", "a.#", "a/b", ""]
 MESSAGE_PROPERTIES = {
     "utf8": [0, 1],
@@ -23,6 +25,8 @@ MESSAGE_PROPERTIES = {
 }
 
 KNOWN = [
+    Known(r"list_events/answer/binding\.", "RabbitMQ binds again for a repeated SUBSCRIBE."),
+    Known(r"^subscribe/.*/props/ids: absent", "A retained message has the subscription's identifier."),
     Known(r"/props/(has_shared|qos_max): \d \| absent", "TokkiMQ has shared subscriptions and QoS 2."),
     Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
     Known(r"answers(/\d)?: absent \| \[?\{'kind': 14", "TokkiMQ says why it disconnects."),
@@ -45,10 +49,10 @@ def program(random, level, length):
     retains = random.random() < 0.25
 
     def message():
-        # RabbitMQ finds retained messages only by their exact topics.
-        retain = retains and random.random() < 0.4
+        topic = random.choice(TOPICS)
+        retain = retains and topic in PLAIN_TOPICS and random.random() < 0.4
         payload = "" if random.random() < 0.1 else f"m{next(numbers)}"
-        return random.choice(TOPICS), payload, random.randrange(2), retain, some(random, MESSAGE_PROPERTIES, 0.25)
+        return topic, payload, random.randrange(2), retain, some(random, MESSAGE_PROPERTIES, 0.25)
 
     def connect(name):
         online.add(name)
@@ -64,7 +68,8 @@ def program(random, level, length):
         return steps
 
     def topic_filter():
-        return random.choice(TOPICS[:-1] if retains else FILTERS)
+        """RabbitMQ finds retained messages only by their exact topics."""
+        return random.choice(PLAIN_TOPICS if retains else FILTERS)
 
     def subscribe():
         flags = random.choice([0, 0, wire.NO_LOCAL, wire.AS_PUBLISHED, wire.RETAINED_NEVER])
@@ -83,8 +88,9 @@ def program(random, level, length):
         (2, lambda: by_client("unsubscribe", topic_filter())),
         (3, lambda: by_client(random.choice(["disconnect", "vanish"]))),
         (1, lambda: connect(random.choice(list(versions)))),
-        (0.3, lambda: [Step("permit", **{random.choice(["configure", "write", "read"]): "^$"})]),
     ]
+    if random.random() < 0.1:  # Only at the start, because RabbitMQ's connections cache permissions.
+        yield Step("permit", **{random.choice(["configure", "write", "read"]): "^$"})
     for step in weighted_program(random, length, makers):
         if step is RESTART:
             online.clear()

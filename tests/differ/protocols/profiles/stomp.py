@@ -75,7 +75,7 @@ def program(random, level, length):
 
     def send():
         headers = some(random, SEND_HEADERS, 0.2) | some(random, QUEUE_HEADERS, 0.01)
-        headers |= some(random, {"spelling": list(SPELLINGS), "transaction": ["t"]}, 0.15)
+        headers |= some(random, {"spelling": list(SPELLINGS), "transaction": ["t"]}, 0.3)
         target = destination()
         if headers.get("persistent") == "false" and "topic" not in str(target):
             del headers["persistent"]  # RabbitMQ would declare an exclusive queue.
@@ -119,14 +119,23 @@ class Peer(Client):
     def __init__(self, port, stable):
         super().__init__(dial(port))
         self.stable, self.is_closed, self.subscriptions, self.unsettled = stable, False, {}, []
+        self.has_transaction = False
+
+    def within_transaction(self, headers):
+        """Drops the header `transaction` if none is open. RabbitMQ would refuse the frame, but declare its queue."""
+        if not self.has_transaction:
+            headers.pop("transaction", None)
+        return "transaction" in headers
 
     def ask(self, data, *answers):
-        """Sends the bytes, and reads up to one of the answers, which stays in `frames`."""
+        """Sends the bytes, and reads up to one of the answers, which stays in `frames`.
+        A refusal is read to the end."""
         try:
             self.sock.sendall(data)
             while True:
                 self.frames.append(self.read())
-                if self.frames[-1].command in answers:
+                is_refusal = self.frames[-1].command == "ERROR" and self.frames[-1]["message"].islower()
+                if self.frames[-1].command in answers and not is_refusal:
                     return self.frames[-1].command
         except (ConnectionError, EOFError):
             self.is_closed = True
@@ -148,7 +157,8 @@ class Peer(Client):
         while b"\0" in self.input:
             self.frames.append(self.read())
         arrived, self.frames = self.frames, []
-        return [self.describe(got) for got in arrived]
+        # RabbitMQ also sends the receipt of a frame that it refuses.
+        return [self.describe(got) for got in arrived if got.command != "RECEIPT" or not self.is_closed]
 
     def leave(self):
         with contextlib.closing(self.sock):
@@ -175,15 +185,17 @@ class Player(ObservedPlayer):
 
     def command(self, name, command, **headers):
         client = self.clients.get(name)
+        if client and "transaction" in headers:
+            client.has_transaction = command == "BEGIN"
         return client and client.ask(frame(command, receipt="r", **headers), "RECEIPT", "ERROR")
 
     def send(self, name, body, spelling=None, **headers):
         """In a transaction the receipt would come only at COMMIT."""
         if client := self.clients.get(name):
-            head = frame("SEND", receipt=None if "transaction" in headers else "r", **headers)[:-1]
+            head = frame("SEND", receipt=None if client.within_transaction(headers) else "r", **headers)[:-1]
             data = SPELLINGS.get(spelling, bytes)(head) + body.encode() + b"\0"
             if "transaction" in headers:
-                client.sock.sendall(data)
+                client.ask(data + frame("BEGIN", transaction="probe", receipt="r"), "RECEIPT")
             else:
                 client.ask(data, "RECEIPT", "ERROR")
 
@@ -205,4 +217,6 @@ class Player(ObservedPlayer):
         if client and client.unsettled:
             client.unsettled.sort(key=lambda got: got["subscription"])
             got = client.unsettled.pop(0)
-            client.sock.sendall(frame(command, id=got.get("ack"), message_id=got["message-id"], **headers))
+            client.within_transaction(headers)
+            data = frame(command, id=got.get("ack"), message_id=got["message-id"], receipt="r", **headers)
+            client.ask(data, "RECEIPT", "ERROR")
