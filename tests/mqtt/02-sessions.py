@@ -208,7 +208,7 @@ def a_session_that_has_lost_a_queue_is_not_present():
 @ours
 def a_session_without_subscriptions_is_present():
     (c := b.lasting()).disconnect()
-    assert b.lasting(c.id).connack.present
+    assert b.lasting(c.id).connack.present and b.lasting(c.id, 3).connack.present
 
 
 run(b)

@@ -37,7 +37,7 @@ void mqtt_write_connack(struct writer *w, enum mqtt_version version, bool has_se
                         enum mqtt_reason reason, struct str properties)
 {
     mqtt_write_header(w, MQTT_CONNACK, 0, 2 + properties_bytes(version, properties));
-    writer_u8(w, has_session && version != MQTT_3_1);
+    writer_u8(w, has_session);
     writer_u8(w, version == MQTT_5 ? (uint8_t)reason : return_code(reason));
     write_properties(w, version, properties);
 }

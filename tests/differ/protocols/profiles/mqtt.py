@@ -25,6 +25,7 @@ MESSAGE_PROPERTIES = {
 }
 
 KNOWN = [
+    Known(r"^subscribe/c\d socket: .* \| absent", "A SUBSCRIBE beyond max-queues keeps the connection.", ends=True),
     Known(r"list_events/answer/binding\.", "RabbitMQ binds again for a repeated SUBSCRIBE."),
     Known(r"^subscribe/.*/props/ids: absent", "A retained message has the subscription's identifier."),
     Known(r"/props/(has_shared|qos_max): \d \| absent", "TokkiMQ has shared subscriptions and QoS 2."),

@@ -50,6 +50,7 @@ SPELLINGS = {
 }
 
 KNOWN = [
+    Known(r" end: \['silent'\] \| absent", "RabbitMQ crashes when a queue goes away under a SEND.", ends=True),
     Known(r"ERROR/\d/receipt-id: absent", "An ERROR names the frame that caused it."),
     Known(r"ERROR/\d/(message|body): 'Processing error'", "TokkiMQ names the header that is wrong."),
     Known(r"/persistent: '1' \| absent", "RabbitMQ writes the delivery mode of a transient message."),
@@ -157,6 +158,8 @@ class Peer(Client):
         while b"\0" in self.input:
             self.frames.append(self.read())
         arrived, self.frames = self.frames, []
+        if self.is_closed and all(got.command != "ERROR" for got in arrived):
+            return [("end", "silent")]
         # RabbitMQ also sends the receipt of a frame that it refuses.
         return [self.describe(got) for got in arrived if got.command != "RECEIPT" or not self.is_closed]
 
