@@ -137,6 +137,16 @@ plugin_set plugins_that_work(plugin_set set)
     return set;
 }
 
+bool plugin_is_lacking(struct str name)
+{
+    /* RabbitMQ 4 has made plugins of these parts of federation and of the metrics. */
+    const struct str parts = STR("rabbitmq_exchange_federation rabbitmq_queue_federation "
+                                 "rabbitmq_federation_common rabbitmq_federation_prometheus "
+                                 "rabbitmq_shovel_prometheus");
+
+    return name.len > 0 && !plugins_that_work(plugin_of(name)) && !str_has_word(parts, name);
+}
+
 /* ---- the file ---- */
 
 static const char *named_file(void)
@@ -168,7 +178,9 @@ int plugins_read(const char *path, plugin_set *out, struct config_error *error)
     return plugins_read_source(plugins_source(path), out, error);
 }
 
-int plugins_read_source(const char *path, plugin_set *out, struct config_error *error)
+/* `lacking` may be NULL. */
+static int read_file(const char *path, plugin_set *out, struct lines *lacking,
+                     struct config_error *error)
 {
     struct arena arena = {0};
     struct term_error term_error;
@@ -186,11 +198,23 @@ int plugins_read_source(const char *path, plugin_set *out, struct config_error *
         rc = config_refuse(error, path, term_error.line, term_error.reason);
     else if (rc == 0 && list->kind != TERM_LIST)
         rc = config_refuse(error, path, list->line, "the file is not a list of plugins");
-    if (rc == 0)
-        for (const struct term *each = list->first; each; each = each->next)
-            *out |= plugin_of(each->text);
+    for (const struct term *each = rc == 0 ? list->first : NULL; each; each = each->next) {
+        *out |= plugin_of(each->text);
+        if (lacking && plugin_is_lacking(each->text))
+            lines_add(lacking, "%.*s", STR_ARG(each->text));
+    }
     arena_fini(&arena);
     return rc;
+}
+
+int plugins_read_source(const char *path, plugin_set *out, struct config_error *error)
+{
+    return read_file(path, out, NULL, error);
+}
+
+int plugins_name_lacking(const char *path, struct lines *names, struct config_error *error)
+{
+    return read_file(plugins_source(path), &(plugin_set){0}, names, error);
 }
 
 int plugins_write(const char *path, plugin_set set)

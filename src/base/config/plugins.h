@@ -4,6 +4,7 @@
 #define TOKKI_BASE_CONFIG_PLUGINS_H
 
 #include "base/config/config_items.h"
+#include "base/lines.h"
 
 struct plugin {
     const char *name;
@@ -28,6 +29,8 @@ plugin_set plugins_with_dependents(plugin_set set);
 plugin_set plugins_that_switch(void);
 /* Those whose feature is there. */
 plugin_set plugins_that_work(plugin_set set);
+/* Is the plugin unknown, or is its feature missing? */
+bool plugin_is_lacking(struct str name);
 
 /* The file that changes of a node's plugins go to. It is $RABBITMQ_ENABLED_PLUGINS_FILE, or
  * /etc/rabbitmq/enabled_plugins if that is there or can be made and the data directory is not a
@@ -41,6 +44,9 @@ MUST_CHECK int plugins_read(const char *path, plugin_set *out, struct config_err
 /* A list of names as an Erlang term: "[rabbitmq_management,rabbitmq_mqtt]." No file: those that everybody wants, management and Prometheus. Unknown names are passed over.
  * -errno or ERR_USAGE: `error` says why. */
 MUST_CHECK int plugins_read_source(const char *path, plugin_set *out, struct config_error *error);
+/* Adds a line for each lacking plugin that plugins_read would find. The errors are the same. */
+MUST_CHECK int plugins_name_lacking(const char *path, struct lines *names,
+                                    struct config_error *error);
 /* Replace the file. -errno. */
 MUST_CHECK int plugins_write(const char *path, plugin_set set);
 

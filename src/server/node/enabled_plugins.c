@@ -22,17 +22,23 @@ struct str enabled_plugins_find(struct arena *arena, const struct settings *sett
     return path;
 }
 
+static struct str take_name(const char **names)
+{
+    struct str name = str_of(*names, strcspn(*names, ", "));
+
+    *names += name.len + (name.data[name.len] != '\0');
+    return name;
+}
+
 static plugin_set read_names(const char *names)
 {
     plugin_set set = 0;
 
     if (strcmp(names, "ALL") == 0)
         return (1ULL << plugin_count) - 1;
-    for (size_t len; *names; names += len + (names[len] != '\0')) {
-        struct str name;
-        len = strcspn(names, ", ");
-        name = str_of(names, len);
-        if (len > 0 && !plugin_of(name))
+    while (*names) {
+        struct str name = take_name(&names);
+        if (name.len > 0 && !plugin_of(name))
             log_warn("unknown plugin is ignored; see 'rabbitmq-plugins list' for the names",
                      "name='%.*s' in=$RABBITMQ_ENABLED_PLUGINS", STR_ARG(name));
         set |= plugin_of(name);
@@ -56,19 +62,37 @@ void enabled_plugins_report(const char *path)
     struct config_error error;
     struct arena arena = {0};
     struct str names = STR("");
-    plugin_set set;
+    struct lines lacking = {0};
 
-    if (plugins_read(path, &set, &error) != 0)
+    if (plugins_name_lacking(path, &lacking, &error) != 0)
         log_error("cannot read the enabled_plugins file; correct the file or its permissions",
                   "at=%s:%u reason=\"%s\"", error.file, error.line, error.reason);
-    for (size_t i = 0; i < plugin_count; i++)
-        if ((set & (1ULL << i)) && plugins[i].feature)
-            names = arena_print(&arena, "%.*s%s%s", STR_ARG(names), names.len ? "," : "",
-                                plugins[i].name);
+    for (struct str rest = lines_end(&lacking); rest.len > 0;) {
+        struct str name = lines_take(&rest);
+        names =
+            arena_print(&arena, "%.*s%s%.*s", STR_ARG(names), names.len ? "," : "", STR_ARG(name));
+    }
+    lines_fini(&lacking);
     if (names.len > 0)
         log_warn("enabled plugins that this version does not have are ignored; disable them if you "
                  "can do without them",
                  "names=%.*s", STR_ARG(names));
+    arena_fini(&arena);
+}
+
+void enabled_plugins_name_lacking(const struct settings *settings, struct lines *names)
+{
+    const char *given = getenv("RABBITMQ_ENABLED_PLUGINS");
+    struct config_error error;
+    struct arena arena = {0};
+
+    if (!given) /* enabled_plugins_foresee reports a file that cannot be read. */
+        (void)!plugins_name_lacking(enabled_plugins_find(&arena, settings).data, names, &error);
+    while (given && *given && strcmp(given, "ALL") != 0) {
+        struct str name = take_name(&given);
+        if (plugin_is_lacking(name))
+            lines_add(names, "%.*s", STR_ARG(name));
+    }
     arena_fini(&arena);
 }
 

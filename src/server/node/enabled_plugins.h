@@ -13,6 +13,8 @@ struct str enabled_plugins_find(struct arena *arena, const struct settings *sett
 void enabled_plugins_take_variable(const char *path);
 /* Log those that do nothing yet: whoever enables a plugin expects something. */
 void enabled_plugins_report(const char *path);
+/* Adds the name of each plugin that a start would find enabled, and that this version lacks. */
+void enabled_plugins_name_lacking(const struct settings *settings, struct lines *names);
 /* Fill `out` with the enabled plugins and all that they need. -errno or ERR_USAGE: `errors` says why. */
 MUST_CHECK int enabled_plugins_read(const char *path, plugin_set *out, struct lines *errors);
 /* The same for the plugins that a start would find enabled. No file is written. */

@@ -12,6 +12,7 @@
 #include "server/config/environment.h"
 #include "server/config/start_check.h"
 #include "server/node/definitions_file.h"
+#include "server/node/enabled_plugins.h"
 #include "server/process/detach.h"
 #include "server/process/program.h"
 #include "server/process/resource_check.h"
@@ -88,6 +89,7 @@ static int check(struct configuration *configuration, struct lines *complaints)
         escape_print_line(
             stdout, "Warning: %s; other nodes and remote tools cannot reach this node", error);
     settings_name_missing(&configuration->settings, &missing);
+    enabled_plugins_name_lacking(&configuration->settings, &missing);
     if (missing.count > 0) {
         puts("Ignored, because this version does not support it:");
         escape_print_lines(stdout, lines_end(&missing));
