@@ -342,15 +342,37 @@ static bool take_request(struct stream_queue *stream, const struct message *mess
 
 /* ---- messages ---- */
 
-static struct str filter_value_of(const struct message *message)
+/* No protocol delivers the filter value that a publisher of the stream protocol gave. So a message that was copied from another
+ * stream may have had any value, and no filter may skip its chunk. */
+static COLD void match_every_filter(struct stream_queue *stream)
+{
+    struct open_chunk *open = stream->open;
+
+    if (open->header.filter_bytes == 0)
+        open->header.filter_bytes = (uint8_t)stream->queue.settings.effective.stream.filter_bytes;
+    memset(open->filter, 0xFF, open->header.filter_bytes);
+}
+
+static void count_message(struct stream_queue *stream, size_t bytes, const struct message *message)
 {
     struct content_props props;
-    struct str value;
+    struct table_value field;
+    struct table_iter iter;
+    struct str value = {0};
+    struct str name;
+    bool is_copy = false;
 
-    if (content_props_parse(message_properties(message), &props) == 0 &&
-        table_find_longstr(props.headers, STR("x-stream-filter-value"), &value))
-        return value;
-    return (struct str){0};
+    if (content_props_parse(message_properties(message), &props) != 0)
+        props.headers = STR("");
+    table_iter_init(&iter, props.headers);
+    while (!value.data && table_next(&iter, &name, &field)) {
+        if (field.tag == 'S' && str_equals(name, STR("x-stream-filter-value")))
+            value = field.bytes;
+        is_copy |= str_equals(name, STR("x-stream-offset"));
+    }
+    count_entry(stream, bytes, 1, value);
+    if (UNLIKELY(is_copy && !value.data))
+        match_every_filter(stream);
 }
 
 static void add_message(struct stream_queue *stream, const struct message *message)
@@ -362,7 +384,7 @@ static void add_message(struct stream_queue *stream, const struct message *messa
     amqp10_write_sections(&w, message, AMQP10_TO_STORE);
     BUG_ON(w.failed, "sections outgrew %zu bytes", most);
     store_u32(entry, (uint32_t)writer_len(&w));
-    count_entry(stream, 4 + writer_len(&w), 1, filter_value_of(message));
+    count_message(stream, 4 + writer_len(&w), message);
 }
 
 /* The memory alarm stops publishers long before. But one message that is routed to many streams is copied for each of them
