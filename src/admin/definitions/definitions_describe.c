@@ -80,6 +80,22 @@ static int compare_bindings(const void *left, const void *right)
 
 typedef json_t *describe_setting(const struct setting *setting);
 
+/* The shovels of import-from and export-to, and their offsets, are no part of the system. RabbitMQ would refuse them. */
+static bool is_of_migration(const struct setting_set *settings, const struct setting *parameter)
+{
+    const struct setting *shovel = NULL;
+    struct str definition;
+
+    if (str_has_word(STR(COMPONENT_SHOVEL " " COMPONENT_SHOVEL_OFFSET), parameter->name))
+        shovel =
+            settings_find(settings, SETTING_PARAMETER, STR(COMPONENT_SHOVEL), parameter->second);
+    if (!shovel)
+        return false;
+    definition = definition_bytes(shovel->value, "value");
+    return definition_text(definition, "migration", STR("")).len > 0 ||
+           definition_says(definition, "internal_owner", "import-from");
+}
+
 /* `vhost` NULL: of the node, or the reader knows it. */
 static void add_settings(json_t *rows, const struct setting_set *settings, enum setting_kind kind,
                          const struct str *vhost, describe_setting *describe)
@@ -87,7 +103,10 @@ static void add_settings(json_t *rows, const struct setting_set *settings, enum 
     struct sorted sorted = sort(&settings->kinds[kind].entries, compare_settings);
 
     for (size_t i = 0; i < sorted.count; i++) {
-        json_t *row = describe((const struct setting *)sorted.all[i]);
+        const struct setting *setting = (const struct setting *)sorted.all[i];
+        json_t *row = kind == SETTING_PARAMETER && is_of_migration(settings, setting)
+                          ? NULL
+                          : describe(setting);
         if (!row)
             continue;
         if (vhost)
