@@ -2,7 +2,7 @@
 /* The commands for shovels, federation and the move from another broker. */
 #include "tools/ctl/client/ask.h"
 #include "tools/ctl/format/rows.h"
-#include "tools/ctl/move/import_from.h"
+#include "tools/ctl/move/move_command.h"
 
 #include <stdlib.h>
 
@@ -45,6 +45,12 @@ static int delete_shovel(struct invocation *invocation, const struct command *co
     json_decref(answer);
     return code;
 }
+
+#define MOVE_USAGE                                                                                 \
+    "<amqp URI> --management <URL> [-p <vhost>] [--dry-run] [--follow] [--no-messages] "           \
+    "[--no-definitions] [--with-links] [--retained <file>] | --stop"
+#define MOVE_OPTIONS                                                                               \
+    "management= dry-run follow stop no-messages no-definitions with-links retained="
 
 static const struct command commands[] = {
     {.name = "shovel_status",
@@ -98,14 +104,20 @@ static const struct command commands[] = {
      .method = "DELETE",
      .path = "/api/federation-links/id/$1/restart",
      .help = "restart a federation link"},
-    {.name = "import-from",
-     .usage = "<amqp URI> --management <URL> [-p <vhost>] [--follow] [--no-messages] "
-              "[--no-definitions] [--with-links] | --stop",
-     .options = "management= follow stop no-messages no-definitions with-links",
+    {.name = MOVE_IMPORT,
+     .usage = MOVE_USAGE,
+     .options = MOVE_OPTIONS,
      .most = 1,
      .has_secrets = true,
-     .run = import_from,
+     .run = move_command,
      .help = "migrate the definitions and messages of a running RabbitMQ"},
+    {.name = MOVE_EXPORT,
+     .usage = MOVE_USAGE,
+     .options = MOVE_OPTIONS,
+     .most = 1,
+     .has_secrets = true,
+     .run = move_command,
+     .help = "migrate the definitions and messages to a running RabbitMQ"},
 };
 
 const struct command_table link_commands = {"Shovels and federation", commands,

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A shovel sees only ready messages, so the source's own statistics have the last word on what is left. */
+#include "tools/ctl/move/account.h"
+
+#include "base/clock.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "tools/ctl/move/survey.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+/* By default, the counts in a listing are at most this old. */
+#define RABBITMQ_STATISTICS_MS 6000U
+#define TOKKIMQ_STATISTICS_MS 1000U
+#define POLL_US 500000U
+
+static json_t *index_of(const struct account *account)
+{
+    json_t *index = json_object();
+
+    for (size_t i = 0; i < account->count; i++)
+        objects_put(index, account->queues[i].queue);
+    return index;
+}
+
+void account_add_survey(struct account *account, const struct move *move)
+{
+    json_t *known = index_of(account);
+    size_t most = account->count + json_array_size(move->survey.queues) + 1;
+
+    account->queues = mem_resize(account->queues, most * sizeof *account->queues);
+    FOR_EACH_OBJECT (queue, move->survey.queues) {
+        const char *why = survey_why_it_stays(move, queue);
+        if (!objects_find(known, queue, "name"))
+            account->queues[account->count++] = (struct queue_account){
+                .queue = json_incref(queue),
+                .outcome = why ? OUTCOME_STAYS : OUTCOME_OPEN,
+                .left = object_number(queue, "messages"),
+                .why = why,
+            };
+    }
+    json_decref(known);
+}
+
+void account_fini(struct account *account)
+{
+    for (size_t i = 0; i < account->count; i++)
+        json_decref(account->queues[i].queue);
+    mem_free(account->queues);
+}
+
+/* ---- verification ---- */
+
+/* Takes what is left of the queues that are done from a listing. False: all are empty. */
+static bool count_what_is_left(struct account *account, const json_t *queues)
+{
+    json_t *listed = objects_index(queues);
+    bool has_any = false;
+
+    for (size_t i = 0; i < account->count; i++) {
+        struct queue_account *each = &account->queues[i];
+        const json_t *row = objects_find(listed, each->queue, "name");
+        if (each->outcome != OUTCOME_DONE)
+            continue;
+        each->left = object_number(row, "messages");
+        each->why = NULL;
+        if (object_number(row, "messages_unacknowledged") > 0)
+            each->why = "clients of the old broker hold them unacknowledged";
+        else if (each->left > 0)
+            each->why = "the old broker still counts them, so a client may still publish there";
+        has_any |= each->left > 0;
+    }
+    json_decref(listed);
+    return has_any;
+}
+
+static bool has_new_queue(const struct account *account, const struct move *move,
+                          const json_t *queues)
+{
+    json_t *known = index_of(account);
+    bool has_any = false;
+
+    FOR_EACH_OBJECT (queue, queues)
+        has_any |= !objects_find(known, queue, "name") && !survey_why_it_stays(move, queue);
+    json_decref(known);
+    return has_any;
+}
+
+int account_verify(struct account *account, struct move *move, bool *has_more)
+{
+    bool is_ours = side_is_tokkimq(&move->source);
+    uint64_t until_ms =
+        clock_mono_ms() + (is_ours ? 2 * TOKKIMQ_STATISTICS_MS : 3 * RABBITMQ_STATISTICS_MS);
+    json_t *queues;
+
+    if (!is_ours) /* An old count of 0 proves nothing. */
+        sleep(RABBITMQ_STATISTICS_MS / 1000);
+    while ((queues = survey_queues(move, &move->source)) && count_what_is_left(account, queues) &&
+           clock_mono_ms() < until_ms) {
+        json_decref(queues);
+        usleep(POLL_US);
+    }
+    if (!queues)
+        return side_complain(&move->source, "verify that the queues are empty at");
+    *has_more = has_new_queue(account, move, queues);
+    for (size_t i = 0; i < account->count; i++) {
+        if (account->queues[i].outcome == OUTCOME_DONE && account->queues[i].left > 0) {
+            account->queues[i].outcome = OUTCOME_OPEN;
+            *has_more = true;
+        }
+    }
+    json_decref(queues);
+    return EXIT_SUCCESS;
+}
+
+/* ---- output ---- */
+
+static bool is_unfinished(const struct queue_account *each)
+{
+    return each->outcome == OUTCOME_OPEN || each->outcome == OUTCOME_FAILED;
+}
+
+void account_print_totals(const struct account *account, const struct move *move)
+{
+    long long moved = 0;
+    long long left = 0;
+    size_t planned = 0;
+    size_t done = 0;
+
+    for (size_t i = 0; i < account->count; i++) {
+        const struct queue_account *each = &account->queues[i];
+        if (each->outcome == OUTCOME_STAYS)
+            continue;
+        planned++;
+        done += !is_unfinished(each);
+        moved += each->moved;
+        left += each->left;
+    }
+    if (move->options.follows)
+        printf("%zu of %zu queues are followed until: %s --stop\n", done, planned,
+               move->options.command);
+    else
+        printf("%zu of %zu queues done, %lld messages moved, %lld left\n", done, planned, moved,
+               left);
+}
+
+static void print_queue(const struct queue_account *each, const struct move *move)
+{
+    bool is_stream = object_says(each->queue, "type", "stream");
+    const char *why = each->why;
+    char followed[64];
+
+    snprintf(followed, sizeof followed, "it is followed until: %s --stop", move->options.command);
+    if (each->outcome == OUTCOME_FOLLOWED)
+        why = followed;
+    else if (each->outcome == OUTCOME_OPEN && !why)
+        why = "the command has ended before this queue was done";
+    escape_print_line(is_unfinished(each) ? stderr : stdout,
+                      "%s '%s' in vhost '%s'%s: %lld messages %s, %lld left%s%s",
+                      is_stream ? "Stream" : "Queue", json_string_in(each->queue, "name"),
+                      json_string_in(each->queue, "vhost"),
+                      each->outcome == OUTCOME_FAILED ? " has failed" : "", each->moved,
+                      is_stream ? "copied" : "moved", each->left, why ? "; " : "", why ? why : "");
+    if (each->converted > 0)
+        printf("  At least %lld of them were converted between AMQP 1.0 and AMQP 0-9-1\n", each->converted);
+}
+
+bool account_close(const struct account *account, const struct move *move)
+{
+    bool is_whole = true;
+
+    for (size_t i = 0; i < account->count; i++) {
+        if (!move->options.follows || is_unfinished(&account->queues[i]))
+            print_queue(&account->queues[i], move);
+        is_whole &= !is_unfinished(&account->queues[i]);
+    }
+    account_print_totals(account, move);
+    return is_whole;
+}

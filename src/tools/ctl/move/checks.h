@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The checks before a move. They read the survey after topology_prepare, write to the report, and change no broker. */
+#ifndef TOKKI_TOOLS_CTL_MOVE_CHECKS_H
+#define TOKKI_TOOLS_CTL_MOVE_CHECKS_H
+
+#include "tools/ctl/move/move.h"
+
+/* What the queues hold whose messages will move. */
+struct move_totals {
+    long long queues;
+    long long messages;
+    long long bytes;
+    long long disk_bytes; /* an estimate for a node that has all these queues */
+};
+
+/* checks_messages.c: what will move, change, and stay behind */
+struct move_totals move_check_messages(struct move *move);
+/* checks_clients.c: who is connected, and who cannot be served while applications move */
+void move_check_clients(struct move *move);
+/* checks_limits.c: the compatibility level, permissions, limits and the disk */
+void move_check_limits(struct move *move, const struct move_totals *totals);
+/* checks_differences.c: the rows of docs/differences.md that concern the features in use */
+void move_check_differences(struct move *move);
+/* checks_steps.c: the steps of docs/move-in.md that this system needs */
+void move_list_steps(struct move *move);
+
+#endif

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reports the clients of the source, and those that forwarding cannot serve while they are on different brokers. */
+#include "tools/ctl/move/checks.h"
+
+#include "tools/ctl/move/survey.h"
+
+/* The first row whose text is part of a connection's protocol counts. */
+static const struct {
+    const char *protocol;
+    const char *listener;
+    const char *plugin;
+} protocols[] = {
+    {"Web MQTT", "web-mqtt", "rabbitmq_web_mqtt"},
+    {"Web STOMP", "web-stomp", "rabbitmq_web_stomp"},
+    {"MQTT", "mqtt", "rabbitmq_mqtt"},
+    {"STOMP", "stomp", "rabbitmq_stomp"},
+    {"stream", "stream", "rabbitmq_stream"},
+};
+
+static void check_listener(struct move *move, const json_t *connection)
+{
+    const struct side *target = &move->target;
+
+    if (object_flag(connection, "ssl") && !side_speaks(target, "/ssl") &&
+        !side_speaks(target, "https/"))
+        report_warn(&move->report, PART_LACKING, NULL,
+                    "Clients use TLS, but the new broker has no listener for it");
+    if (survey_is_amqp10(connection) && !side_is_tokkimq(target) && !side_is_at_least(target, 4, 0))
+        report_warn(&move->report, PART_LACKING, connection,
+                    "RabbitMQ 3 serves AMQP 1.0 only with rabbitmq_amqp1_0, and lacks addresses "
+                    "such as /queues/NAME");
+    for (size_t i = 0; i < ARRAY_LEN(protocols); i++) {
+        if (!strstr(json_string_in(connection, "protocol"), protocols[i].protocol))
+            continue;
+        if (!side_speaks(target, protocols[i].listener))
+            report_warn(&move->report, PART_LACKING, NULL,
+                        "Clients use %s, so enable %s at the new broker", protocols[i].protocol,
+                        protocols[i].plugin);
+        return;
+    }
+}
+
+static void check_connection(struct move *move, const json_t *connection)
+{
+    const json_t *properties = json_object_get(connection, "client_properties");
+    const char *protocol = json_string_in(connection, "protocol");
+    const char *product = json_string_in(properties, "product");
+    const char *version = json_string_in(properties, "version");
+    const char *platform = json_string_in(properties, "platform");
+
+    report_note(&move->report, PART_CLIENTS, connection, "%s, %s%s%s%s%s",
+                protocol[0] ? protocol : "An unknown protocol",
+                product[0] ? product : "a library without a name", version[0] ? " " : "", version,
+                platform[0] ? " on " : "", platform);
+    if (move->target.nodes)
+        check_listener(move, connection);
+    if (survey_is_amqp10(connection))
+        report_warn(&move->report, PART_CLIENTS, connection,
+                    "A client of AMQP 1.0 cannot send to a temporary queue of the other broker, so "
+                    "move a caller together with its server. Messages that are forwarded to a "
+                    "subscriber keep only the fields that AMQP 0-9-1 has");
+}
+
+static bool is_temporary(const json_t *queue)
+{
+    return object_flag(queue, "exclusive") || object_flag(queue, "auto_delete");
+}
+
+static bool is_forwarded(const json_t *binding, const json_t *exchange)
+{
+    if (exchange)
+        return str_has_word(STR("direct fanout topic headers"),
+                            json_text(json_object_get(exchange, "type")));
+    return str_has_word(STR("amq.direct amq.fanout amq.topic amq.headers amq.match"),
+                        json_text(json_object_get(binding, "source")));
+}
+
+static void check_subscribers(struct move *move, const json_t *queues)
+{
+    json_t *exchanges = objects_index(move_defined(move, "exchanges"));
+    json_t *bound = json_object();
+
+    FOR_EACH_OBJECT (binding, move->survey.bindings) {
+        json_t *queue = objects_find(queues, binding, "destination");
+        if (!object_says(binding, "destination_type", "queue") || !is_temporary(queue) ||
+            object_says(binding, "source", ""))
+            continue;
+        objects_put(bound, queue);
+        if (!is_forwarded(binding, objects_find(exchanges, binding, "source")))
+            report_warn(&move->report, PART_CLIENTS, queue,
+                        "The subscribers of exchange '%s' get only what is published at their own "
+                        "broker. Move them together with its publishers",
+                        json_string_in(binding, "source"));
+    }
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        if (is_temporary(queue) && !objects_find(bound, queue, "name") &&
+            !str_starts_with(json_text(json_object_get(queue, "name")), STR("amq.")))
+            report_warn(
+                &move->report, PART_CLIENTS, queue,
+                "A client of RabbitMQ reaches a temporary queue of TokkiMQ by name only if that is "
+                "the reply_to of a request. Move other senders %s the owners of these queues",
+                move->options.is_export ? "after" : "before");
+    json_decref(exchanges);
+    json_decref(bound);
+}
+
+static void check_consumers(struct move *move, const json_t *queues)
+{
+    bool is_last_step =
+        move->options.with_messages && !move->options.follows && !move->options.is_dry_run;
+    json_t *seen = json_object();
+
+    FOR_EACH_OBJECT (consumer, move->survey.consumers) {
+        json_t *queue = objects_find(queues, json_object_get(consumer, "queue"), "name");
+        if (!queue || objects_find(seen, queue, "name") || survey_why_it_stays(move, queue) ||
+            object_says(queue, "type", "stream"))
+            continue;
+        objects_put(seen, queue);
+        if (object_flag(consumer, "exclusive") ||
+            json_is_true(object_argument(queue, "x-single-active-consumer")))
+            report_warn(&move->report, PART_CLIENTS, queue,
+                        "Messages cannot move while an exclusive or single active consumer is at "
+                        "the old broker. Move all consumers of such a queue at once");
+        else if (is_last_step)
+            report_warn(
+                &move->report, PART_CLIENTS, queue,
+                "These queues have consumers at the old broker, and what they hold does not move");
+    }
+    json_decref(seen);
+}
+
+void move_check_clients(struct move *move)
+{
+    json_t *queues = objects_index(move->survey.queues);
+
+    report_note(&move->report, PART_UNSEEN, NULL,
+                "Clients that are not connected now, and the configuration files, are not checked");
+    FOR_EACH_OBJECT (connection, move->survey.connections)
+        check_connection(move, connection);
+    check_subscribers(move, queues);
+    check_consumers(move, queues);
+    json_decref(queues);
+}

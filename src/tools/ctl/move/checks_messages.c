@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reports what will move, what will change on the way, and what stays behind. */
+#include "tools/ctl/move/checks.h"
+
+#include "tools/ctl/move/offsets.h"
+#include "tools/ctl/move/shovels.h"
+#include "tools/ctl/move/survey.h"
+
+/* An estimate for the properties and the index entry of a stored message. */
+#define MESSAGE_OVERHEAD_BYTES 200
+/* Until they are compacted, the files of a message store can be twice as large as their messages. */
+#define STORE_FACTOR 2
+
+static void check_definitions(struct move *move)
+{
+    const char *kind;
+    json_t *list;
+
+    json_object_foreach(move->survey.definitions, kind, list)
+    {
+        if (json_array_size(list) > 0 && move->options.with_definitions)
+            report_note(&move->report, PART_MOVES, NULL, "Definitions of %s: %zu", kind,
+                        json_array_size(list));
+    }
+    FOR_EACH_OBJECT (link, move->survey.links) {
+        if (move->options.with_links)
+            report_note(&move->report, PART_MOVES, link, "Shovels and upstreams");
+        else
+            report_note(
+                &move->report, PART_STAYS, link,
+                "Shovels and upstreams stay at the old broker until --with-links takes them");
+    }
+}
+
+static void check_static_shovels(struct move *move)
+{
+    json_t *shovels = side_get(&move->source, "shovels", NULL, NULL);
+
+    FOR_EACH_OBJECT (shovel, shovels)
+        if (object_says(shovel, "type", "static"))
+            report_warn(&move->report, PART_STAYS, shovel,
+                        "Static shovels do not move. Move their part of advanced.config");
+    if (!shovels && side_has_plugin(&move->source, "shovel"))
+        report_note(&move->report, PART_UNSEEN, NULL,
+                    "Static shovels are listed only with rabbitmq_shovel_management");
+    json_decref(shovels);
+}
+
+static void check_exchange(struct move *move, const json_t *exchange)
+{
+    struct str type = json_text(json_object_get(exchange, "type"));
+
+    if (str_equals(type, STR("x-delayed-message")))
+        report_warn(&move->report, PART_STAYS, exchange,
+                    "Messages inside a delayed exchange cannot be read. Keep --follow on until "
+                    "they are due");
+    else if (str_has_word(STR("x-recent-history x-message-deduplication"), type))
+        report_warn(&move->report, PART_STAYS, exchange,
+                    "What an exchange of the type %s remembers does not move", type.data);
+    else if (str_has_word(STR("x-consistent-hash x-modulus-hash"), type))
+        report_warn(&move->report, PART_CHANGES, exchange,
+                    "A hashing exchange may choose another queue for a key. Where order matters, "
+                    "let its queues run empty before its publishers move");
+}
+
+static void check_stream(struct move *move, const json_t *stream)
+{
+    struct move_report *report = &move->report;
+    const char *obstacle = offsets_obstacle(move);
+    json_t *offsets;
+
+    report_note(report, PART_CHANGES, stream,
+                "Messages of streams get new offsets and timestamps. A consumer that keeps its "
+                "offset outside the broker must be told where to begin");
+    if (!json_object_get(stream, "message_bytes"))
+        report_note(report, PART_UNSEEN, stream,
+                    "The old broker does not tell the size of its streams. Add their files to the "
+                    "disk that is needed");
+    if (side_speaks(&move->source, "stream") || move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH)
+        report_warn(report, PART_CHANGES, stream, "Streams are copied over AMQP 0-9-1, so their messages lose the fields that only AMQP 1.0 has, such as subject");
+    if (!side_speaks(&move->source, "stream"))
+        return;
+    offsets = offsets_read(move, stream);
+    if (obstacle && (!offsets || json_object_size(offsets) > 0))
+        report_warn(report, PART_STAYS, stream, "Stored offsets do not move, because %s", obstacle);
+    else if (!offsets)
+        report_warn(report, PART_UNSEEN, stream, "Stored offsets cannot be read: %s",
+                    move->source.error);
+    else if (json_object_size(offsets) > 0)
+        report_note(report, PART_MOVES, stream, "The stored offsets of these streams");
+    report_note(
+        report, PART_STAYS, stream,
+        "Publishing ids and compressed sub-entry batches of the stream protocol are not copied");
+    if (move->options.is_export)
+        report_warn(report, PART_CHANGES, stream,
+                    "Filter values that were given over the stream protocol cannot be read. "
+                    "Filtering consumers need match-unfiltered for the copied messages");
+    json_decref(offsets);
+}
+
+static void check_changes(struct move *move, const json_t *queue)
+{
+    struct move_report *report = &move->report;
+    const json_t *present = objects_find(move->survey.target_queues, queue, "name");
+
+    if (present && json_string_in(queue, "type")[0] &&
+        !object_says(present, "type", json_string_in(queue, "type")))
+        report_warn(report, PART_CHANGES, queue,
+                    "These %s queues exist at the new broker with the type %s. Delete them there "
+                    "to keep their type",
+                    json_string_in(queue, "type"), json_string_in(present, "type"));
+    if (survey_queue_rule(queue, "message-ttl"))
+        report_note(report, PART_CHANGES, queue, "The TTL of each message starts again");
+    if (survey_queue_rule(queue, "expires"))
+        report_note(report, PART_CHANGES, queue,
+                    "These queues also expire at the new broker, with their messages, while no "
+                    "client uses them");
+    if (object_says(queue, "type", "quorum"))
+        report_note(report, PART_CHANGES, queue, "The count for the delivery limit starts again");
+    if (move->options.is_export && side_is_at_least(&move->target, 4, 0) &&
+        survey_queue_rule(queue, "dead-letter-exchange"))
+        report_warn(report, PART_CHANGES, queue,
+                    "RabbitMQ 4 restarts the counts in x-death of the messages that move");
+    if (str_has_word(STR("down crashed stopped minority"),
+                     json_text(json_object_get(queue, "state"))))
+        report_warn(
+            report, PART_STAYS, queue,
+            "These queues are not running at the old broker, so their messages cannot be read");
+}
+
+static void check_queue(struct move *move, const json_t *queue, struct move_totals *totals)
+{
+    const char *why = survey_why_it_stays(move, queue);
+
+    if (survey_would_repeat(move, queue))
+        report_warn(&move->report, PART_STAYS, queue,
+                    "A queue is left alone if %s. Delete it at the new broker to get a whole copy",
+                    why);
+    else if (why)
+        report_note(&move->report, PART_STAYS, queue, "A queue is left alone if %s", why);
+    if (why)
+        return;
+    totals->queues++;
+    totals->messages += object_number(queue, "messages");
+    totals->bytes += object_number(queue, "message_bytes");
+    report_note(&move->report, PART_MOVES, queue, "Queues of the type %s",
+                json_string_in(queue, "type")[0] ? json_string_in(queue, "type") : "classic");
+    if (!json_object_get(queue, "messages"))
+        report_note(&move->report, PART_UNSEEN, queue,
+                    "The old broker has no statistics of these queues, so the totals lack them");
+    check_changes(move, queue);
+    if (object_says(queue, "type", "stream"))
+        check_stream(move, queue);
+}
+
+static void check_retained(struct move *move)
+{
+    if (!side_speaks(&move->source, "mqtt"))
+        return;
+    if (move->options.retained_file || !move->options.with_definitions)
+        report_note(
+            &move->report, PART_STAYS, NULL,
+            "Retained MQTT messages stay behind, except those of the topics that --retained names");
+    else
+        report_warn(
+            &move->report, PART_STAYS, NULL,
+            "Retained MQTT messages stay behind unless you name their topics with --retained FILE");
+}
+
+/* With --follow, messages go to the remote broker in both directions. */
+static void check_publishing_there(struct move *move)
+{
+    enum report_part part = move->options.is_export ? PART_STAYS : PART_CHANGES;
+
+    report_note(&move->report, part, NULL,
+                "A queued message that goes to RabbitMQ keeps its routing key, but not the name of "
+                "its exchange");
+    if (!shovels_keep_user_id(move))
+        report_note(&move->report, part, NULL,
+                    "A message that goes to RabbitMQ loses the user_id of another user, unless "
+                    "'%s' has the tag impersonator there",
+                    move->address.uri.user);
+}
+
+struct move_totals move_check_messages(struct move *move)
+{
+    struct move_totals totals = {0};
+
+    check_definitions(move);
+    check_static_shovels(move);
+    FOR_EACH_OBJECT (exchange, move_defined(move, "exchanges"))
+        check_exchange(move, exchange);
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        check_queue(move, queue, &totals);
+    check_retained(move);
+    if (move->survey.amqp10_search == AMQP10_SEARCH_NONE && (side_is_at_least(&move->source, 4, 0) || side_has_plugin(&move->source, "amqp1_0") || side_is_tokkimq(&move->source)))
+        report_warn(&move->report, PART_CHANGES, NULL, "Many queues have messages and no client of AMQP 1.0 is connected, so all messages move over AMQP 0-9-1. To keep the fields of AMQP 1.0, connect such a client first");
+    check_publishing_there(move);
+    totals.disk_bytes = STORE_FACTOR * (totals.bytes + totals.messages * MESSAGE_OVERHEAD_BYTES);
+    report_note(&move->report, PART_MOVES, NULL,
+                "In all, %lld queues with %lld messages of %lld bytes. They need about %lld MiB of "
+                "disk on a node that has them all",
+                totals.queues, totals.messages, totals.bytes, (totals.disk_bytes >> 20) + 1);
+    return totals;
+}

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The extensions of this broker that are in use. The lists name what RabbitMQ has, so a new extension is found without a change here. */
+#include "tools/ctl/move/lacking.h"
+
+#include "base/text.h"
+#include "broker/policy/argument_rules.h"
+#include "broker/policy/queue_controls.h"
+#include "links/run/component.h"
+#include "tools/ctl/move/survey.h"
+
+#define OPERATOR_KEYS                                                                              \
+    "expires message-ttl max-length max-length-bytes max-in-memory-length max-in-memory-bytes "    \
+    "delivery-limit queue-version overflow target-group-size ha-mode ha-params ha-sync-mode"
+/* These are keys of policies, or with "x-" arguments of queues. */
+#define KEYS                                                                                       \
+    OPERATOR_KEYS                                                                                  \
+        " alternate-exchange dead-letter-exchange dead-letter-routing-key dead-letter-strategy "   \
+        "queue-mode queue-type queue-leader-locator queue-master-locator max-priority "            \
+        "single-active-consumer quorum-initial-group-size consumer-timeout max-age "               \
+        "stream-max-segment-size-bytes stream-filter-size-bytes initial-cluster-size"
+#define ARGUMENTS_NOT_FOR_CLASSIC "x-delivery-limit x-dead-letter-strategy"
+#define LIMITS "max-connections max-channels max-queues"
+#define SHOVEL_EXTENSIONS "dest-keep-address src-watch-length src-declarations dest-declarations"
+
+static bool has_key(const struct side *rabbit, struct str key, bool is_of_operator)
+{
+    if (str_starts_with(key, STR("delayed-retry-")))
+        return side_is_at_least(rabbit, 4, 3);
+    if (str_starts_with(key, STR("ha-")))
+        return !side_is_at_least(rabbit, 4, 0);
+    if (is_of_operator)
+        return str_has_word(STR(OPERATOR_KEYS), key);
+    if (str_starts_with(key, STR("federation-")))
+        return side_has_plugin(rabbit, "federation");
+    if (str_has_word(STR("shards-per-node routing-key"), key))
+        return side_has_plugin(rabbit, "sharding");
+    if (str_has_word(STR("message-deduplication x-message-deduplication"), key))
+        return side_has_plugin(rabbit, "deduplication");
+    return str_has_word(STR(KEYS), key);
+}
+
+static bool keeps_policy(void *context, json_t *policy)
+{
+    struct move *move = context;
+    json_t *keys = survey_policy_keys(policy);
+    const char *key;
+    json_t *value;
+    void *next;
+
+    json_object_foreach_safe(keys, next, key, value)
+    {
+        bool is_for_quorum =
+            str_has_word(STR("delivery-limit dead-letter-strategy"), str_from_c(key));
+        if (has_key(&move->target, str_from_c(key),
+                    object_says(policy, "component", "operator_policy")) &&
+            !(is_for_quorum && object_says(policy, "apply-to", "classic_queues")))
+            continue;
+        report_warn(&move->report, PART_LACKING, policy,
+                    "The new broker lacks the policy key %s, which is left out", key);
+        json_object_del(keys, key);
+    }
+    return json_object_size(keys) > 0;
+}
+
+static void remove_limits(struct move *move, const json_t *owner, json_t *limits)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+
+    json_object_foreach_safe(limits, next, key, value)
+    {
+        if (str_has_word(STR(LIMITS), str_from_c(key)))
+            continue;
+        report_warn(&move->report, PART_LACKING, owner,
+                    "RabbitMQ lacks the limit %s, which is left out", key);
+        json_object_del(limits, key);
+    }
+}
+
+static bool has_plugin_for(struct move *move, const json_t *link)
+{
+    const char *plugin = object_says(link, "component", COMPONENT_SHOVEL) ? "shovel" : "federation";
+
+    if (side_has_plugin(&move->target, plugin))
+        return true;
+    report_warn(&move->report, PART_LACKING, link,
+                "Parameters are left out unless you enable rabbitmq_%s at the new broker", plugin);
+    return false;
+}
+
+static bool keeps_link(void *context, json_t *link)
+{
+    struct move *move = context;
+    json_t *definition = json_object_get(link, "value");
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(definition, key, value)
+    {
+        bool is_protocol = str_has_word(STR("src-protocol dest-protocol"), str_from_c(key));
+        if (is_protocol && object_says(definition, key, "local") &&
+            !side_is_at_least(&move->target, 4, 2)) {
+            json_string_set(value, "amqp091");
+        } else if ((is_protocol && object_says(definition, key, "http")) ||
+                   str_has_word(STR(SHOVEL_EXTENSIONS), str_from_c(key))) {
+            report_warn(&move->report, PART_LACKING, link,
+                        "RabbitMQ lacks %s, so these shovels are left out",
+                        is_protocol ? "webhooks" : key);
+            return false;
+        }
+    }
+    return has_plugin_for(move, link);
+}
+
+static bool keeps_parameter(void *context, json_t *parameter)
+{
+    struct move *move = context;
+    json_t *value = json_object_get(parameter, "value");
+
+    if (survey_policy_keys(parameter))
+        return keeps_policy(move, parameter);
+    if (object_says(parameter, "component", COMPONENT_UPSTREAM_SET))
+        return has_plugin_for(move, parameter);
+    if (object_says(parameter, "component", "vhost-limits")) {
+        remove_limits(move, parameter, value);
+        return json_object_size(value) > 0;
+    }
+    report_warn(&move->report, PART_LACKING, parameter,
+                "RabbitMQ lacks parameters of the kind %s, which are left out",
+                json_string_in(parameter, "component"));
+    return false;
+}
+
+static bool keeps_exchange(void *context, json_t *exchange)
+{
+    struct move *move = context;
+    const char *type = json_string_in(exchange, "type");
+
+    if (objects_first(json_object_get(move->target.overview, "exchange_types"), "name", type))
+        return true;
+    report_warn(
+        &move->report, PART_LACKING, exchange,
+        "Exchanges of the type %s are left out unless you enable its plugin at the new broker",
+        type);
+    return false;
+}
+
+/* RabbitMQ stores an argument that it does not know, so those stay. */
+static void check_queue(struct move *move, const json_t *queue)
+{
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(json_object_get(queue, "arguments"), key, value)
+    {
+        if (object_says(queue, "type", "classic") &&
+            str_has_word(STR(ARGUMENTS_NOT_FOR_CLASSIC), str_from_c(key)))
+            report_warn(&move->report, PART_LACKING, queue,
+                        "RabbitMQ refuses %s for a classic queue. It is left out, and applications "
+                        "must not declare it",
+                        key);
+        else if (rule_of_argument(str_from_c(key)) &&
+                 !has_key(&move->target, str_from_c(key + strlen("x-")), false))
+            report_warn(&move->report, PART_LACKING, queue,
+                        "The queue argument %s has no effect at the new broker", key);
+    }
+    if (object_flag(queue, CONTROL_DELIVERY_PAUSED) ||
+        object_flag(queue, CONTROL_PUBLISHING_PAUSED))
+        report_warn(
+            &move->report, PART_LACKING, queue,
+            "RabbitMQ cannot pause a queue. Resume these queues, so that their messages can move");
+    if (object_number(queue, "max_publish_rate") > 0)
+        report_warn(&move->report, PART_LACKING, queue,
+                    "RabbitMQ cannot limit the publish rate of a queue");
+    if (survey_mqtt_extension(queue))
+        report_warn(&move->report, PART_LACKING, queue, "RabbitMQ lacks %s of MQTT",
+                    survey_mqtt_extension(queue));
+}
+
+void remove_what_rabbitmq_lacks(struct move *move)
+{
+    FOR_EACH_OBJECT (user, move_defined(move, "users")) {
+        remove_limits(move, user, json_object_get(user, "limits"));
+        if (json_object_del(user, "source_ranges") == 0)
+            report_warn(&move->report, PART_LACKING, user,
+                        "RabbitMQ lacks source ranges, so these users may log in from anywhere");
+    }
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        check_queue(move, queue);
+    FOR_EACH_OBJECT (queue, move_defined(move, "queues"))
+        for (struct str keys = STR(ARGUMENTS_NOT_FOR_CLASSIC);
+             keys.len > 0 && object_says(queue, "type", "classic");) {
+            struct str key = text_cut(&keys, ' ');
+            json_object_deln(json_object_get(queue, "arguments"), key.data, key.len);
+        }
+    objects_filter(move_defined(move, "exchanges"), keeps_exchange, move);
+    objects_filter(move_defined(move, "policies"), keeps_policy, move);
+    objects_filter(move_defined(move, "parameters"), keeps_parameter, move);
+    objects_filter(move->survey.links, keeps_link, move);
+    report_note(&move->report, PART_UNSEEN, NULL,
+                "Leases and delays of single messages show in no listing. RabbitMQ lacks them");
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the steps of one run of import-from or export-to share. Messages call the source the old broker, and the target the new one. */
+#ifndef TOKKI_TOOLS_CTL_MOVE_MOVE_H
+#define TOKKI_TOOLS_CTL_MOVE_MOVE_H
+
+#include "tools/ctl/move/report.h"
+#include "tools/ctl/move/side.h"
+
+struct move_options {
+    const char *command; /* "import-from" or "export-to" */
+    const char *uri;     /* of the remote broker */
+    const char *vhost;   /* NULL means all. */
+    const char *retained_file;
+    bool is_export;
+    bool is_dry_run;
+    bool follows;
+    bool with_definitions;
+    bool with_messages;
+    bool with_links;
+};
+
+/* How shovels look for messages of AMQP 1.0, which must move in that protocol to keep their fields. */
+enum amqp10_search { AMQP10_SEARCH_USUAL, AMQP10_SEARCH_THOROUGH, AMQP10_SEARCH_NONE };
+
+/* What was read (survey.h), of the source unless a field says otherwise. Every object names its vhost. A list that could not be read is NULL. */
+struct survey {
+    json_t *definitions; /* The checks remove what will not move. */
+    json_t *links;       /* the parameters of shovels and upstreams */
+    json_t *queues;      /* with their statistics, and with exclusive ones */
+    json_t *bindings;    /* of all those queues */
+    json_t *connections;
+    json_t *consumers;
+    enum amqp10_search amqp10_search;
+
+    json_t *target_queues; /* an index (objects.h) */
+    json_t *target_vhosts;
+    json_t *target_settings;
+    json_t *shovels; /* those of earlier runs (shovels_find) */
+    json_t *user;    /* the user of the URI, as the remote broker describes it */
+};
+
+/* Owner: the command. */
+struct move {
+    struct move_options options;
+    struct address address; /* It is the parsed URI. */
+    struct side source;
+    struct side target;
+    struct survey survey;
+    struct move_report report;
+};
+
+static inline struct side *move_own_side(struct move *move)
+{
+    return move->options.is_export ? &move->source : &move->target;
+}
+
+static inline struct side *move_remote_side(struct move *move)
+{
+    return move->options.is_export ? &move->target : &move->source;
+}
+
+/* Returns a list of the definitions, such as "queues". */
+static inline json_t *move_defined(const struct move *move, const char *kind)
+{
+    return json_object_get(move->survey.definitions, kind);
+}
+
+#endif

@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A shovel is named after the command and its queue, so a later run finds it again. */
+#include "tools/ctl/move/shovels.h"
+
+#include "tools/ctl/move/forwarding.h"
+
+#include <stdlib.h>
+
+#define FOLLOWED "followed-queue"
+
+static bool is_of_command(const json_t *parameter, const char *command)
+{
+    const char *name = json_string_in(parameter, "name");
+
+    return str_starts_with(str_from_c(name), str_from_c(command)) && name[strlen(command)] == ' ';
+}
+
+json_t *shovels_find(struct move *move, const char *command)
+{
+    json_t *all = side_get(move_own_side(move), "parameters/shovel", move->options.vhost, NULL);
+    json_t *found = json_object();
+
+    FOR_EACH_OBJECT (parameter, all) {
+        const json_t *value = json_object_get(parameter, "value");
+        json_t *queue = json_pack("{s:s, s:s, s:b}", "vhost", json_string_in(parameter, "vhost"),
+                                  "name", json_string_in(value, "src-queue"), "is_followed",
+                                  object_says(value, "migration", FOLLOWED));
+        if (is_of_command(parameter, command))
+            objects_put(found, queue);
+        json_decref(queue);
+    }
+    json_decref(all);
+    return found;
+}
+
+const char *shovels_name(struct move *move, const json_t *queue)
+{
+    struct arena *arena = &move_own_side(move)->arena;
+    const char *name = json_string_in(queue, "name");
+    struct str plain = arena_print(arena, "%s %s", move->options.command, name);
+
+    if (plain.len <= UINT8_MAX)
+        return plain.data;
+    return arena_print(arena, "%s %llx", move->options.command,
+                       (unsigned long long)str_hash(str_from_c(name), 0))
+        .data;
+}
+
+/* Takes `definition`. NULL deletes the shovel. */
+static int set_shovel(struct move *move, const json_t *queue, json_t *definition)
+{
+    struct side *node = move_own_side(move);
+    const char *of_vhost =
+        side_path(node, "/api/parameters/shovel", json_string_in(queue, "vhost"));
+    json_t *body = definition ? json_pack("{s:o}", "value", definition) : NULL;
+    json_t *answer = side_call(node, body ? "PUT" : "DELETE",
+                               side_path(node, of_vhost, shovels_name(move, queue)), body);
+    int code = EXIT_SUCCESS;
+
+    if (!answer && (body || node->status != 404))
+        code = side_complain(node, body ? "start a shovel on" : "delete a shovel on");
+    json_decref(body);
+    json_decref(answer);
+    return code;
+}
+
+static const char *remote_uri(struct move *move, const char *vhost)
+{
+    struct side *remote = move_remote_side(move);
+    const char *uri = move->options.uri;
+    const char *host = strstr(uri, "://") + 3;
+    struct str server = str_of(uri, (size_t)(host - uri) + strcspn(host, "/?"));
+
+    return arena_print(&remote->arena, "%.*s%s%s", STR_ARG(server), side_path(remote, "", vhost),
+                       uri + strcspn(uri, "?"))
+        .data;
+}
+
+bool shovels_keep_user_id(const struct move *move)
+{
+    FOR_EACH_OBJECT (tag, json_object_get(move->survey.user, "tags"))
+        if (str_equals(json_text(tag), STR("impersonator")))
+            return true;
+    return false;
+}
+
+int shovels_start(struct move *move, const json_t *queue)
+{
+    bool is_export = move->options.is_export;
+    bool is_stream = object_says(queue, "type", "stream");
+    const char *vhost = json_string_in(queue, "vhost");
+    const char *name = json_string_in(queue, "name");
+    json_t *shovel =
+        json_pack("{s:s, s:s, s:b, s:b, s:b, s:b, s:s}", "src-queue", name, "dest-queue", name,
+                  "src-predeclared", true, "dest-predeclared", true, "dest-keep-address", true,
+                  "src-watch-length", !is_stream, "internal_owner", move->options.command);
+
+    json_object_set_new(shovel, is_export ? "dest-uri" : "src-uri",
+                        json_string(remote_uri(move, vhost)));
+    json_object_set_new(shovel, is_export ? "src-uri" : "dest-uri",
+                        json_string(side_path(move_own_side(move), "amqp://", vhost)));
+    json_object_set_new(shovel, is_export ? "src-protocol" : "dest-protocol", json_string("local"));
+    json_object_set_new(shovel, "migration",
+                        json_string(move->options.follows && !is_stream ? FOLLOWED : "queue"));
+    if (shovels_keep_user_id(move))
+        json_object_set_new(shovel, "trust-user-id", json_true());
+    if (!is_stream && move->survey.amqp10_search != AMQP10_SEARCH_USUAL)
+        json_object_set_new(shovel, "detect-amqp10", json_boolean(move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH));
+    if (is_stream)
+        json_object_set_new(shovel, "src-consumer-args",
+                            json_pack("{s:s}", "x-stream-offset", "first"));
+    return set_shovel(move, queue, shovel);
+}
+
+int shovels_delete(struct move *move, const json_t *queue)
+{
+    return set_shovel(move, queue, NULL);
+}
+
+int shovels_delete_others(struct move *move, const json_t *kept, size_t *deleted)
+{
+    const char *vhost;
+    const char *name;
+    json_t *queues;
+    json_t *queue;
+
+    json_object_foreach(move->survey.shovels, vhost, queues)
+    {
+        json_object_foreach(queues, name, queue)
+        {
+            if (objects_find(kept, queue, "name"))
+                continue;
+            if (shovels_delete(move, queue) != EXIT_SUCCESS)
+                return EXIT_UNAVAILABLE;
+            ++*deleted;
+        }
+    }
+    return EXIT_SUCCESS;
+}
+
+/* ---- forwarding ---- */
+
+static bool forward(struct move *move, struct invocation *invocation, const char *vhost)
+{
+    const struct forwarding_peer peer = {.uri = remote_uri(move, vhost),
+                                         .management = move_remote_side(move)->management,
+                                         .trusts_user_id = shovels_keep_user_id(move)};
+
+    return forwarding_start(invocation, vhost, &peer);
+}
+
+int shovels_start_forwarding(struct move *move, struct invocation *invocation)
+{
+    bool works = !move->options.vhost || forward(move, invocation, move->options.vhost);
+
+    FOR_EACH_OBJECT (vhost, move_defined(move, "vhosts"))
+        works &= forward(move, invocation, json_string_in(vhost, "name"));
+    return works ? EXIT_SUCCESS : EXIT_UNAVAILABLE;
+}
+
+int shovels_end_forwarding(struct move *move, struct invocation *invocation)
+{
+    json_t *all = side_get(move_own_side(move), "parameters/shovel", move->options.vhost, NULL);
+    bool works = true;
+
+    if (!all)
+        return side_complain(move_own_side(move), "read the shovels of");
+    FOR_EACH_OBJECT (parameter, all)
+        if (forwarding_owns(json_string_in(parameter, "name")))
+            works &= forwarding_end(invocation, json_string_in(parameter, "vhost"));
+    json_decref(all);
+    return works ? EXIT_SUCCESS : EXIT_UNAVAILABLE;
+}

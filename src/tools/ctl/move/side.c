@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Requests go to the socket of our node, or over HTTP to the remote broker. */
+#include "tools/ctl/move/side.h"
+
+#include "base/mem.h"
+#include "base/percent.h"
+#include "base/text.h"
+#include "tools/ctl/client/ask.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ANSWER_MAX (1U << 30)
+#define CONNECT_MS 10000U
+/* RabbitMQ takes minutes to import many queues. */
+#define REQUEST_MS 600000U
+
+static const char *encode(struct side *side, const char *text)
+{
+    size_t len = percent_encoded_len(str_from_c(text));
+    char *encoded = arena_take(&side->arena, len + 1);
+    struct writer w = writer_of(encoded, len);
+
+    percent_encode(&w, str_from_c(text));
+    return encoded;
+}
+
+const char *side_path(struct side *side, const char *path, const char *name)
+{
+    return name ? arena_print(&side->arena, "%s/%s", path, encode(side, name)).data : path;
+}
+
+void side_open_node(struct side *side, const struct invocation *invocation)
+{
+    *side = (struct side){.node = invocation, .shown = "this node"};
+}
+
+static const char *with_login(struct side *side, const char *url, const struct uri *uri)
+{
+    const char *host = strstr(url, "://") + 3;
+    int len = (int)strlen(host) - (url[strlen(url) - 1] == '/');
+    const char *login = "";
+
+    if (!strchr(host, '@'))
+        login = arena_print(&side->arena, "%s:%s@", encode(side, uri->user),
+                            encode(side, uri->password))
+                    .data;
+    return arena_print(&side->arena, "%.*s%s%.*s", (int)(host - url), url, login, len, host).data;
+}
+
+bool side_open_remote(struct side *side, const char *url, const struct address *address)
+{
+    struct http_client_settings settings = {
+        .connect_ms = CONNECT_MS, .total_ms = REQUEST_MS, .tls = address_tls(address)};
+    char why[HTTP_ERROR_MAX];
+
+    *side = (struct side){0};
+    side->management = with_login(side, url, &address->uri);
+    address_show(str_from_c(side->management), side->shown);
+    settings.tls.server_name = NULL; /* The URI gives that name for the AMQP port only. */
+    if (http_client_new(&settings, &side->http, why) == 0)
+        return true;
+    print_error(why);
+    return false;
+}
+
+void side_close(struct side *side)
+{
+    http_client_free(side->http);
+    json_decref(side->overview);
+    json_decref(side->nodes);
+    arena_fini(&side->arena);
+}
+
+/* ---- requests ---- */
+
+/* Takes `answer`. `error` counts if there is no status. */
+static json_t *judge(struct side *side, long status, json_t *answer, const char *error)
+{
+    const char *reason = json_string_in(answer, "reason");
+
+    side->status = status;
+    if (status / 100 == 2)
+        return answer ? answer : json_null();
+    if (status == 0)
+        side->error = arena_copy(&side->arena, str_from_c(error)).data;
+    else
+        side->error =
+            arena_print(&side->arena, "HTTP status %ld%s%s", status, reason[0] ? ", " : "", reason)
+                .data;
+    json_decref(answer);
+    return NULL;
+}
+
+static json_t *call_node(struct side *side, const char *method, const char *path,
+                         const json_t *body)
+{
+    struct answer answer;
+
+    client_request(side->node, method, path, body, false, &answer);
+    mem_free(answer.rows);
+    return judge(side, answer.status, answer.body, answer.error);
+}
+
+static json_t *call_remote(struct side *side, const char *method, const char *path,
+                           const json_t *body)
+{
+    static const char *const headers[] = {"Content-Type: application/json", NULL};
+    char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+    const struct http_request request = {
+        .url = arena_print(&side->arena, "%s%s", side->management, path).data,
+        .method = method,
+        .post = str_from_c(text),
+        .headers = headers,
+    };
+    struct http_reply reply = {.most = ANSWER_MAX};
+    int rc = http_client_send(side->http, &request, &reply);
+    json_t *answer = rc == 0 ? json_loadb(reply.body, reply.len, JSON_ALLOW_NUL, NULL) : NULL;
+
+    if (rc == 0 && reply.status == 200 && !answer && !body)
+        answer = judge(side, 0, NULL, "the answer is not JSON; is this the management port?");
+    else
+        answer = judge(side, rc == 0 ? reply.status : 0, answer, reply.error);
+    http_reply_fini(&reply);
+    free(text);
+    return answer;
+}
+
+json_t *side_call(struct side *side, const char *method, const char *path, const json_t *body)
+{
+    return side->node ? call_node(side, method, path, body) : call_remote(side, method, path, body);
+}
+
+json_t *side_get(struct side *side, const char *what, const char *vhost, const char *columns)
+{
+    struct str path = arena_print(&side->arena, "/api/%s%s%s", side_path(side, what, vhost),
+                                  columns ? "?columns=" : "", columns ? columns : "");
+
+    return side_call(side, "GET", path.data, NULL);
+}
+
+int side_complain(const struct side *side, const char *action)
+{
+    print_errorf("cannot %s %s: %s%s", action, side->shown, side->error,
+                 side->status == 401 ? " (a move needs an administrator's user name and password)"
+                                     : "");
+    return EXIT_UNAVAILABLE;
+}
+
+/* ---- what the broker is ---- */
+
+bool side_describe(struct side *side)
+{
+    side->overview = side_get(side, "overview", NULL, NULL);
+    if (side->overview)
+        side->nodes = side_get(
+            side, "nodes", NULL,
+            "name,running,enabled_plugins,disk_free,disk_free_limit,mem_alarm,disk_free_alarm");
+    return side->overview != NULL;
+}
+
+const char *side_version(const struct side *side)
+{
+    return json_string_in(side->overview, "rabbitmq_version");
+}
+
+bool side_is_at_least(const struct side *side, unsigned major, unsigned minor)
+{
+    struct str version = str_from_c(side_version(side));
+    uint64_t first;
+    uint64_t second;
+
+    return text_to_number(text_cut(&version, '.'), UINT32_MAX, &first) &&
+           text_to_number(text_cut(&version, '.'), UINT32_MAX, &second) &&
+           (first > major || (first == major && second >= minor));
+}
+
+bool side_is_tokkimq(const struct side *side)
+{
+    return side->node || object_says(side->overview, "product_name", "TokkiMQ");
+}
+
+bool side_has_plugin(const struct side *side, const char *part)
+{
+    FOR_EACH_OBJECT (node, side->nodes)
+        FOR_EACH_OBJECT (plugin, json_object_get(node, "enabled_plugins"))
+            if (json_is_string(plugin) && strstr(json_string_value(plugin), part))
+                return true;
+    return false;
+}
+
+const json_t *side_listener(const struct side *side, const char *protocol)
+{
+    FOR_EACH_OBJECT (listener, json_object_get(side->overview, "listeners"))
+        if (object_says(listener, "protocol", protocol) &&
+            object_says(listener, "node", json_string_in(side->overview, "node")))
+            return listener;
+    return NULL;
+}
+
+bool side_speaks(const struct side *side, const char *protocol)
+{
+    FOR_EACH_OBJECT (listener, json_object_get(side->overview, "listeners"))
+        if (strstr(json_string_in(listener, "protocol"), protocol))
+            return true;
+    return false;
+}

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Both brokers take the same JSON at /api/definitions. */
+#include "tools/ctl/move/topology.h"
+
+#include "base/escape.h"
+#include "tools/ctl/client/ask.h"
+#include "tools/ctl/move/lacking.h"
+#include "tools/ctl/move/survey.h"
+
+#include <stdlib.h>
+
+/* ---- what moves ---- */
+
+/* What a federation link has made would fill up at the target, with nobody to read it. */
+static bool is_of_applications(void *context, json_t *object)
+{
+    (void)context;
+    return !survey_is_reserved(object, "name") && !object_argument(object, "x-internal-purpose");
+}
+
+/* A subscriber declares its temporary queue itself, often by a new name. */
+static bool is_lasting_queue(void *context, json_t *queue)
+{
+    const struct move *move = context;
+
+    return is_of_applications(NULL, queue) && !object_flag(queue, "exclusive") &&
+           !object_flag(queue, "auto_delete") &&
+           !(move->options.is_export && survey_mqtt_extension(queue));
+}
+
+/* These are indexes (objects.h). */
+struct ends {
+    json_t *queues;
+    json_t *exchanges;
+};
+
+static bool has_exchange(const struct ends *ends, const json_t *binding, const char *key)
+{
+    return json_string_in(binding, key)[0] &&
+           (survey_is_reserved(binding, key) || objects_find(ends->exchanges, binding, key));
+}
+
+static bool has_both_ends(void *context, json_t *binding)
+{
+    const struct ends *ends = context;
+
+    return has_exchange(ends, binding, "source") &&
+           (object_says(binding, "destination_type", "queue")
+                ? objects_find(ends->queues, binding, "destination") != NULL
+                : has_exchange(ends, binding, "destination"));
+}
+
+static bool is_replicated_type(const char *type)
+{
+    return strstr(type, "quorum") || strstr(type, "stream");
+}
+
+static bool has_other_default(const json_t *vhosts)
+{
+    FOR_EACH_OBJECT (vhost, vhosts)
+        if (is_replicated_type(json_string_in(vhost, "default_queue_type")) ||
+            is_replicated_type(
+                json_string_in(json_object_get(vhost, "metadata"), "default_queue_type")))
+            return true;
+    return false;
+}
+
+/* An import gives the default type to a queue without x-queue-type. A classic queue gets the argument only where that matters. */
+static void name_queue_types(struct move *move)
+{
+    bool names_classic = has_other_default(move_defined(move, "vhosts")) ||
+                         has_other_default(move->survey.target_vhosts) ||
+                         is_replicated_type(survey_setting(move, "default_queue_type"));
+
+    FOR_EACH_OBJECT (queue, move_defined(move, "queues")) {
+        json_t *type = json_object_get(queue, "type");
+        if (is_replicated_type(json_string_in(queue, "type")) ||
+            (names_classic && object_says(queue, "type", "classic"))) {
+            json_object_set(json_object_get(queue, "arguments"), "x-queue-type", type);
+            json_object_set(json_object_get(queue, "arguments_with_nulls"), "x-queue-type", type);
+        }
+    }
+}
+
+void topology_prepare(struct move *move)
+{
+    struct ends ends;
+
+    objects_filter(move_defined(move, "queues"), is_lasting_queue, move);
+    objects_filter(move_defined(move, "exchanges"), is_of_applications, NULL);
+    name_queue_types(move);
+    if (move->options.is_export)
+        remove_what_rabbitmq_lacks(move);
+    else
+        remove_what_tokkimq_lacks(move);
+    ends = (struct ends){objects_index(move_defined(move, "queues")),
+                         objects_index(move_defined(move, "exchanges"))};
+    objects_filter(move_defined(move, "bindings"), has_both_ends, &ends);
+    json_decref(ends.queues);
+    json_decref(ends.exchanges);
+}
+
+/* ---- importing ---- */
+
+/* Takes `definitions`. */
+static int import(struct move *move, json_t *definitions)
+{
+    struct side *target = &move->target;
+    json_t *answer = side_call(
+        target, "POST", side_path(target, "/api/definitions", move->options.vhost), definitions);
+
+    json_decref(definitions);
+    if (!answer)
+        return side_complain(target, "import the definitions at");
+    if (json_string_in(answer, "notes")[0])
+        print_notes(json_string_in(answer, "notes"));
+    json_decref(answer);
+    return EXIT_SUCCESS;
+}
+
+int topology_import_access(struct move *move)
+{
+    static const char *const later[] = {"queues", "bindings", "policies", "parameters"};
+    json_t *definitions = json_copy(move->survey.definitions);
+
+    for (size_t i = 0; i < ARRAY_LEN(later); i++)
+        json_object_del(definitions, later[i]);
+    return import(move, definitions);
+}
+
+int topology_import_all(struct move *move)
+{
+    static const char *const kinds[] = {"vhosts",    "users",  "policies",
+                                        "exchanges", "queues", "bindings"};
+    int code = import(move, json_incref(move->survey.definitions));
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds) && code == EXIT_SUCCESS; i++)
+        printf("%s%zu %s%s", i == 0 ? "Definitions: " : "",
+               json_array_size(move_defined(move, kinds[i])), kinds[i],
+               i + 1 < ARRAY_LEN(kinds) ? ", " : "\n");
+    return code;
+}
+
+int topology_import_links(struct move *move)
+{
+    int code = import(move, json_pack("{s:O}", "parameters", move->survey.links));
+
+    if (code == EXIT_SUCCESS)
+        printf("%zu shovels and upstreams imported. Delete them at the old broker, or both will "
+               "take messages\n",
+               json_array_size(move->survey.links));
+    return code;
+}
+
+static void add_bindings_of(const struct move *move, json_t *missing)
+{
+    json_t *queues = objects_index(json_object_get(missing, "queues"));
+    json_t *exchanges = objects_index(move_defined(move, "exchanges"));
+    json_t *added = json_object();
+
+    FOR_EACH_OBJECT (binding, move_defined(move, "bindings")) {
+        json_t *exchange = objects_find(exchanges, binding, "source");
+        if (!object_says(binding, "destination_type", "queue") ||
+            !objects_find(queues, binding, "destination"))
+            continue;
+        json_array_append(json_object_get(missing, "bindings"), binding);
+        if (exchange && !objects_find(added, exchange, "name")) {
+            objects_put(added, exchange);
+            json_array_append(json_object_get(missing, "exchanges"), exchange);
+        }
+    }
+    json_decref(queues);
+    json_decref(exchanges);
+    json_decref(added);
+}
+
+int topology_import_missing(struct move *move)
+{
+    json_t *queues = json_array();
+    json_t *vhosts = json_array();
+    json_t *missing = json_pack("{s:o, s:o, s:[], s:[]}", "vhosts", vhosts, "queues", queues,
+                                "exchanges", "bindings");
+    int code = EXIT_SUCCESS;
+
+    FOR_EACH_OBJECT (vhost, move_defined(move, "vhosts"))
+        if (!objects_first(move->survey.target_vhosts, "name", json_string_in(vhost, "name")))
+            json_array_append(vhosts, vhost);
+    FOR_EACH_OBJECT (queue, move_defined(move, "queues"))
+        if (!objects_find(move->survey.target_queues, queue, "name"))
+            json_array_append(queues, queue);
+    add_bindings_of(move, missing);
+    if (json_array_size(queues) + json_array_size(vhosts) > 0)
+        code = import(move, json_incref(missing));
+    FOR_EACH_OBJECT (vhost, code == EXIT_SUCCESS ? vhosts : NULL)
+        escape_print_line(stderr,
+                          "Warning: vhost '%s' is new. Run the command without --no-definitions "
+                          "for its permissions and policies",
+                          json_string_in(vhost, "name"));
+    FOR_EACH_OBJECT (queue, code == EXIT_SUCCESS ? queues : NULL)
+        escape_print_line(stdout,
+                          "Queue '%s' in vhost '%s' was missing at the new broker, and is declared",
+                          json_string_in(queue, "name"), json_string_in(queue, "vhost"));
+    json_decref(missing);
+    return code;
+}

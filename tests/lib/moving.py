@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Two brokers with MQTT and streams, for the tests of import-from and export-to."""
+import json
+import os
+
+import stream_client
+from broker import free_port
+from harness import TOKKI, skip
+from links import Site, ctl, start_other, start_ours
+from mqtt_wire import Client
+from stomp_client import dial
+
+
+def start_with_plugins():
+    broker = start_ours(starts=False)
+    broker.mqtt_port, broker.stream_port = free_port(), free_port()
+    with open(os.path.join(broker.directory, "move.conf"), "w") as file:
+        file.write(f"mqtt.listeners.tcp.1 = {broker.mqtt_port}\nstream.listeners.tcp.1 = {broker.stream_port}\n")
+    with open(os.path.join(broker.directory, "enabled_plugins"), "w") as plugins:
+        plugins.write("[rabbitmq_mqtt, rabbitmq_stream_management, rabbitmq_shovel].")
+    broker.options += ["--config", file.name]
+    broker.wrapper += ["env", f"RABBITMQ_ENABLED_PLUGINS_FILE={plugins.name}"]
+    broker.start()
+    ctl(broker, "await_startup")
+    return broker
+
+
+def start_remote():
+    """The runner's target."""
+    if TOKKI:
+        return start_with_plugins()
+    if not {"ORACLE_MQTT_PORT", "ORACLE_STREAM_PORT"} <= os.environ.keys():
+        skip("needs ORACLE_MQTT_PORT and ORACLE_STREAM_PORT")
+    rabbit = start_other()
+    rabbit.mqtt_port, rabbit.stream_port = (int(os.environ[f"ORACLE_{name}_PORT"]) for name in ("MQTT", "STREAM"))
+    return rabbit
+
+
+class Move:
+    """The move of a new vhost from `old` to `new`."""
+
+    def __init__(self, command, ours, remote):
+        self.command, self.ours, self.remote = command, ours, remote
+        source, target = (remote, ours) if command == "import-from" else (ours, remote)
+        self.old = Site(source)
+        self.new = Site(target, self.old.vhost)
+
+    def run(self, *options, code=0, login="guest:guest"):
+        uri, url = f"amqp://{login}@127.0.0.1:{self.remote.port}", f"http://127.0.0.1:{self.remote.http_port()}"
+        return ctl(self.ours, self.command, uri, "--management", url, "-p", self.old.vhost, *options, code=code)
+
+    def report(self, **options):
+        """The brokers have MQTT, so retained messages always need attention."""
+        return json.loads(self.run("--dry-run", "--formatter", "json", code=1, **options))
+
+
+def named(report, part, words):
+    """The sorted names in the findings that have these words, or None if there is no such finding."""
+    found = [finding for finding in report[part] if words in finding["text"]]
+    return sorted(each["name"] for finding in found for each in finding["objects"]) if found else None
+
+
+def mqtt(site, client_id=None, **options):
+    return Client(site.broker.mqtt_port).connect(client_id, login=(f"{site.vhost}:guest", "guest"), **options)
+
+
+def streams(site):
+    return stream_client.Client(dial(site.broker.stream_port)).greet().authenticate().open(site.vhost)

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 120
+# The dry runs of import-from and export-to say what a move would do, and change nothing.
+import http.server
+import json
+import os
+import subprocess
+import threading
+from types import SimpleNamespace
+
+from harness import check, eq, main, until
+from links import Site, ctl, numbers
+from moving import Move, named, start_remote, start_with_plugins
+
+ours, remote = start_with_plugins(), start_remote()
+no_node = SimpleNamespace(binary=ours.binary, data=os.path.join(ours.directory, "none"))
+
+
+def import_from_mock(answers):
+    """Serves these paths below /api, and empty lists for all others. Returns the words of the command."""
+    answers = {"overview": {"rabbitmq_version": "3.13.7"}, **answers}
+
+    class Management(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps(answers.get(self.path.split("?")[0].removeprefix("/api/"), [])).encode())
+
+        def log_message(self, *_):
+            pass
+
+    server = http.server.HTTPServer(("127.0.0.1", 0), Management)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    address = f"127.0.0.1:{server.server_port}"
+    return "import-from", f"amqp://anna:sesame@{address}", "--management", f"http://{address}"
+
+
+@check
+def a_plain_system_is_ready_without_a_node():
+    said = ctl(no_node, *import_from_mock({"overview": {"rabbitmq_version": "4.1.0"}}), "--dry-run")
+    assert "Verdict: ready" in said and "tokkimq.compatibility = 4.2" in said and "sesame" not in said, said
+
+
+@check
+def what_we_lack_is_named_and_does_not_stop_the_move():
+    def rows(*objects):
+        return [{"vhost": "shop", **each} for each in objects]
+
+    queue = {"name": "older", "arguments": {"x-odd": 1}}
+    definitions = {
+        "vhosts": [{"name": "shop", "metadata": {"default_queue_type": "quorum"}}],
+        "queues": rows(queue),
+        "exchanges": rows({"name": "last", "type": "x-lvc"}),
+        "bindings": rows({"source": "last", "destination": "older", "destination_type": "queue"}),
+        "policies": rows({"name": "p", "pattern": "", "definition": {"odd-key": 1, "max-length": 5}}),
+        "parameters": rows({"component": "odd-component", "name": "c", "value": {}}),
+    }
+    nodes = [{"enabled_plugins": ["rabbitmq_lvc_exchange", "rabbitmq_queue_federation"]}]
+    queues = rows({**queue, "type": "classic", "messages": 1, "message_bytes": 2**47})
+    words = import_from_mock({"definitions": definitions, "nodes": nodes, "queues": queues})
+    for said in ctl(ours, *words, "--dry-run", code=1), ctl(ours, *words, "--no-messages"):
+        for name in "rabbitmq_lvc_exchange x-lvc x-odd odd-key odd-component disk_free_limit max_message_size".split():
+            assert name in said, f"{name} is not in\n{said}"
+        assert "queue_federation" not in said and "Left out" not in said, said
+    moved = Site(ours, "shop").api.get("/queues/shop/older")
+    eq((moved["type"], moved["effective_policy_definition"]), ("classic", {"max-length": 5}))
+
+
+@check
+def answers_of_any_shape_give_a_report():
+    odd = [1, None, "text", [], {"name": 7, "vhost": [], "arguments": 3, "messages": 2**63 - 1, "enabled_plugins": [1]}]
+    lists = dict.fromkeys("queues exchanges bindings policies parameters vhosts users".split(), odd)
+    answers = {**lists, "nodes": odd, "connections": odd, "consumers": odd, "definitions": lists}
+    assert "Verdict: needs attention" in ctl(no_node, *import_from_mock(answers), "--dry-run", code=1)
+
+
+@check
+def a_live_system_is_described():
+    move = Move("import-from", ours, remote)
+    old = move.old
+    old.fill(old.queue("work"), numbers(10))
+    old.ch.bind(old.ch.queue("own", exclusive=True), old.ch.exchange("spread", "x-consistent-hash"), "1")
+    old.api.put(f"/vhost-limits/{old.vhost}/max-connections", {"value": 3})
+    until(lambda: old.api.get(f"/queues/{old.vhost}/work").get("messages") == 10)
+    until(lambda: named(move.report(), "clients", "AMQP 0-9-1"))
+    report = move.report()
+    eq((report["verdict"], report["totals"]["messages"], report["totals"]["bytes"]), ("needs attention", 10, 10))
+    eq((named(report, "moves", "classic"), named(report, "stays", "exclusive")), (["work"], ["own"]))
+    eq((named(report, "clients", "'spread'"), named(report, "limits", "max-connections 3")), (["own"], []))
+    eq((named(report, "differences", "MQTT: "), named(report, "differences", "LDAP")), ([], None))
+    eq((move.new.names("queues"), old.ch.count("work")), ([], 10))
+
+    old.api.put("/users/watcher", {"password": "p", "tags": "monitoring"})
+    old.api.put(f"/permissions/{old.vhost}/watcher", dict.fromkeys(("configure", "write", "read"), ""))
+    report = move.report(login="watcher:p")
+    eq((named(report, "unseen", "Users"), named(report, "changes", "hashing")), ([], ["spread"]))
+    assert "401" in move.run(login="watcher:p", code=69)
+
+
+@check
+def extensions_are_named_and_left_out_on_the_way_back():
+    move = Move("export-to", ours, remote)
+    old, vhost = move.old, move.old.vhost
+    old.queue("fair", x_fair_by="tenant", x_delivery_limit=3)
+    old.api.put(f"/policies/{vhost}/mixed", {"pattern": "a", "definition": {"history": "2h", "max-length": 9}})
+    old.api.put(f"/operator-policies/{vhost}/ours", {"pattern": "a", "definition": {"undo-window": 1}})
+    old.api.put(f"/vhost-limits/{vhost}/max-bytes", {"value": 10**9})
+    hook = f"http://127.0.0.1:{ours.http_port()}/"
+    old.set("shovel", "hook", src_uri=old.local, src_queue="fair", dest_protocol="http", dest_uri=hook)
+    ctl(ours, "pause_queue", "-p", vhost, "fair")
+    report = move.report()
+    wanted = dict.fromkeys(("x-fair-by", "x-delivery-limit", "pause"), "fair")
+    wanted |= {"history": "mixed", "undo-window": "ours", "max-bytes": "limits", "webhooks": "hook"}
+    eq({words: named(report, "lacking", words) for words in wanted}, {key: [name] for key, name in wanted.items()})
+    move.run("--no-messages", "--with-links")
+    moved = move.new.api.get(f"/definitions/{vhost}")
+    eq(([policy["definition"] for policy in moved["policies"]], moved["parameters"]), ([{"max-length": 9}], []))
+    eq(moved["queues"][0]["arguments"].keys() - {"x-queue-type"}, {"x-fair-by"})
+
+
+@check
+def the_check_of_the_configuration_names_lacking_plugins():
+    names = "rabbitmq_lvc_exchange,rabbitmq_top,rabbitmq_shovel"
+    with open(os.path.join(ours.directory, "other_plugins"), "w") as file:
+        file.write(f"[{names}].")
+    for variable in {"RABBITMQ_ENABLED_PLUGINS_FILE": file.name}, {"RABBITMQ_ENABLED_PLUGINS": names}:
+        command = [ours.binary, "--check-config", "--data-dir", no_node.data, "--port", "0"]
+        said = subprocess.run(command, env=os.environ | variable, capture_output=True, text=True).stdout.splitlines()
+        eq([name in said for name in names.split(",")], [True, True, False])
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + remote.stop(), [])
+
+
+main()

@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 180
+# Nothing changes in silence when a vhost moves in or back: retained messages, offsets, late queues, and the account.
+import os
+
+from harness import check, eq, main, until
+from links import ctl, numbers
+from moving import Move, mqtt, start_remote, start_with_plugins, streams
+from mqtt_wire import RETAINED_NEVER
+
+ours, remote = start_with_plugins(), start_remote()
+
+
+def topics_file(text):
+    with open(os.path.join(ours.directory, "topics"), "w") as file:
+        file.write(text)
+    return file.name
+
+
+def moves_whole(command):
+    """Returns the move, whose stream is still being copied."""
+    move = Move(command, ours, remote)
+    old, new = move.old, move.new
+    old.fill(old.queue("work", x_queue_type="quorum"), numbers(50))
+    mqtt(old).publish("door/setting", "locked", retain=True, content_type="text/plain")
+    mqtt(old, "device", clean=False, session_expiry=600).subscribe("door/#", 1 | RETAINED_NEVER).disconnect()
+    client = streams(old)
+    # RabbitMQ uses up an offset for each one that is stored, and TokkiMQ begins where it is told to.
+    client.declare(old.queue("events", x_queue_type="stream", x_stream_initial_offset=100))
+    new.queue("events", x_queue_type="stream")
+    client.subscribe("events")
+    for body in b"a", b"b", b"c":
+        client.publish([body], filter_value="red")
+        offset = client.chunk().offset
+        client.store("events", f"at-{body.decode()}", offset)
+        until(lambda: client.stored("events", f"at-{body.decode()}") == offset)
+
+    said = move.run("--retained", topics_file("door/setting\n\nnothing/here\n"))
+    assert "50 messages moved, 0 left" in said and "Topic 'nothing/here' has no retained message" in said, said
+    eq((new.bodies("work", 50), new.api.get(f"/queues/{new.vhost}/work")["type"]), (numbers(50), "quorum"))
+    retained = mqtt(new).subscribe("door/setting").receive()
+    eq((retained.payload, retained.props["content_type"]), (b"locked", "text/plain"))
+    eq(new.ch.count("mqtt-subscription-deviceqos1"), 0, "a retained message is not delivered as a new one")
+    eq([streams(new).stored("events", f"at-{body}") for body in "abc"], [0, 1, 2])
+    return move
+
+
+@check
+def a_vhost_moves_in():
+    move = moves_whole("import-from")
+    vhost, client = move.new.vhost, streams(move.new)
+    client.subscribe("events", **{"filter.0": "red"})
+    eq([body[-1:] for body in client.take(3)], [b"a", b"b", b"c"])
+    eq(move.new.api.get(f"/definitions/{vhost}")["parameters"], [], "RabbitMQ would refuse the move's own shovel")
+    client.store("events", "at-a", 2)
+    until(lambda: client.stored("events", "at-a") == 2)
+    move.run("--follow", "--no-definitions")
+    eq(client.stored("events", "at-a"), 2, "a consumer that has moved is not set back")
+    move.command = "export-to"
+    assert "import-from --stop" in move.run(code=69)
+    ctl(ours, "import-from", "--stop")
+    eq(move.new.names("parameters/shovel"), [])
+
+
+@check
+def a_vhost_moves_back():
+    moves_whole("export-to")
+    assert "1 shovels deleted" in ctl(ours, "export-to", "--stop")
+
+
+@check
+def queues_come_and_go_between_the_steps():
+    move = Move("import-from", ours, remote)
+    old, new = move.old, move.new
+    old.fill(old.queue("early"), ["1"])
+    old.queue("gone-there")
+    old.queue("gone-here")
+    move.run("--follow")
+    until(lambda: new.ch.count("early") == 1)
+    old.api.delete(f"/queues/{old.vhost}/gone-there")
+    new.api.delete(f"/queues/{old.vhost}/gone-here")
+    old.ch.bind(old.queue("late"), old.ch.exchange("news", "fanout", durable=True))
+    old.fill("late", ["2"])
+    said = move.run("--no-definitions")
+    assert "3 of 3 queues done, 2 messages moved, 0 left" in said, said
+    assert "migration" not in said and "have consumers" not in said, said
+    new.fill("", ["3"], "news")
+    eq((new.bodies("late", 2), new.ch.count("gone-here"), new.names("parameters/shovel")), (["2", "3"], 0, []))
+
+
+@check
+def links_move_in_a_step_of_their_own():
+    move = Move("import-from", ours, remote)
+    move.old.set("shovel", "theirs", src_uri=move.old.local, src_queue="a", dest_uri=move.old.local, dest_queue="b")
+    assert "'theirs'" in move.run("--no-messages")
+    eq(move.new.names("parameters/shovel"), [])
+    move.run("--no-definitions", "--no-messages", "--with-links")
+    eq(move.new.names("parameters/shovel"), ["theirs"])
+
+
+@check
+def a_message_that_a_client_holds_is_in_the_account():
+    move = Move("import-from", ours, remote)
+    move.old.fill(move.old.queue("q"), numbers(3))
+    move.old.ch.get("q", no_ack=False)
+    said = move.run(code=69)
+    assert "2 messages moved, 1 left; clients of the old broker hold them unacknowledged" in said, said
+
+
+@check
+def a_bad_list_of_topics_stops_the_move_before_it_begins():
+    move = Move("import-from", ours, remote)
+    move.old.queue("q")
+    assert "line 2" in move.run("--retained", topics_file("good\nb#d\n"), code=65)
+    assert "cannot read" in move.run("--retained", ours.directory, code=65)
+    eq(move.new.names("queues"), [])
+
+
+@check
+def all_stop_cleanly():
+    eq(ours.stop() + remote.stop(), [])
+
+
+main()
