@@ -87,7 +87,7 @@ def a_live_system_is_described():
     eq((report["verdict"], report["totals"]["messages"], report["totals"]["bytes"]), ("needs attention", 10, 10))
     eq((named(report, "moves", "classic"), named(report, "stays", "exclusive")), (["work"], ["own"]))
     eq((named(report, "clients", "'spread'"), named(report, "limits", "max-connections 3")), (["own"], []))
-    eq((named(report, "differences", "MQTT: "), named(report, "differences", "LDAP")), ([], None))
+    eq((named(report, "differences", "MQTT: "), named(report, "differences", "Clusters: ")), ([], None))
     eq((move.new.names("queues"), old.ch.count("work")), ([], 10))
 
     old.api.put("/users/watcher", {"password": "p", "tags": "monitoring"})

@@ -2,8 +2,9 @@
 # timeout: 180
 # Nothing changes in silence when a vhost moves in or back: retained messages, offsets, late queues, and the account.
 import os
+from concurrent.futures import ThreadPoolExecutor, wait
 
-from harness import check, eq, main, until
+from harness import check, eq, main, skip, until
 from links import ctl, numbers
 from moving import Move, mqtt, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
@@ -105,6 +106,23 @@ def a_message_that_a_client_holds_is_in_the_account():
     move.old.ch.get("q", no_ack=False)
     said = move.run(code=69)
     assert "2 messages moved, 1 left; clients of the old broker hold them unacknowledged" in said, said
+
+
+@check
+def it_ends_while_a_client_publishes_and_a_queue_is_full():
+    if "TOKKI_LINK_ROUNDS" not in os.environ:
+        skip("waits for the command's patience; set TOKKI_LINK_ROUNDS")
+    move = Move("import-from", ours, remote)
+    move.old.queue("busy")
+    move.old.fill(move.old.queue("full"), numbers(5))
+    move.new.queue("full", x_max_length=1, x_overflow="reject-publish")
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(move.run, "--no-definitions", code=69)
+        while not wait([running], timeout=0.01).done:
+            move.old.ch.publish("", "busy", "more")
+    said = running.result()
+    assert "still publish" in said and "1 messages moved, 4 left; the destination queue accepts no more" in said, said
+    eq(move.new.names("parameters/shovel"), [])
 
 
 @check

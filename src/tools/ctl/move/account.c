@@ -163,7 +163,8 @@ static void print_queue(const struct queue_account *each, const struct move *mov
                       each->outcome == OUTCOME_FAILED ? " has failed" : "", each->moved,
                       is_stream ? "copied" : "moved", each->left, why ? "; " : "", why ? why : "");
     if (each->converted > 0)
-        printf("  At least %lld of them were converted between AMQP 1.0 and AMQP 0-9-1\n", each->converted);
+        printf("  At least %lld of them were converted between AMQP 1.0 and AMQP 0-9-1\n",
+               each->converted);
 }
 
 bool account_close(const struct account *account, const struct move *move)

@@ -20,7 +20,7 @@ struct queue_account {
     long long moved;
     long long left;
     long long converted; /* messages that have moved in another protocol than their own */
-    const char *why; /* It is NULL, or lasts as long as the move. */
+    const char *why;     /* It is NULL, or lasts as long as the move. */
 };
 
 /* Owner: the command. Freed by: account_fini. A zeroed struct is empty. */

@@ -76,8 +76,11 @@ static void check_stream(struct move *move, const json_t *stream)
         report_note(report, PART_UNSEEN, stream,
                     "The old broker does not tell the size of its streams. Add their files to the "
                     "disk that is needed");
-    if (side_speaks(&move->source, "stream") || move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH)
-        report_warn(report, PART_CHANGES, stream, "Streams are copied over AMQP 0-9-1, so their messages lose the fields that only AMQP 1.0 has, such as subject");
+    if (side_speaks(&move->source, "stream") ||
+        move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH)
+        report_warn(report, PART_CHANGES, stream,
+                    "Streams are copied over AMQP 0-9-1, so their messages lose the fields that "
+                    "only AMQP 1.0 has, such as subject");
     if (!side_speaks(&move->source, "stream"))
         return;
     offsets = offsets_read(move, stream);
@@ -136,6 +139,10 @@ static void check_queue(struct move *move, const json_t *queue, struct move_tota
         report_warn(&move->report, PART_STAYS, queue,
                     "A queue is left alone if %s. Delete it at the new broker to get a whole copy",
                     why);
+    else if (why && object_number(queue, "messages") > 0 && object_number(queue, "consumers") == 0)
+        report_warn(&move->report, PART_STAYS, queue,
+                    "These queues have messages and no consumer, but each is left alone because %s",
+                    why);
     else if (why)
         report_note(&move->report, PART_STAYS, queue, "A queue is left alone if %s", why);
     if (why)
@@ -193,8 +200,13 @@ struct move_totals move_check_messages(struct move *move)
     FOR_EACH_OBJECT (queue, move->survey.queues)
         check_queue(move, queue, &totals);
     check_retained(move);
-    if (move->survey.amqp10_search == AMQP10_SEARCH_NONE && (side_is_at_least(&move->source, 4, 0) || side_has_plugin(&move->source, "amqp1_0") || side_is_tokkimq(&move->source)))
-        report_warn(&move->report, PART_CHANGES, NULL, "Many queues have messages and no client of AMQP 1.0 is connected, so all messages move over AMQP 0-9-1. To keep the fields of AMQP 1.0, connect such a client first");
+    if (move->survey.amqp10_search == AMQP10_SEARCH_NONE &&
+        (side_is_at_least(&move->source, 4, 0) || side_has_plugin(&move->source, "amqp1_0") ||
+         side_is_tokkimq(&move->source)))
+        report_warn(
+            &move->report, PART_CHANGES, NULL,
+            "Many queues have messages and no client of AMQP 1.0 is connected, so all messages "
+            "move over AMQP 0-9-1. To keep the fields of AMQP 1.0, connect such a client first");
     check_publishing_there(move);
     totals.disk_bytes = STORE_FACTOR * (totals.bytes + totals.messages * MESSAGE_OVERHEAD_BYTES);
     report_note(&move->report, PART_MOVES, NULL,

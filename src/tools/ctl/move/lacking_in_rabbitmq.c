@@ -14,10 +14,10 @@
 /* These are keys of policies, or with "x-" arguments of queues. */
 #define KEYS                                                                                       \
     OPERATOR_KEYS                                                                                  \
-        " alternate-exchange dead-letter-exchange dead-letter-routing-key dead-letter-strategy "   \
-        "queue-mode queue-type queue-leader-locator queue-master-locator max-priority "            \
-        "single-active-consumer quorum-initial-group-size consumer-timeout max-age "               \
-        "stream-max-segment-size-bytes stream-filter-size-bytes initial-cluster-size"
+    " alternate-exchange dead-letter-exchange dead-letter-routing-key dead-letter-strategy "       \
+    "queue-mode queue-type queue-leader-locator queue-master-locator max-priority "                \
+    "single-active-consumer quorum-initial-group-size consumer-timeout max-age "                   \
+    "stream-max-segment-size-bytes stream-filter-size-bytes initial-cluster-size"
 #define ARGUMENTS_NOT_FOR_CLASSIC "x-delivery-limit x-dead-letter-strategy"
 #define LIMITS "max-connections max-channels max-queues"
 #define SHOVEL_EXTENSIONS "dest-keep-address src-watch-length src-declarations dest-declarations"

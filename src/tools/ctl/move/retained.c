@@ -33,7 +33,7 @@ struct mqtt_client {
 struct copy {
     struct mqtt_client from;
     struct mqtt_client to;
-    json_t *copied;         /* Its keys are the topics. */
+    json_t *copied;         /* Its keys are those of key_of. */
     uint64_t quiet_from_ms; /* when the source last sent a retained message or a SUBACK */
 };
 
@@ -173,6 +173,14 @@ static void publish(struct mqtt_client *client, const struct mqtt_message *messa
 
 /* ---- the copy ---- */
 
+/* RabbitMQ delivers the topic "a.b" as "a/b", so topics are compared as routing keys. */
+static struct mqtt_name key_of(struct str topic)
+{
+    struct mqtt_name key;
+
+    return mqtt_topic_to_key(topic, false, &key) ? key : (struct mqtt_name){0};
+}
+
 static bool copy_works(const struct copy *copy)
 {
     return wire_works(&copy->from.wire) && wire_works(&copy->to.wire);
@@ -192,9 +200,9 @@ static struct mqtt_packet relay_packet(struct copy *copy)
         return packet;
     }
     if (got.message.retain) {
+        struct mqtt_name key = key_of(got.message.topic);
         publish(&copy->to, &got.message);
-        json_object_setn_new(copy->copied, got.message.topic.data, got.message.topic.len,
-                             json_true());
+        json_object_setn_new(copy->copied, key.text, key.len, json_true());
         copy->quiet_from_ms = clock_mono_ms();
     }
     store_u16(id, got.id);
@@ -248,11 +256,13 @@ int retained_copy(struct move *move, const json_t *topics)
 
     for (size_t first = 0; works && first < json_array_size(topics); first += TOPICS_PER_SESSION)
         works = copy_some(move, topics, first, copied);
-    FOR_EACH_OBJECT (topic, topics)
+    FOR_EACH_OBJECT (topic, topics) {
+        struct mqtt_name key = key_of(json_text(topic));
         if (works && mqtt_topic_is_valid(json_text(topic)) &&
-            !json_object_get(copied, json_string_value(topic)))
+            !json_object_getn(copied, key.text, key.len))
             escape_print_line(stdout, "Topic '%s' has no retained message",
                               json_string_value(topic));
+    }
     if (works)
         printf("%zu retained messages copied\n", json_object_size(copied));
     json_decref(copied);

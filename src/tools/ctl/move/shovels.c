@@ -105,7 +105,8 @@ int shovels_start(struct move *move, const json_t *queue)
     if (shovels_keep_user_id(move))
         json_object_set_new(shovel, "trust-user-id", json_true());
     if (!is_stream && move->survey.amqp10_search != AMQP10_SEARCH_USUAL)
-        json_object_set_new(shovel, "detect-amqp10", json_boolean(move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH));
+        json_object_set_new(shovel, "detect-amqp10",
+                            json_boolean(move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH));
     if (is_stream)
         json_object_set_new(shovel, "src-consumer-args",
                             json_pack("{s:s}", "x-stream-offset", "first"));

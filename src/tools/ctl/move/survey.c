@@ -183,7 +183,8 @@ static enum amqp10_search choose_amqp10_search(const struct move *move)
             return AMQP10_SEARCH_THOROUGH;
     FOR_EACH_OBJECT (queue, move->survey.queues)
         filled += object_number(queue, "messages") > 0;
-    return filled > AMQP10_SEARCH_QUEUES_MAX && !move->options.is_export ? AMQP10_SEARCH_NONE : AMQP10_SEARCH_USUAL;
+    return filled > AMQP10_SEARCH_QUEUES_MAX && !move->options.is_export ? AMQP10_SEARCH_NONE
+                                                                         : AMQP10_SEARCH_USUAL;
 }
 
 int survey_take(struct move *move)
