@@ -10,18 +10,33 @@
 enum compatibility_level {
     COMPATIBILITY_3_13 = 0,
     COMPATIBILITY_4_2 = 1,
+    COMPATIBILITY_4_3 = 2,
     COMPATIBILITY_LEVELS,
 };
 
 /* The names are the values of tokkimq.compatibility. */
 #define COMPATIBILITY_NAME_3_13 "3.13"
 #define COMPATIBILITY_NAME_4_2 "4.2"
+#define COMPATIBILITY_NAME_4_3 "4.3"
+
+enum quorum_priorities {
+    PRIORITIES_IGNORED,
+    PRIORITIES_WEIGHTED, /* high and normal (core/queue/classic/classic_weights.c) */
+    PRIORITIES_STRICT,   /* the highest goes first */
+};
+#define STRICT_PRIORITIES 32U
+#define STRICT_PRIORITY_DEFAULT 4U
+
+/* Not every release applies the consumer timeout to every protocol. STOMP and shovels count as AMQP 0-9-1. */
+enum timed_protocol { TIMED_AMQP091, TIMED_AMQP10, TIMED_MQTT, TIMED_PROTOCOLS };
 
 /* A quorum queue follows the level at which it was declared for as long as it exists. */
 struct quorum_rules {
     uint64_t delivery_limit; /* without an argument or a policy; UINT64_MAX: there is none */
-    bool has_priorities;     /* high and normal (core/queue/classic/classic_weights.c) */
-    bool counts_releases;    /* a message that AMQP 1.0 releases has come back once more */
+    enum quorum_priorities priorities;
+    bool counts_releases;     /* a message that AMQP 1.0 releases has come back once more */
+    bool limits_failures;     /* x-delivery-count and the limit leave other returns out */
+    bool purges_dead_letters; /* also those that wait for at-least-once delivery */
 };
 
 /* This is everything that differs between the levels. No code compares levels: it reads a field.
@@ -30,9 +45,13 @@ struct compatibility {
     const char *name;
     const char *version;        /* that clients, the API and the tools are told */
     const char *amqp10_version; /* RabbitMQ's clients of AMQP 1.0 refuse a 3.x */
-    bool has_amqp10_plugin;   /* the routing key is a subject, and the reply-to /queue/Q means Q */
-    bool keeps_client_deaths; /* a dead letter continues the x-death that its publisher sent */
-    bool names_classic_type;  /* a classic queue gets x-queue-type into its arguments */
+    bool has_amqp10_plugin;    /* the routing key is a subject, and the reply-to /queue/Q means Q */
+    bool keeps_client_deaths;  /* a dead letter continues the x-death that its publisher sent */
+    bool names_classic_type;   /* a classic queue gets x-queue-type into its arguments */
+    bool modified_keeps_place; /* that outcome of AMQP 1.0 sends no message to the back */
+    bool classic_counts_failures;  /* for the delivery-count of AMQP 1.0 */
+    bool timeout_returns_messages; /* the channel stays, and only quorum queues have a timeout */
+    bool has_consumer_timeout[TIMED_PROTOCOLS];
     struct quorum_rules quorum;
     /* These are the defaults of keys of the configuration. */
     uint64_t message_max_bytes;

@@ -32,6 +32,7 @@ struct limits {
     uint32_t handshake_ms;      /* from accept to connection.open-ok */
     uint64_t message_max_bytes; /* of a body */
     uint64_t ack_timeout_ms; /* a delivery without acknowledgement closes its channel; 0: never */
+    uint64_t disconnected_timeout_ms; /* QUEUE_SETTLE_UNREACHABLE */
 
     uint32_t consumer_prefetch; /* of consumers whose client sets none */
     uint32_t channel_prefetch;  /* likewise, also of all consumers of a channel together; 0: none */

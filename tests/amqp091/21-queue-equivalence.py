@@ -93,6 +93,22 @@ def unknown_arguments_are_not_compared(ch):
 
 
 @check
+def some_known_arguments_are_neither_compared_nor_refused(ch):
+    names = "consumer-timeout consumer-disconnected-timeout delayed-retry-min delayed-retry-max stream-filter-size-bytes"
+    first, second = ({"x-" + name: value for name in names.split()} for value in (100, 200))
+    for kind in "classic", "quorum", "stream":
+        name = unique()
+        for arguments in first, second, {}:
+            ch.queue(name, exclusive=False, durable=True, arguments={"x-queue-type": kind, **arguments})
+        ch.rpc("queue.delete", queue=name)
+
+
+@check
+def a_publisher_may_leave_out_what_only_tokkimq_knows(ch):
+    ch.queue(ch.queue(unique(), arguments={"x-message-group": "g", "x-rate-limit": 5}))
+
+
+@check
 def classic_is_the_default_type(ch):
     name = ch.queue(unique(), arguments={"x-queue-type": "classic"})
     ch.queue(name)

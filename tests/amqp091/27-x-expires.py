@@ -47,18 +47,22 @@ def consumer_keeps_it(ch):
 def gets_and_redeclares_keep_it(ch):
     arguments = {"x-expires": int(1000 * SLOWNESS)}
     names = got, declared, counted = [ch.queue(unique(), exclusive=False, arguments=arguments) for _ in range(3)]
+    quorum = dict(queue=unique(), exclusive=False, durable=True, arguments={"x-queue-type": "quorum", **arguments})
+    ch.publish("", ch.queue(**quorum), "kept")
     started = time.monotonic()
     while time.monotonic() - started < 2 * SLOWNESS:
         ch.get(got)
+        ch.queue(**quorum)
         ch.queue(declared, exclusive=False, arguments=arguments)
         ch.rpc("queue.declare", queue=counted, passive=True)
         threading.Event().wait(0.05)
     assert all(exists(ch, name) for name in names)
+    eq(ch.count(quorum["queue"]), by_target(0, 1))  # RabbitMQ lets it expire, and makes a new one.
     until(lambda: not any(exists(ch, name) for name in names))
 
 
 @check
-def redeclares_do_not_keep_a_quorum_queue(ch):
+def passive_declarations_do_not_keep_a_quorum_queue(ch):
     arguments = {"x-queue-type": "quorum", "x-expires": 500}
     started = time.monotonic()
     name = ch.queue(unique(), exclusive=False, durable=True, arguments=arguments)
@@ -66,12 +70,11 @@ def redeclares_do_not_keep_a_quorum_queue(ch):
     def is_gone_although_declared():
         if not exists(ch, name):
             return True
-        for passive in True, False:
-            ch.send("queue.declare", queue=name, durable=True, passive=passive, arguments=arguments)
-            if ch.wait("queue.declare-ok", "channel.close").name == "channel.close":
-                ch.send("channel.close-ok")
-                ch.open()
-                return True
+        ch.send("queue.declare", queue=name, passive=True)
+        if ch.wait("queue.declare-ok", "channel.close").name == "channel.close":
+            ch.send("channel.close-ok")
+            ch.open()
+            return True
         return False
 
     until(is_gone_although_declared)

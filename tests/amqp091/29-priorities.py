@@ -47,7 +47,7 @@ def above_the_maximum_and_absent(ch):
 @check
 def a_maximum_of_zero(ch):
     queue = queue_of(ch, 0, 1, 0, 5)
-    eq(rest(ch, queue), ["1:0", "5:2", "0:1"] if TARGET == "rabbitmq4" else ["1:0", "0:1", "5:2"])
+    eq(rest(ch, queue), ["1:0", "5:2", "0:1"])
 
 
 @check

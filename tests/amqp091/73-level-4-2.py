@@ -124,6 +124,17 @@ def the_delivery_limit_is_20_unless_it_is_set():
 
 
 @check
+def other_protocols_see_only_the_delivery_count():
+    ch, session = channel(), Session(Peer(port).sasl().open())
+    fill(queue := quorum(ch), "x")
+    session.settle(session.receiver(f"/queues/{queue}", 1).get(), "released")
+    got = until(lambda: ch.get(queue, no_ack=False))
+    eq(got.props["headers"], {"x-delivery-count": 1})
+    ch.send("basic.reject", delivery_tag=got.delivery_tag, requeue=True)
+    eq(session.receiver(f"/queues/{queue}").get().header.delivery_count or 0, 0)
+
+
+@check
 def a_release_counts_for_the_limit_and_not_in_the_header():
     ch, session = channel(), Session(Peer(port).sasl().open())
     dead = ch.queue()

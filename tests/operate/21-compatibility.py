@@ -37,12 +37,12 @@ def setting(key):
 
 @check
 def another_value_stops_the_start():
-    assert_refused("'tokkimq.compatibility' must be 3.13 or 4.2, not '4.0'", "tokkimq.compatibility = 4.0")
+    assert_refused("'tokkimq.compatibility' must be 3.13, 4.2 or 4.3, not '4.0'", "tokkimq.compatibility = 4.0")
 
 
 @check
 def everybody_is_told_the_version_of_the_level():
-    for level, version in ("3.13", "3.13.7"), ("4.2", "4.2.5"):
+    for level, version in ("3.13", "3.13.7"), ("4.2", "4.2.5"), ("4.3", "4.3.5"):
         restart(level)
         overview = Api(broker.http_port()).get("/overview")
         eq(overview["compatibility"], level)

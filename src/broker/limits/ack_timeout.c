@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A walk over the shard's sessions, four times in the shortest timeout. */
+/* A walk over the shard's sessions, several times in the shortest timeout. */
 #include "broker/limits/ack_timeout.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/session/session.h"
 #include "core/catalog/replicated.h"
@@ -15,6 +16,8 @@ static_assert(NO_TIMEOUT == UINT64_MAX, "it is longer than any timeout");
 /* A policy may set a shorter timeout for queues that are consumed already. */
 #define LOOK_MS_MAX 60000U
 #define LOOK_MS_MIN 50U
+/* A short timeout gets fewer looks than a clock has notes: one a second, but at least so many. */
+#define LOOKS_MIN 4U
 /* A shard walks at most this many open deliveries per millisecond on average, however short a timeout is. */
 #define WALKED_PER_MS 256U
 /* A session may keep this many timeouts of ended consumers before a new consumer frees them. */
@@ -25,8 +28,19 @@ static_assert(NO_TIMEOUT == UINT64_MAX, "it is longer than any timeout");
 struct consumer_timeout {
     uint64_t ms;
     struct ack_clock clock;
-    bool is_used; /* only within forget_unused */
+    bool is_used; /* only within one look */
 };
+
+static bool has_timeout(const struct session *session)
+{
+    return session->events->timed_out && node_compatibility(session->broker->node)
+                                             ->has_consumer_timeout[session->events->timed_as];
+}
+
+static bool returns_messages(const struct session *session)
+{
+    return node_compatibility(session->broker->node)->timeout_returns_messages;
+}
 
 /* ---- timeouts of queues ---- */
 
@@ -146,7 +160,7 @@ static uint64_t add_consumer_timeout(const struct subscription *subscription)
 
     if (!session->events->timed_out ||
         !table_find(subscription->arguments, STR("x-consumer-timeout"), &value) ||
-        !table_tag_is_integer(value.tag))
+        !table_tag_is_integer(value.tag) || value.integer < 0)
         return NO_TIMEOUT;
     if (consumers->count > 2 * (session->places.count + session->ledger.total) + STALE_MAX)
         forget_unused(session);
@@ -163,12 +177,19 @@ uint64_t ack_timeout_of_consumer_ms(const struct subscription *subscription)
         find_consumer_timeout(session, subscription->queue, subscription->consumer);
     uint64_t timeout_ms = own ? own->ms : timeout_of(session, subscription->queue);
 
+    if (!has_timeout(session) ||
+        (returns_messages(session) && subscription->queue.type != QUEUE_QUORUM))
+        return 0;
     return timeout_ms == NO_TIMEOUT ? 0 : timeout_ms;
 }
 
 void ack_timeout_session_end(struct session *session)
 {
     id_map_free_values(&session->ack_watch.consumers);
+    if (session->ack_watch.queues)
+        id_map_free_values(session->ack_watch.queues);
+    mem_free(session->ack_watch.queues);
+    session->ack_watch.queues = NULL;
     mem_free(session->ack_watch.clock);
     session->ack_watch.clock = NULL;
 }
@@ -181,9 +202,11 @@ static bool is_late(const struct session *session, const struct ack_clock *clock
 {
     uint64_t now_ms = session->broker->shard->now_ms;
 
-    for (uint32_t i = 0; i < ACK_NOTES; i++) {
-        const struct ack_note *note = &clock->notes[i];
-        if (note->ms != 0 && tag <= note->tag && now_ms - note->ms >= timeout_ms)
+    for (uint32_t i = clock->next - MIN(clock->next, ACK_NOTES); i != clock->next; i++) {
+        const struct ack_note *note = &clock->notes[i % ACK_NOTES];
+        if (now_ms - note->ms < timeout_ms)
+            break;
+        if (tag <= note->tag)
             return true;
     }
     return false;
@@ -198,10 +221,11 @@ static void take_note(const struct session *session, struct ack_clock *clock, ui
         clock->notes[clock->next++ % ACK_NOTES] = (struct ack_note){session->next_tag, now_ms};
 }
 
-/* Streams have no timeout: a delivery takes nothing away from other consumers. */
+/* Streams have no timeout: a delivery takes nothing away from other consumers. A revoked delivery has no queue. */
 static bool is_exempt(const struct session *session, const struct ledger_run *delivery)
 {
-    return delivery->queue.type == QUEUE_STREAM || lease_covers(session, delivery);
+    return delivery->queue.type == QUEUE_STREAM || delivery->queue.incarnation == 0 ||
+           lease_covers(session, delivery);
 }
 
 static struct ack_clock *clock_of(struct session *session)
@@ -242,6 +266,103 @@ static uint64_t check_by_queue(struct session *session)
     return NO_TIMEOUT;
 }
 
+/* ---- a timeout that returns messages ---- */
+
+/* Returns the consumer's own timeout, else that of the queue, which is read once in each look. */
+static const struct consumer_timeout *timeout_of_delivery(struct session *session,
+                                                          const struct ledger_run *delivery)
+{
+    struct consumer_timeout *timeout =
+        find_consumer_timeout(session, delivery->queue, delivery->consumer);
+    struct ack_watch *watch = &session->ack_watch;
+
+    if (timeout)
+        return timeout;
+    if (!watch->queues)
+        watch->queues = mem_alloc_zero(sizeof *watch->queues);
+    timeout = id_map_find(watch->queues, delivery->queue.incarnation);
+    if (!timeout) {
+        timeout = mem_alloc_zero(sizeof *timeout);
+        id_map_add(watch->queues, delivery->queue.incarnation, timeout);
+    }
+    if (!timeout->is_used)
+        timeout->ms = timeout_of(session, delivery->queue);
+    timeout->is_used = true;
+    return timeout;
+}
+
+static bool note_if_used(void *session, struct id_slot slot)
+{
+    struct consumer_timeout *timeout = slot.value;
+
+    take_note(session, &timeout->clock, timeout->ms);
+    return keep_if_used(NULL, slot);
+}
+
+/* `ids` gets the ids of all subscriptions, by consumer_key, at the first call of a look. A cancel may free one meanwhile. */
+static struct subscription *subscription_of(const struct session *session, struct id_map *ids,
+                                            const struct ledger_run *delivery)
+{
+    const uint32_t *id;
+
+    if (ids->count == 0) {
+        LIST_FOR_EACH (link, &session->subscriptions) {
+            const struct subscription *one = CONTAINER_OF(link, struct subscription, link);
+            uint64_t key = consumer_key(one->queue, one->consumer);
+            if (one->consumer.generation != 0 && !one->is_moving && !id_map_find(ids, key))
+                id_map_add(ids, key, memcpy(mem_alloc(sizeof one->id), &one->id, sizeof one->id));
+        }
+    }
+    id = id_map_find(ids, consumer_key(delivery->queue, delivery->consumer));
+    return id ? session_find_subscription_by_id(session, *id) : NULL;
+}
+
+/* A delivery whose queue is between two leaders waits for the next look. */
+static enum late_answer take_back(struct session *session, struct id_map *ids,
+                                  const struct ledger_run *delivery, uint64_t timeout_ms)
+{
+    struct ledger_run current = *delivery;
+    enum late_answer answer = LATE_CLOSE;
+    struct subscription *subscription;
+
+    if (!session->broker->observer->locate(session, &current))
+        return LATE_WAIT;
+    subscription = subscription_of(session, ids, &current);
+    if (subscription && !subscription->is_cancelling)
+        log_warn_rarely("a consumer has timed out waiting for an acknowledgement, and the message "
+                        "is requeued; acknowledge sooner, or raise the consumer timeout",
+                        "queue='%.*s' vhost='%.*s' timeout_ms=%llu",
+                        STR_ARG(subscription->queue_name), STR_ARG(session->vhost->name),
+                        (unsigned long long)timeout_ms);
+    if (session->events->overdue)
+        answer = session->events->overdue(session, subscription, delivery);
+    if (answer != LATE_WAIT)
+        session_revoke(session, delivery);
+    return answer;
+}
+
+/* Returns the timeout for which the channel must close, or NO_TIMEOUT. */
+static uint64_t take_back_late(struct session *session)
+{
+    struct ledger_run at = ledger_lowest(&session->ledger);
+    uint64_t exceeded_ms = NO_TIMEOUT;
+    struct id_map ids = {0};
+
+    do {
+        const struct consumer_timeout *timeout =
+            at.queue.type == QUEUE_QUORUM ? timeout_of_delivery(session, &at) : NULL;
+        if (timeout && is_late(session, &timeout->clock, at.tag, timeout->ms) &&
+            !is_exempt(session, &at) && take_back(session, &ids, &at, timeout->ms) == LATE_CLOSE)
+            exceeded_ms = timeout->ms;
+    } while (ledger_next(&session->ledger, &at));
+    id_map_free_values(&ids);
+    if (session->ack_watch.queues)
+        id_map_filter(session->ack_watch.queues, note_if_used, session);
+    return exceeded_ms;
+}
+
+/* ---- one look ---- */
+
 /* Returns the shortest timeout of the session's consumers. */
 static uint64_t take_consumer_notes(struct session *session)
 {
@@ -265,9 +386,11 @@ static uint64_t look_at(struct session *session)
     bool has_own = session->ack_watch.consumers.count > 0;
     uint64_t exceeded_ms = NO_TIMEOUT;
 
-    if (session->is_closing || !session->events->timed_out)
+    if (session->is_closing || !has_timeout(session))
         return NO_TIMEOUT;
-    if (session->ledger.total > 0)
+    if (session->ledger.total > 0 && returns_messages(session))
+        exceeded_ms = take_back_late(session);
+    else if (session->ledger.total > 0)
         exceeded_ms =
             MIN(check_by_queue(session), has_own ? check_by_consumer(session) : NO_TIMEOUT);
     if (exceeded_ms == NO_TIMEOUT)
@@ -284,14 +407,14 @@ static uint64_t walk_length(const struct session *session)
     const struct id_map *consumers = &session->ack_watch.consumers;
     struct ledger_run oldest;
 
-    if (session->is_closing || !session->events->timed_out)
+    if (session->is_closing || !has_timeout(session))
         return 0;
     if (consumers->count > 0)
         return session->ledger.total + session->places.count + consumers->capacity;
     if (session->ledger.total == 0)
         return 0;
     oldest = ledger_lowest(&session->ledger);
-    return is_exempt(session, &oldest) ? session->ledger.total : 0;
+    return returns_messages(session) || is_exempt(session, &oldest) ? session->ledger.total : 0;
 }
 
 /* Sessions that need a walk get it only in the first LOOK_MS_MIN of each period of the shard's clock. The period is a
@@ -325,7 +448,7 @@ static uint64_t shortest_timeout(const struct node *node)
         if (least > 0 && (shortest == 0 || least < shortest))
             shortest = least;
     }
-    return shortest > 0 ? shortest : LOOK_MS_MAX;
+    return shortest > 0 ? shortest : (uint64_t)LOOK_MS_MAX * ACK_NOTES / LOOKS_MIN;
 }
 
 /* Owner: the broker_shard. Thread: its shard. */
@@ -346,8 +469,9 @@ static void look_within(struct broker_shard *here, uint64_t wait_ms)
 static void look_in_time(struct broker_shard *here, uint64_t consumer_timeout_ms)
 {
     uint64_t timeout_ms = MIN(shortest_timeout(here->node), consumer_timeout_ms);
+    uint64_t period_ms = MAX(timeout_ms / ACK_NOTES, MIN(timeout_ms / LOOKS_MIN, UINT64_C(1000)));
 
-    look_within(here, MAX(timeout_ms / ACK_NOTES + 1, (uint64_t)LOOK_MS_MIN));
+    look_within(here, MAX(period_ms + 1, (uint64_t)LOOK_MS_MIN));
 }
 
 static void on_timer(struct timer *timer)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Deliveries that are not acknowledged for too long: the consumer hangs, and its channel is closed. */
+/* Deliveries that are not acknowledged for too long: the consumer hangs, and its channel is closed or its
+ * messages go back (compatibility.timeout_returns_messages). */
 #ifndef TOKKI_BROKER_ACK_TIMEOUT_H
 #define TOKKI_BROKER_ACK_TIMEOUT_H
 

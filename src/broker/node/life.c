@@ -126,6 +126,23 @@ static bool hears_node(const struct queue_host *host, uint32_t home)
     return home == node->home || peer_is_heard(node, home);
 }
 
+static uint64_t disconnected_timeout_ms(const struct queue_host *host)
+{
+    return node_limits(broker_of(host->shard)->node)->disconnected_timeout_ms;
+}
+
+/* A shovel may store the delivery again, so the message store needs their format, too. */
+static bool allow_hidden_headers(const struct queue_host *host)
+{
+    const struct node *node = broker_of(host->shard)->node;
+
+    if (peers_have_older(node, PEER_VERSION_0_12))
+        return false;
+    if (node->log)
+        log_need_format(node->log, 9);
+    return true;
+}
+
 static const struct queue_host_events host_events = {
     .idle = queue_delete_idle,
     .loaded = queue_get_again,
@@ -137,6 +154,8 @@ static const struct queue_host_events host_events = {
     .needs_rising_times = needs_rising_times,
     .hears_node = hears_node,
     .undo_window_ms = undo_window_ms,
+    .disconnected_timeout_ms = disconnected_timeout_ms,
+    .allow_hidden_headers = allow_hidden_headers,
     .configured = meter_follow,
     .traced = biography_in_queue,
 };

@@ -283,6 +283,7 @@ static const struct session_observer observer = {
     .consumer_ending = on_consumer_ending,
     .consumer_lost = consumer_lost,
     .named_delivery = holdings_note_delivery,
+    .locate = holdings_locate,
     .settles = holdings_settle,
 };
 

@@ -412,7 +412,8 @@ static void declare_count(struct operation *operation, struct broker_shard *here
             operation_return(operation, here);
         return;
     }
-    if (queue->ref.type == QUEUE_CLASSIC) /* as RabbitMQ: there only consumers and gets count */
+    /* A monitor's passive declarations do not keep a quorum queue alive, as in RabbitMQ. */
+    if (queue->ref.type == QUEUE_CLASSIC || !declare->passive)
         queue_touch(queue);
     if (queue->settings.durable)
         operation_wait_for_catalog(operation, here);

@@ -34,7 +34,9 @@ static void requeue_and_wait(struct closing *closing)
 {
     struct barrier barrier = {.session = closing->session};
 
-    session_recover(closing->session, QUEUE_SETTLE_FAILED);
+    session_recover(closing->session, closing->session->gate & GATE_RELAYING
+                                          ? QUEUE_SETTLE_UNREACHABLE
+                                          : QUEUE_SETTLE_FAILED);
     barrier.operation.done = on_barrier;
     barrier.operation.context = closing;
     barrier_start(closing->session->broker, &barrier);

@@ -42,6 +42,8 @@ struct argument_rule {
     bool is_hint;         /* it means nothing on one node: taken with any value, and compared */
     bool is_lenient;      /* a wrong value is taken, and has no effect */
     bool is_not_compared; /* a redeclaration may leave it out or change it: that changes nothing */
+    unsigned extended_types; /* RabbitMQ lacks it for these, so a redeclaration may leave it out */
+    bool is_taken_by_all;    /* other types than `types` ignore it, and do not refuse it */
 
     /* In policies: "message-ttl"; empty: only declarations have it. */
     struct str key;

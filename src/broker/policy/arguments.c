@@ -103,7 +103,7 @@ int arguments_check_next(struct argument_check *check, struct refusal *refusal)
     }
     while (table_next(&check->entries, &argument, &value)) {
         rule = rule_of_argument(argument);
-        if (rule && !(rule->types & type))
+        if (rule && !(rule->types & type) && !rule->is_taken_by_all)
             return refuse(refusal, REFUSAL_PRECONDITION_FAILED,
                           "invalid arg '%.*s' for queue '%.*s' in vhost '%.*s' of queue type %s",
                           STR_ARG(argument), STR_ARG(check->name), STR_ARG(check->vhost),
@@ -119,9 +119,9 @@ void arguments_apply(struct str arguments, struct queue_settings *settings)
     settings->effective = queue_effective_of(settings->level, arguments, STR(""), STR(""));
     settings->max_priority = 0;
     if (queue_arguments_type(arguments) == QUEUE_CLASSIC &&
-        table_find_integer(arguments, STR("x-max-priority"), &priority) && priority > 0 &&
+        table_find_integer(arguments, STR("x-max-priority"), &priority) && priority >= 0 &&
         priority <= UINT8_MAX)
-        settings->max_priority = (uint8_t)priority;
+        settings->max_priority = (uint8_t)MAX(priority, INT64_C(1)); /* as in RabbitMQ */
     settings->single_active_consumer = table_is_true(arguments, STR("x-single-active-consumer"));
 }
 
@@ -211,6 +211,14 @@ static int compare_argument(struct str argument, struct str received, struct str
                   kind, STR_ARG(name), STR_ARG(vhost), mismatch);
 }
 
+static bool is_compared(const struct argument_rule *rule, enum type_bit type, struct str received)
+{
+    struct table_value value;
+
+    return (rule->types & type) && !rule->is_not_compared &&
+           (!(rule->extended_types & type) || table_find(received, rule->argument, &value));
+}
+
 int arguments_compare_queue(const struct queue_record *queue, bool durable, bool auto_delete,
                             struct str arguments, struct str vhost, struct refusal *refusal)
 {
@@ -220,8 +228,7 @@ int arguments_compare_queue(const struct queue_record *queue, bool durable, bool
                      refusal) != 0)
         return ERR_REFUSED;
     for (size_t i = 0; i < queue_rule_count; i++)
-        if ((queue_rules[i].types & type_bit_of(queue->ref.type)) &&
-            !queue_rules[i].is_not_compared &&
+        if (is_compared(&queue_rules[i], type_bit_of(queue->ref.type), arguments) &&
             compare_argument(queue_rules[i].argument, arguments, queue->arguments, "queue",
                              queue->name, vhost, refusal) != 0)
             return ERR_REFUSED;
@@ -299,15 +306,10 @@ int arguments_compare_exchange(const struct exchange *exchange, struct str type,
 int arguments_consumer(struct str arguments, struct str queue, struct str vhost, int32_t *priority,
                        struct refusal *refusal)
 {
-    const struct str timeout = STR("x-consumer-timeout");
     char detail[80];
     struct table_value value;
 
     *priority = 0;
-    if (table_find(arguments, timeout, &value) &&
-        check_rule(&(struct argument_check){.name = queue, .vhost = vhost},
-                   rule_of_argument(timeout), &value, refusal) != 0)
-        return ERR_REFUSED;
     if (!table_find(arguments, STR("x-priority"), &value))
         return 0;
     if (!table_tag_is_integer(value.tag)) {

@@ -303,9 +303,9 @@ static void consumer_priorities(void **state)
     assert_refused(arguments_consumer(table_of("x-priority", longstr("5")), STR("q"), STR("/"),
                                       &priority, &refusal),
                    406, INVALID, "x-priority", "\"expected integer, got longstr\"", NULL);
-    assert_refused(arguments_consumer(table_of("x-consumer-timeout", longstr("first")), STR("q"),
-                                      STR("/"), &priority, &refusal),
-                   406, INVALID, "x-consumer-timeout", "\"expected integer, got longstr\"", NULL);
+    assert_int_equal(arguments_consumer(table_of("x-consumer-timeout", longstr("first")), STR("q"),
+                                        STR("/"), &priority, &refusal),
+                     0);
 }
 
 static void expirations(void **state)

@@ -6,9 +6,9 @@
 #include "base/id_map.h"
 
 /* Deliveries carry no time. Now and then each session notes its last delivery tag; when a tag that was given out before
- * the note of a whole timeout ago is still open, it is too late. So a delivery costs nothing, and a channel is closed
- * up to a quarter of the timeout later than RabbitMQ would, which also looks once a minute only. */
-#define ACK_NOTES 4U
+ * the note of a whole timeout ago is still open, it is too late. So a delivery costs nothing, and the default timeout
+ * fires up to a minute late, as in RabbitMQ. */
+#define ACK_NOTES 32U
 
 struct ack_note {
     uint64_t tag; /* the last one given out ... */
@@ -26,6 +26,8 @@ struct ack_watch {
     struct id_map
         consumers; /* those with the argument x-consumer-timeout: each has its own clock */
     struct ack_clock *clock; /* for all other deliveries; heap, NULL until one was open at a look */
+    struct id_map
+        *queues; /* in its place where the timeout returns messages: by incarnation; heap or NULL */
 };
 
 #endif

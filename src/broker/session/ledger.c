@@ -197,6 +197,14 @@ HOT void ledger_add(struct ledger *ledger, uint64_t tag, struct queue_ref queue,
     ledger->total++;
 }
 
+void ledger_redirect(struct ledger *ledger, uint64_t tag, const struct ledger_source *delivery)
+{
+    struct ledger_block *block = find_block(ledger, tag / LEDGER_BLOCK_TAGS);
+
+    BUG_ON(!block, "tag %llu is not open", (unsigned long long)tag);
+    mix_in(ledger, block, tag % LEDGER_BLOCK_TAGS, delivery);
+}
+
 /* ---- taking out ---- */
 
 bool ledger_has(const struct ledger *ledger, uint64_t tag)

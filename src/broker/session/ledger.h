@@ -62,6 +62,9 @@ struct ledger {
 void ledger_add(struct ledger *ledger, uint64_t tag, struct queue_ref queue,
                 struct consumer_ref consumer, uint64_t position);
 
+/* From now on the open `tag` stands for this other delivery. */
+void ledger_redirect(struct ledger *ledger, uint64_t tag, const struct ledger_source *delivery);
+
 /* Called with each run that is taken out. */
 typedef void (*ledger_fn)(const struct ledger_run *run, void *context);
 

@@ -18,6 +18,13 @@ struct session_trace;
 struct subscription;
 struct subscription_index;
 
+/* What a protocol wants for a delivery that has passed the consumer timeout. */
+enum late_answer {
+    LATE_RETURN, /* the consumer gets nothing more, and the message goes back */
+    LATE_CLOSE,  /* the message goes back, and `timed_out` follows */
+    LATE_WAIT,   /* the next look asks again */
+};
+
 /* What the protocol does for its sessions; all set, called on the session's shard. */
 struct session_events {
     /* Write a delivery. `message` is borrowed; who keeps its bytes takes a message_hold. */
@@ -32,6 +39,11 @@ struct session_events {
     void (*cancelled)(struct subscription *subscription);
     /* A delivery was not acknowledged in time (ack_timeout.h): close the channel. NULL: nothing is ever delivered. */
     void (*timed_out)(struct session *session, uint64_t timeout_ms);
+    /* Where the timeout returns messages, this is asked first, for each late delivery. `subscription` is NULL if it has
+     * none any more. It must not settle anything. NULL answers LATE_CLOSE. */
+    enum late_answer (*overdue)(struct session *session, struct subscription *subscription,
+                                const struct ledger_run *delivery);
+    enum timed_protocol timed_as;
     /* It is listed: fill all of `out` (description.h). */
     void (*describe)(const struct session *session, struct session_description *out);
     /* Only when its messages are batches: count what is in them. Such a session is not traced. */
@@ -50,7 +62,7 @@ struct session_events {
 };
 
 /* What the folders above this one do in the life of each session (node/services.c). All members are set. Only the
- * last two are called for a message, and only with a replicated queue (remote/holdings.h). */
+ * last three are called for a message, and only with a replicated queue (remote/holdings.h). */
 struct session_observer {
     void (*attached)(struct session *session);     /* it is new on this shard, or has moved here */
     void (*opened)(const struct session *session); /* a client has opened it */
@@ -61,6 +73,8 @@ struct session_observer {
     /* The session's next delivery is this message. */
     void (*named_delivery)(struct subscription *subscription, struct message_name name,
                            uint64_t position, bool is_redelivered);
+    /* Points a delivery at the leader that knows it now. False: none does. */
+    bool (*locate)(const struct session *session, struct ledger_run *delivery);
     /* For a session with `holdings`. True: it has settled the run, wherever the queue's leader is now. */
     bool (*settles)(struct session *session, const struct ledger_run *run,
                     enum queue_settle_how how);
@@ -302,6 +316,8 @@ MUST_CHECK int session_settle(struct session *session, uint64_t tag, bool multip
 /* Those of the tags from `tag` on that are unacknowledged; `count` of them follow each other. */
 void session_settle_range(struct session *session, uint64_t tag, uint32_t count,
                           enum queue_settle_how how);
+/* The message of this one delivery goes back. The client may still settle its tag, which has no effect then. */
+void session_revoke(struct session *session, const struct ledger_run *delivery);
 /* All that is unacknowledged goes back (basic.recover). */
 void session_recover(struct session *session, enum queue_settle_how how);
 /* Open or close the gate for one reason; on opening the consumers' queues look again. */

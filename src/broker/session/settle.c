@@ -56,6 +56,14 @@ void session_settle_range(struct session *session, uint64_t tag, uint32_t count,
     ledger_take_range(&session->ledger, tag, count, settle_one, &context);
 }
 
+void session_revoke(struct session *session, const struct ledger_run *delivery)
+{
+    const struct ledger_source nowhere = {.queue.shard = session->broker->shard->id};
+
+    ledger_redirect(&session->ledger, delivery->tag, &nowhere);
+    session_settle_run(session, delivery, QUEUE_SETTLE_TIMED_OUT);
+}
+
 void session_recover(struct session *session, enum queue_settle_how how)
 {
     struct settle_context context = {session, how};

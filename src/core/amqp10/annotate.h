@@ -8,7 +8,9 @@
 /* For one message, all together. */
 #define AMQP10_ANNOTATIONS_MAX 4096U
 
-/* A queue sets this header beside x-delivery-count, if that includes releases. It says how many. */
+/* A queue gives a redelivery this hidden header if its delivery-count is not its x-delivery-count. */
+#define AMQP10_FAILURES_HEADER "failures"
+/* A node before 0.12.0 sets this visible one instead, which says how much lower the delivery-count is. */
 #define AMQP10_RELEASES_HEADER "x-tokki-releases"
 #define AMQP10_ANNOTATION_KEYS_MAX 32U
 
@@ -16,6 +18,8 @@
 bool amqp10_annotations_are_valid(struct str annotations);
 /* One map with all of `newer` and what else `older` has. w->failed: the result is not valid. */
 void amqp10_merge_annotations(struct writer *w, struct str newer, struct str older);
+/* Returns the x-opt-delivery-time of valid annotations as a Unix time, or 0. */
+uint64_t amqp10_delivery_time_ms(struct str annotations);
 /* Give `message` an image of its own with these valid annotations. Thread: the shard that it is on. */
 void amqp10_annotate(struct shard *shard, struct pool *descriptors, struct message *message,
                      struct str annotations);

@@ -125,7 +125,7 @@ static bool changes_on_the_way(struct str name)
         STR("x-delivery-count"), STR("x-stream-offset"),
         STR("x-delay"),          STR("x-received-from"),
         STR("x-shovelled"),      STR("x-shovelled-timestamp"),
-        HEADER_ROUTED_BY,
+        HEADER_ROUTED_BY,        STR("x-acquired-count"),
     };
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)

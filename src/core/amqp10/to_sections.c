@@ -78,9 +78,13 @@ static void write_header(struct writer *w, const struct amqp10_outgoing *outgoin
         uint32_t count = facts->has_delivery_count
                              ? (uint32_t)table_number(props->headers, STR("x-delivery-count"))
                              : 0;
+        int64_t failures;
         amqp10_put_boolean(at_field(&list, AMQP10_FIRST_ACQUIRER),
                            !outgoing->is_redelivered && !outgoing->is_dead_letter);
-        if (count > 0)
+        if (props->hidden.len > 0 &&
+            table_find_integer(props->hidden, STR(AMQP10_FAILURES_HEADER), &failures))
+            count = (uint32_t)failures;
+        else if (count > 0)
             count -= (uint32_t)MIN(table_number(props->headers, STR(AMQP10_RELEASES_HEADER)),
                                    (uint64_t)count);
         if (count > 0)

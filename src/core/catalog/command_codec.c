@@ -23,7 +23,7 @@
  *     shortstr   u8 length, then that many bytes
  *     longstr    u32 length, then that many bytes; arguments are the entries of an AMQP field table
  *     flags      bit 0 durable, 1 auto-delete, 2 internal (exchange declare only), 3 born short and
- *                4 compatibility level 4.2 (queue declare only); exchange delete: bit 0 if-unused.
+ *                4 compatibility level 4.2 or 5 level 4.3 (queue declare only); exchange delete: bit 0 if-unused.
  *                All other bits are 0
  *     type       0 direct, 1 fanout, 2 topic, 3 headers, 4 x-consistent-hash, 5 x-modulus-hash, 6 x-random,
  *                7 x-local-random, 8 x-message-deduplication, 9 x-recent-history, 10 x-delayed-message,
@@ -59,7 +59,8 @@ enum {
     FLAG_AUTO_DELETE = 2,
     FLAG_INTERNAL = 4,
     FLAG_BORN_SHORT = 8,
-    FLAG_LEVEL_4_2 = 16,
+    LEVEL_SHIFT = 4,
+    FLAGS_OF_LEVEL = 3 << LEVEL_SHIFT,
     FLAG_IF_UNUSED = 1,
 };
 
@@ -72,7 +73,7 @@ static_assert(EXCHANGE_DIRECT == 0 && EXCHANGE_FANOUT == 1 && EXCHANGE_TOPIC == 
                   EXCHANGE_FEDERATION_UPSTREAM == 11 && EXCHANGE_JMS_TOPIC == 12 &&
                   EXCHANGE_TYPE_COUNT == 13,
               "exchange types keep their numbers");
-static_assert(COMPATIBILITY_LEVELS == 2, "one flag has the level of a queue");
+static_assert(COMPATIBILITY_LEVELS == 3, "a new level needs a new format");
 static_assert(DESTINATION_QUEUE == 0 && DESTINATION_EXCHANGE == 1,
               "kinds of destinations keep their numbers");
 
@@ -101,7 +102,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
             return 5;
         return command->exchange_declare.type > EXCHANGE_HEADERS ? 4 : 1;
     case CATALOG_QUEUE_DECLARE:
-        if (queue_name_is_memory(command->queue_declare.name))
+        if (queue_name_is_memory(command->queue_declare.name) ||
+            command->queue_declare.level == COMPATIBILITY_4_3)
             return 9;
         if (command->queue_declare.is_born_short || command->queue_declare.level != 0)
             return 8;
@@ -235,10 +237,9 @@ static void write_exchange_delete(struct writer *w, const struct catalog_exchang
 
 static void write_queue_declare(struct writer *w, const struct catalog_queue_declare *declare)
 {
-    unsigned flags = (declare->durable ? FLAG_DURABLE : 0U) |
-                     (declare->auto_delete ? FLAG_AUTO_DELETE : 0U) |
-                     (declare->is_born_short ? FLAG_BORN_SHORT : 0U) |
-                     (declare->level == COMPATIBILITY_4_2 ? FLAG_LEVEL_4_2 : 0U);
+    unsigned flags =
+        (declare->durable ? FLAG_DURABLE : 0U) | (declare->auto_delete ? FLAG_AUTO_DELETE : 0U) |
+        (declare->is_born_short ? FLAG_BORN_SHORT : 0U) | (unsigned)declare->level << LEVEL_SHIFT;
     w->failed |= declare->exclusive || declare->owner != 0 ||
                  (declare->durable && incarnation_is_ephemeral(declare->incarnation));
     write_queue_incarnation(w, declare->incarnation);
@@ -407,8 +408,9 @@ static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *
     out->incarnation = read_queue_incarnation(in);
     out->name = cursor_shortstr(in);
     unsigned flags =
-        read_flags(in, FLAG_DURABLE | FLAG_AUTO_DELETE | FLAG_BORN_SHORT | FLAG_LEVEL_4_2);
-    out->level = flags & FLAG_LEVEL_4_2 ? COMPATIBILITY_4_2 : COMPATIBILITY_3_13;
+        read_flags(in, FLAG_DURABLE | FLAG_AUTO_DELETE | FLAG_BORN_SHORT | FLAGS_OF_LEVEL);
+    out->level = (uint8_t)(flags >> LEVEL_SHIFT);
+    in->failed |= out->level >= COMPATIBILITY_LEVELS;
     out->is_born_short = flags & FLAG_BORN_SHORT;
     out->durable = flags & FLAG_DURABLE;
     out->auto_delete = flags & FLAG_AUTO_DELETE;

@@ -47,6 +47,7 @@ sources += files(
   'lane/lane.c',
   'lane/ready.c',
   'lane/records.c',
+  'lane/requeued.c',
   'lane/retired.c',
   'lane/unconfirmed.c',
   'model/capacity.c',

@@ -85,6 +85,7 @@ const struct session_events amqp_session_events = {
     .unroutable = publish_return,
     .cancelled = on_cancelled,
     .timed_out = on_timed_out,
+    .overdue = channel_on_overdue,
     .describe = channel_describe,
 };
 

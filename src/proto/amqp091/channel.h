@@ -146,6 +146,8 @@ void channel_queue_purge(struct amqp_channel *channel, union amqp_args *args, ui
 void channel_queue_delete(struct amqp_channel *channel, union amqp_args *args, uint32_t id);
 void channel_basic_qos(struct amqp_channel *channel, union amqp_args *args, uint32_t id);
 void channel_basic_consume(struct amqp_channel *channel, union amqp_args *args, uint32_t id);
+enum late_answer channel_on_overdue(struct session *session, struct subscription *subscription,
+                                    const struct ledger_run *delivery);
 void channel_basic_cancel(struct amqp_channel *channel, union amqp_args *args, uint32_t id);
 void channel_basic_get(struct amqp_channel *channel, union amqp_args *args, uint32_t id);
 void channel_basic_ack(struct amqp_channel *channel, union amqp_args *args, uint32_t id);

@@ -219,6 +219,27 @@ void channel_basic_cancel(struct amqp_channel *channel, union amqp_args *args, u
     cancel_start(channel->session.broker, &request);
 }
 
+/* basic.get has no consumer to cancel, so its channel closes. A busy channel may be cancelling the consumer already. */
+enum late_answer channel_on_overdue(struct session *session, struct subscription *subscription,
+                                    const struct ledger_run *delivery)
+{
+    struct amqp_channel *channel = CHANNEL_OF(session);
+    struct cancel request = {
+        .operation.nowait = true, .subscription = subscription, .is_leaving = true};
+
+    if (!channel->conn->wants_cancel_notify || delivery->consumer.generation == 0)
+        return LATE_CLOSE;
+    if (!subscription || subscription->is_cancelling)
+        return LATE_RETURN;
+    if (channel->state != CHANNEL_OPEN)
+        return LATE_WAIT;
+    request.tag = subscription->tag;
+    session->events->cancelled(subscription);
+    channel_begin_queue_operation(channel, &request.operation, on_cancelled);
+    cancel_start(session->broker, &request);
+    return LATE_RETURN;
+}
+
 /* ---- get ---- */
 
 static void send_message(struct amqp_channel *channel, struct get *get)
@@ -315,14 +336,14 @@ void channel_basic_nack(struct amqp_channel *channel, union amqp_args *args, uin
 {
     const struct amqp_basic_nack *nack = &args->basic_nack;
     settle(channel, nack->delivery_tag, nack->multiple,
-           nack->requeue ? QUEUE_SETTLE_REQUEUE : QUEUE_SETTLE_REJECT, id);
+           nack->requeue ? QUEUE_SETTLE_REQUEUE_LAST : QUEUE_SETTLE_REJECT, id);
 }
 
 void channel_basic_reject(struct amqp_channel *channel, union amqp_args *args, uint32_t id)
 {
     const struct amqp_basic_reject *reject = &args->basic_reject;
     settle(channel, reject->delivery_tag, false,
-           reject->requeue ? QUEUE_SETTLE_FAILED : QUEUE_SETTLE_REJECT, id);
+           reject->requeue ? QUEUE_SETTLE_FAILED_LAST : QUEUE_SETTLE_REJECT, id);
 }
 
 /* The messages are back in their queues. */
@@ -353,7 +374,7 @@ void channel_basic_recover(struct amqp_channel *channel, union amqp_args *args, 
     }
     if (id == AMQP_BASIC_RECOVER && has_consumers)
         channel_send(channel, AMQP_BASIC_RECOVER_OK, NULL);
-    session_recover(&channel->session, QUEUE_SETTLE_REQUEUE);
+    session_recover(&channel->session, QUEUE_SETTLE_REQUEUE_LAST);
     channel_begin_queue_operation(channel, &barrier.operation, on_recovered);
     barrier_start(channel->session.broker, &barrier);
 }

@@ -98,6 +98,7 @@ struct amqp10_session {
 
     struct unsettled unsettled;
     uint32_t annotated;      /* deliveries since the last pause (outgoing_settle.c) */
+    bool has_overdue;        /* a link may have deliveries that have timed out */
     struct ring unconfirmed; /* incoming_credit.c: by confirm number, from ... */
     uint64_t first_unconfirmed;
     struct id_map full_queues; /* by confirm number: the name of the queue that refuses it; heap */

@@ -244,7 +244,7 @@ struct str frame_of_disposition(uint8_t bytes[FRAME_SIZE_MIN], uint16_t channel,
     amqp10_put_boolean(&w, disposition->is_receiver);
     amqp10_put_number(&w, AMQP10_UINT, disposition->first);
     amqp10_put_number(&w, AMQP10_UINT, disposition->first + disposition->count - 1);
-    amqp10_put_boolean(&w, true);
+    amqp10_put_boolean(&w, !disposition->is_unsettled);
     put_outcome(&w, disposition);
     return frame_end(&w, DISPOSITION_STATE + 1);
 }

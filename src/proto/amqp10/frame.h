@@ -171,6 +171,7 @@ void frame_put_transfer(uint8_t head[TRANSFER_HEAD_BYTES], const struct transfer
 /* Settles the deliveries from `first` on. */
 struct disposition {
     bool is_receiver; /* the role of the side that sends this frame */
+    bool is_unsettled;
     uint32_t first;
     uint32_t count;
     enum composite outcome;

@@ -119,6 +119,7 @@ void amqp10_link_free(struct amqp10_link *link)
         filter_fini(&link->out.filter);
         mem_free(link->out.held.items);
         mem_free(link->out.acks.items);
+        mem_free(link->out.overdue.items);
     } else {
         incoming_drop_partial(link);
         client_count_input(&link->conn->client);

@@ -54,6 +54,8 @@ struct outgoing {
     uint32_t id;        /* the delivery-id of the last message that has begun */
     struct list holder; /* on session->holders */
     struct ring acks;   /* of tags: what a stream has delivered and no client will settle */
+    struct ring
+        overdue; /* of tags that have timed out: no delivery until the client settles them */
     struct review review;
 };
 
@@ -168,6 +170,8 @@ void outgoing_deliver(struct subscription *subscription, struct message *message
 void outgoing_on_filter_pause_end(struct timer *timer);
 void outgoing_on_activity(struct subscription *subscription);
 void outgoing_on_cancelled(struct subscription *subscription);
+enum late_answer outgoing_on_overdue(struct session *core, struct subscription *subscription,
+                                     const struct ledger_run *delivery);
 /* Send these sections (borrowed), now or later. */
 void outgoing_send(struct amqp10_link *link, struct str sections, uint64_t tag);
 /* The window or the credit may have grown. */

@@ -40,6 +40,27 @@ void outgoing_on_cancelled(struct subscription *subscription)
     amqp10_link_fail(link, "amqp:resource-deleted", "the queue was deleted, or its node is down");
 }
 
+/* As in RabbitMQ, the client is told `released`, and has to settle the delivery. One that is not sent whole by now is
+ * stuck behind the session's window, so the session ends. */
+enum late_answer outgoing_on_overdue(struct session *core, struct subscription *subscription,
+                                     const struct ledger_run *delivery)
+{
+    struct amqp10_link *link = subscription && subscription->context ? link_of(subscription) : NULL;
+    struct disposition released = {.count = 1, .outcome = OUTCOME_RELEASED, .is_unsettled = true};
+    struct amqp10_session *session = SESSION_OF(core, core);
+
+    if (!link || !amqp10_link_is_up(link))
+        return LATE_RETURN;
+    if (!unsettled_find(&session->unsettled, delivery->tag, &released.first) ||
+        (link->out.sent_bytes > 0 && link->out.id == released.first))
+        return LATE_CLOSE;
+    *RING_PUSH(&link->out.overdue, uint64_t) = delivery->tag;
+    session->has_overdue = true;
+    outgoing_pass_credit(link);
+    amqp10_send_disposition(session, &released);
+    return LATE_RETURN;
+}
+
 /* ---- held messages ---- */
 
 static struct held *held_at(const struct amqp10_link *link, uint32_t i)

@@ -13,11 +13,12 @@
 
 /* ---- credit ---- */
 
-/* A link that holds a message takes no more. */
+/* A link that holds a message, or has timed out, takes no more. */
 void outgoing_pass_credit(struct amqp10_link *link)
 {
     struct outgoing *out = &link->out;
-    uint32_t credit = out->held.count > 0 || out->review.is_stopping ? 0 : link->credit;
+    uint32_t credit =
+        out->held.count > 0 || out->overdue.count > 0 || out->review.is_stopping ? 0 : link->credit;
 
     if (credit > 0 && filter_is_set(&out->filter))
         credit = MAX(credit, READ_AHEAD);
@@ -70,7 +71,8 @@ void outgoing_tell_activity(struct amqp10_link *link)
 static bool end_drain(struct amqp10_link *link, const struct probe *probe)
 {
     struct outgoing *out = &link->out;
-    bool has_more = probe->available > 0 || probe->operation.refusal.code != REFUSAL_NONE ||
+    bool has_more = (probe->available > 0 && out->overdue.count == 0) ||
+                    probe->operation.refusal.code != REFUSAL_NONE ||
                     (out->subscription && out->subscription->is_moving);
 
     if (out->sent_bytes > 0 ||

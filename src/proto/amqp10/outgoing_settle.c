@@ -47,17 +47,39 @@ static void add(void *context, uint64_t tag)
 }
 
 /* Without an outcome the default one holds: released. */
-static enum queue_settle_how how_of(const struct fields *outcome)
+static enum queue_settle_how how_of(const struct fields *outcome, const struct node *node)
 {
     bool is_modified = outcome->kind == OUTCOME_MODIFIED;
+    bool has_failed = is_modified && outcome->at[MODIFIED_FAILED].number;
 
     if (outcome->kind == OUTCOME_ACCEPTED)
         return QUEUE_SETTLE_ACK;
     if (outcome->kind == OUTCOME_REJECTED ||
         (is_modified && outcome->at[MODIFIED_UNDELIVERABLE].number))
         return QUEUE_SETTLE_REJECT;
-    return is_modified && outcome->at[MODIFIED_FAILED].number ? QUEUE_SETTLE_FAILED
-                                                              : QUEUE_SETTLE_RELEASE;
+    if (!is_modified || !node_compatibility(node)->modified_keeps_place)
+        return has_failed ? QUEUE_SETTLE_FAILED_LAST : QUEUE_SETTLE_RELEASE_LAST;
+    if (!has_failed)
+        return QUEUE_SETTLE_RELEASE;
+    return node_compatibility(node)->classic_counts_failures ? QUEUE_SETTLE_FAILED_COUNTED
+                                                             : QUEUE_SETTLE_FAILED;
+}
+
+/* A link gets messages again when its client has settled all deliveries that have timed out. */
+static COLD void resume_overdue_links(struct amqp10_session *session)
+{
+    session->has_overdue = false;
+    LIST_FOR_EACH (at, &session->links) {
+        struct amqp10_link *link = LINK_OF(at, in_session);
+        struct ring *tags = &link->out.overdue;
+
+        if (!link->is_outgoing || tags->count == 0 || !amqp10_link_is_up(link))
+            continue;
+        while (tags->count > 0 && !ledger_has(&session->core.ledger, *RING_AT(tags, uint64_t, 0)))
+            ring_pop(tags);
+        session->has_overdue |= tags->count > 0;
+        outgoing_pass_credit(link);
+    }
 }
 
 static enum handled await_queues(struct amqp10_session *session)
@@ -115,9 +137,11 @@ enum handled outgoing_on_disposition(struct amqp10_session *session,
         /* They are written to the log, so the client must wait for a slow disk as a publisher does. */
         session->conn->client.flow.may_be_congested = true;
     }
-    run.how = how_of(&outcome);
+    run.how = how_of(&outcome, session->core.broker->node);
     if (!settle_range(session, &run, first, span + 1))
         return await_queues(session);
+    if (UNLIKELY(session->has_overdue))
+        resume_overdue_links(session);
     if (!frame_number(disposition, DISPOSITION_SETTLED))
         amqp10_send_disposition(
             session,

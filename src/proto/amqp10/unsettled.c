@@ -64,6 +64,22 @@ static uint32_t find_run(const struct unsettled *unsettled, int64_t id)
     return low;
 }
 
+bool unsettled_find(struct unsettled *unsettled, uint64_t tag, uint32_t *id)
+{
+    for (uint32_t i = 0; i < unsettled->count; i++) {
+        uint32_t at = (unsettled->found + i) % unsettled->count;
+        const struct unsettled_run *run = &unsettled->runs[at];
+        uint64_t bit = tag - run->tag;
+
+        if (bit < RUN_MAX && (run->open >> bit & 1)) {
+            unsettled->found = at;
+            *id = (uint32_t)run->id + (uint32_t)bit;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- adding ---- */
 
 static bool extend(struct unsettled_run *run, const struct unsettled_run *one)

@@ -3,6 +3,7 @@
 #ifndef TOKKI_SRC_PROTO_AMQP10_UNSETTLED_H
 #define TOKKI_SRC_PROTO_AMQP10_UNSETTLED_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -16,6 +17,7 @@ struct unsettled {
     uint32_t count;
     uint32_t capacity;
     uint32_t empty;          /* runs that are all settled: at most half */
+    uint32_t found;          /* the run of the last unsettled_find */
     int64_t next_id;         /* its low 32 bits are the next delivery-id */
     uint64_t *counted_bytes; /* the memory of the runs is added here */
 };
@@ -30,6 +32,9 @@ static inline uint32_t unsettled_skip(struct unsettled *unsettled)
 {
     return (uint32_t)unsettled->next_id++;
 }
+
+/* Fills the delivery-id of `tag`. False: it is not unsettled. A search begins where the last one ended. */
+bool unsettled_find(struct unsettled *unsettled, uint64_t tag, uint32_t *id);
 
 /* Gets each delivery that is taken out, the oldest first. It must not add any. */
 typedef void unsettled_fn(void *context, uint64_t tag);

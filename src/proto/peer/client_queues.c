@@ -92,6 +92,8 @@ void far_settle(struct broker_shard *here, const struct ledger_run *run, enum qu
         far_transaction_fail(links_of(here));
     if (first >= end)
         return;
+    if (client->version < PEER_VERSION_0_12)
+        how = settle_plain_kind(how);
     if (how == QUEUE_SETTLE_RELEASE && client->version < PEER_VERSION_AMQP10)
         how = QUEUE_SETTLE_REQUEUE;
     if (UNLIKELY(transaction != 0) && client->version >= REPLICATION_VERSION) {

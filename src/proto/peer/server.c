@@ -167,7 +167,8 @@ static HOT enum link_progress on_publish(struct peer_server *server, struct curs
 
 static enum link_progress on_settle(struct peer_server *server, const struct peer_note *note)
 {
-    if (note->how > QUEUE_SETTLE_RELEASE || note->how == QUEUE_SETTLE_DEAD || note->number == 0 ||
+    if (note->how >= QUEUE_SETTLE_UNREACHABLE || note->how == QUEUE_SETTLE_OVERTAKEN ||
+        note->how == QUEUE_SETTLE_DEAD || note->number == 0 ||
         note->number > server->session.next_tag ||
         note->count > server->session.next_tag - note->number + 1)
         return LINK_BROKEN;

@@ -131,5 +131,5 @@ enum stomp_result stomp_on_nack(struct stomp_conn *conn, const struct stomp_fram
 {
     bool requeues = stomp_flag(frame, STR("requeue"), conn->settings->nack_requeues);
 
-    return settle_frame(conn, frame, requeues ? QUEUE_SETTLE_REQUEUE : QUEUE_SETTLE_REJECT);
+    return settle_frame(conn, frame, requeues ? QUEUE_SETTLE_REQUEUE_LAST : QUEUE_SETTLE_REJECT);
 }

@@ -11,9 +11,7 @@ LIMITS = [
 
 
 class Lengths(QueueProfile):
-    # A channel that ends returns its messages in several steps, and the length is kept after each (docs/differences.md).
-    ending = dict.fromkeys(["recover", "close_channel", "drop", "declare", "ack_unknown"], 0)
-    weights = {**QueueProfile.weights, "select": 3, **ending}
+    weights = {**QueueProfile.weights, "select": 3, "recover": 0}  # It mixes consumers.
     mixes_consumers = False  # RabbitMQ returns consumer by consumer, and keeps the length after each
 
     def setup(self):

@@ -1,16 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Queues with x-max-priority."""
-from player import is_level_4_2
 from profiles.common import QueueProfile
 from steps import Call
 
 
 class Priorities(QueueProfile):
     def setup(self):
-        lowest = 1 if is_level_4_2() else 0  # RabbitMQ 4.2 takes 0 for 1.
         return [
             Call("queue.declare", queue=f"q{i}~", durable=self.maybe(), arguments={"x-max-priority": most})
-            for i, most in enumerate([5, self.one_of([lowest, 1, 255]), 9])
+            for i, most in enumerate([5, self.one_of([0, 1, 255]), 9])
         ]
 
     def publish(self):

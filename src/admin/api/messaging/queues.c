@@ -19,6 +19,7 @@
 #include "core/queue/paging/measure.h"
 #include "broker/metadata/slots.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include "core/queue/features/past.h"
 #include "core/stream/stream.h"
@@ -40,6 +41,9 @@ struct queue_row {
     enum queue_type type;
     enum compatibility_level level;
     uint64_t delivery_limit;
+    enum retry_type retry_type;
+    uint64_t retry_min_ms;
+    uint64_t retry_max_ms;
     bool is_one_at_a_time; /* it has a single active consumer */
     struct queue_measure measure;
     struct queue_trend trend;
@@ -76,6 +80,13 @@ static void add_row(struct listing *listing, const struct queue *queue)
     row->type = queue->ref.type;
     row->level = queue->settings.level;
     row->delivery_limit = queue->settings.effective.delivery_limit;
+    row->retry_type = queue->settings.effective.retry_type;
+    row->retry_min_ms = queue->settings.effective.retry_min_ms;
+    row->retry_max_ms = MAX(queue->settings.effective.retry_max_ms, row->retry_min_ms);
+    if (queue_quorum_rules(&queue->settings)->priorities == PRIORITIES_STRICT) {
+        size_t bytes = STRICT_PRIORITIES * sizeof *row->measure.by_priority;
+        row->measure.by_priority = memset(listing_reserve(listing, bytes), 0, bytes);
+    }
     row->is_one_at_a_time = queue->settings.single_active_consumer;
     row->counted = queue_reading(listing, queue);
     if (row->type == QUEUE_STREAM) {
@@ -228,6 +239,45 @@ static void describe_counts(const struct request *request, json_t *json,
 static const char *const measured_of_quorum[] = {
     "message_bytes_dlx", "messages_ready_high", "messages_ready_normal", "messages_ready_returned"};
 
+/* These are left out where they have no value. */
+static const char *const measured_if_any[] = {"next_delayed_at", "last_delayed_at",
+                                              "messages_by_priority", "messages_active_priorities"};
+
+static void describe_retries(const struct request *request, json_t *json,
+                             const struct queue_row *row)
+{
+    static const char *const types[] = {[RETRY_ALL_LATER] = "all",
+                                        [RETRY_FAILED_LATER] = "failed",
+                                        [RETRY_RETURNED_LATER] = "returned"};
+    char text[96] = "disabled";
+
+    if (row->retry_type != RETRY_AT_ONCE && row->retry_min_ms > 0)
+        snprintf(text, sizeof text, "%s (min: %llums, max: %llums)", types[row->retry_type],
+                 (unsigned long long)row->retry_min_ms, (unsigned long long)row->retry_max_ms);
+    row_add_text(request, json, "delayed_retry", str_from_c(text));
+    if (row->measure.next_due_ms == 0)
+        return;
+    row_add_number(request, json, "next_delayed_at", row->measure.next_due_ms);
+    row_add_number(request, json, "last_delayed_at", row->measure.last_due_ms);
+}
+
+static void describe_priorities(const struct request *request, json_t *json, const uint64_t *counts)
+{
+    json_t *active = json_object();
+
+    for (unsigned i = 0; i < STRICT_PRIORITIES; i++) {
+        char name[12];
+
+        snprintf(name, sizeof name, "%u", i);
+        if (counts[i] > 0)
+            json_object_set_new(active, name, json_integer((json_int_t)counts[i]));
+    }
+    row_add_number(request, json, "messages_active_priorities", json_object_size(active));
+    if (request_wants(request, "messages_by_priority"))
+        json_object_set(json, "messages_by_priority", active);
+    json_decref(active);
+}
+
 static void describe_quorum(const struct request *request, json_t *json,
                             const struct queue_row *row, bool is_measured)
 {
@@ -244,6 +294,9 @@ static void describe_quorum(const struct request *request, json_t *json,
     row_add_number(request, json, "messages_dlx", row->counts.dead);
     for (size_t i = 0; is_measured && i < ARRAY_LEN(values); i++)
         row_add_number(request, json, measured_of_quorum[i], values[i]);
+    describe_retries(request, json, row);
+    if (is_measured && row->measure.by_priority)
+        describe_priorities(request, json, row->measure.by_priority);
 }
 
 /* All that describing needs. */
@@ -393,6 +446,9 @@ static void add_views(json_t *page, void *context)
 
 static bool wants_measure(const struct request *request)
 {
+    for (size_t i = 0; i < ARRAY_LEN(measured_if_any); i++)
+        if (request_wants(request, measured_if_any[i]))
+            return true;
     for (size_t i = 0; i < ARRAY_LEN(measured_of_quorum); i++)
         if (request_wants(request, measured_of_quorum[i]))
             return true;

@@ -61,6 +61,16 @@ void queue_annotate(struct queue *queue, uint64_t position, struct str annotatio
         lane_set_annotations(lane, position & LANE_REST, writer_text(&w), has_disk_alarm);
 }
 
+uint64_t lane_retry_time_ms(const struct lane *lane, uint64_t position)
+{
+    struct str annotations = return_counts_annotations(lane->entries.returns, position);
+    uint64_t due_ms = annotations.len > 0 ? amqp10_delivery_time_ms(annotations) : 0;
+    uint64_t now_ms = lane->host->shard->now_ms;
+    uint64_t wall_ms = stage_wall_ms(lane->host->stage, now_ms);
+
+    return due_ms > wall_ms ? now_ms + 1 + MIN(due_ms - wall_ms, (uint64_t)HOLD_MAX_MS) : 0;
+}
+
 COLD void lane_apply_annotations(struct lane *lane, uint64_t position, struct message *message)
 {
     struct str annotations = return_counts_annotations(lane->entries.returns, position);

@@ -141,6 +141,25 @@ static HOT bool dispatch_lane(struct lane *lane)
     return is_empty;
 }
 
+/* Returns the consumer for this first ready message, or NULL if the message must wait. */
+static struct consumer *find_taker(struct lane *lane, uint64_t position,
+                                   const struct message *message)
+{
+    struct consumer *consumer = consumer_next(lane->queue);
+
+    if (!consumer) {
+        note_behind(lane, message);
+        return NULL;
+    }
+    if (lane->queue->copy && must_wait_for_copies(lane, position))
+        return NULL;
+    if (!message || (message->flags & MESSAGE_OUT)) {
+        lane_load_message(lane, position, true);
+        return NULL;
+    }
+    return consumer;
+}
+
 /* This is dispatch_lane for a queue whose two lanes take turns. */
 static void dispatch_by_weight(struct classic_queue *classic)
 {
@@ -150,17 +169,9 @@ static void dispatch_by_weight(struct classic_queue *classic)
 
     while ((lane = weighted_next(classic, &position))) {
         struct message *message = entries_at(&lane->entries, position);
-        struct consumer *consumer = consumer_next(lane->queue);
-        if (!consumer) {
-            note_behind(lane, message);
+        struct consumer *consumer = find_taker(lane, position, message);
+        if (!consumer)
             break;
-        }
-        if (lane->queue->copy && must_wait_for_copies(lane, position))
-            break;
-        if (!message || (message->flags & MESSAGE_OUT)) {
-            lane_load_message(lane, position, true);
-            break;
-        }
         weighted_count(classic, lane, position);
         deliver_message(lane, consumer, position, message, &gone[lane - classic->lanes]);
     }
@@ -170,17 +181,59 @@ static void dispatch_by_weight(struct classic_queue *classic)
     }
 }
 
+/* This is dispatch_lane for what has come back to a queue with strict priorities. */
+static bool dispatch_returned(struct classic_queue *classic)
+{
+    struct lane *lane;
+    uint64_t position;
+
+    while ((lane = strict_next_returned(classic, &position))) {
+        struct message *message = entries_at(&lane->entries, position);
+        struct consumer *consumer = find_taker(lane, position, message);
+        if (!consumer)
+            return false;
+        take_first(lane, position, message);
+        lane_deliver_taken(lane, consumer, position, message, false);
+        lane_flush_deliveries(lane);
+    }
+    return true;
+}
+
+/* Requeued messages of the lanes above the default one may have waited for that lane, so they get a second look. */
+static bool dispatch_requeued(struct classic_queue *classic)
+{
+    struct lane *lane;
+
+    for (uint32_t i = classic_default_lane(classic)->number + 1;
+         (lane = queue_lane(&classic->queue, i)); i++)
+        if (lane->requeued && !dispatch_lane(lane))
+            return false;
+    return true;
+}
+
+static void dispatch_by_priority(struct classic_queue *classic)
+{
+    if (classic->has_strict_priorities && !dispatch_returned(classic))
+        return;
+    for (uint32_t i = classic->queue.lane_count; i-- > 0;) {
+        struct lane *lane = &classic->lanes[i];
+        if (!dispatch_lane(lane) ||
+            (lane == classic_default_lane(classic) && !dispatch_requeued(classic)))
+            return;
+    }
+}
+
 /* Messages whose time has come go first, as in RabbitMQ. While they are read from the disk others go on. */
 static void dispatch_by_rules(struct classic_queue *classic)
 {
-    uint32_t number = classic->queue.lane_count;
-
     if (!queue_serves(&classic->queue))
         return;
     if (classic->queue.is_hidden) {
         classic_hand_over_due(classic);
         return;
     }
+    if (classic->must_trim_returns)
+        classic_keep_length(classic, true);
     if (classic->queue.settings.effective.is_paused || classic->policy) {
         if (!classic->queue.settings.effective.is_paused)
             classic->policy->dispatch(&classic->queue);
@@ -192,8 +245,7 @@ static void dispatch_by_rules(struct classic_queue *classic)
     if (classic->has_weights)
         dispatch_by_weight(classic);
     else
-        while (number > 0 && dispatch_lane(&classic->lanes[number - 1]))
-            number--;
+        dispatch_by_priority(classic);
     classic_keep_length(classic, false);
 }
 
@@ -347,9 +399,10 @@ static COLD lsn_t append_with_key(struct lane *lane, const struct message *from,
 static COLD struct lane *lane_for(struct classic_queue *classic, const struct message *message)
 {
     struct content_props props;
-    uint32_t priority = 0;
+    uint32_t priority = classic_default_lane(classic)->number;
 
-    if (content_props_parse(message_properties(message), &props) == 0)
+    if (content_props_parse(message_properties(message), &props) == 0 &&
+        (props.flags & CONTENT_HAS_PRIORITY))
         priority = props.priority;
     if (classic->has_weights)
         priority = weighted_lane_number(priority);
@@ -511,7 +564,10 @@ enum queue_got classic_get(struct queue *queue, bool no_ack, struct message *out
     classic_dispatch(queue);
     if (UNLIKELY(classic->policy != NULL) && !queue->settings.effective.is_paused)
         return classic->policy->get(queue, no_ack, out, position);
-    first = classic->has_weights ? weighted_next(classic, &unused) : classic->queue.delayed;
+    if (classic->has_strict_priorities)
+        first = strict_next_returned(classic, &unused);
+    else
+        first = classic->has_weights ? weighted_next(classic, &unused) : classic->queue.delayed;
     if (first)
         got = get_from_lane(first, no_ack, out, position);
     for (uint32_t i = classic->queue.lane_count; i > 0 && got == QUEUE_GOT_NONE; i--)
@@ -526,12 +582,36 @@ lsn_t classic_settle(struct queue *queue, uint64_t first, uint64_t count, enum q
     return lane ? lane_settle(lane, first & LANE_REST, count, how) : 0;
 }
 
+/* Drops the dead letters that wait for a target, and returns their number. */
+static uint64_t purge_dead_letters(struct queue *queue, lsn_t *lsn)
+{
+    uint64_t buried = queue->stats.buried;
+    uint64_t purged;
+
+    while (queue->dead && queue->dead->runs.count > 0) {
+        const struct dead_run run = *RING_AT(&queue->dead->runs, struct dead_run, 0);
+        struct lane *lane = queue_lane(queue, (uint32_t)(run.first >> LANE_SHIFT));
+        uint64_t left = lane->dead - run.count; /* another leader may have dropped some */
+
+        for (uint32_t i = 0; i < run.count; i++)
+            dead_drop_first(queue->dead);
+        *lsn = MAX(*lsn, lane_settle(lane, run.first & LANE_REST, run.count, QUEUE_SETTLE_DEAD));
+        lane->dead = left;
+    }
+    purged = queue->stats.buried - buried;
+    queue->stats.buried = buried; /* no target has confirmed them */
+    return purged;
+}
+
 uint64_t classic_purge(struct queue *queue, lsn_t *lsn, lane_purge_fn keep)
 {
     struct lane *lane;
     uint64_t purged = 0;
 
     *lsn = 0;
+    if (queue_quorum_rules(&queue->settings)->purges_dead_letters &&
+        queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE)
+        purged = purge_dead_letters(queue, lsn);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
         purged += lane_purge(lane, lsn, keep);
         lane_forget_restores(lane, lsn);
@@ -594,11 +674,14 @@ void classic_configure(struct queue *queue, const struct dispatch_policy *policy
 struct queue *classic_new(struct queue_host *host, uint64_t incarnation,
                           const struct queue_settings *settings)
 {
-    bool has_weights = queue_quorum_rules(settings)->has_priorities;
-    uint32_t lanes = has_weights ? 2 : settings->max_priority + 1U;
+    enum quorum_priorities priorities = queue_quorum_rules(settings)->priorities;
+    uint32_t lanes = priorities == PRIORITIES_STRICT     ? STRICT_PRIORITIES
+                     : priorities == PRIORITIES_WEIGHTED ? 2
+                                                         : settings->max_priority + 1U;
     struct classic_queue *classic = mem_alloc_zero(sizeof *classic + lanes * sizeof(struct lane));
 
-    classic->has_weights = has_weights;
+    classic->has_weights = priorities == PRIORITIES_WEIGHTED;
+    classic->has_strict_priorities = priorities == PRIORITIES_STRICT;
     classic->queue.lane_count = lanes;
     classic->queue.lanes = classic->lanes;
     for (uint32_t i = 0; i < lanes; i++)

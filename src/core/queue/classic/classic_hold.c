@@ -102,7 +102,7 @@ static uint64_t wait_ms(const struct lane *lane, uint64_t position)
     const struct queue_effective *effective = &lane->queue->settings.effective;
     uint64_t min_ms = effective->retry_min_ms;
     uint64_t max_ms = MAX(effective->retry_max_ms, min_ms);
-    uint64_t returns = lane_read_returns(lane, position).all;
+    uint64_t returns = delivery_count_of(lane, lane_read_returns(lane, position));
 
     return returns > max_ms / min_ms ? max_ms : min_ms * MAX(returns, 1ULL);
 }
@@ -117,10 +117,11 @@ void flush_held(struct lane *lane, struct held_run *run)
     run->count = 0;
 }
 
-void lane_hold_returned(struct lane *lane, struct held_run *run, uint64_t position, bool is_kept)
+void lane_hold_returned(struct lane *lane, struct held_run *run, uint64_t position, bool is_kept,
+                        uint64_t until_ms)
 {
-    uint64_t until_ms = lane->host->shard->now_ms + 1 + wait_ms(lane, position);
-
+    if (until_ms == 0)
+        until_ms = lane->host->shard->now_ms + 1 + wait_ms(lane, position);
     lane_hold(lane, position, until_ms);
     if (!is_kept && !lane->queue->copy)
         return;

@@ -25,11 +25,12 @@ void tell_returns(struct lane *lane, uint64_t position, struct message *message)
 void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,
                       struct message *message);
 
-/* It may have come back before. */
+/* It may have come back before. A classic queue does not tell what it counts only for the delay of its retries. */
 static inline bool has_returns(const struct lane *lane, const struct message *message)
 {
     return UNLIKELY(message->flags & MESSAGE_REDELIVERED) && lane->entries.returns &&
-           tells_returns(lane->queue);
+           (tells_returns(lane->queue) ||
+            lane->queue->settings.effective.retry_type == RETRY_AT_ONCE);
 }
 
 /* classic.c, for a dispatch policy: deliver a message that is not counted as ready any more. */
@@ -77,8 +78,10 @@ uint64_t lane_expiry_after(const struct lane *lane, const struct message *messag
                            uint64_t until_ms);
 /* Does a message that comes back like this wait before it is ready again? */
 bool lane_retries_later(const struct lane *lane, enum queue_settle_how how);
-/* Hold one that came back, after it was counted. It is MESSAGE_UNACKED and not counted as such. */
-void lane_hold_returned(struct lane *lane, struct held_run *run, uint64_t position, bool is_kept);
+/* Hold one that came back, after it was counted. It is MESSAGE_UNACKED and not counted as such. With `until_ms` 0 the
+ * queue's retry settings decide how long. */
+void lane_hold_returned(struct lane *lane, struct held_run *run, uint64_t position, bool is_kept,
+                        uint64_t until_ms);
 /* Write the record of the run. */
 void flush_held(struct lane *lane, struct held_run *run);
 /* Of a hidden queue: hand ready messages over, for their exchange to route. */
@@ -110,6 +113,8 @@ uint32_t weighted_lane_number(uint32_t priority);
 struct lane *weighted_next(struct classic_queue *classic, uint64_t *position);
 /* The same for a length limit, which does not wait for the disk: among messages in pages only the weights count. */
 struct lane *weighted_next_to_drop(struct classic_queue *classic, uint64_t *position);
+/* Of a queue with strict priorities: the same among the messages that have come back. */
+struct lane *strict_next_returned(struct classic_queue *classic, uint64_t *position);
 /* A message arrives for `lane`. Will the queue have one of high priority then? */
 bool weighted_is_mixed(const struct classic_queue *classic, const struct lane *lane);
 /* The message that weighted_next or weighted_next_to_drop has found is about to be taken. */

@@ -119,6 +119,21 @@ static void trim_by_weight(struct classic_queue *classic, bool has_returns, uint
         flush_gone(&classic->lanes[i], &gone[i]);
 }
 
+static void trim_returned(struct classic_queue *classic, uint64_t *budget)
+{
+    struct lane *lane;
+    uint64_t position;
+
+    while (*budget > 0 && (lane = strict_next_returned(classic, &position)) &&
+           must_drop(&classic->queue)) {
+        struct gone_run gone = {.kind = RECORD_SETTLE};
+
+        lane_give_up_first(lane, position, &gone, DEATH_MAXLEN);
+        flush_gone(lane, &gone);
+        --*budget;
+    }
+}
+
 bool classic_waits_for_copies(const struct queue *queue)
 {
     const struct lane *lane;
@@ -133,9 +148,11 @@ bool classic_waits_for_copies(const struct queue *queue)
 void classic_keep_length(struct classic_queue *classic, bool has_returns)
 {
     struct queue *queue = &classic->queue;
-    uint64_t budget = DROPPED_AT_ONCE + queue->stats.published - classic->kept_at;
+    const uint64_t whole_budget = DROPPED_AT_ONCE + queue->stats.published - classic->kept_at;
+    uint64_t budget = whole_budget;
 
     classic->kept_at = queue->stats.published;
+    classic->must_trim_returns = false;
     if (UNLIKELY(!classic->excess.is_known || (classic->excess.messages | classic->excess.bytes)) &&
         queue_serves(queue))
         measure_excess(classic);
@@ -144,12 +161,15 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
         return;
     if (classic->queue.delayed)
         trim_lane(classic->queue.delayed, has_returns, &budget);
+    if (classic->has_strict_priorities)
+        trim_returned(classic, &budget);
     if (classic->has_weights)
         trim_by_weight(classic, has_returns, &budget);
     else
         for (uint32_t i = classic->queue.lane_count; i > 0 && budget > 0; i--)
             trim_lane(&classic->lanes[i - 1], has_returns, &budget);
-    if (budget == 0)
+    /* Requeued messages of a higher lane may have waited for those that are dropped now. */
+    if (budget == 0 || (budget < whole_budget && must_drop(queue)))
         queue_mark_dirty(queue);
 }
 

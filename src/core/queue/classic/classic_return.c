@@ -12,7 +12,9 @@
 #include "core/table.h"
 
 #define COUNT_HEADER STR("x-delivery-count")
-/* What the headers add at most: the size of a new table, and for each a short string, a tag and a number. */
+#define ACQUIRED_HEADER STR("x-acquired-count")
+/* What the headers add at most: the size of a new table, and for each of two a short string, a tag and a number. The hidden
+ * one is no larger, with its own table. */
 #define COUNT_HEADER_BYTES (4 + 2 * (1 + 16 + 1 + 8))
 
 /* ---- counting ---- */
@@ -57,21 +59,45 @@ COLD struct entry_bits count_page_returns(struct lane *lane, struct returned_run
 
 /* ---- telling ---- */
 
-/* The table with the header, which takes the place of one that the publisher sent. */
-static struct str with_count(struct str headers, struct returns returns, struct writer *w)
+static void copy_without(struct writer *w, struct str table, struct str one, struct str other)
 {
     struct table_iter iter;
     struct table_value value;
     struct str name;
 
-    table_iter_init(&iter, headers);
+    table_iter_init(&iter, table);
     while (table_next(&iter, &name, &value))
-        if (!str_equals(name, COUNT_HEADER) && !str_equals(name, STR(AMQP10_RELEASES_HEADER)))
+        if (!str_equals(name, one) && !str_equals(name, other))
             table_put(w, name, &value);
-    table_put_i64(w, COUNT_HEADER, returns.all);
-    if (returns.releases > 0)
-        table_put_i64(w, STR(AMQP10_RELEASES_HEADER), returns.releases);
-    return str_of(w->start, writer_len(w));
+}
+
+/* The counts take the place of those that the publisher sent. */
+static struct str with_counts(struct writer w, struct str headers, const struct lane *lane,
+                              struct returns returns)
+{
+    bool has_two = queue_quorum_rules(&lane->queue->settings)->limits_failures;
+
+    copy_without(&w, headers, COUNT_HEADER,
+                 has_two ? ACQUIRED_HEADER : STR(AMQP10_RELEASES_HEADER));
+    if (has_two)
+        table_put_i64(&w, ACQUIRED_HEADER, returns.all);
+    if (delivery_count_of(lane, returns) > 0)
+        table_put_i64(&w, COUNT_HEADER, delivery_count_of(lane, returns));
+    return writer_text(&w);
+}
+
+static struct str with_failures(struct writer w, struct str hidden, const struct lane *lane,
+                                struct returns returns)
+{
+    const struct queue_host_events *events = lane->host->events;
+    const struct str name = STR(AMQP10_FAILURES_HEADER);
+    uint32_t failures = returns.all - returns.releases;
+    bool is_visible = tells_returns(lane->queue) && delivery_count_of(lane, returns) == failures;
+
+    copy_without(&w, hidden, name, name);
+    if (!is_visible && events->allow_hidden_headers && events->allow_hidden_headers(lane->host))
+        table_put_i64(&w, name, failures);
+    return writer_text(&w);
 }
 
 COLD void tell_returns(struct lane *lane, uint64_t position, struct message *message)
@@ -79,8 +105,8 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     struct returns returns = lane_read_returns(lane, position);
     struct queue_host *host = lane->host;
     struct content_props props;
-    struct writer w;
-    uint8_t *table;
+    uint8_t *tables;
+    size_t room;
 
     lane_apply_annotations(lane, position, message);
     if (returns.all == 0 || returns.all > RETURNS_MAX)
@@ -88,12 +114,15 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     message_separate(host->shard, &host->descriptors, message);
     if (content_props_parse(message_properties(message), &props) != 0)
         return;
-    table = mem_alloc(props.headers.len + COUNT_HEADER_BYTES);
-    w = writer_of(table, props.headers.len + COUNT_HEADER_BYTES);
-    props.headers = with_count(props.headers, returns, &w);
-    props.flags |= CONTENT_HAS_HEADERS;
+    room = MAX(props.headers.len, props.hidden.len) + COUNT_HEADER_BYTES;
+    tables = mem_alloc(2 * room);
+    if (tells_returns(lane->queue)) {
+        props.headers = with_counts(writer_of(tables, room), props.headers, lane, returns);
+        props.flags |= CONTENT_HAS_HEADERS;
+    }
+    props.hidden = with_failures(writer_of(tables + room, room), props.hidden, lane, returns);
     image_replace_properties(host->shard, &host->descriptors, message, &props, COUNT_HEADER_BYTES);
-    mem_free(table);
+    mem_free(tables);
 }
 
 COLD void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,

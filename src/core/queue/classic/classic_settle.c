@@ -3,19 +3,32 @@
  * at a time. */
 #include "base/bug.h"
 #include "base/mem.h"
+#include "core/queue/classic/annotations.h"
 #include "core/queue/classic/classic_internal.h"
 #include "core/queue/lane/dead.h"
 
 /* ---- settling ---- */
 
 struct settling {
-    enum queue_settle_how how;
+    enum queue_settle_how how; /* a plain kind */
+    bool counts_returns;
+    enum queue_settle_how counted_as; /* QUEUE_SETTLE_FAILED or QUEUE_SETTLE_RELEASE */
+    bool goes_last;
     struct position_run back; /* positions that are ready again; mostly they are one run */
     struct gone_run gone;
     struct returned_run returned; /* of a queue that counts them */
     bool retries_later;           /* those that came back wait before they are ready again */
+    uint64_t until_ms;            /* they wait until then; 0: as long as the queue's settings say */
     struct held_run held;
 };
+
+static void flush_back(struct lane *lane, const struct settling *settling)
+{
+    if (settling->goes_last)
+        lane_put_last(lane, settling->back.first, settling->back.count);
+    else
+        lane_put_back(lane, settling->back.first, settling->back.count);
+}
 
 static void requeue_run(struct lane *lane, struct settling *settling, uint64_t first,
                         uint64_t count)
@@ -28,7 +41,7 @@ static void requeue_run(struct lane *lane, struct settling *settling, uint64_t f
         return;
     }
     if (back->count > 0)
-        lane_put_back(lane, back->first, back->count);
+        flush_back(lane, settling);
     *back = (struct position_run){first, count};
 }
 
@@ -47,13 +60,45 @@ static bool is_requeue(enum queue_settle_how how)
     return is_marked(how) || how == QUEUE_SETTLE_RETURN;
 }
 
-/* One that never reached its client does not count. */
-static bool counts_returns(const struct lane *lane, const struct settling *settling)
+/* Until when do the messages of an unreachable consumer wait? 0: they do not. The next single active consumer needs them
+ * at once, to get all in their order. */
+static uint64_t disconnected_until_ms(const struct queue *queue)
 {
-    return settling->retries_later ||
-           (was_delivered(settling->how) && tells_returns(lane->queue) &&
-            (settling->how != QUEUE_SETTLE_RELEASE ||
-             queue_quorum_rules(&lane->queue->settings)->counts_releases));
+    uint64_t wait_ms = queue->settings.effective.disconnected_timeout_ms;
+
+    if (queue->ref.type != QUEUE_QUORUM || queue->settings.single_active_consumer)
+        return 0;
+    if (wait_ms == QUEUE_NO_LIMIT)
+        wait_ms = queue->host->events->disconnected_timeout_ms(queue->host);
+    return wait_ms > 0 ? queue->host->shard->now_ms + MIN(wait_ms, (uint64_t)HOLD_MAX_MS) : 0;
+}
+
+/* Decides what becomes of messages that a client had, and that come back in this way. */
+static void plan_return(const struct lane *lane, struct settling *settling,
+                        enum queue_settle_how how)
+{
+    const struct queue *queue = lane->queue;
+    const struct quorum_rules *rules = queue_quorum_rules(&queue->settings);
+    bool is_failure;
+
+    if (how == QUEUE_SETTLE_UNREACHABLE) {
+        settling->until_ms = MAX(settling->until_ms, disconnected_until_ms(queue));
+        if (rules->limits_failures)
+            settling->how = QUEUE_SETTLE_REQUEUE;
+    }
+    /* RabbitMQ takes basic.reject for a failure only since it has two counters. */
+    is_failure = settling->how == QUEUE_SETTLE_FAILED &&
+                 (how != QUEUE_SETTLE_FAILED_LAST || rules->limits_failures);
+    settling->counted_as = is_failure ? QUEUE_SETTLE_FAILED : QUEUE_SETTLE_RELEASE;
+    settling->retries_later = lane_retries_later(lane, settling->how);
+    settling->counts_returns =
+        settling->retries_later || how == QUEUE_SETTLE_FAILED_COUNTED ||
+        (tells_returns(queue) && (settling->how != QUEUE_SETTLE_RELEASE || rules->counts_releases));
+    settling->retries_later |= settling->until_ms != 0;
+    /* A negative limit is none. */
+    settling->goes_last = how >= QUEUE_SETTLE_REQUEUE_LAST && how <= QUEUE_SETTLE_RELEASE_LAST &&
+                          queue->ref.type == QUEUE_QUORUM &&
+                          queue->settings.effective.delivery_limit > INT64_MAX;
 }
 
 static void settle_entry(struct lane *lane, struct settling *settling, uint64_t position)
@@ -63,8 +108,8 @@ static void settle_entry(struct lane *lane, struct settling *settling, uint64_t 
     if (!message || message->state != MESSAGE_UNACKED || is_held(lane, position))
         return;
     lane->unacked--;
-    if (counts_returns(lane, settling) &&
-        !count_entry_return(lane, &settling->returned, position, message, settling->how)) {
+    if (settling->counts_returns &&
+        !count_entry_return(lane, &settling->returned, position, message, settling->counted_as)) {
         lane_give_up(lane, &settling->gone, position, message, DEATH_DELIVERY_LIMIT);
         return;
     }
@@ -72,7 +117,8 @@ static void settle_entry(struct lane *lane, struct settling *settling, uint64_t 
         if (is_marked(settling->how))
             message->flags |= MESSAGE_REDELIVERED;
         if (UNLIKELY(settling->retries_later)) {
-            lane_hold_returned(lane, &settling->held, position, is_kept(lane, message));
+            lane_hold_returned(lane, &settling->held, position, is_kept(lane, message),
+                               settling->until_ms);
             return;
         }
         message->state = MESSAGE_READY;
@@ -120,14 +166,14 @@ static void hold_in_page(struct lane *lane, struct settling *settling, struct en
     page->redelivered = bits_or(&page->redelivered, bits);
     for (uint32_t i = bits_next(bits, 0); i < ENTRIES_PER_CHUNK; i = bits_next(bits, i + 1))
         lane_hold_returned(lane, &settling->held, number * ENTRIES_PER_CHUNK + i,
-                           has_log && bits_has(&page->kept, i));
+                           has_log && bits_has(&page->kept, i), settling->until_ms);
 }
 
 static void requeue_counted(struct lane *lane, struct settling *settling, struct entry_page *page,
                             uint64_t number, const struct entry_bits *bits)
 {
     struct entry_bits too_often =
-        count_page_returns(lane, &settling->returned, page, number, bits, settling->how);
+        count_page_returns(lane, &settling->returned, page, number, bits, settling->counted_as);
     struct entry_bits others = bits_without(bits, &too_often);
 
     if (settling->retries_later)
@@ -152,8 +198,10 @@ static uint64_t settle_in_page(struct lane *lane, struct settling *settling,
     if (UNLIKELY(page->holds != NULL))
         bits = bits_without(&bits, &page->holds->held);
     lane->unacked -= bits_count(&bits);
-    if (counts_returns(lane, settling)) {
+    if (settling->counts_returns) {
         requeue_counted(lane, settling, page, number, &bits);
+    } else if (settling->retries_later) {
+        hold_in_page(lane, settling, page, number, &bits);
     } else if (is_requeue(settling->how)) {
         requeue_in_page(lane, settling, page, number, &bits);
     } else if (settling->how == QUEUE_SETTLE_DEAD) {
@@ -170,19 +218,31 @@ static uint64_t settle_in_page(struct lane *lane, struct settling *settling,
     return base + ENTRIES_PER_CHUNK;
 }
 
-static lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
-                            enum queue_settle_how how)
+/* A classic queue drops what is too much before consumers get it. A session that ends returns its messages in several runs,
+ * and the oldest may be in the last, so then the next dispatch does that. */
+static void trim_after_return(struct queue *queue, enum queue_settle_how how)
 {
-    struct settling settling = {.how = how,
-                                .gone = {.kind = RECORD_SETTLE},
-                                .retries_later =
-                                    was_delivered(how) && lane_retries_later(lane, how)};
+    if (how == QUEUE_SETTLE_FAILED)
+        classic_of(queue)->must_trim_returns = true;
+    else
+        classic_keep_length(classic_of(queue), true);
+}
+
+static lsn_t settle_alike(struct lane *lane, uint64_t first, uint64_t count,
+                          enum queue_settle_how how, uint64_t until_ms)
+{
+    struct settling settling = {.how = how, .gone = {.kind = RECORD_SETTLE}};
     uint64_t end = first + count;
 
-    if (how != QUEUE_SETTLE_ACK)
+    if (how != QUEUE_SETTLE_ACK) {
+        settling.how = settle_plain_kind(how);
+        settling.until_ms = until_ms;
         lane_write_deferred(lane, end);
-    if (UNLIKELY(is_requeue(how)) && !counts_returns(lane, &settling))
-        lane_uncount_deliveries(lane, first, end);
+        if (was_delivered(settling.how))
+            plan_return(lane, &settling, how);
+        if (is_requeue(settling.how) && !settling.counts_returns)
+            lane_uncount_deliveries(lane, first, end);
+    }
     for (uint64_t position = first; position < end;) {
         struct entry_page *page = entries_page(&lane->entries, position);
         if (UNLIKELY(page))
@@ -196,13 +256,39 @@ static lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
     if (UNLIKELY(settling.held.count > 0))
         flush_held(lane, &settling.held);
     if (settling.back.count > 0) {
-        lane_put_back(lane, settling.back.first, settling.back.count);
+        flush_back(lane, &settling);
         queue_mark_dirty(lane->queue);
-        if (UNLIKELY(!lane->queue->is_plain) && was_delivered(how) &&
+        if (UNLIKELY(!lane->queue->is_plain) && was_delivered(settling.how) &&
             lane->queue->ref.type == QUEUE_CLASSIC)
-            classic_keep_length(classic_of(lane->queue), true); /* before consumers get them */
+            trim_after_return(lane->queue, how);
     }
     return settling.gone.lsn;
+}
+
+/* The annotations of each message may say when it is to be tried again. */
+static COLD lsn_t return_annotated(struct lane *lane, uint64_t first, uint64_t end,
+                                   enum queue_settle_how how)
+{
+    lsn_t lsn = 0;
+
+    for (uint64_t next; first < end; first = next) {
+        uint64_t until_ms = lane_retry_time_ms(lane, first);
+
+        next = first + 1;
+        while (next < end && lane_retry_time_ms(lane, next) == until_ms)
+            next++;
+        lsn = MAX(lsn, settle_alike(lane, first, next - first, how, until_ms));
+    }
+    return lsn;
+}
+
+static inline lsn_t settle_current(struct lane *lane, uint64_t first, uint64_t count,
+                                   enum queue_settle_how how)
+{
+    if (UNLIKELY(lane->entries.returns != NULL) && lane->entries.returns->annotation_bytes > 0 &&
+        was_delivered(settle_plain_kind(how)))
+        return return_annotated(lane, first, first + count, how);
+    return settle_alike(lane, first, count, how, 0);
 }
 
 /* A settle may come from before a failover, and another leader may have retired its messages since. */
@@ -299,6 +385,7 @@ uint64_t lane_purge(struct lane *lane, lsn_t *lsn, lane_purge_fn keep)
 
     lane_write_deferred(lane, UINT64_MAX);
     lane_release_all(lane);
+    requeued_restore_order(lane);
     expire_head(lane);
     purged = lane->ready + lane_purge_set_aside(lane, lsn);
     if (first_ready(lane, &position)) {
@@ -328,6 +415,7 @@ void lane_clear(struct lane *lane)
     lane->host->messages -= entries_fini(entries, &lane->host->store);
     list_remove(&lane->unmoved);
     lane_free_past(lane);
+    requeued_free(lane);
     positions_fini(&lane->returned);
     positions_fini(&lane->set_aside);
     mem_free(lane->spans.items);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A quorum queue of compatibility level 4.2 has a lane of high and one of normal priority. While both have messages,
- * two of high priority go for each normal one, so that neither starves. */
+ * two of high priority go for each normal one, so that neither starves. At level 4.3 priorities are strict,
+ * except that what has come back goes first. */
 #include "core/queue/classic/classic_internal.h"
 
 #define HIGH_PER_NORMAL 2U
@@ -30,7 +31,7 @@ struct lane *weighted_older(struct classic_queue *classic, const uint64_t positi
 
 static bool has_come_back(const struct lane *lane, uint64_t position)
 {
-    return position < lane->next;
+    return position < lane->next && lane->returned.count > 0;
 }
 
 /* Both lanes have a ready message. As in RabbitMQ, what has come back goes first, and a normal message does not overtake an
@@ -63,6 +64,18 @@ static struct lane *find_first(struct classic_queue *classic, uint64_t *position
     if (lane)
         *position = positions[lane->number];
     return lane;
+}
+
+struct lane *strict_next_returned(struct classic_queue *classic, uint64_t *position)
+{
+    for (uint32_t i = classic->queue.lane_count; i-- > 0;) {
+        if (classic->lanes[i].returned.count == 0)
+            continue;
+        expire_head(&classic->lanes[i]);
+        if (first_returned(&classic->lanes[i], position))
+            return &classic->lanes[i];
+    }
+    return NULL;
 }
 
 struct lane *weighted_next(struct classic_queue *classic, uint64_t *position)

@@ -398,6 +398,7 @@ struct turns *turns_new(struct queue *queue, const struct steering *steering)
     list_init(&turns->stalled);
     for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
         turns->scans[i].end = lane->next;
+        requeued_restore_order(lane);
         if (lane->returned.count > 0)
             lane->next = MIN(lane->next, positions_lowest(&lane->returned));
         positions_fini(&lane->returned);

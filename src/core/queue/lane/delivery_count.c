@@ -9,6 +9,10 @@
 #define RELEASES_SHIFT 21U
 #define PACKED_RETURNS_MAX ((1U << RELEASES_SHIFT) - 1)
 #define PACKED_RELEASES_MAX (INT32_MAX >> RELEASES_SHIFT)
+/* Where only failures count for the limit, they have the low bits to themselves: no number of other returns uses them up. */
+#define FAILURE_BITS 16U
+#define FAILURES_MAX ((1U << FAILURE_BITS) - 1)
+#define OTHER_RETURNS_MAX (RETURNS_MAX / (FAILURES_MAX + 1) - 1)
 
 /* The record of fewer deliveries is written at once: a message that crashes its node must not outrun its count. Larger
  * runs come from a steady load, where a write for each would cost throughput. */
@@ -21,19 +25,39 @@ static bool counts_releases(const struct lane *lane)
     return queue_quorum_rules(&lane->queue->settings)->counts_releases;
 }
 
+static bool limits_failures(const struct lane *lane)
+{
+    return queue_quorum_rules(&lane->queue->settings)->limits_failures;
+}
+
 struct returns lane_read_returns(const struct lane *lane, uint64_t position)
 {
     uint32_t stored = return_counts_get(lane->entries.returns, position);
 
     if (stored > RETURNS_MAX || !counts_releases(lane))
         return (struct returns){.all = stored};
+    if (limits_failures(lane))
+        return (struct returns){(stored & FAILURES_MAX) + (stored >> FAILURE_BITS),
+                                stored >> FAILURE_BITS};
     return (struct returns){stored & PACKED_RETURNS_MAX, stored >> RELEASES_SHIFT};
+}
+
+static uint32_t two_counters_after(const struct lane *lane, struct returns count, bool has_failed)
+{
+    uint32_t failures = count.all - count.releases + has_failed;
+
+    if (failures > lane->queue->settings.effective.delivery_limit)
+        return RETURNS_TOO_MANY;
+    return MIN(failures, FAILURES_MAX) | MIN(count.releases + !has_failed, OTHER_RETURNS_MAX)
+                                             << FAILURE_BITS;
 }
 
 uint32_t lane_returns_after(const struct lane *lane, uint64_t position, enum queue_settle_how how)
 {
     struct returns count = lane_read_returns(lane, position);
 
+    if (limits_failures(lane) && count.all <= RETURNS_MAX)
+        return two_counters_after(lane, count, how == QUEUE_SETTLE_FAILED);
     if (count.all < (counts_releases(lane) ? PACKED_RETURNS_MAX : RETURNS_MAX)) {
         count.all++;
         count.releases += how == QUEUE_SETTLE_RELEASE && counts_releases(lane) &&

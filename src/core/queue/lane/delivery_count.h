@@ -19,8 +19,16 @@
 
 struct returns {
     uint32_t all;
-    uint32_t releases; /* those of `all` in which the client had not tried the message */
+    uint32_t releases; /* those of `all` that were no failures */
 };
+
+/* Returns the number that x-delivery-count, the delivery limit and the delay of a retry go by. */
+static inline uint32_t delivery_count_of(const struct lane *lane, struct returns returns)
+{
+    return queue_quorum_rules(&lane->queue->settings)->limits_failures
+               ? returns.all - returns.releases
+               : returns.all;
+}
 
 /* Does the queue count how often messages come back, and tell consumers? Classic ones do it for a limit alone. */
 static inline bool tells_returns(const struct queue *queue)

@@ -30,6 +30,7 @@ struct lane {
     struct entries entries;
     uint64_t next; /* no position from here on was delivered: all are ready, unless has_gaps */
     struct positions returned;  /* ready positions below `next`: they came back */
+    struct ring *requeued;      /* the other ready positions below `next` (requeued.h); or NULL */
     struct positions set_aside; /* messages that cannot be read (set_aside.h) */
     uint64_t ready;
     uint64_t unacked;
@@ -82,6 +83,9 @@ struct classic_queue {
     bool has_weights;                     /* classic_weights.c chooses among the lanes */
     uint32_t turn;                        /* it counts the deliveries of a round for that */
     bool is_restoring;                    /* the message that arrives now is from a backup */
+    bool has_strict_priorities;           /* it is a quorum queue with PRIORITIES_STRICT */
+    bool must_trim_returns; /* the next dispatch keeps the length before it delivers */
+    uint32_t requeues;      /* it numbers the runs of requeued.h */
     struct length_excess excess;
     struct lane lanes[]; /* by priority, the lowest first */
 };
@@ -89,6 +93,12 @@ struct classic_queue {
 static inline struct classic_queue *classic_of(struct queue *queue)
 {
     return CONTAINER_OF(queue, struct classic_queue, queue);
+}
+
+/* Returns the lane of messages that have no priority and no delivery time. */
+static inline struct lane *classic_default_lane(struct classic_queue *classic)
+{
+    return &classic->lanes[classic->has_strict_priorities ? STRICT_PRIORITY_DEFAULT : 0];
 }
 
 static inline const struct lane_observer *lane_observer_of(const struct lane *lane)

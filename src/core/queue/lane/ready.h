@@ -3,7 +3,7 @@
 #ifndef TOKKI_CORE_QUEUE_LANE_READY_H
 #define TOKKI_CORE_QUEUE_LANE_READY_H
 
-#include "core/queue/lane/lane.h"
+#include "core/queue/lane/requeued.h"
 #include "core/queue/model/scheduler.h"
 
 /* `count` messages of [from, end) were ready and are not any more. Their positions may still be in `returned`:
@@ -42,8 +42,11 @@ static inline bool first_ready(struct lane *lane, uint64_t *position)
         lane->has_gaps = false;
         return false;
     }
-    if (UNLIKELY(lane->has_gaps))
+    if (UNLIKELY(lane->has_gaps)) {
+        if (lane->requeued)
+            return requeued_find_first(lane, position);
         skip_gaps(lane);
+    }
     *position = lane->next;
     return true;
 }
@@ -52,10 +55,12 @@ static inline bool first_ready(struct lane *lane, uint64_t *position)
 static inline void pass_first(struct lane *lane, uint64_t position)
 {
     lane->ready--;
-    if (UNLIKELY(lane->returned.count > 0))
+    if (LIKELY(position >= lane->next))
+        lane->next = position + 1;
+    else if (lane->returned.count > 0)
         positions_take_lowest(&lane->returned);
     else
-        lane->next = position + 1;
+        requeued_take_first(lane);
 }
 
 static inline void take_first(struct lane *lane, uint64_t position, const struct message *message)

@@ -191,7 +191,16 @@ static struct consumer *find_active(const struct queue *queue)
 static bool must_yield(const struct queue *queue, const struct consumer *active,
                        const struct consumer *next)
 {
-    return queue->ref.type == QUEUE_QUORUM && next && next->priority > active->priority;
+    return queue->ref.type == QUEUE_QUORUM && next &&
+           (next->priority > active->priority || active->has_timed_out);
+}
+
+static struct consumer *find_next_active(const struct queue *queue)
+{
+    LIST_FOR_EACH (link, &queue->waiting)
+        if (!CONTAINER_OF(link, struct consumer, link)->has_timed_out)
+            return CONTAINER_OF(link, struct consumer, link);
+    return NULL;
 }
 
 static void set_yielding(struct queue *queue, struct consumer *active, bool is_yielding)
@@ -219,14 +228,13 @@ static void activate(struct queue *queue, struct consumer *consumer)
 void consumers_choose_active(struct queue *queue)
 {
     struct consumer *active;
-    struct consumer *next = NULL;
+    struct consumer *next;
 
     if (!queue->settings.single_active_consumer || queue->leaving ||
         (queue->copy && queue->copy->awaits_claims))
         return;
     active = find_active(queue);
-    if (!list_is_empty(&queue->waiting))
-        next = CONTAINER_OF(queue->waiting.next, struct consumer, link);
+    next = find_next_active(queue);
     if (active && (!must_yield(queue, active, next) || active->unacked > 0)) {
         set_yielding(queue, active, must_yield(queue, active, next));
         return;
@@ -298,7 +306,18 @@ void consumer_let_in(struct consumer *consumer, uint32_t window)
     consumer_decline(consumer); /* the wait for it ends either way */
     consumer->has_asked = false;
     consumer->window += window;
+    if (UNLIKELY(consumer->has_timed_out) && window > 0 && consumer->queue) {
+        consumer->has_timed_out = false;
+        consumers_choose_active(consumer->queue);
+    }
     consumer_wake(consumer);
+}
+
+void consumer_time_out(struct consumer *consumer)
+{
+    consumer->has_timed_out = true;
+    if (consumer->queue)
+        consumers_choose_active(consumer->queue);
 }
 
 /* ---- coming and going ---- */

@@ -72,6 +72,7 @@ struct consumer {
     bool is_blocked;
     bool is_waiting;     /* for its turn to be the active one */
     bool is_yielding;    /* active, but it gets nothing more: one of a higher priority waits */
+    bool has_timed_out;  /* and has got no new credit since: any other one is active before it */
     bool has_asked;      /* for a place; not answered yet */
     bool is_awaited;     /* consumers of a lower priority get nothing until that answer */
     const uint8_t *gate; /* closed while not 0; the session's, or a constant 0 for remote ones */
@@ -145,6 +146,8 @@ void consumer_let_in(struct consumer *consumer, uint32_t window);
 void consumer_decline(struct consumer *consumer);
 /* `n` of its deliveries were settled. May free a cancelled consumer. */
 void consumer_settled(struct queue_host *host, struct consumer *consumer, uint32_t n);
+/* One of its deliveries has passed the consumer timeout, and is about to be settled. */
+void consumer_time_out(struct consumer *consumer);
 /* Its queue cancels it, and its session is told. */
 void consumer_evict(struct consumer *consumer);
 /* See whose turn it is to be the single active consumer. Nothing changes while the queue awaits claims. */

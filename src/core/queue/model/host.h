@@ -82,6 +82,10 @@ struct queue_host_events {
     bool (*hears_node)(const struct queue_host *host, uint32_t node);
     /* How long purged messages and deleted queues are kept now. NULL: not at all. */
     uint64_t (*undo_window_ms)(const struct queue_host *host);
+    /* Returns the node's consumer_disconnected_timeout. */
+    uint64_t (*disconnected_timeout_ms)(const struct queue_host *host);
+    /* A delivery is about to get hidden headers (core/content.h). False, or NULL: it must not. */
+    bool (*allow_hidden_headers)(const struct queue_host *host);
     /* The shard starts to use the queue or replica, or has given it other settings. This function is optional. */
     void (*configured)(struct queue *queue);
     /* Something has happened to a marked message (stories.h). */

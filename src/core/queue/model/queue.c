@@ -243,6 +243,8 @@ lsn_t queue_settle(struct queue *queue, uint64_t first, uint64_t count, enum que
             queue_touch(queue);
         return lsn;
     }
+    if (UNLIKELY(how == QUEUE_SETTLE_TIMED_OUT))
+        consumer_time_out(consumer);
     consumer_finished(queue->host, consumer, count, how);
     return lsn;
 }

@@ -74,6 +74,7 @@ struct queue_effective {
     enum dead_letter_strategy dead_letter_strategy;
     uint64_t
         ack_timeout_ms; /* of its deliveries; QUEUE_NO_LIMIT: that of the node (queue_table.ack_limits) */
+    uint64_t disconnected_timeout_ms; /* QUEUE_NO_LIMIT: that of the node */
 
     uint64_t max_delayed_bytes; /* of messages with a delivery time; QUEUE_NO_LIMIT: any */
     uint64_t undo_window_ms;    /* at most; QUEUE_NO_LIMIT: that of the node */
@@ -100,6 +101,7 @@ struct queue_effective {
         .max_delayed_bytes = QUEUE_NO_LIMIT,                                                       \
         .undo_window_ms = QUEUE_NO_LIMIT,                                                          \
         .delivery_limit = QUEUE_NO_LIMIT,                                                          \
+        .disconnected_timeout_ms = QUEUE_NO_LIMIT,                                                 \
         .ack_timeout_ms = QUEUE_NO_LIMIT})
 
 /* What a queue is declared as never changes; `effective` does (queue_set_effective). */
@@ -133,7 +135,26 @@ enum queue_settle_how {
     QUEUE_SETTLE_RELEASE, /* like REQUEUE, but the client has not tried it (quorum_rules.counts_releases) */
     /* Like RETURN, but marked redelivered. Only queue_settle makes it, so it never passes between shards or nodes. */
     QUEUE_SETTLE_OVERTAKEN,
+    /* A client's own requeue. A quorum queue without a delivery limit sends the message to the back (lane/requeued.h). */
+    QUEUE_SETTLE_REQUEUE_LAST,
+    QUEUE_SETTLE_FAILED_LAST,
+    QUEUE_SETTLE_RELEASE_LAST,
+    QUEUE_SETTLE_FAILED_COUNTED, /* like FAILED, and a classic queue counts it, too */
+    QUEUE_SETTLE_TIMED_OUT,      /* like REQUEUE, and a single active consumer makes way */
+    /* The link to the consumer's node has ended. A quorum queue waits for its disconnected timeout, because the consumer
+     * may still be working on the message. This never passes between nodes. */
+    QUEUE_SETTLE_UNREACHABLE,
 };
+
+/* Returns the plain kind that `how` is a variant of. Nodes before 0.12.0 know only those. */
+static inline enum queue_settle_how settle_plain_kind(enum queue_settle_how how)
+{
+    if (LIKELY(how <= QUEUE_SETTLE_OVERTAKEN))
+        return how;
+    if (how == QUEUE_SETTLE_REQUEUE_LAST || how == QUEUE_SETTLE_TIMED_OUT)
+        return QUEUE_SETTLE_REQUEUE;
+    return how == QUEUE_SETTLE_RELEASE_LAST ? QUEUE_SETTLE_RELEASE : QUEUE_SETTLE_FAILED;
+}
 
 enum queue_got {
     QUEUE_GOT_NONE,

@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/mem.h"
+#include "core/queue/lane/ready.h"
 #include "core/queue/model/scheduler.h"
 #include "core/queue/paging/load_internal.h"
 
@@ -283,9 +284,12 @@ bool lane_load_from(struct lane *lane, uint64_t position)
 }
 
 /* The chunk of the first ready message. The queue has one. */
-static uint64_t first_chunk(const struct lane *lane)
+static uint64_t first_chunk(struct lane *lane)
 {
     uint64_t first = lane->returned.count > 0 ? positions_lowest(&lane->returned) : lane->next;
+
+    if (lane->requeued)
+        (void)first_ready(lane, &first);
     return first / ENTRIES_PER_CHUNK;
 }
 
@@ -303,9 +307,12 @@ static bool is_far_behind(const struct lane *lane)
     uint64_t bytes = 0;
     const struct lane *before;
 
-    if (classic_of(lane->queue)->has_weights)
+    if (classic_of(lane->queue)->has_weights ||
+        (classic_of(lane->queue)->has_strict_priorities && lane->returned.count > 0))
         return false;
     for (uint32_t i = lane->number + 1; (before = queue_lane(lane->queue, i)); i++) {
+        if (before->requeued)
+            continue; /* its messages may be waiting for this lane */
         messages += before->ready;
         bytes += before->ready_bytes;
     }

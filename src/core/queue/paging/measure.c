@@ -108,7 +108,7 @@ static struct entry_bits ready_bits(const struct entries *entries, uint64_t posi
 }
 
 /* A ready message below lane->next has come back. A scheduler delivers in an order of its own, so there only the mark
- * tells. With two priorities, the second lane has the high one. */
+ * tells. Requeued messages at the back count as new ones, as in RabbitMQ. */
 static void add_ready_by_kind(struct queue_measure *measure, const struct lane *lane,
                               uint64_t position)
 {
@@ -119,14 +119,33 @@ static void add_ready_by_kind(struct queue_measure *measure, const struct lane *
     uint32_t returned;
 
     if (!lane->queue->scheduler)
-        delivered = lane->next > base ? bits_from(base, lane->next) : (struct entry_bits){0};
+        delivered = lane->next > base && lane->returned.count > 0 ? bits_from(base, lane->next)
+                                                                  : (struct entry_bits){0};
     back = bits_and(&ready, &delivered);
     returned = bits_count(&back);
     measure->ready_returned += returned;
-    if (classic_of(lane->queue)->has_weights && lane->number == 1)
+    if (measure->by_priority)
+        measure->by_priority[lane->number] += bits_count(&ready) - returned;
+    if (lane != lane->queue->delayed &&
+        lane->number > classic_default_lane(classic_of(lane->queue))->number)
         measure->ready_high += bits_count(&ready) - returned;
     else
         measure->ready_normal += bits_count(&ready) - returned;
+}
+
+static void add_due_times(struct queue_measure *measure, const struct lane *lane, uint64_t position)
+{
+    const struct holds *holds = entries_holds(&lane->entries, position);
+
+    if (!holds)
+        return;
+    for (uint32_t i = 0, count = bits_count(&holds->held); i < count; i++) {
+        uint64_t due_ms = stage_wall_ms(lane->host->stage, held_time_ms(holds->until[i]));
+
+        if (measure->next_due_ms == 0 || due_ms < measure->next_due_ms)
+            measure->next_due_ms = due_ms;
+        measure->last_due_ms = MAX(measure->last_due_ms, due_ms);
+    }
 }
 
 /* False: this lane has no more. */
@@ -148,8 +167,10 @@ static bool add_next(struct queue_measure *measure, const struct queue *queue,
     } else {
         add_chunk(measure, queue, entries_chunk(entries, position), &retired);
     }
-    if (queue->ref.type == QUEUE_QUORUM)
+    if (queue->ref.type == QUEUE_QUORUM) {
         add_ready_by_kind(measure, lane, position);
+        add_due_times(measure, lane, position);
+    }
     measure->position = (position / ENTRIES_PER_CHUNK + 1) * ENTRIES_PER_CHUNK;
     return true;
 }

@@ -24,6 +24,12 @@ struct queue_measure {
     uint64_t ready_high;
     uint64_t ready_normal;
 
+    /* When the first and the last delayed message of a quorum queue are due, as Unix times. 0: there is none. */
+    uint64_t next_due_ms;
+    uint64_t last_due_ms;
+    /* The caller may point this at STRICT_PRIORITIES zeros, which then count the ready messages that have not come back. */
+    uint64_t *by_priority;
+
     /* Where the walk is. */
     uint32_t lanes; /* done */
     uint64_t position;

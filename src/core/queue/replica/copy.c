@@ -85,8 +85,10 @@ void queue_copy_follow(struct queue *queue)
     queue->type_ops->follow(queue);
     queue->copy->awaits_claims = false;
     steering_reset(queue);
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
+    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++) {
+        requeued_restore_order(lane);
         lane_copy_flag(lane, lane->deliver_below);
+    }
 }
 
 /* A timer that comes too early finds nothing due, and starts again for the right time. */

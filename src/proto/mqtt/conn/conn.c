@@ -238,6 +238,7 @@ static const struct session_events channel_events = {
     .overflowed = mqtt_acks_on_overflow,
     .cancelled = on_cancelled,
     .timed_out = on_timed_out,
+    .timed_as = TIMED_MQTT,
     .describe = describe_channel,
     .is_channel_less = true,
     .is_mqtt = true,

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs of requeued messages wait in a ring. A message that expires or is moved meanwhile is skipped at the front. */
+#include "core/queue/lane/requeued.h"
+
+#include "base/mem.h"
+#include "core/queue/lane/ready.h"
+
+struct requeued_run {
+    uint64_t first;
+    uint64_t end;
+    uint64_t own_tail;     /* of its lane at the requeue */
+    uint64_t default_tail; /* of the default lane at that time */
+    uint32_t number;       /* it orders the runs of all lanes, and may wrap */
+};
+
+static struct requeued_run *run_at(const struct lane *lane, uint32_t i)
+{
+    return RING_AT(lane->requeued, struct requeued_run, i);
+}
+
+void requeued_free(struct lane *lane)
+{
+    if (lane->requeued)
+        mem_free(lane->requeued->items);
+    mem_free(lane->requeued);
+    lane->requeued = NULL;
+}
+
+static bool continues(const struct requeued_run *last, const struct requeued_run *run)
+{
+    return last->end == run->first && last->own_tail == run->own_tail &&
+           last->default_tail == run->default_tail && last->number + 1 == run->number;
+}
+
+void lane_put_last(struct lane *lane, uint64_t first, uint64_t count)
+{
+    struct classic_queue *classic = classic_of(lane->queue);
+    struct requeued_run *last = lane->requeued ? run_at(lane, lane->requeued->count - 1) : NULL;
+    const struct requeued_run run = {.first = first,
+                                     .end = first + count,
+                                     .own_tail = lane->entries.tail,
+                                     .default_tail = classic_default_lane(classic)->entries.tail,
+                                     .number = classic->requeues + 1};
+
+    /* A scheduler keeps the order within each group, and the other groups go on. */
+    if (lane->queue->scheduler || run.end > lane->next) {
+        lane_put_back(lane, first, count);
+        return;
+    }
+    lane->has_gaps = true; /* first_ready looks at `requeued` only then */
+    if (last && continues(last, &run)) {
+        last->end = run.end;
+        return;
+    }
+    if (!last)
+        lane->requeued = mem_alloc_zero(sizeof *lane->requeued);
+    *RING_PUSH(lane->requeued, struct requeued_run) = run;
+    classic->requeues++;
+}
+
+void requeued_take_first(struct lane *lane)
+{
+    struct requeued_run *run = run_at(lane, 0);
+
+    if (++run->first == run->end)
+        ring_pop(lane->requeued);
+    if (lane->requeued->count == 0)
+        requeued_free(lane);
+}
+
+/* Returns the oldest run, whose first message is ready then, or NULL. */
+static const struct requeued_run *oldest_run(struct lane *lane)
+{
+    while (lane->requeued && !lane_is_ready(lane, run_at(lane, 0)->first))
+        requeued_take_first(lane);
+    return lane->requeued ? run_at(lane, 0) : NULL;
+}
+
+/* Is a message below `end` still waiting for its first delivery? Moves `next` to the first such message. */
+static bool has_undelivered(struct lane *lane, uint64_t end)
+{
+    lane->next = MIN(lane_next_ready(lane, lane->next), lane->entries.tail);
+    return lane->next < MIN(end, lane->entries.tail);
+}
+
+static bool must_wait(struct lane *lane, const struct requeued_run *run)
+{
+    struct lane *usual = classic_default_lane(classic_of(lane->queue));
+    const struct requeued_run *rival;
+
+    if (has_undelivered(lane, run->own_tail))
+        return true;
+    if (lane->number <= usual->number)
+        return false;
+    rival = oldest_run(usual);
+    return has_undelivered(usual, run->default_tail) ||
+           (rival && (int32_t)(rival->number - run->number) < 0);
+}
+
+bool requeued_find_first(struct lane *lane, uint64_t *position)
+{
+    const struct requeued_run *run = oldest_run(lane);
+
+    if (run && !must_wait(lane, run))
+        *position = run->first;
+    else if (has_undelivered(lane, UINT64_MAX))
+        *position = lane->next;
+    else
+        return false;
+    return true;
+}
+
+void requeued_restore_order(struct lane *lane)
+{
+    for (uint32_t i = 0; lane->requeued && i < lane->requeued->count; i++) {
+        const struct requeued_run *run = run_at(lane, i);
+
+        positions_add(&lane->returned, run->first, run->end - run->first);
+    }
+    requeued_free(lane);
+}
