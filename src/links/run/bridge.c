@@ -139,7 +139,9 @@ void bridge_stop(struct bridge *bridge, enum bridge_stop why)
 {
     bridge->stop = MAX(bridge->stop, why);
     if (bridge->state < BRIDGE_RUNNING) {
-        finish_stop(bridge);
+        /* In the middle of a switch, a deleted bridge waits for its ends, so that it can clean up. */
+        if (why != BRIDGE_IS_DELETED || !bridge->has_switched)
+            finish_stop(bridge);
     } else if (bridge->state == BRIDGE_RUNNING) {
         set_state(bridge, BRIDGE_DRAINING);
         start_timer(bridge, DRAIN_MS);
@@ -183,7 +185,7 @@ static void fail(struct bridge *bridge, bool at_source, const char *reason)
 {
     uint64_t pause_ms;
 
-    if (bridge->state == BRIDGE_DRAINING) {
+    if (bridge->state == BRIDGE_DRAINING || bridge->stop == BRIDGE_IS_DELETED) {
         finish_stop(bridge);
         return;
     }
@@ -442,7 +444,9 @@ void bridge_run(void *context, const struct end_reply *reply)
     tell(bridge, bridge->has_switched ? LOG_DEBUG : LOG_INFO, "is running, source ",
          bridge->source_uri);
     mover_start(&bridge->mover);
-    if (bridge->plan.kind->tick)
+    if (bridge->stop == BRIDGE_IS_DELETED)
+        bridge_stop(bridge, BRIDGE_IS_DELETED);
+    else if (bridge->plan.kind->tick)
         bridge_tick_in(bridge, 1);
 }
 

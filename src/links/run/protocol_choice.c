@@ -23,7 +23,6 @@ bool protocol_choice_begin(struct protocol_choice *choice)
     return choice->is_careful;
 }
 
-/* A message that a broker has converted from AMQP 1.0 always has a delivery mode. */
 static enum message_kind kind_of(const struct protocol_choice *choice, const struct parcel *parcel)
 {
     struct content_props props;
@@ -31,7 +30,6 @@ static enum message_kind kind_of(const struct protocol_choice *choice, const str
     if (choice->is_source_local || choice->wants_amqp10)
         return parcel->needs_amqp10 ? KIND_AMQP10 : KIND_PLAIN;
     if (choice->is_head_plain || content_props_parse(parcel->message.properties, &props) != 0 ||
-        !(props.flags & CONTENT_HAS_DELIVERY_MODE) ||
         table_find(props.headers, STR("x-amqp-1.0-properties"), &(struct table_value){0}))
         return KIND_PLAIN;
     if (str_equals(props.type, AMQP10_TYPE_ENCODED))

@@ -12,7 +12,11 @@
 #include <stdio.h>
 
 #define COUNT_MS 200U
-#define SETTLE_MS 100U
+#define HURRY_MS 10U
+/* A broker may take a while to remove the shovel's last consumer, and to requeue its messages. */
+#define LINGER_MS 5000U
+/* A consumer that has gone again after this time may have been an earlier shovel's. */
+#define STEADY_CONSUMER_MS 500U
 /* Thousands of followed queues are counted less often, to spare the other broker. */
 #define COUNT_MS_PER_QUEUE 2U
 /* An old consumer that is back within this time finds its queue untouched. */
@@ -22,7 +26,6 @@
 /* Each queue needs a whole connection for AMQP 1.0, so the queues of a shard take turns. */
 #define AMQP10_MOVES_MAX 2U
 #define AMQP10_TURN_MS 5000U
-#define AMQP10_WAIT_MS 10U
 /* A queue with a lower delivery limit cannot afford the deliveries that a change of protocol costs. */
 #define SWITCH_DELIVERY_LIMIT 10U
 
@@ -40,8 +43,9 @@ struct queue_move {
     int64_t length;            /* of the source queue; -1: not known */
     uint32_t source_consumers; /* without this shovel */
     uint64_t grace_ends_ms;
-    uint64_t counts_from_ms; /* Consumers are not counted before. */
-    uint64_t active_ms;      /* of the last confirm */
+    uint64_t old_consumers_ms; /* since when only the old broker has consumers, or 0 */
+    uint64_t linger_ends_ms;   /* 0: the last consumer is gone */
+    uint64_t active_ms;        /* of the last confirm */
     uint64_t forwarded_other_way;
     char exchange[sizeof MIGRATION_NAME + 17]; /* on the other broker, bound to this queue only */
     uint8_t amqp10_definition[2 * UINT8_MAX];
@@ -89,7 +93,8 @@ static bool is_turn_over(const struct queue_move *self)
 
     if (bridge->mover.source->is_paused)
         return false;
-    if (now_ms(self) > MAX(self->active_ms, bridge->since_ms) + COUNT_MS)
+    if (now_ms(self) > (self->active_ms >= bridge->since_ms ? self->active_ms + COUNT_MS
+                                                            : bridge->since_ms + AMQP10_TURN_MS))
         return bridge->mover.pending == 0;
     return self->is_followed && now_ms(self) > bridge->since_ms + AMQP10_TURN_MS;
 }
@@ -160,7 +165,6 @@ static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 
     self->length = self->length == 0 ? -1 : self->length;
     if (!protocol_choice_accepts(&self->choice, parcel)) {
-        self->awaits_turn = self->choice.wants_amqp10;
         bridge_stop(bridge, BRIDGE_SWITCHES);
     } else if (stream_offset_note(&self->offset, bridge, parcel, tag)) {
         set_address(self, parcel);
@@ -206,28 +210,32 @@ static bool is_delay_queue(const struct queue_move *self)
 static enum course choose_course(struct queue_move *self, uint32_t old_consumers,
                                  uint32_t new_consumers)
 {
-    if (new_consumers > 0)
+    if (new_consumers > 0 || old_consumers == 0)
+        self->old_consumers_ms = 0;
+    else if (self->old_consumers_ms == 0)
+        self->old_consumers_ms = now_ms(self);
+    if (new_consumers > 0) {
+        self->grace_ends_ms = 0;
         return COURSE_FORWARD;
+    }
     if (old_consumers == 0)
         return now_ms(self) < self->grace_ends_ms || is_delay_queue(self) ? COURSE_REST
                                                                           : COURSE_FORWARD;
     self->grace_ends_ms = now_ms(self) + RESTART_GRACE_MS;
-    return COURSE_BACK;
+    return now_ms(self) < self->old_consumers_ms + STEADY_CONSUMER_MS ? COURSE_REST : COURSE_BACK;
 }
 
 static void steer(struct queue_move *self)
 {
     struct bridge *bridge = &self->bridge;
     bool is_starting = bridge->state == BRIDGE_STARTING;
-    bool rests = self->course == COURSE_REST;
+    bool rests = self->course == COURSE_REST || self->linger_ends_ms != 0;
 
     if (is_starting)
         prepare_choice(self);
     else if (bridge->state != BRIDGE_RUNNING)
         return;
-    self->awaits_turn = !rests && self->choice.wants_amqp10 && self->length > 0 &&
-                        (!self->is_followed || self->choice.has_returned_head ||
-                         now_ms(self) >= self->counts_from_ms);
+    self->awaits_turn = !rests && self->choice.wants_amqp10 && self->length > 0;
     if ((self->course == COURSE_BACK) != bridge->is_reversed || (rests && self->is_consuming))
         bridge_stop(bridge, BRIDGE_SWITCHES);
     else if (!rests && !self->is_consuming && !self->choice.wants_amqp10)
@@ -253,11 +261,16 @@ static void on_source_counted(void *context, const struct end_reply *reply)
     struct queue_move *self = move_of(context);
     struct bridge *bridge = &self->bridge;
 
+    /* A new consumer would overtake the messages that the last one still holds. */
+    if (now_ms(self) < self->linger_ends_ms && reply->consumer_count > self->source_consumers) {
+        steer(self);
+        return;
+    }
+    self->linger_ends_ms = 0;
     self->length = reply->message_count;
     self->source_consumers =
         reply->consumer_count - (self->is_consuming && reply->consumer_count > 0);
-    /* Right after a switch, the shovel's last consumer may still be counted. */
-    if (!self->is_followed || now_ms(self) < self->counts_from_ms)
+    if (!self->is_followed)
         steer(self);
     else if (bridge->mover.has_destination && !bridge->mover.destination->is_asking)
         end_count(bridge->mover.destination, self->queue, on_destination_counted);
@@ -268,7 +281,9 @@ static void tick(struct bridge *bridge)
     struct queue_move *self = move_of(bridge);
     uint32_t spread_ms = self->is_followed ? COUNT_MS_PER_QUEUE * bridge->host->count : 0;
 
-    bridge_tick_in(bridge, self->awaits_turn ? AMQP10_WAIT_MS : MAX(COUNT_MS, spread_ms));
+    bridge_tick_in(bridge, self->awaits_turn || self->linger_ends_ms != 0
+                               ? HURRY_MS
+                               : MAX(COUNT_MS, spread_ms));
     stream_offset_update(&self->offset, bridge);
     if (has_turn(self)) {
         if (is_turn_over(self))
@@ -343,6 +358,7 @@ static void reverse(struct queue_move *self)
     self->bridge.is_reversed = !self->bridge.is_reversed;
     self->bridge.mover.forwarded = self->forwarded_other_way;
     self->forwarded_other_way = forwarded;
+    self->linger_ends_ms = 0;
     self->choice = (struct protocol_choice){.may_probe = self->choice.may_probe,
                                             .converted = self->choice.converted,
                                             .has_seen_amqp10 = self->choice.has_seen_amqp10};
@@ -354,7 +370,8 @@ static void on_stopping(struct bridge *bridge)
     struct queue_move *self = move_of(bridge);
 
     stream_offset_stop(&self->offset, bridge);
-    self->counts_from_ms = has_turn(self) || self->is_consuming ? now_ms(self) + SETTLE_MS : 0;
+    self->linger_ends_ms =
+        self->is_consuming && bridge->stop == BRIDGE_SWITCHES ? now_ms(self) + LINGER_MS : 0;
     end_turn(self);
     if ((self->course == COURSE_BACK) != bridge->is_reversed) {
         reverse(self);

@@ -88,16 +88,25 @@ def finish(node, command, apis):
             until(lambda: not [row for row in api.get(f"/{kind}") if "migration" in str(row)], f"no {kind} of the move")
 
 
+def show_warnings(nodes):
+    for node in nodes:
+        lines = [line for line in node.log().decode(errors="replace").splitlines() if "has failed" in line]
+        print(*lines[-10:], sep="\n")
+
+
 def run(version):
     os.environ["ORACLE_PLUGINS"] = "rabbitmq_amqp1_0"
     rabbitmq = Oracle(f"rabbitmq{version}", ["HTTP", "MQTT"])
     atexit.register(rabbitmq.stop)
-    old = shop.Endpoint(rabbitmq.port, int(os.environ["ORACLE_MQTT_PORT"]), "/amq/queue/" if version == "3" else "/queues/")
+    queue_prefix = "/amq/queue/" if version == "3" else "/queues/"
+    old = shop.Endpoint(rabbitmq.port, int(os.environ["ORACLE_MQTT_PORT"]), queue_prefix)
     nodes = [MqttNode(f"tokkimq.compatibility = {LEVELS[version]}", name, ["--shards=2"]) for name in "abc"]
     for node in nodes[1:]:
         node.join(nodes[0])
-    addresses = [f"amqp://guest:guest@127.0.0.1:{rabbitmq.port}/", "--management", f"http://127.0.0.1:{rabbitmq.http_port()}"]
+    management = f"http://127.0.0.1:{rabbitmq.http_port()}"
+    addresses = [f"amqp://guest:guest@127.0.0.1:{rabbitmq.port}/", "--management", management]
 
+    atexit.register(show_warnings, nodes)
     shop.declare(old)
     accounts = Accounts(shop.applications())
     for application in accounts.receivers:
