@@ -4,6 +4,7 @@
 import contextlib
 import socket
 import ssl
+from pathlib import Path
 
 from broker import free_port
 from certificates import Authority
@@ -153,6 +154,13 @@ def the_passphrase_may_be_in_a_file_or_typed():
             decoder = f"{{config_entry_decoder, [{{passphrase, {source}}}, {method}]}}"
             broker.write("advanced.config", f"[{{rabbit, [{decoder}]}}].")
             eq(broker.check(typed)[0], code, source)
+
+
+@check
+def every_cipher_and_hash_of_rabbitmq():
+    for cipher, digest, value in map(str.split, Path(__file__).with_name("ciphers.txt").read_text().splitlines()[1:]):
+        method = "--cipher", cipher, "--hash", digest, "--iterations", "2"
+        eq(ctl("decode", f'{{encrypted,<<"{value}">>}}', "phrase", *method), "sesame", method)
 
 
 @check

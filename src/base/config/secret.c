@@ -8,7 +8,10 @@
 #include "base/cursor.h"
 #include "base/text.h"
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/kdf.h>
+#include <openssl/provider.h>
 #include <openssl/rand.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,44 +27,140 @@
 #define DEFAULT_HASH "sha256"
 #define DEFAULT_ITERATIONS "1"
 
-const char *const secret_ciphers[] = {
-    "aes_256_cbc", "aes_192_cbc",    "aes_128_cbc",    "aes_256_ctr",    "aes_192_ctr",
-    "aes_128_ctr", "aes_256_cfb128", "aes_192_cfb128", "aes_128_cfb128", NULL};
-const char *const secret_hashes[] = {"sha512",   "sha384",   "sha256",   "sha224", "sha3_512",
-                                     "sha3_384", "sha3_256", "sha3_224", NULL};
+const char *const secret_ciphers[] = {"aes_256_cbc",
+                                      "aes_192_cbc",
+                                      "aes_128_cbc",
+                                      "aes_256_ctr",
+                                      "aes_192_ctr",
+                                      "aes_128_ctr",
+                                      "aes_256_cfb128",
+                                      "aes_192_cfb128",
+                                      "aes_128_cfb128",
+                                      "aes_128_cfb8",
+                                      "aes_128_ofb",
+                                      "aes_192_cfb8",
+                                      "aes_192_ofb",
+                                      "aes_256_cfb8",
+                                      "aes_256_ofb",
+                                      "aes_cbc",
+                                      "aes_cfb128",
+                                      "aes_cfb8",
+                                      "aes_ctr",
+                                      "blowfish_cbc",
+                                      "blowfish_cfb64",
+                                      "blowfish_ofb64",
+                                      "chacha20",
+                                      "des_cbc",
+                                      "des_cfb",
+                                      "des_ede3_cbc",
+                                      "des_ede3_cfb",
+                                      "rc2_cbc",
+                                      "rc4",
+                                      "sm4_cbc",
+                                      "sm4_cfb",
+                                      "sm4_ctr",
+                                      "sm4_ofb",
+                                      NULL};
+const char *const secret_hashes[] = {
+    "sha512",  "sha384",  "sha256", "sha224", "sha3_512",  "sha3_384", "sha3_256", "sha3_224",
+    "blake2b", "blake2s", "md4",    "md5",    "ripemd160", "sha",      "sm3",      NULL};
 
 /* ---- the method ---- */
 
-/* Returns OpenSSL's name for one of `names`, or "" for any other. */
-static const char *openssl_name(const char *const *names, const char *name, char *out, size_t cap)
-{
-    char *mode;
+/* OpenSSL spells all other names as Erlang does, but with hyphens. */
+static const char *const other_spellings[][2] = {
+    {"aes_256_cfb128", "aes-256-cfb"},
+    {"aes_192_cfb128", "aes-192-cfb"},
+    {"aes_128_cfb128", "aes-128-cfb"},
+    {"aes_cbc", "aes-256-cbc"},
+    {"aes_cfb128", "aes-256-cfb"},
+    {"aes_cfb8", "aes-256-cfb8"},
+    {"aes_ctr", "aes-256-ctr"},
+    {"blowfish_cbc", "bf-cbc"},
+    {"blowfish_cfb64", "bf-cfb"},
+    {"blowfish_ofb64", "bf-ofb"},
+    {"des_cfb", "des-cfb8"},
+    {"des_ede3_cfb", "des-ede3-cfb8"},
+    {"blake2b", "blake2b512"},
+    {"blake2s", "blake2s256"},
+    {"sha", "sha1"},
+};
 
+/* Writes OpenSSL's name for one of `names`, or "" for any other. */
+static void openssl_name(const char *const *names, const char *name, char *out, size_t cap)
+{
     while (*names && strcmp(*names, name) != 0)
         names++;
-    (void)snprintf(out, cap, "%s", *names ? *names : "");
+    for (size_t i = 0; i < ARRAY_LEN(other_spellings); i++)
+        if (strcmp(other_spellings[i][0], name) == 0)
+            name = other_spellings[i][1];
+    (void)snprintf(out, cap, "%s", *names ? name : "");
     for (char *at = out; (at = strchr(at, '_'));)
         *at = '-';
-    mode = strstr(out, "cfb128");
-    if (mode)
-        mode[strlen("cfb")] = '\0';
-    return out;
+}
+
+/* Old algorithms such as Blowfish need OpenSSL's legacy provider. That gets a library context of its own, so that TLS never
+ * sees them. */
+struct algorithms {
+    OSSL_LIB_CTX *library; /* NULL is the default one */
+    OSSL_PROVIDER *providers[2];
+    EVP_CIPHER *cipher; /* These two are NULL if OpenSSL lacks them. */
+    EVP_MD *hash;
+};
+
+static void algorithms_close(struct algorithms *self)
+{
+    EVP_CIPHER_free(self->cipher);
+    EVP_MD_free(self->hash);
+    for (size_t i = 0; i < ARRAY_LEN(self->providers); i++)
+        if (self->providers[i])
+            (void)OSSL_PROVIDER_unload(self->providers[i]);
+    if (self->library)
+        OSSL_LIB_CTX_free(self->library);
+    ERR_clear_error();
+}
+
+static bool fetch(struct algorithms *self, const struct secret_method *method)
+{
+    self->cipher = EVP_CIPHER_fetch(self->library, method->cipher, NULL);
+    self->hash = EVP_MD_fetch(self->library, method->hash, NULL);
+    return self->cipher && self->hash;
+}
+
+/* The caller closes them also after a failure. */
+static bool algorithms_open(struct algorithms *self, const struct secret_method *method)
+{
+    *self = (struct algorithms){0};
+    if (fetch(self, method))
+        return true;
+    algorithms_close(self);
+    *self = (struct algorithms){.library = OSSL_LIB_CTX_new()};
+    if (!self->library)
+        return false;
+    self->providers[0] = OSSL_PROVIDER_load(self->library, "default");
+    self->providers[1] = OSSL_PROVIDER_load(self->library, "legacy");
+    return fetch(self, method);
 }
 
 const char *secret_method_find(const char *cipher, const char *hash, const char *iterations,
                                struct secret_method *out)
 {
-    char name[40];
+    struct algorithms algorithms;
+    const char *missing = NULL;
     uint64_t count;
 
-    out->cipher = EVP_get_cipherbyname(
-        openssl_name(secret_ciphers, cipher ? cipher : DEFAULT_CIPHER, name, sizeof name));
-    if (!out->cipher)
-        return "The requested cipher is not supported.";
-    out->hash = EVP_get_digestbyname(
-        openssl_name(secret_hashes, hash ? hash : DEFAULT_HASH, name, sizeof name));
-    if (!out->hash)
-        return "The requested hash is not supported";
+    openssl_name(secret_ciphers, cipher ? cipher : DEFAULT_CIPHER, out->cipher, sizeof out->cipher);
+    openssl_name(secret_hashes, hash ? hash : DEFAULT_HASH, out->hash, sizeof out->hash);
+    if (algorithms_open(&algorithms, out)) {
+        out->iv_bytes = (size_t)EVP_CIPHER_get_iv_length(algorithms.cipher);
+        out->block_bytes = (size_t)EVP_CIPHER_get_block_size(algorithms.cipher);
+    } else {
+        missing = algorithms.cipher ? "The requested hash is not supported"
+                                    : "The requested cipher is not supported.";
+    }
+    algorithms_close(&algorithms);
+    if (missing)
+        return missing;
     if (!text_to_number(str_from_c(iterations ? iterations : DEFAULT_ITERATIONS), INT32_MAX,
                         &count) ||
         count == 0)
@@ -72,7 +171,31 @@ const char *secret_method_find(const char *cipher, const char *hash, const char 
 
 static size_t head_bytes(const struct secret_method *method)
 {
-    return SALT_BYTES + (size_t)EVP_CIPHER_get_iv_length(method->cipher);
+    return SALT_BYTES + method->iv_bytes;
+}
+
+static bool derive_key(const struct algorithms *algorithms, const struct secret_method *method,
+                       struct str passphrase, uint8_t *salt, uint8_t *key)
+{
+    EVP_KDF *kdf = EVP_KDF_fetch(algorithms->library, "PBKDF2", NULL);
+    EVP_KDF_CTX *context = EVP_KDF_CTX_new(kdf);
+    int iterations = method->iterations;
+    int takes_few_iterations = 1;
+    const OSSL_PARAM parameters[] = {
+        OSSL_PARAM_construct_int("pkcs5", &takes_few_iterations),
+        OSSL_PARAM_construct_octet_string("pass", (void *)passphrase.data, passphrase.len),
+        OSSL_PARAM_construct_octet_string("salt", salt, SALT_BYTES),
+        OSSL_PARAM_construct_int("iter", &iterations),
+        OSSL_PARAM_construct_utf8_string("digest", (char *)method->hash, 0),
+        OSSL_PARAM_construct_end(),
+    };
+    bool is_done = context && EVP_KDF_derive(context, key,
+                                             (size_t)EVP_CIPHER_get_key_length(algorithms->cipher),
+                                             parameters) == 1;
+
+    EVP_KDF_CTX_free(context);
+    EVP_KDF_free(kdf);
+    return is_done;
 }
 
 /* `whole` begins with the salt and the IV. The `len` bytes behind them are replaced. */
@@ -82,18 +205,18 @@ static bool crypt_in_place(const struct secret_method *method, struct str passph
     EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
     uint8_t *data = whole + head_bytes(method);
     uint8_t key[EVP_MAX_KEY_LENGTH];
+    struct algorithms algorithms;
     int done = 0;
-    bool is_done =
-        context &&
-        PKCS5_PBKDF2_HMAC(passphrase.data, (int)passphrase.len, whole, SALT_BYTES,
-                          method->iterations, method->hash,
-                          EVP_CIPHER_get_key_length(method->cipher), key) == 1 &&
-        EVP_CipherInit_ex(context, method->cipher, NULL, key, whole + SALT_BYTES, encrypts) == 1 &&
-        EVP_CIPHER_CTX_set_padding(context, 0) == 1 &&
-        EVP_CipherUpdate(context, data, &done, data, (int)len) == 1 && done == (int)len;
+    bool is_done = algorithms_open(&algorithms, method) && context &&
+                   derive_key(&algorithms, method, passphrase, whole, key) &&
+                   EVP_CipherInit_ex(context, algorithms.cipher, NULL, key, whole + SALT_BYTES,
+                                     encrypts) == 1 &&
+                   EVP_CIPHER_CTX_set_padding(context, 0) == 1 &&
+                   EVP_CipherUpdate(context, data, &done, data, (int)len) == 1 && done == (int)len;
 
     explicit_bzero(key, sizeof key);
     EVP_CIPHER_CTX_free(context);
+    algorithms_close(&algorithms);
     return is_done;
 }
 
@@ -102,7 +225,7 @@ static bool crypt_in_place(const struct secret_method *method, struct str passph
 struct str secret_encrypt(const struct secret_method *method, struct str passphrase,
                           struct term_value value, struct arena *arena)
 {
-    size_t block = (size_t)EVP_CIPHER_get_block_size(method->cipher);
+    size_t block = method->block_bytes;
     size_t head = head_bytes(method);
     struct str term = external_term_write(value, arena);
     size_t room = term.len + block;

@@ -13,8 +13,10 @@ extern const char *const secret_ciphers[];
 extern const char *const secret_hashes[];
 
 struct secret_method {
-    const struct evp_cipher_st *cipher;
-    const struct evp_md_st *hash;
+    char cipher[24]; /* These two are OpenSSL's names. */
+    char hash[24];
+    size_t iv_bytes;
+    size_t block_bytes;
     int iterations;
 };
 
