@@ -363,6 +363,21 @@ def many_at_once():
 
 
 @check_alone
+def policies_on_queues():
+    w = Watcher("amq.rabbitmq.event", "queue.policy.*")
+    w.ch.queue("ruled", exclusive=True)
+    queue = {"name": "ruled", "vhost": "/", "type": "rabbit_classic_queue", **TOOL}
+    for kind, length in ("policy", 3), ("policy", 4), ("operator_policy", 5):
+        for _ in range(2):  # The second time changes nothing.
+            ctl(f"set_{kind}", "p", "^ruled", f'{{"max-length": {length}}}', "--apply-to", "queues")
+        policy = {"pattern": "^ruled", "definition": {"max-length": length}, "priority": 0, "apply_to": "queues"}
+        w.expect("queue.policy.updated", **queue, **policy)
+    for kind in "policy", "operator_policy":
+        ctl(f"clear_{kind}", "p")
+        w.expect("queue.policy.cleared", **queue)
+
+
+@check_alone
 def the_end():
     complaints = broker.stop()
     assert not complaints, complaints

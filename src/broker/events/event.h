@@ -42,6 +42,9 @@ void event_channel_created(const struct session *session);
 void event_channel_closed(struct session *session);
 void event_consumer_created(const struct subscription *subscription, bool exclusive);
 void event_consumer_deleted(const struct subscription *subscription);
+/* A queue has got `policy`, or has lost one if that is NULL. */
+void event_queue_policy(struct broker_shard *here, const struct queue *queue,
+                        const struct setting *policy, const struct requester *by);
 /* Any thread. */
 void event_alarm(struct node *node, enum alarm alarm, bool on);
 

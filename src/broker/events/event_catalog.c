@@ -395,6 +395,24 @@ static void tell_setting(struct broker_shard *here, const struct catalog_command
     }
 }
 
+void event_queue_policy(struct broker_shard *here, const struct queue *queue,
+                        const struct setting *policy, const struct requester *by)
+{
+    /* The headers are those of the policy's own event, but with the queue's name. */
+    const struct catalog_command effect = {
+        .kind = policy ? CATALOG_SETTING_PUT : CATALOG_SETTING_DELETE,
+        .vhost = queue->vhost,
+        .setting = {.name = queue->name, .value = policy ? policy->value : STR("")}};
+    struct event event;
+
+    if (!event_begin(&event, here))
+        return;
+    event_put_actor(&event, by);
+    event_put_text(&event, "type", str_from_c(queue_type_module(queue->ref.type)));
+    write_policy(&event, &effect);
+    event_end(&event, policy ? "queue.policy.updated" : "queue.policy.cleared");
+}
+
 void event_on_catalog(void *context, const struct catalog_command *effect)
 {
     const struct node *node = context;

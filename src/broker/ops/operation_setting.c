@@ -36,10 +36,10 @@ static void follow_on_next_shard(struct operation *operation, struct broker_shar
 /* On each shard, one after the other. Settings of the node concern no queue. */
 static void follow_all(struct operation *operation, struct broker_shard *here)
 {
-    const struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
+    struct setting_change *change = CONTAINER_OF(operation, struct setting_change, operation);
 
     if (setting_kind_is_of_vhost(change->setting.kind))
-        policy_walk_join(operation, here, change->vhost, follow_on_next_shard);
+        policy_walk_join(change, here, follow_on_next_shard);
     else
         operation_return(operation, here);
 }

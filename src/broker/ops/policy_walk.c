@@ -6,6 +6,7 @@
 #include "base/id_map.h"
 #include "base/mem.h"
 #include "base/ring.h"
+#include "broker/events/event.h"
 #include "broker/limits/meter.h"
 #include "broker/remote/replicas.h"
 #include "broker/state/service.h"
@@ -26,12 +27,17 @@ struct waiter {
     struct place end;
 };
 
+struct changed_vhost {
+    uint32_t waiters;
+    const struct setting_change *latest; /* It is the last of them to be released. */
+};
+
 /* Owner: the shard. Thread: the shard's. Freed by: the slice that leaves no waiter. */
 struct policy_walk {
     struct deferred next_slice;
     struct place at;
     struct ring waiters;  /* struct waiter, in the order of their ends */
-    struct id_map vhosts; /* the number of waiters, as a uint32_t, by vhost_key */
+    struct id_map vhosts; /* struct changed_vhost, by vhost_key */
 };
 
 /* Two vhosts with the same key only cause needless visits. */
@@ -40,8 +46,29 @@ static uint64_t vhost_key(const struct broker_shard *here, struct str name)
     return str_hash(name, here->node->token_secret);
 }
 
+/* Changes that share a walk also share the event, which names the user of the latest. */
+static void announce_policy(struct broker_shard *here, const struct queue *queue,
+                            const struct vhost_view *view, const struct setting_change *change)
+{
+    const struct setting *policy = NULL;
+    struct policy_match match;
+
+    if (!change->is_deletion &&
+        policy_find(&here->policies, view, type_bit_of(queue->ref.type), queue->name, &match)) {
+        bool is_of_operator =
+            match.name.len == 0 ||
+            (change->setting.kind == SETTING_OPERATOR_POLICY && match.operator_name.len > 0);
+        policy = is_of_operator
+                     ? settings_find(view->settings, SETTING_OPERATOR_POLICY, match.operator_name,
+                                     STR(""))
+                     : settings_find(view->settings, SETTING_POLICY, match.name, STR(""));
+    }
+    event_queue_policy(here, queue, policy, &change->operation.by);
+}
+
 /* A queue that the view does not have is being made or deleted. */
-static void visit(struct broker_shard *here, struct queue *queue)
+static void visit(struct broker_shard *here, struct queue *queue,
+                  const struct setting_change *change)
 {
     const struct vhost *vhost = catalog_find_vhost(here->node->catalog, queue->vhost);
     const struct vhost_view *view = vhost ? broker_view(here, vhost) : NULL;
@@ -58,6 +85,9 @@ static void visit(struct broker_shard *here, struct queue *queue)
         queue->state == QUEUE_DELETING)
         return;
     effective = policy_queue_effective(&here->policies, view, queue->name, record->arguments);
+    if (effective.policy_digest != queue->settings.effective.policy_digest &&
+        queue->state == QUEUE_LIVE)
+        announce_policy(here, queue, view, change);
     queue_set_effective(queue, &effective);
     if (here->node->agreed)
         replicas_update(here, queue);
@@ -65,6 +95,7 @@ static void visit(struct broker_shard *here, struct queue *queue)
 
 static void advance(struct policy_walk *walk, struct broker_shard *here)
 {
+    const struct changed_vhost *vhost;
     struct queue *queue;
 
     if (walk->at.slot >= atomic_load(&here->node->slots[here->shard->id].used)) {
@@ -72,22 +103,23 @@ static void advance(struct policy_walk *walk, struct broker_shard *here)
         return;
     }
     queue = queue_table_get(here->queues.table, walk->at.slot++);
-    if (queue && id_map_find(&walk->vhosts, vhost_key(here, queue->vhost)))
-        visit(here, queue);
+    vhost = queue ? id_map_find(&walk->vhosts, vhost_key(here, queue->vhost)) : NULL;
+    if (vhost)
+        visit(here, queue, vhost->latest);
 }
 
 /* Returns false when the first waiter has to wait on. */
 static bool release_first(struct policy_walk *walk, struct broker_shard *here)
 {
     struct waiter first = *RING_AT(&walk->waiters, struct waiter, 0);
-    uint32_t *waiters_of_vhost;
+    struct changed_vhost *vhost;
 
     if (walk->at.round < first.end.round ||
         (walk->at.round == first.end.round && walk->at.slot < first.end.slot))
         return false;
     ring_pop(&walk->waiters);
-    waiters_of_vhost = id_map_find(&walk->vhosts, first.vhost);
-    if (--*waiters_of_vhost == 0)
+    vhost = id_map_find(&walk->vhosts, first.vhost);
+    if (--vhost->waiters == 0)
         mem_free(id_map_remove(&walk->vhosts, first.vhost));
     first.step(first.operation, here);
     return true;
@@ -114,23 +146,23 @@ static void run_slice(struct deferred *work, struct shard *shard)
     mem_free(walk);
 }
 
-void policy_walk_join(struct operation *operation, struct broker_shard *here, struct str vhost,
-                      operation_step step)
+void policy_walk_join(struct setting_change *change, struct broker_shard *here, operation_step step)
 {
     struct policy_walk *walk = here->services[SERVICE_POLICY_WALK];
-    uint64_t key = vhost_key(here, vhost);
-    uint32_t *waiters_of_vhost;
+    uint64_t key = vhost_key(here, change->vhost);
+    struct changed_vhost *vhost;
 
     if (!walk) {
         walk = here->services[SERVICE_POLICY_WALK] = mem_alloc_zero(sizeof *walk);
         shard_defer(here->shard, &walk->next_slice, run_slice);
     }
-    waiters_of_vhost = id_map_find(&walk->vhosts, key);
-    if (!waiters_of_vhost) {
-        waiters_of_vhost = mem_alloc_zero(sizeof *waiters_of_vhost);
-        id_map_add(&walk->vhosts, key, waiters_of_vhost);
+    vhost = id_map_find(&walk->vhosts, key);
+    if (!vhost) {
+        vhost = mem_alloc_zero(sizeof *vhost);
+        id_map_add(&walk->vhosts, key, vhost);
     }
-    ++*waiters_of_vhost;
+    vhost->waiters++;
+    vhost->latest = change;
     *RING_PUSH(&walk->waiters, struct waiter) =
-        (struct waiter){operation, step, key, {walk->at.round + 1, walk->at.slot}};
+        (struct waiter){&change->operation, step, key, {walk->at.round + 1, walk->at.slot}};
 }

@@ -3,12 +3,12 @@
 #ifndef TOKKI_BROKER_POLICY_WALK_H
 #define TOKKI_BROKER_POLICY_WALK_H
 
-#include "broker/commit/operation.h"
+#include "broker/ops/operation_setting.h"
 
 /* Goes on with `step` on this shard, once each of its queues in the vhost has been given what the catalog says.
  * A queue gets what holds when it is visited, so it does not matter which of two changes comes last, nor what is declared
  * or deleted meanwhile: a new queue is made with the policies of its moment. */
-void policy_walk_join(struct operation *operation, struct broker_shard *here, struct str vhost,
+void policy_walk_join(struct setting_change *change, struct broker_shard *here,
                       operation_step step);
 
 #endif

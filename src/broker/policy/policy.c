@@ -381,6 +381,18 @@ struct queue_effective policy_apply(const struct policy_match *match,
     return effective;
 }
 
+static uint32_t digest_of(const struct policy_match *match)
+{
+    const struct str parts[] = {match->name, match->definition, match->operator_name,
+                                match->operator_definition};
+    uint64_t digest = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        if (parts[i].len > 0)
+            digest = str_hash(parts[i], digest + i);
+    return (uint32_t)digest;
+}
+
 struct queue_effective policy_queue_effective(struct policy_cache *cache,
                                               const struct vhost_view *view, struct str name,
                                               struct str arguments)
@@ -395,6 +407,7 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
                              queue && queue->exclusive);
     if (queue_name_is_hidden(name))
         policy_bound_hidden_queue(cache, view, &effective);
+    effective.policy_digest = digest_of(&match);
     effective.is_traced = view_has_biographies(view);
     effective.is_paused =
         queue && queue_controls_read(view, queue->ref.incarnation).is_delivery_paused;

@@ -89,6 +89,7 @@ struct queue_effective {
     struct str group_header;
     struct str rate_header;
     struct str fair_header;
+    uint32_t policy_digest; /* changes with the names and definitions of its policies */
 };
 
 #define QUEUE_EFFECTIVE_DEFAULTS                                                                   \
@@ -176,6 +177,8 @@ struct queue_stats {
     uint64_t expired;
     uint64_t died[QUEUE_DEATHS]; /* given up, whether there is a dead-letter exchange or not */
     uint64_t buried;             /* dead letters whose copy is safe */
+    uint64_t disk_reads;         /* messages that were read back into memory */
+    uint64_t disk_writes;
 };
 
 struct queue_counts {
