@@ -58,8 +58,14 @@ enum counter {
     COUNTER_FILES,
     COUNTER_MEMORY_BYTES,
     COUNTER_DISK_FREE_BYTES,
+    /* Of a queue and the node: messages. Nodes before PEER_VERSION_0_12 know only the counters above. */
+    COUNTER_DISK_READS,
+    COUNTER_DISK_WRITES,
     COUNTER_COUNT,
 };
+
+/* The counters of deliveries follow each other, beginning with COUNTER_DELIVER. */
+#define DELIVERY_COUNTERS (COUNTER_ACK - COUNTER_DELIVER + 1)
 
 /* A set of counters. */
 typedef uint64_t counter_set;

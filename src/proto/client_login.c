@@ -119,12 +119,23 @@ static void on_login(void *context, struct str name, const struct identity *iden
     client_wake(client);
 }
 
+/* RabbitMQ counts the logins of all versions of MQTT together. */
+static const char *login_label(const struct client *client)
+{
+    const char *label = client->broker->node->settings.protocol_labels[client->base.label];
+
+    if (!label) /* The node was started without labels. */
+        return ATTEMPT_FIRST_PROTOCOL;
+    return str_starts_with(str_from_c(label), STR("mqtt")) ? "mqtt" : label;
+}
+
 void client_login(struct client *client, struct str user, const struct str *password,
                   struct str vhost)
 {
     const struct login_request request = {.name = user,
                                           .password = password,
                                           .peer = &client->peer,
+                                          .label = login_label(client),
                                           .vhost = vhost,
                                           .client_id = client->base.identity.client_id};
 
@@ -194,7 +205,7 @@ static void on_authenticated(void *context, struct str name, const struct identi
 static void start_sasl_login(struct client *client, struct str name, const struct str *password)
 {
     const struct login_request request = {
-        .name = name, .password = password, .peer = &client->peer};
+        .name = name, .password = password, .peer = &client->peer, .label = login_label(client)};
 
     client->login = login_start(client->broker->node->logins, client->broker->shard, &request,
                                 on_authenticated, client);

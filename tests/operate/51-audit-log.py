@@ -229,12 +229,16 @@ def repeated_refusals_are_counted():
 @check
 def a_guess_is_recorded_although_its_client_leaves():
     """From the sixth on, the answer to a wrong password waits."""
-    failed = node.api.get(f"/auth/attempts/{node.name}")[0]["auth_attempts_failed"]
+
+    def failures():
+        return sum(row["auth_attempts_failed"] for row in node.api.get(f"/auth/attempts/{node.name}"))
+
+    failed = failures()
     for i in range(9):
         connection = Connection(port=node.port)
         connection.start()
         connection.start_ok(user="guesser", password=f"{SECRET}{i}")
-        until(lambda: node.api.get(f"/auth/attempts/{node.name}")[0]["auth_attempts_failed"] > failed + i, "the guess")
+        until(lambda: failures() > failed + i, "the guess")
         connection.close()
     until(lambda: sum(r["count"] for r in node.records() if r["user"] == "guesser") == 9, "all guesses")
 

@@ -43,6 +43,11 @@ def from_the_dashboard_to_a_sleeping_device():
 def metrics_tell_the_protocols_apart():
     names = "rabbitmq_global_messages_received_total", "tokkimq_protocol_messages_delivered_total"
     wanted = {f'{name}{{protocol="{protocol}"}}': 1 for name in names for protocol in ("amqp091", "mqtt50", "stomp")}
+    for protocol in "amqp091", "mqtt50", "stomp":
+        wanted[f'rabbitmq_message_size_bytes_count{{protocol="{protocol}"}}'] = 1
+        wanted[f'rabbitmq_global_messages_delivered_total{{protocol="{protocol}",queue_type="rabbit_classic_queue"}}'] = 1
+    wanted['rabbitmq_auth_attempts_succeeded_total{protocol="mqtt"}'] = 3
+    wanted['rabbitmq_auth_attempts_succeeded_total{protocol="stomp"}'] = 2
     until(lambda: wanted.items() <= metrics.read(port=server.broker.http_port("metrics")).items())
 
 

@@ -22,7 +22,6 @@
 #include <sys/resource.h>
 
 #define ANSWER_MS 60000U
-#define PROTOCOL STR("amqp091")
 
 /* ---- the node ---- */
 
@@ -74,17 +73,6 @@ static void read_node(const struct node *node, struct node_figures *out)
     out->other_bytes = out->memory_bytes - held;
     out->connection_bytes = MIN(out->connection_bytes, out->other_bytes);
     out->other_bytes -= out->connection_bytes;
-}
-
-static void count_logins(const struct node *node, struct node_figures *out)
-{
-    size_t count;
-    struct attempt_source *sum = attempts_copy(login_attempts(node->logins), false, &count);
-
-    out->logins_succeeded = sum->succeeded;
-    out->logins_failed = sum->failed;
-    out->logins = sum->succeeded + sum->failed;
-    mem_free(sum);
 }
 
 /* ---- labels ---- */
@@ -154,6 +142,20 @@ static uint64_t count_delivered(const struct counters *counted)
            counted->values[COUNTER_GET] + counted->values[COUNTER_GET_NO_ACK];
 }
 
+static void add_queue_types(struct listing *listing, const char *protocol,
+                            struct kind_figures *types)
+{
+    for (enum queue_type type = 0; type < QUEUE_TYPES; type++) {
+        struct labels labels = {0};
+        if (type != QUEUE_STREAM && strcmp(protocol, "stream") == 0)
+            continue;
+        types[type].delivered = count_delivered(&types[type].counted);
+        labels_add(&labels, "protocol", str_from_c(protocol));
+        labels_add(&labels, "queue_type", str_from_c(queue_type_module(type)));
+        gathering_add_named(listing, OF_QUEUE_TYPE, &types[type], &labels);
+    }
+}
+
 static void add_protocols(const struct node *node, struct listing *listing, struct gathering *all)
 {
     const char *const *names = node->settings.protocol_labels;
@@ -163,26 +165,13 @@ static void add_protocols(const struct node *node, struct listing *listing, stru
         all->protocols[i].delivered = count_delivered(&all->protocols[i].counted);
         labels_add(&labels, "protocol", str_from_c(names[i]));
         gathering_add_named(listing, OF_PROTOCOL, &all->protocols[i], &labels);
+        gathering_add_named(listing, OF_MESSAGE_SIZES, &all->sizes[i], &labels);
+        add_queue_types(listing, names[i], all->deliveries[i]);
     }
 }
 
-/* Those of one type differ in what is done with dead messages. */
-static void add_queue_types(struct listing *listing, struct gathering *all)
+static void add_dead_letters(struct listing *listing, struct gathering *all)
 {
-    for (uint32_t i = 0; i < QUEUE_KINDS;) {
-        struct kind_figures *sum = listing_reserve(listing, sizeof *sum);
-        const char *type = queue_kinds[i].type;
-        struct labels labels = {0};
-        for (; i < QUEUE_KINDS && strcmp(queue_kinds[i].type, type) == 0; i++)
-            for (uint32_t k = 0; k < COUNTER_COUNT; k++)
-                sum->counted.values[k] += all->kinds[i].counted.values[k];
-        if (strcmp(type, queue_type_module(QUEUE_STREAM)) == 0)
-            sum->counted.values[COUNTER_DELIVER] -= all->delivered_in_chunks;
-        sum->delivered = count_delivered(&sum->counted);
-        labels_add(&labels, "protocol", PROTOCOL);
-        labels_add(&labels, "queue_type", str_from_c(type));
-        gathering_add_named(listing, OF_QUEUE_TYPE, sum, &labels);
-    }
     for (uint32_t i = 0; i < QUEUE_KINDS; i++) {
         struct labels labels = {0};
         labels_add(&labels, "queue_type", str_from_c(queue_kinds[i].type));
@@ -193,15 +182,10 @@ static void add_queue_types(struct listing *listing, struct gathering *all)
 
 static void add_stream_protocol(struct listing *listing, const struct gathering *all)
 {
-    struct kind_figures *chunks = listing_reserve(listing, sizeof *chunks);
     struct labels labels = {0};
 
-    chunks->delivered = all->delivered_in_chunks;
-    chunks->counted.values[COUNTER_DELIVER] = all->delivered_in_chunks;
     labels_add(&labels, "protocol", STR("stream"));
     gathering_add_named(listing, OF_STREAM_ANSWERS, all->stream_answers, &labels);
-    labels_add(&labels, "queue_type", str_from_c(queue_type_module(QUEUE_STREAM)));
-    gathering_add_named(listing, OF_QUEUE_TYPE, chunks, &labels);
 }
 
 static void add_peers(const struct node *node, struct listing *listing, struct node_figures *out)
@@ -238,11 +222,11 @@ static void add_drops(const struct node *node, struct listing *listing)
     }
 }
 
-/* Only while an administrator wants them told apart. */
-static void add_login_sources(const struct node *node, struct listing *listing)
+/* Sources are known only while an administrator wants them told apart. */
+static void add_logins(const struct node *node, struct listing *listing, bool by_source)
 {
     size_t count;
-    struct attempt_source *sources = attempts_copy(login_attempts(node->logins), true, &count);
+    struct attempt_source *sources = attempts_copy(login_attempts(node->logins), by_source, &count);
 
     for (size_t i = 0; i < count; i++) {
         struct login_figures *figures = listing_reserve(listing, sizeof *figures);
@@ -250,10 +234,12 @@ static void add_login_sources(const struct node *node, struct listing *listing)
         figures->succeeded = sources[i].succeeded;
         figures->failed = sources[i].failed;
         figures->all = figures->succeeded + figures->failed;
-        labels_add(&labels, "remote_address", str_from_c(sources[i].address));
-        labels_add(&labels, "username", str_from_c(sources[i].user));
-        labels_add(&labels, "protocol", PROTOCOL);
-        gathering_add_named(listing, OF_LOGIN_SOURCE, figures, &labels);
+        if (by_source) {
+            labels_add(&labels, "remote_address", str_from_c(sources[i].address));
+            labels_add(&labels, "username", str_from_c(sources[i].user));
+        }
+        labels_add(&labels, "protocol", str_from_c(sources[i].protocol));
+        gathering_add_named(listing, by_source ? OF_LOGIN_SOURCE : OF_LOGINS, figures, &labels);
     }
     mem_free(sources);
 }
@@ -307,15 +293,11 @@ static void add_declared(const struct node *node, struct listing *listing, uint3
 static void add_single_rows(const struct node *node, struct listing *listing, struct gathering *all)
 {
     static const struct labels none = {0};
-    struct labels protocol = {0};
 
-    labels_add(&protocol, "protocol", PROTOCOL);
     gathering_add_named(listing, OF_NODE, &all->node, &none);
-    gathering_add_named(listing, OF_LOGINS, &all->node, &protocol);
-    gathering_add_named(listing, OF_MESSAGE_SIZES, &all->sizes, &protocol);
     gathering_add_named(listing, OF_SYNC_TIMES, &all->syncs, &none);
     add_protocols(node, listing, all);
-    add_queue_types(listing, all);
+    add_dead_letters(listing, all);
     add_stream_protocol(listing, all);
     add_peers(node, listing, &all->node);
     add_drops(node, listing);
@@ -417,15 +399,15 @@ bool figures_collect(struct request *request, const struct figures_wish *wish, s
         return false;
     }
     read_node(node, &all->node);
-    count_logins(node, &all->node);
     etcd_voters_count(request, &all->node.etcd_voters_online, &all->node.etcd_voters_missing);
     if (node->log)
         read_log(node, all);
     add_build(node, listing, wish->endpoint);
     add_single_rows(node, listing, all);
     add_declared(node, listing, wish->subjects);
+    add_logins(node, listing, false);
     if (wish->subjects & SUBJECT_BIT(OF_LOGIN_SOURCE))
-        add_login_sources(node, listing);
+        add_logins(node, listing, true);
     if (wish->subjects & (SUBJECT_BIT(OF_DYNAMIC_SHOVELS) | SUBJECT_BIT(OF_BRIDGE)))
         gathering_add_bridges(request->node, listing);
     if (wish->subjects & (SUBJECT_BIT(OF_SHARE) | SUBJECT_BIT(OF_SHARE_KIND)))

@@ -13,7 +13,7 @@ enum metric_subject {
     OF_IDENTITY, /* likewise */
     OF_NODE,
     OF_PROTOCOL,
-    OF_LOGINS,         /* the node's figures again, with the label "protocol" */
+    OF_LOGINS,         /* struct login_figures, of one protocol */
     OF_QUEUE_TYPE,     /* struct kind_figures */
     OF_DEAD_LETTERS,   /* likewise */
     OF_DROP_REASON,    /* a count */
@@ -62,9 +62,6 @@ struct node_figures {
     uint64_t memory_alarm;
     uint64_t disk_alarm;
     uint64_t files_alarm;
-    uint64_t logins; /* tried */
-    uint64_t logins_succeeded;
-    uint64_t logins_failed;
     uint64_t log_syncs;
     uint64_t log_sync_ns;
     uint64_t log_written_bytes;
@@ -173,6 +170,8 @@ struct queue_figures {
     uint64_t delivered_no_ack;
     uint64_t redelivered;
     uint64_t acked;
+    uint64_t disk_reads;
+    uint64_t disk_writes;
     /* By a walk over the messages (core/queue/paging/measure.h): */
     uint64_t bytes;
     uint64_t ready_bytes;

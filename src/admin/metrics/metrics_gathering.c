@@ -24,6 +24,19 @@ struct figures_row *gathering_add_row(struct listing *listing, enum metric_subje
     return row;
 }
 
+static void add_protocol(struct gathering *all, const struct broker_shard *here, uint32_t label)
+{
+    const struct sampler *sampler = sampler_of(here);
+
+    histogram_read(&message_sizes_of(here)[label], &all->sizes[label]);
+    for (uint32_t k = 0; k < COUNTER_COUNT; k++)
+        all->protocols[label].counted.values[k] += sampler->of_protocols[label].values[k];
+    for (uint32_t type = 0; type < QUEUE_TYPES; type++)
+        for (uint32_t k = 0; k < DELIVERY_COUNTERS; k++)
+            all->deliveries[label][type].counted.values[COUNTER_DELIVER + k] +=
+                sampler->deliveries[label][type][k];
+}
+
 static void add_shard(struct listing *listing, const struct broker_shard *here)
 {
     struct gathering *all = listing->context;
@@ -35,14 +48,11 @@ static void add_shard(struct listing *listing, const struct broker_shard *here)
     all->node.elections += replicas_host(here)->elections;
     all->node.unsynced_elections += replicas_host(here)->unsynced_elections;
     all->node.rescued_messages += replicas_host(here)->rescued_messages;
-    histogram_read(message_sizes_of(here), &all->sizes);
     for (uint32_t i = 0; i < QUEUE_KINDS; i++)
         for (uint32_t k = 0; k < COUNTER_COUNT; k++)
             all->kinds[i].counted.values[k] += sampler_of(here)->of_kinds[i].values[k];
-    for (uint32_t i = 0; i < PROTOCOL_LABELS; i++)
-        for (uint32_t k = 0; k < COUNTER_COUNT; k++)
-            all->protocols[i].counted.values[k] += sampler_of(here)->of_protocols[i].values[k];
-    all->delivered_in_chunks += sampler_of(here)->delivered_in_chunks;
+    for (uint32_t label = 0; label < PROTOCOL_LABELS; label++)
+        add_protocol(all, here, label);
     for (uint32_t code = 0; code < STREAM_ANSWER_CODES; code++)
         all->stream_answers[code] += sampler_of(here)->stream_answers[code];
 }
@@ -165,6 +175,8 @@ static void read_queue_counters(struct queue_figures *figures, const struct coun
     figures->delivered_no_ack = values[COUNTER_DELIVER_NO_ACK];
     figures->redelivered = values[COUNTER_REDELIVER];
     figures->acked = values[COUNTER_ACK];
+    figures->disk_reads = values[COUNTER_DISK_READS];
+    figures->disk_writes = values[COUNTER_DISK_WRITES];
 }
 
 /* A quorum queue that was never replicated commits with the sync of the node's log. */

@@ -20,10 +20,10 @@ struct gathering {
     struct node_figures node;
     struct kind_figures kinds[QUEUE_KINDS];
     struct protocol_figures protocols[PROTOCOL_LABELS];
-    uint64_t delivered_in_chunks;
+    struct kind_figures deliveries[PROTOCOL_LABELS][QUEUE_TYPES];
     uint64_t stream_answers[STREAM_ANSWER_CODES];
     uint64_t last_sync_ns; /* set before the listing */
-    struct histogram_counts sizes;
+    struct histogram_counts sizes[PROTOCOL_LABELS];
     struct histogram_counts syncs;
     struct connection_figures connections; /* these: sums */
     struct channel_figures channels;

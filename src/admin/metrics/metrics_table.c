@@ -23,7 +23,7 @@
 #define PROTOCOL(title, counter, text)                                                             \
     ROW(NULL, title, "counter", OF_PROTOCOL, COUNTED(protocol_figures, counter), text)
 #define LOGINS(title, member, text)                                                                \
-    ROW("auth_attempt_metrics", title, "counter", OF_LOGINS, AT(node_figures, member), text)
+    ROW("auth_attempt_metrics", title, "counter", OF_LOGINS, AT(login_figures, member), text)
 #define LOGINS_BY_SOURCE(title, member, text)                                                      \
     ROW("auth_attempt_detailed_metrics", title, "counter", OF_LOGIN_SOURCE,                        \
         AT(login_figures, member), text, .flags = METRIC_ONLY_IN_ROWS)
@@ -129,9 +129,9 @@ const struct metric metrics[] = {
         "Channels that have published"),
     ROW(NULL, "global_consumers", "gauge", OF_PROTOCOL, AT(protocol_figures, consumers),
         "Consumers"),
-    LOGINS("auth_attempts_total", logins, "Logins tried"),
-    LOGINS("auth_attempts_succeeded_total", logins_succeeded, "Logins that succeeded"),
-    LOGINS("auth_attempts_failed_total", logins_failed, "Logins that were refused"),
+    LOGINS("auth_attempts_total", all, "Logins tried"),
+    LOGINS("auth_attempts_succeeded_total", succeeded, "Logins that succeeded"),
+    LOGINS("auth_attempts_failed_total", failed, "Logins that were refused"),
     LOGINS_BY_SOURCE("auth_attempts_detailed_total", all, "Logins tried"),
     LOGINS_BY_SOURCE("auth_attempts_detailed_succeeded_total", succeeded, "Logins that succeeded"),
     LOGINS_BY_SOURCE("auth_attempts_detailed_failed_total", failed, "Logins that were refused"),
@@ -218,6 +218,10 @@ const struct metric metrics[] = {
     QUEUE("queue_metrics", "queue_head_message_timestamp", "gauge", head_timestamp,
           "Timestamp of the first message",
           .flags = METRIC_WALKS | METRIC_NOT_0 | METRIC_ONLY_IN_ROWS),
+    QUEUE("queue_metrics", "queue_disk_reads_total", "counter", disk_reads,
+          "Messages read from the disk"),
+    QUEUE("queue_metrics", "queue_disk_writes_total", "counter", disk_writes,
+          "Messages written to the disk"),
     QUEUE("queue_delivery_metrics", "queue_get_ack_total", "counter", got,
           "Messages fetched by basic.get, to be acknowledged"),
     QUEUE("queue_delivery_metrics", "queue_get_total", "counter", got_no_ack,

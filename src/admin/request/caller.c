@@ -86,6 +86,7 @@ static void ask(struct call *call, struct shard *here)
     const struct login_request request = {.name = self->name,
                                           .password = &self->password,
                                           .peer = &self->peer,
+                                          .label = "http",
                                           .is_over_http = true,
                                           .vhost = self->vhost};
 

@@ -36,6 +36,10 @@ static const struct stat deliveries[] = {
     {"redeliver", BIT(REDELIVER)},
     {"ack", BIT(ACK)},
 };
+static const struct stat disk[] = {
+    {"disk_reads", BIT(DISK_READS)},
+    {"disk_writes", BIT(DISK_WRITES)},
+};
 static const struct stat publish_in = {"publish_in", BIT(PUBLISH_IN)};
 static const struct stat publish_out = {"publish_out", BIT(PUBLISH_OUT)};
 
@@ -261,6 +265,9 @@ void row_add_queue_stats(const struct request *request, json_t *row,
 
     row_add_idle_since(request, row, statistics);
     row_add_details(request, row, lengths, ARRAY_LEN(lengths), statistics);
+    /* RabbitMQ has these only as columns of list_queues. */
+    for (size_t i = 0; request->columns.text && i < ARRAY_LEN(disk); i++)
+        row_add_number(request, row, disk[i].name, value_of(&disk[i], statistics));
     if (!request_wants(request, "message_stats"))
         return;
     stats = json_object();
@@ -365,6 +372,8 @@ void row_add_overview_stats(const struct request *request, json_t *row,
     row_add_all_messages(request, row, statistics);
     if (!json_object_get(row, "message_stats"))
         row_add(request, row, "message_stats", json_object());
+    if (json_object_size(json_object_get(row, "message_stats")) > 0)
+        add_stats(json_object_get(row, "message_stats"), disk, ARRAY_LEN(disk), statistics);
     row_add_object(request, row, "queue_totals", lengths, ARRAY_LEN(lengths), statistics);
     row_add_object(request, row, "churn_rates", churn, ARRAY_LEN(churn), statistics);
 }

@@ -6,11 +6,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Every release has so many counters. Later ones are in no sum while the cluster has an older node. */
+#define COMMON_COUNTERS COUNTER_DISK_READS
+
 void sums_path_write(enum tally_kind kind, const struct sample_ranges *ranges,
                      char path[SUMS_PATH_MAX])
 {
     size_t len = (size_t)snprintf(path, SUMS_PATH_MAX, "/api/cluster/sums?of=%u,%u",
-                                  (unsigned)COUNTER_COUNT, (unsigned)kind);
+                                  (unsigned)COMMON_COUNTERS, (unsigned)kind);
 
     for (size_t i = 0; i < SAMPLE_GROUPS; i++)
         len += (size_t)snprintf(path + len, SUMS_PATH_MAX - len, ",%" PRIu64 ",%u,%u",
@@ -31,7 +34,7 @@ bool sums_path_read(const struct request *request, enum tally_kind *kind,
 {
     const char *at = request_argument(request, "of");
 
-    if (!at || next_number(&at) != COUNTER_COUNT)
+    if (!at || next_number(&at) != COMMON_COUNTERS)
         return false;
     *kind = (enum tally_kind)next_number(&at);
     for (size_t i = 0; i < SAMPLE_GROUPS; i++) {

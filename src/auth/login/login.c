@@ -31,6 +31,7 @@ struct login {
     login_done *done;     /* the shard's; NULL: nobody waits */
     void *context;        /* likewise */
     const char *protocol; /* likewise; known once nobody waits */
+    const char *label;
     struct sockaddr_storage peer;
     uint64_t pace_key;
     uint64_t came_ms;
@@ -226,7 +227,7 @@ static void refuse(struct login_service *service, struct login *login, const cha
 
     login->reason = reason;
     login->is_refused = true;
-    attempts_note(&service->attempts, &login->peer, login->name, false);
+    attempts_note(&service->attempts, login->label, &login->peer, login->name, false);
     if (step == 0)
         call_start(&login->call, login->shard, answer);
     else
@@ -236,7 +237,7 @@ static void refuse(struct login_service *service, struct login *login, const cha
 static void accept_login(struct login_service *service, struct login *login)
 {
     login->reason = NULL;
-    attempts_note(&service->attempts, &login->peer, login->name, true);
+    attempts_note(&service->attempts, login->label, &login->peer, login->name, true);
     call_start(&login->call, login->shard, answer);
 }
 
@@ -602,6 +603,7 @@ struct login *login_start(struct login_service *service, struct shard *here,
     login->done = done;
     login->context = context;
     login->peer = *request->peer;
+    login->label = request->label;
     login->unknown = unknown;
     login->reason =
         login_check_place(&service->settings, &service->only_local, name, request->peer);

@@ -50,6 +50,7 @@ struct login_request {
     struct str name;
     const struct str *password; /* NULL: `name` is from a verified certificate */
     const struct sockaddr_storage *peer;
+    const char *label; /* of the protocol, under which the attempt is counted; a constant text */
     bool is_over_http; /* the HTTP API may have backends of its own */
     /* Other backends are told these two, if the client names them together with its credentials. */
     struct str vhost;

@@ -20,7 +20,7 @@ static void note(struct attempts *attempts, uint32_t address, const char *user, 
     in->sin_family = AF_INET;
     in->sin_addr.s_addr = htonl(address);
     in->sin_port = htons((uint16_t)(1000 + attempts->sum.failed));
-    attempts_note(attempts, &peer, str_from_c(user), is_right);
+    attempts_note(attempts, ATTEMPT_FIRST_PROTOCOL, &peer, str_from_c(user), is_right);
 }
 
 static void assert_row(const struct attempt_source *row, const char *address, const char *user,
@@ -40,8 +40,9 @@ static void sums_and_sources(void **state)
 
     (void)state;
     attempts_init(&attempts);
-    mem_free(attempts_copy(&attempts, false, &count));
-    assert_int_equal(count, 0);
+    rows = attempts_copy(&attempts, false, &count);
+    assert_row(&rows[0], "", "", 0, 0);
+    mem_free(rows);
     note(&attempts, 0x7f000001, "anna", true);
     attempts_track_sources(&attempts, true);
     note(&attempts, 0x7f000001, "anna", true);

@@ -25,8 +25,12 @@ HOT void session_deliver(struct subscription *subscription, struct message *mess
     struct session *session = subscription->session;
     uint64_t tag = ++session->next_tag;
 
-    if (UNLIKELY(message->flags & MESSAGE_REDELIVERED))
+    if (UNLIKELY(message->flags & MESSAGE_REDELIVERED)) {
         session->counts.redelivered++;
+        session_count_by_type(&session->counts, subscription->queue, COUNTER_REDELIVER, 1);
+    }
+    session_count_by_type(&session->counts, subscription->queue,
+                          subscription->no_ack ? COUNTER_DELIVER_NO_ACK : COUNTER_DELIVER, 1);
     if (!subscription->no_ack) {
         session->counts.delivered_ack++;
         ledger_add(&session->ledger, tag, subscription->queue, subscription->consumer, position);

@@ -10,7 +10,7 @@ const struct histogram_ranges message_size_ranges = {
 
 void message_sizes_init(struct broker_shard *here)
 {
-    shard_service_new(here, SERVICE_MESSAGE_SIZES, sizeof(struct histogram));
+    shard_service_new(here, SERVICE_MESSAGE_SIZES, PROTOCOL_LABELS * sizeof(struct histogram));
 }
 
 struct histogram *message_sizes_of(const struct broker_shard *here)
@@ -26,8 +26,8 @@ void message_sizes_count(struct session *session)
     if (!route || published == route->sized)
         return;
     if (session->connection) /* else the broker publishes itself */
-        histogram_add(message_sizes_of(session->broker), &message_size_ranges, route->body_bytes,
-                      published - route->sized);
+        histogram_add(&message_sizes_of(session->broker)[session->connection->label],
+                      &message_size_ranges, route->body_bytes, published - route->sized);
     route->sized = published;
 }
 

@@ -12,7 +12,7 @@ struct session;
 extern const struct histogram_ranges message_size_ranges;
 
 void message_sizes_init(struct broker_shard *here);
-/* What the sessions of this shard have counted. */
+/* What the sessions of this shard have counted: a histogram for each of the PROTOCOL_LABELS. */
 struct histogram *message_sizes_of(const struct broker_shard *here);
 
 /* A publisher mostly sends bodies of one size after the other, so only a change is noted: the publishes of `session` so

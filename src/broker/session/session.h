@@ -195,7 +195,16 @@ struct session_counts {
     uint64_t got_no_ack;
     uint64_t got_nothing;
     uint64_t acked;
+    /* This part of the deliveries since the last sample came from other queues than classic ones. */
+    uint32_t by_type[QUEUE_TYPES - 1][DELIVERY_COUNTERS];
 };
+
+static inline void session_count_by_type(struct session_counts *counts, struct queue_ref queue,
+                                         enum counter counter, uint32_t count)
+{
+    if (queue.type != QUEUE_CLASSIC)
+        counts->by_type[queue.type - 1][counter - COUNTER_DELIVER] += count;
+}
 
 /* Owner: the protocol's channel, which embeds it. Thread: its shard. Freed by: session_close's end. */
 struct session {

@@ -23,6 +23,8 @@ void queue_read_counters(const struct queue *queue, struct counters *out)
     for (uint32_t i = 0; i <= DEATH_DELIVERY_LIMIT; i++)
         out->values[COUNTER_DEAD_REJECTED + i] = stats->died[i];
     out->values[COUNTER_DEAD_CONFIRMED] = stats->buried;
+    out->values[COUNTER_DISK_READS] = stats->disk_reads;
+    out->values[COUNTER_DISK_WRITES] = stats->disk_writes;
     if (queue->state == QUEUE_FOLLOWING)
         return; /* the leader counts the messages, so that sums have each of them once */
     out->values[COUNTER_READY] = counts.ready;

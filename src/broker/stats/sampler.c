@@ -8,11 +8,11 @@
 #include "broker/session/published.h"
 #include "broker/session/session.h"
 #include "broker/state/memory_use.h"
+#include "broker/state/peers.h"
 #include "broker/stats/counting.h"
 #include "cluster/replica/replica.h"
 #include "core/queue/lane/arrivals.h"
 #include "core/queue/model/queue.h"
-#include "core/stream/stream.h"
 
 /* It looks at the clock behind a few objects, and with cold caches those may take as long again. */
 #define SLICE_NS 100000U
@@ -82,18 +82,16 @@ static uint32_t kind_of(const struct queue *queue)
     return effective->dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE ? 4 : kind + 1;
 }
 
-/* What a queue has done since the last sample, but for levels. Sessions have the same sums, but know no types. */
+/* What a queue has done since the last sample, but for levels. */
 static void add_to_kind(struct sampler *sampler, struct queue *queue, const struct counters *now)
 {
     struct counters *sum = &sampler->of_kinds[kind_of(queue)];
-    struct stream_queue *stream = stream_of(queue);
 
     if (queue->is_hidden)
         return;
-    if (stream) {
-        sampler->delivered_in_chunks += stream->delivered_in_chunks;
-        stream->delivered_in_chunks = 0;
-    }
+    if (!peers_have_older(sampler->here->node, PEER_VERSION_0_12))
+        add_changes(sampler->here, &(struct belonging){0}, queue->history, now,
+                    COUNTER_BIT(COUNTER_DISK_READS) | COUNTER_BIT(COUNTER_DISK_WRITES));
     COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)
         sum->values[counter] += now->values[counter] - history_last(queue->history, counter);
 }
@@ -215,6 +213,27 @@ static struct belonging belonging_of(const struct connection *connection)
     return (struct belonging){connection->vhost->name, identity_name(&connection->identity)};
 }
 
+/* The session has not counted the deliveries of classic queues, nor the chunks of the stream protocol, by their type. */
+static void add_deliveries(struct session *session, const struct counters *now)
+{
+    uint64_t(*sums)[DELIVERY_COUNTERS] =
+        sampler_of(session->broker)->deliveries[session->connection->label];
+    bool has_chunks = session->events && session->events->count_batched;
+
+    for (uint32_t i = 0; i < DELIVERY_COUNTERS; i++) {
+        uint64_t rest =
+            now->values[COUNTER_DELIVER + i] - history_last(session->history, COUNTER_DELIVER + i);
+        for (uint32_t type = QUEUE_CLASSIC + 1; type < QUEUE_TYPES; type++) {
+            /* What a protocol settles by itself is not among the session's acknowledgements. */
+            uint64_t count = MIN(rest, (uint64_t)session->counts.by_type[type - 1][i]);
+            sums[type][i] += count;
+            rest -= count;
+        }
+        sums[has_chunks ? QUEUE_STREAM : QUEUE_CLASSIC][i] += rest;
+    }
+    memset(session->counts.by_type, 0, sizeof session->counts.by_type);
+}
+
 /* The counters of a session that add up. */
 static void add_session(struct session *session, struct counters *now)
 {
@@ -223,6 +242,7 @@ static void add_session(struct session *session, struct counters *now)
     add_publishes(session, confirms_done(&session->confirms));
     message_sizes_count(session);
     session_read_counters(session, now);
+    add_deliveries(session, now);
     COUNTERS_FOR_EACH (counter, counters_in_use(now) & ~COUNTER_LEVELS)
         protocol_sum(session)->values[counter] +=
             now->values[counter] - history_last(session->history, counter);

@@ -34,8 +34,8 @@ struct sampler {
     struct history_store histories;
     struct tally_table tallies;
     struct counters of_kinds[QUEUE_KINDS]; /* of all queues that there were, but for levels */
-    struct counters of_protocols[PROTOCOL_LABELS]; /* likewise of sessions */
-    uint64_t delivered_in_chunks; /* of the deliveries of streams: by the stream protocol */
+    struct counters of_protocols[PROTOCOL_LABELS];                        /* likewise of sessions */
+    uint64_t deliveries[PROTOCOL_LABELS][QUEUE_TYPES][DELIVERY_COUNTERS]; /* a part of those */
     uint64_t stream_answers[STREAM_ANSWER_CODES]; /* that protocol's failures, by their code */
 
     /* The walk, in slices of at most 200 us. */

@@ -31,7 +31,7 @@ static enum sample_group group_of(counter_set counter)
 {
     if (counter == COUNTER_READY || counter == COUNTER_UNACKED)
         return SAMPLES_OF_LENGTHS;
-    if (counter < COUNTER_READY)
+    if (counter < COUNTER_READY || counter >= COUNTER_DISK_READS)
         return SAMPLES_OF_MESSAGES;
     return counter <= COUNTER_SENT_BYTES ? SAMPLES_OF_DATA : SAMPLES_OF_NODE;
 }

@@ -88,7 +88,6 @@ static enum tape_answer write_chunks(struct stream_reader *reader, struct writer
     do {
         client_chunk_write(w, chunk->data, &chunk->header);
         stream->queue.stats.delivered_ack += chunk->header.records;
-        stream->delivered_in_chunks += chunk->header.records;
         reader->cursor.position += chunk_bytes(&chunk->header);
         answer = find_chunk(reader, limit, chunk);
     } while (answer == TAPE_CHUNK && chunk_bytes(&chunk->header) <= (size_t)(w->end - w->pos));

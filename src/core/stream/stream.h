@@ -26,8 +26,7 @@ struct stream_queue {
     uint64_t transaction;      /* of the last publish, and so of the open chunk; 0: none */
     struct list holds;         /* of open transactions (transaction.c) */
     uint64_t safe_position;    /* how far it would be committed without these */
-    uint64_t delivered_in_chunks; /* messages, since the sampler has last taken this count */
-    uint64_t recovered_messages;  /* that --recover has found whole */
+    uint64_t recovered_messages; /* that --recover has found whole */
 
     const struct publish_tag *tag; /* of the publish that is being enqueued; or NULL */
 };

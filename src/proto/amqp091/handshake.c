@@ -176,7 +176,8 @@ static void refuse_response(struct amqp_conn *conn, struct str mechanism)
 static void start_login(struct amqp_conn *conn, struct str name, const struct str *password,
                         login_done *done)
 {
-    const struct login_request request = {.name = name, .password = password, .peer = &conn->peer};
+    const struct login_request request = {
+        .name = name, .password = password, .peer = &conn->peer, .label = "amqp091"};
 
     conn->login =
         login_start(conn->broker->node->logins, conn->broker->shard, &request, done, conn);

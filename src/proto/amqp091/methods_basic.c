@@ -259,6 +259,8 @@ static void send_message(struct amqp_channel *channel, struct get *get)
         session->counts.got_no_ack++;
     else
         session->counts.got++;
+    session_count_by_type(&session->counts, get->queue,
+                          get->no_ack ? COUNTER_GET_NO_ACK : COUNTER_GET, 1);
     if (!get->no_ack) {
         ledger_add(&session->ledger, ok.delivery_tag, get->queue, nobody, get->position);
         holdings_note_get(
@@ -288,6 +290,7 @@ static void on_got(struct operation *operation, struct broker_shard *here)
         message_unref(here->shard, &here->queues.descriptors, &get->message);
     } else if (channel->state == CHANNEL_OPEN) {
         channel->session.counts.got_nothing++;
+        session_count_by_type(&channel->session.counts, get->queue, COUNTER_GET_EMPTY, 1);
         channel_send(channel, AMQP_BASIC_GET_EMPTY, NULL);
     }
     channel_operation_done(channel);

@@ -74,6 +74,8 @@ static enum stomp_result log_in(struct stomp_conn *conn, struct str user,
 {
     conn->login_user = str_dup(user);
     conn->login_vhost = str_dup(vhost.data ? vhost : str_from_c(conn->settings->default_vhost));
+    conn->client.base.label =
+        protocol_label_find(conn->client.broker->node, stomp_module.labels[0]);
     client_login(&conn->client, user, password, conn->login_vhost);
     return conn->is_implicit ? FRAME_AGAIN : FRAME_ANSWERED;
 }
@@ -161,8 +163,6 @@ static void open_session(struct stomp_conn *conn)
 {
     conn->session_id = name_generate(STR("session-"), conn->session_text);
     keep_details(conn);
-    conn->client.base.label =
-        protocol_label_find(conn->client.broker->node, stomp_module.labels[0]);
     client_open_session(&conn->client, &conn->session, &stomp_session_events);
     conn->session.is_confirming = true;
     /* Twice as often as promised: clients allow little delay. */

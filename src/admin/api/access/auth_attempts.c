@@ -6,7 +6,7 @@
 
 static json_t *describe(const struct attempt_source *source)
 {
-    json_t *row = json_pack("{s:s, s:I, s:I, s:I}", "protocol", "amqp091", "auth_attempts",
+    json_t *row = json_pack("{s:s, s:I, s:I, s:I}", "protocol", source->protocol, "auth_attempts",
                             (json_int_t)(source->succeeded + source->failed),
                             "auth_attempts_failed", (json_int_t)source->failed,
                             "auth_attempts_succeeded", (json_int_t)source->succeeded);
@@ -26,7 +26,8 @@ static void answer(struct request *request, bool by_source)
         attempts_copy(login_attempts(request->node->logins), by_source, &count);
 
     for (size_t i = 0; i < count; i++)
-        json_array_append_new(rows, describe(&sources[i]));
+        if (sources[i].succeeded + sources[i].failed > 0)
+            json_array_append_new(rows, describe(&sources[i]));
     mem_free(sources);
     request_answer(request, rows);
 }

@@ -48,6 +48,7 @@ static inline lsn_t log_message(struct lane *lane, uint64_t position, const stru
     lsn_t lsn;
 
     lane_write_deferred(lane, position);
+    lane->queue->stats.disk_writes++;
     reserve_log(lane, message, false);
     lsn = stage_enqueue(lane->host->stage, &identity, position, message, &body);
     entries_set_body(&lane->entries, &lane->host->store, position, body);

@@ -345,6 +345,7 @@ static void bodies_arrived(struct lane *lane, const struct load_request *load)
     if (!chunk)
         return;
     filled = fill_entries(load, chunk);
+    lane->queue->stats.disk_reads += filled;
     if (filled > 0)
         block_ref(load->block, filled);
     if (load->whole_count < load->fetch.count)
@@ -389,6 +390,7 @@ static void chain_arrived(struct lane *lane, struct load_request *load)
         settle_failed(lane, load, chunk, &failed);
         return;
     }
+    lane->queue->stats.disk_reads++;
     fill_entry(chunk, load->index, entry, &load->message);
     load->message = (struct message){.flags = MESSAGE_OUT}; /* the entry owns it now */
 }

@@ -50,6 +50,7 @@ static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint
         return false;
     if (!chunk->bodies)
         (void)entries_add_bodies(&host->store, chunk);
+    lane_of(chunk->owner)->queue->stats.disk_writes++;
     chunk->bodies[i] = stage_spill(host->spill, &chunk->messages[i], span);
     return true;
 }
