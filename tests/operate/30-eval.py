@@ -2,6 +2,7 @@
 # rabbitmqctl eval answers the fixed expressions of RabbitMQ's tooling from the node's state, and refuses all others.
 # timeout: 120
 import os
+import re
 import signal
 import subprocess
 
@@ -129,11 +130,11 @@ def a_password_leaves_the_command_line():
 @check
 def others_are_refused():
     with named() as broker:
-        for expression in ("1 + 1.", "ok", "ok. halt().", 'os:cmd("id").', "application:set_env(rabbit, a, 1)."):
+        for expression in ("1 + 1.", "ok", "ok. halt().", 'os:cmd("id").'):
             assert "it needs Erlang" in value(broker, expression, code=69)
         value(broker, "", code=64)
         value(broker, "rabbit_alarm:set_alarm({{resource_limit, cpu, node()}, []}).", code=69)
-        value(broker, "application:set_env(rabbit, channel_max, 65536).", code=69)
+        value(broker, "application:set_env(rabbit, channel_max, many).", code=69)
         eq(run_tool("rabbitmqctl", "--data-dir", broker.data, "eval", input_text="% a comment\nok.\n"), "ok\n")
         eq(broker.ctl("eval_file", broker.write("probe.erl", "nodes().\n")), "[]\n")
         broker.ctl("eval_file", broker.directory + "/missing", code=64)
@@ -210,6 +211,89 @@ def loopback_users_change_until_the_next_start():
         broker.halt()
         broker.start()
         eq(state(), configured)
+
+
+@check
+def settings_are_read_as_terms():
+    hidden = run_tool("rabbitmqctl", "-q", "encrypt_conf_value", "hunter2", "phrase").strip()
+    conf = f"""
+        cluster_name = {hidden}
+        default_pass = hunter2
+        auth_backends.1 = internal
+        tcp_listen_options.backlog = 64
+        tcp_listen_options.nodelay = true
+        ssl_options.versions.1 = tlsv1.3
+        ssl_options.password = hunter2
+        cluster_partition_handling = autoheal
+        mqtt.prefetch = 7
+    """
+    wanted = {
+        "rabbit, consumer_timeout": "{ok,1800000}",
+        "rabbit, connection_max": "{ok,infinity}",
+        "rabbit, default_user": '{ok,<<"guest">>}',
+        "rabbit, loopback_users": '{ok,[<<"guest">>]}',
+        "rabbit, vm_memory_high_watermark": "{ok,0.4}",
+        "rabbit, auth_backends": "{ok,[rabbit_auth_backend_internal]}",
+        "rabbit, tcp_listen_options": "{ok,[{backlog,64},{nodelay,true}]}",
+        "rabbit, ssl_options": """{ok,[{versions,['tlsv1.3']},{password,"(hidden)"}]}""",
+        "rabbit, ssl_listeners": "{ok,[]}",
+        "rabbit, cluster_partition_handling": "{ok,autoheal}",
+        "rabbitmq_mqtt, prefetch": "{ok,7}",
+        "rabbit, nothing": "undefined",
+        "rabbit, nothing, {a,<<1,2>>}": "{a,<<1,2>>}",
+    }
+    with Configured(conf, '[{rabbit, [{config_entry_decoder, [{passphrase, <<"phrase">>}]}]}].') as broker:
+        eq({each: value(broker, f"application:get_env({each}).") for each in wanted}, wanted)
+        everything = value(broker, "application:get_all_env(rabbit).")
+        assert "\n {heartbeat,60},\n" in everything and "hunter2" not in everything, everything
+        assert not re.search(r"\bphrase", everything), everything
+
+
+@check
+def settings_change_until_a_reload():
+    def change(key, term, code=0):
+        return value(broker, f"application:set_env(rabbit, {key}, {term}).", code)
+
+    def read(key):
+        return value(broker, f"application:get_env(rabbit, {key}, none).")
+
+    with named("max_message_size = 1000\n") as broker:
+        broker.ctl("set_disk_free_limit", "12345")
+        eq(change("max_message_size", "2 * 5"), "ok")
+        client = connect(port=broker.port)
+        ch = client.channel()
+        ch.publish(body=bytes(11))
+        eq(ch.wait("channel.close").reply_code, 406)
+        eq(read("disk_free_limit"), "12345")
+        eq((change("consumer_timeout", "undefined"), read("consumer_timeout")), ("ok", "undefined"))
+        assert "must be a number" in change("heartbeat", "often", 69)
+        assert "there is no setting 'rabbit.a'" in change("a", 1, 69)
+        assert "no effect" in change("background_gc_enabled", "true")
+        assert "after stop_app and start_app" in change("default_queue_type", "quorum")
+        client.close()
+        broker.ctl("stop_app")
+        broker.ctl("start_app")
+        assert "default_queue_type = quorum" in broker.ctl("environment")
+        eq(read("max_message_size"), "10")
+        broker.ctl("reload")
+        eq(read("max_message_size"), "1000")
+
+
+@check
+def what_monitoring_scripts_read():
+    with named("vm_memory_high_watermark.absolute = 2000000000\n") as broker:
+        eq(value(broker, "os:getpid()."), f'"{broker.pid}"')
+        eq(value(broker, "rabbit:data_dir()."), f'"{os.path.realpath(broker.data)}"')
+        eq(value(broker, "vm_memory_monitor:get_memory_limit()."), "2000000000")
+        eq(value(broker, "vm_memory_monitor:get_vm_memory_high_watermark()."), "{absolute,2000000000}")
+        eq(value(broker, "rabbit_vhost:list_names()."), '[<<"/">>]')
+        shovel = '{"src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b"}'
+        broker.ctl("set_parameter", "shovel", "s", shovel)
+        running = '[{{<<"/">>,<<"s">>},\n  dynamic,\n  {running,['
+        until(lambda: value(broker, "rabbit_shovel_status:status().").startswith(running))
+        broker.ctl("set_parameter", "federation-upstream", "u", '{"uri": "amqp://", "exchange": "amq.fanout"}')
+        broker.ctl("set_policy", "p", "^amq.direct", '{"federation-upstream": "u"}')
+        until(lambda: "{status,running}" in value(broker, "rabbit_federation_status:status()."))
 
 
 @check

@@ -10,6 +10,7 @@
 
 #include <jansson.h>
 
+struct arena;
 struct node;
 struct protocol_module;
 
@@ -59,6 +60,11 @@ struct program_access {
     /* An array of all settings in effect, each with name, value and source. `limits`: the node's; NULL when none runs.
      * The caller's. */
     json_t *(*settings)(void *program, const struct limits *limits);
+    /* These two serve application:get_env and set_env, as server/config/overrides.h describes. */
+    struct str (*get_term)(void *program, struct str path, const struct limits *limits,
+                           struct arena *arena);
+    int (*set_term)(void *program, struct str path, struct str term, struct limits *limits,
+                    struct lines *remarks);
     /* Have the node stop, start, forget everything or read its configuration again, and wait until it has. ERR_REFUSED: it must be stopped
      * first. Else what went wrong; `reasons` (all 0, the caller's) may say more. After a reload without mistakes they name
      * the settings that have changed and need a restart. */

@@ -35,6 +35,9 @@ void config_items_append(struct config_items *items, const struct config_items *
         config_items_add(items, item->key, item->value, item->file, item->line);
         items->all[items->count - 1].is_term = item->is_term;
         items->all[items->count - 1].is_undefined = item->is_undefined;
+        items->all[items->count - 1].is_secret = item->is_secret;
+        items->all[items->count - 1].is_of_conf = item->is_of_conf;
+        items->all[items->count - 1].is_literal = item->is_literal;
     }
 }
 

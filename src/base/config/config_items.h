@@ -94,6 +94,10 @@ bool config_begins_with_list(const char *path);
  * Errors as above. */
 int config_read_terms(struct config_items *items, const char *path, struct lines *errors);
 
+/* Add what one term says about the setting `path`, such as "rabbit.heartbeat". `text` has no full stop. Errors as above. */
+int config_read_term(struct config_items *items, struct str path, struct str text,
+                     const char *source, struct lines *errors);
+
 /* Add the settings in arguments for an Erlang system: "-rabbit consumer_timeout 3600000 +P 1000000" has one, and so have the
  * kernel's parameters for the distribution port. All else is passed over. `source` is the items' file. */
 int config_read_arguments(struct config_items *items, struct str text, const char *source,

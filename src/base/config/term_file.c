@@ -294,6 +294,21 @@ static int take_argument(const struct flattener *to, struct str application, str
     return 0;
 }
 
+int config_read_term(struct config_items *items, struct str path, struct str text,
+                     const char *source, struct lines *errors)
+{
+    struct arena arena = {0};
+    struct str application = config_key_cut(&path);
+    size_t first = items->count;
+    int rc =
+        take_argument(&(struct flattener){items, &arena, source}, application, path, text, errors);
+
+    for (size_t i = first; i < items->count; i++)
+        items->all[i].line = 0;
+    arena_fini(&arena);
+    return rc;
+}
+
 /* The kernel's other parameters are not parsed, because they may be terms that only Erlang reads. */
 static bool places_distribution_port(struct str key, struct str rest)
 {

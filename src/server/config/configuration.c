@@ -12,6 +12,7 @@
 #include "server/config/environment.h"
 #include "server/config/erlang_arguments.h"
 #include "server/config/host_names.h"
+#include "server/config/overrides.h"
 #include "server/config/start_check.h"
 #include "server/settings/log_settings.h"
 
@@ -106,13 +107,19 @@ static void find_log(struct config_items *items)
 }
 
 /* Fills `out`, to be given back by settings_fini. */
-static int load(struct configuration *configuration, struct settings *out, struct lines *errors)
+static int load(struct configuration *configuration, bool has_overrides, struct settings *out,
+                struct lines *errors)
 {
     const struct options *options = configuration->options;
 
     *out = (struct settings){0};
     read_all(configuration, &out->items, errors);
     config_items_append(&out->items, configuration->command_line);
+    if (has_overrides) {
+        pthread_mutex_lock(&configuration->mutex);
+        overrides_apply(&configuration->overrides, &out->items, errors);
+        pthread_mutex_unlock(&configuration->mutex);
+    }
     host_names_resolve(&out->items);
     find_data_dir(&out->items);
     take_system_places(&out->items);
@@ -211,7 +218,7 @@ int configuration_init(struct configuration *out, const struct options *options,
     *out = (struct configuration){.options = options, .command_line = command_line};
     pthread_mutex_init(&out->mutex, NULL);
     log_exchange_init(&out->log_exchange);
-    rc = load(out, &out->settings, errors);
+    rc = load(out, false, &out->settings, errors);
     if (rc == 0)
         node_name_fill(out->settings.node_name, out->node_name);
     else
@@ -223,6 +230,7 @@ void configuration_fini(struct configuration *configuration)
 {
     settings_fini(&configuration->settings);
     settings_fini(&configuration->reloaded);
+    config_items_fini(&configuration->overrides);
     log_exchange_fini(&configuration->log_exchange);
     free(configuration->typed_passphrase);
     pthread_mutex_destroy(&configuration->mutex);
@@ -242,7 +250,7 @@ int configuration_renew(struct configuration *configuration, struct lines *error
 {
     struct settings none = {0};
     struct settings settings;
-    int rc = load(configuration, &settings, errors);
+    int rc = load(configuration, true, &settings, errors);
 
     if (rc != 0)
         return rc;
@@ -278,8 +286,11 @@ int configuration_reload(struct configuration *configuration, struct lines *reas
 
     if (!configuration->node) /* which reads everything when it starts */
         return 0;
-    if (load(configuration, &settings, reasons) != 0)
+    if (load(configuration, false, &settings, reasons) != 0)
         return ERR_USAGE;
+    pthread_mutex_lock(&configuration->mutex);
+    config_items_fini(&configuration->overrides);
+    pthread_mutex_unlock(&configuration->mutex);
     node_set_limits(configuration->node, &settings.limits);
     alarm_check_memory(configuration->node);
     change_log(configuration, &settings);

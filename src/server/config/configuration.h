@@ -26,12 +26,13 @@ struct configuration {
     const struct options *options;
     const struct config_items *command_line;
     char node_name[NODE_NAME_MAX];
-    char *typed_passphrase;   /* of encrypted values, if it was asked for; or NULL */
-    pthread_mutex_t mutex;    /* of the settings: administrators read them */
-    struct settings settings; /* those that the node was started with */
-    struct settings reloaded; /* of the last reload; no items when there was none */
-    struct node *node;        /* NULL: it is stopped */
-    bool logs_to_stderr;      /* the log does, so nothing needs to be said there twice */
+    char *typed_passphrase;        /* of encrypted values, if it was asked for; or NULL */
+    pthread_mutex_t mutex;         /* of the settings: administrators read them */
+    struct settings settings;      /* those that the node was started with */
+    struct settings reloaded;      /* of the last reload; no items when there was none */
+    struct config_items overrides; /* overrides.h; the mutex guards them too */
+    struct node *node;             /* NULL: it is stopped */
+    bool logs_to_stderr;           /* the log does, so nothing needs to be said there twice */
     struct log_exchange log_exchange;
 };
 

@@ -140,6 +140,24 @@ static void add_source(struct text *text, const struct config_item *item)
         add(text, "%s", item->file);
 }
 
+static void hide_secrets(const struct config_items *items, const struct setting_key *key,
+                         struct setting_row *row)
+{
+    const struct config_item *item = item_of(items, key);
+
+    if (item && (item->is_secret || has_secret_member(items, key)))
+        snprintf(row->value, sizeof row->value, "(hidden)");
+    url_secrets_hide_in(row->value, sizeof row->value);
+}
+
+void settings_list_value(const struct settings *settings, const struct setting_key *key,
+                         struct setting_row *row)
+{
+    *row = (struct setting_row){.name = key->name};
+    add_value(&(struct text){row->value, sizeof row->value}, key, settings);
+    hide_secrets(&settings->items, key, row);
+}
+
 /* Several keys may set one field: the first stands for all, and a size for a part of the memory. */
 static bool stands_for_field(const struct setting_key *key)
 {
@@ -197,9 +215,7 @@ void settings_list(const struct settings *started, const struct settings *curren
             add_source(&(struct text){row.source, sizeof row.source}, item);
         else
             snprintf(row.source, sizeof row.source, "rabbitmqctl");
-        if (item && (item->is_secret || has_secret_member(&from->items, key)))
-            snprintf(row.value, sizeof row.value, "(hidden)");
-        url_secrets_hide_in(row.value, sizeof row.value);
+        hide_secrets(&from->items, key, &row);
         each(context, &row);
     }
     list_items(current, SETTING_LOG, each, context);

@@ -18,6 +18,10 @@ void settings_list(const struct settings *started, const struct settings *curren
                    const struct limits *limits,
                    void (*each)(void *context, const struct setting_row *row), void *context);
 
+/* Fills `row->value` from the field of `key`. Secrets are hidden. */
+void settings_list_value(const struct settings *settings, const struct setting_key *key,
+                         struct setting_row *row);
+
 /* Prints a line for each row of the table of keys: its name, its effect and a remark, with tabs between. */
 void settings_print_keys(void);
 

@@ -15,6 +15,7 @@
 #include "server/cluster/far_door.h"
 #include "server/config/complaints.h"
 #include "server/config/encrypted_values.h"
+#include "server/config/overrides.h"
 #include "server/node/banner.h"
 #include "server/node/client_ports.h"
 #include "server/node/cluster_state.h"
@@ -430,6 +431,18 @@ static json_t *list_settings(void *context, const struct limits *limits)
     return program_settings(((struct program *)context)->configuration, limits);
 }
 
+static struct str get_term(void *context, struct str path, const struct limits *limits,
+                           struct arena *arena)
+{
+    return overrides_get(((struct program *)context)->configuration, path, limits, arena);
+}
+
+static int set_term(void *context, struct str path, struct str term, struct limits *limits,
+                    struct lines *remarks)
+{
+    return overrides_set(((struct program *)context)->configuration, path, term, limits, remarks);
+}
+
 /* The cookie is read from its file while open_admin holds the mutex. */
 static bool hash_cookie(void *context, char hash[COOKIE_HASH_MAX])
 {
@@ -482,6 +495,8 @@ static int open_admin(struct program *program, struct lines *complaints)
         .protocols = protocol_modules,
         .describe = describe_program,
         .settings = list_settings,
+        .get_term = get_term,
+        .set_term = set_term,
         .fulfil = wait_for,
         .cookie_hash = hash_cookie,
         .end = end_program,

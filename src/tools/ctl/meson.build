@@ -15,6 +15,8 @@ ctl_sources += files(
   'eval/eval_command.c',
   'eval/evaluation.c',
   'eval/node_expressions.c',
+  'eval/setting_expressions.c',
+  'eval/status_expressions.c',
   'eval/pattern.c',
   'format/boxes.c',
   'format/cell.c',

@@ -3,9 +3,9 @@
 #include "admin/api/routes.h"
 #include "auth/login/login.h"
 #include "auth/user/loopback_users.h"
+#include "base/arena.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "broker/limits/alarm.h"
 #include "broker/session/message_sizes.h"
 #include "broker/stats/listing.h"
@@ -27,7 +27,8 @@ static void get_cookie_hash(struct request *request)
 
 static void add_sizes(struct listing *listing, const struct broker_shard *here)
 {
-    histogram_read(message_sizes_of(here), listing->context);
+    for (uint32_t i = 0; i < PROTOCOL_LABELS; i++)
+        histogram_read(&message_sizes_of(here)[i], listing->context);
 }
 
 static void get_message_sizes(struct request *request)
@@ -80,18 +81,45 @@ static void delete_alarm(struct request *request)
     hold_alarm(request, false);
 }
 
-static void put_channel_max(struct request *request)
+/* The answer has no "term" if the setting has no value. */
+static void get_term(struct request *request)
 {
-    struct limits limits = *node_limits(request->node);
-    uint64_t count;
+    const struct program_access *program = request->program;
+    struct arena arena = {0};
+    struct str term = program->get_term(program->program, request->names[0],
+                                        request->node ? node_limits(request->node) : NULL, &arena);
 
-    if (!text_to_number(request->names[0], UINT16_MAX, &count)) {
-        request_refuse(request, REQUEST_BAD, "channel_max must be a number from 0 to 65535");
+    request_answer(request, json_pack("{s:o*}", "term", term.data ? json_of_text(term) : NULL));
+    arena_fini(&arena);
+}
+
+static void put_term(struct request *request)
+{
+    const struct program_access *program = request->program;
+    struct node *node = request->node;
+    struct limits limits = node ? *node_limits(node) : (struct limits){0};
+    struct lines remarks = {0};
+    struct str term;
+
+    if (!request_text(request, "term", &term))
         return;
+    if (program->set_term(program->program, request->names[0], term, node ? &limits : NULL,
+                          &remarks) != 0) {
+        request_refuse(request, REQUEST_BAD, "The value is not valid");
+        request_list_reasons(request, &remarks);
+    } else {
+        if (node) {
+            node_set_limits(node, &limits);
+            alarm_check_memory(node);
+        }
+        log_warn("an administrator has changed a setting; put it into the configuration to keep it "
+                 "after a reload or restart",
+                 "name=%.*s", STR_ARG(request->names[0]));
+        request_answer(request,
+                       json_pack("{s:o*}", "warnings",
+                                 remarks.count > 0 ? json_of_text(lines_end(&remarks)) : NULL));
     }
-    limits.channel_max = count == 0 ? UINT16_MAX : (uint32_t)count;
-    node_set_limits(request->node, &limits);
-    request_end(request, 0);
+    lines_fini(&remarks);
 }
 
 static void add_name(void *names, struct str name)
@@ -161,7 +189,8 @@ static const struct admin_operation diagnostic_operations[] = {
     ROUTE("GET", "/api/cluster/message-sizes", get_message_sizes, FOR_TOOLS, .reach = REACH_ROWS),
     ROUTE("PUT", "/api/node/alarms/*", put_alarm, FOR_TOOLS),
     ROUTE("DELETE", "/api/node/alarms/*", delete_alarm, FOR_TOOLS),
-    ROUTE("PUT", "/api/node/channel-max/*", put_channel_max, FOR_TOOLS),
+    ROUTE("GET", "/api/node/settings/*", get_term, FOR_TOOLS, .need = NEEDS_NOTHING),
+    ROUTE("PUT", "/api/node/settings/*", put_term, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("GET", "/api/node/loopback-users", get_loopback_users, FOR_TOOLS),
     ROUTE("PUT", "/api/node/loopback-users", put_loopback_users, FOR_TOOLS),
     ROUTE("POST", "/api/node/signing-keys", add_signing_key, FOR_TOOLS),

@@ -162,6 +162,8 @@ static void get_node_status(struct request *request)
                   (json_int_t)free_bytes_of(directory ? directory : "."), "disk_free_limit",
                   (json_int_t)limits->disk_free_bytes, "file_descriptors",
                   describe_descriptors(request->node), "totals", describe_totals(request->node)));
+    json_object_set_new(status, "total_memory",
+                        json_integer((json_int_t)limits->memory_total_bytes));
     json_object_set_new(status, "peer_alarms", node_peer_alarm_rows(request));
     json_object_set_new(status, "partitions", node_partitions(request));
     json_object_set_new(status, "advice", describe_advice(request->node));

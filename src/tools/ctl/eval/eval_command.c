@@ -13,7 +13,8 @@
 
 static const struct expression *find_expression(const char *text, struct pattern_values *values)
 {
-    static const struct expression *const tables[] = {node_expressions, cluster_expressions};
+    static const struct expression *const tables[] = {node_expressions, cluster_expressions,
+                                                      setting_expressions, status_expressions};
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++)
         for (const struct expression *row = tables[i]; row->pattern; row++)

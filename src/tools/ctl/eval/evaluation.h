@@ -21,9 +21,11 @@ struct expression {
     int (*answer)(const struct evaluation *self);
 };
 
-/* Both tables end with a row of NULLs. */
+/* The tables end with a row of NULLs. */
 extern const struct expression node_expressions[];
 extern const struct expression cluster_expressions[];
+extern const struct expression setting_expressions[];
+extern const struct expression status_expressions[];
 
 /* Sends one request, in whose path $1 is `name`. `body` and `answer` may be NULL. An error is printed; the result is the
  * exit code. */

@@ -76,13 +76,6 @@ static int active_plugins(const struct evaluation *self)
     return answer_from_status(self, print_plugins);
 }
 
-/* Puppet asks at each run. Plugins are built in, so there is no such directory. */
-static int plugins_directory(const struct evaluation *self)
-{
-    (void)self;
-    return evaluation_print("undefined");
-}
-
 /* Plugins are built in, so a node that runs has none left to load. */
 static int print_nothing_to_load(const json_t *status)
 {
@@ -127,30 +120,6 @@ static int print_health(const json_t *status)
 static int health(const struct evaluation *self)
 {
     return answer_from_status(self, print_health);
-}
-
-/* ---- settings ---- */
-
-static int print_setting(const struct evaluation *self, const char *name)
-{
-    json_t *rows;
-    const json_t *found = NULL;
-    int code = evaluation_ask(self, "GET", "/api/node/settings", NULL, NULL, &rows);
-
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        if (strcmp(json_string_in(json_array_get(rows, i), "name"), name) == 0)
-            found = json_array_get(rows, i);
-    if (found)
-        escape_print_line(stdout, "%s", json_string_in(found, "value"));
-    else if (code == EXIT_SUCCESS)
-        code = evaluation_refuse();
-    json_decref(rows);
-    return code;
-}
-
-static int permits_address_v1(const struct evaluation *self)
-{
-    return print_setting(self, "deprecated_features.permit.amqp_address_v1");
 }
 
 /* ---- users ---- */
@@ -213,34 +182,6 @@ static int login(const struct evaluation *self)
     return code;
 }
 
-static int loopback_users(const struct evaluation *self)
-{
-    json_t *names;
-    int code = evaluation_ask(self, "GET", "/api/node/loopback-users", NULL, NULL, &names);
-
-    if (code != EXIT_SUCCESS)
-        return code;
-    term_print(names, stdout);
-    json_decref(names);
-    return evaluation_print("");
-}
-
-static int set_loopback_users(const struct evaluation *self)
-{
-    json_t *names = json_array();
-    json_t *body = json_pack("{s:o}", "users", names);
-    int code = EXIT_DATA;
-
-    for (unsigned i = 0; i < self->values.count; i++)
-        json_array_append_new(names, json_string(self->values.all[i]));
-    if (json_array_size(names) == self->values.count)
-        code = evaluation_ask(self, "PUT", "/api/node/loopback-users", NULL, body, NULL);
-    else
-        print_error("a user's name is not valid UTF-8");
-    json_decref(body);
-    return code == EXIT_SUCCESS ? evaluation_print("ok") : code;
-}
-
 /* ---- changes ---- */
 
 /* The first value of the expression is $1 of the path. */
@@ -260,11 +201,6 @@ static int set_alarm(const struct evaluation *self)
 static int clear_alarm(const struct evaluation *self)
 {
     return change(self, "DELETE", "/api/node/alarms/$1");
-}
-
-static int set_channel_max(const struct evaluation *self)
-{
-    return change(self, "PUT", "/api/node/channel-max/$1");
 }
 
 static int drain(const struct evaluation *self)
@@ -298,8 +234,11 @@ static int kill_stream_connection(const struct evaluation *self)
 const struct expression node_expressions[] = {
     {"ok.", say_ok},
     {"node().", own_name},
+    {"erlang:node().", own_name},
     {"rabbit_misc:version().", version},
     {"rabbit:is_running().", is_running},
+    {"rabbit:is_running(node()).", is_running},
+    {"rabbit:is_booted().", is_running},
     {"rabbit:is_booted(node()).", is_running},
     {"rabbit_nodes:is_running(node(), rabbit).", is_running},
     {"application:which_applications().", applications},
@@ -308,7 +247,6 @@ const struct expression node_expressions[] = {
      "application:which_applications()) andalso $block.",
      without_mnesia},
     {"rabbit_plugins:active().", active_plugins},
-    {"application:get_env(rabbit, plugins_dir).", plugins_directory},
     {"{ok, EnabledFile} = application:get_env(rabbit, enabled_plugins_file), EnabledPlugins = "
      "rabbit_plugins:read_enabled(EnabledFile), ActivePlugins = rabbit_plugins:active(), "
      "if length(EnabledPlugins) > 0 -> if length(ActivePlugins) == 0 -> erlang:error($text); "
@@ -320,12 +258,8 @@ const struct expression node_expressions[] = {
      "[] /= rabbit_networking:active_listeners(), rabbitmq_node_is_healthy.",
      health},
     {"rabbit_access_control:check_user_pass_login($text, $text).", login},
-    {"rabbit_deprecated_features:is_permitted(amqp_address_v1).", permits_address_v1},
     {"rabbit_alarm:set_alarm({{resource_limit, $atom, node()}, []}).", set_alarm},
     {"rabbit_alarm:clear_alarm({resource_limit, $atom, node()}).", clear_alarm},
-    {"application:set_env(rabbit, channel_max, $number).", set_channel_max},
-    {"{ok, V} = application:get_env(rabbit, loopback_users), V.", loopback_users},
-    {"application:set_env(rabbit, loopback_users, $texts).", set_loopback_users},
     {"rabbit_maintenance:drain().", drain},
     {"rabbit_maintenance:revive().", revive},
     {"rabbit_stream:kill_connection($text).", kill_stream_connection},

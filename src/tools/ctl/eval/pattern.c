@@ -152,6 +152,26 @@ static bool take_number(const char **at, struct pattern_values *values)
     return digits[strspn(digits, "0123456789")] == '\0';
 }
 
+static bool take_term(const char **at, struct pattern_values *values)
+{
+    const char *ahead = *at;
+    struct str token = next_token(&ahead);
+    const char *start = token.data;
+    int depth = 0;
+
+    for (; token.len > 0 && (depth > 0 || !strchr(",)", token.data[0]));
+         token = next_token(&ahead)) {
+        depth += (strchr("([{<", token.data[0]) != NULL) - (strchr(")]}", token.data[0]) != NULL);
+        /* The arrow of a map closes no binary. */
+        depth -= token.data[0] == '>' && (token.data == start || token.data[-1] != '=');
+        *at = ahead;
+    }
+    if (*at <= start)
+        return false;
+    memcpy(add_value(values, (size_t)(*at - start)), start, (size_t)(*at - start));
+    return depth == 0;
+}
+
 static bool opens_block(struct str token)
 {
     return token.len > 0 && str_has_word(STR("begin case fun if receive try"), token);
@@ -187,6 +207,8 @@ static bool match_token(struct str wanted, const char **at, struct pattern_value
         return take_atom(at, values);
     if (str_equals(wanted, STR("$number")))
         return take_number(at, values);
+    if (str_equals(wanted, STR("$term")))
+        return take_term(at, values);
     if (str_equals(wanted, STR("$block")))
         return skip_block(at);
     return str_equals(wanted, next_token(at));

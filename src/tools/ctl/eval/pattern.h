@@ -21,6 +21,7 @@ struct pattern_values {
  *   $texts   a list of them, which gives a value for each; it must be the last placeholder
  *   $atom    a, 'a' or list_to_atom("a")
  *   $number  decimal digits
+ *   $term    any argument of a function, as it is written
  *   $block   begin, case, fun or if, up to its end; it gives no value
  * `out` is empty unless the result is true. */
 MUST_CHECK bool pattern_match(const char *pattern, const char *expression,
