@@ -53,6 +53,7 @@ struct compatibility {
     bool timeout_returns_messages; /* the channel stays, and only quorum queues have a timeout */
     bool has_consumer_timeout[TIMED_PROTOCOLS];
     struct quorum_rules quorum;
+    bool stores_declarers; /* The user who declared a queue is stored, and told to other nodes. */
     /* These are the defaults of keys of the configuration. */
     uint64_t message_max_bytes;
     uint32_t initial_frame_max;

@@ -92,6 +92,7 @@ struct tls_facts {
     char subject[TLS_NAME_MAX]; /* of the client's certificate; "": it has shown none */
     char issuer[TLS_NAME_MAX];
     char validity[64];
+    char serial[64]; /* hexadecimal */
 };
 /* False: the stream is plain, or its handshake is not over. */
 bool tls_facts_read(const struct stream *stream, struct tls_facts *out);

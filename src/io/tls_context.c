@@ -351,6 +351,11 @@ int tls_context_reload(struct tls_context *self, char error[TLS_ERROR_MAX])
     return 0;
 }
 
+const char *tls_context_trust_store(const struct tls_context *self)
+{
+    return self->trust_store;
+}
+
 void tls_context_refresh(struct tls_context *self)
 {
     char error[TLS_ERROR_MAX];

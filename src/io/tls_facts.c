@@ -103,7 +103,18 @@ static void write_time(const ASN1_TIME *time, char out[24])
     (void)strftime(out, 24, "%Y-%m-%dT%H:%M:%SZ", &parts);
 }
 
-static void read_certificate(const X509 *certificate, struct tls_facts *out)
+static void write_serial(const X509 *certificate, char *out, size_t cap)
+{
+    BIGNUM *number = ASN1_INTEGER_to_BN(X509_get0_serialNumber(certificate), NULL);
+    char *digits = number ? BN_bn2hex(number) : NULL;
+
+    if (digits) /* OpenSSL writes whole bytes, and RabbitMQ has no leading zero. */
+        (void)snprintf(out, cap, "%s", digits + (digits[0] == '0' && digits[1] != '\0'));
+    OPENSSL_free(digits);
+    BN_free(number);
+}
+
+void tls_facts_of_certificate(const X509 *certificate, struct tls_facts *out)
 {
     char begin[24];
     char end[24];
@@ -113,6 +124,7 @@ static void read_certificate(const X509 *certificate, struct tls_facts *out)
     write_time(X509_get0_notBefore(certificate), begin);
     write_time(X509_get0_notAfter(certificate), end);
     (void)snprintf(out->validity, sizeof out->validity, "%s - %s", begin, end);
+    write_serial(certificate, out->serial, sizeof out->serial);
 }
 
 bool tls_facts_read(const struct stream *stream, struct tls_facts *out)
@@ -131,7 +143,7 @@ bool tls_facts_read(const struct stream *stream, struct tls_facts *out)
     };
     certificate = SSL_get0_peer_certificate(transport->ssl);
     if (certificate)
-        read_certificate(certificate, out);
+        tls_facts_of_certificate(certificate, out);
     return true;
 }
 

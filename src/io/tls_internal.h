@@ -45,6 +45,9 @@ struct tls_context *tls_context_of(SSL_CTX *ssl);
 const struct tls_settings *tls_context_settings(const struct tls_context *context);
 struct tls_suite tls_suite_of(const SSL_CIPHER *cipher); /* tls_facts.c */
 
+/* Fills the subject, the issuer, the validity and the serial number. */
+void tls_facts_of_certificate(const X509 *certificate, struct tls_facts *out);
+
 /* These two are in tls_trust_store.c. The stamp changes when a file of the directory comes, changes or goes. */
 MUST_CHECK int tls_use_trust_store(SSL_CTX *ssl, const char *directory, char *error);
 int64_t tls_trust_store_stamp(const char *directory);

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The certificates are not put among the authorities, because each one admits only itself and nothing that it signs. */
+#include "io/tls_trust_store.h"
+
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -72,20 +74,51 @@ int64_t tls_trust_store_stamp(const char *directory)
 }
 
 /* Only the first certificate of a file counts: the others are its chain. */
-static void read_certificate(void *trusted, const char *path, const struct stat *file)
+static X509 *load_certificate(const char *path)
 {
     BIO *text = BIO_new_file(path, "r");
     X509 *certificate = text ? PEM_read_bio_X509(text, NULL, NULL, NULL) : NULL;
 
-    (void)file;
     BIO_free(text);
     ERR_clear_error();
+    return certificate;
+}
+
+static void read_certificate(void *trusted, const char *path, const struct stat *file)
+{
+    X509 *certificate = load_certificate(path);
+
+    (void)file;
     if (certificate)
         BUG_ON(sk_X509_push(trusted, certificate) <= 0, "OpenSSL has no memory");
     else
         log_warn("a file of the trust store is ignored, because it has no readable PEM "
                  "certificate; replace or remove it",
                  "path='%s'", path);
+}
+
+struct trusted_listing {
+    tls_trusted_visitor *each;
+    void *context;
+};
+
+static void list_certificate(void *context, const char *path, const struct stat *file)
+{
+    const struct trusted_listing *listing = context;
+    X509 *certificate = load_certificate(path);
+    struct tls_facts facts = {0};
+
+    (void)file;
+    if (!certificate)
+        return;
+    tls_facts_of_certificate(certificate, &facts);
+    X509_free(certificate);
+    listing->each(listing->context, strrchr(path, '/') + 1, &facts);
+}
+
+int tls_trust_store_list(const char *directory, tls_trusted_visitor *each, void *context)
+{
+    return visit_files(directory, list_certificate, &(struct trusted_listing){each, context});
 }
 
 /* ---- handshakes ---- */

@@ -18,7 +18,8 @@ def plain(site, **more):
 @check
 def status_restart_and_delete():
     here = Site(ours)
-    here.shovel(**plain(here, reconnect_delay=0, internal=True))
+    here.shovel(**plain(here, reconnect_delay=0, internal=True, src_consumer_name="mover"))
+    until(lambda: "\tmover\t" in ctl(ours, "list_consumers", "-p", here.vhost))
     assert f"s\t{here.vhost}\tdynamic\trunning\t" in ctl(ours, "shovel_status")
     path = f"/vhosts/{here.vhost}/connections"
     connection = until(lambda: [row for row in here.api.get(path) if row["protocol"] == "Direct 0-9-1"])[0]

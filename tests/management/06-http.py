@@ -59,7 +59,7 @@ def pages_from_elsewhere():
         )
     with TokkiMQ(options=["--config", config]) as own:
         until(lambda: b"startup complete" in own.log())
-        other = Api(own.http_port())
+        other = Api(own.http_port(), prefix="/broker/api")
         status, headers, _ = other.as_user(None, "").send("OPTIONS", "/whoami", None, dict(page, **{"Access-Control-Request-Method": "GET"}))
         eq((status, headers["Access-Control-Allow-Origin"], headers["Allow"]), (200, "http://page.example", "HEAD, OPTIONS, GET"))
         eq(other.send("GET", "/whoami", None, page)[1]["X-Frame-Options"], "DENY")

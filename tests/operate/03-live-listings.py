@@ -142,7 +142,7 @@ def all_are_closed():
     v.channel(1)
     eq(ctl("close_all_connections", "--global", "all").splitlines()[-1], "Closed 1 connections")
     forced(v, "all")
-    ctl("close_all_connections", "-p", "none", "why", code=65)
+    ctl("close_all_connections", "-p", "none", "why")
     ctl("close_all_connections", "--limit", "x", "why", code=64)
 
 
@@ -272,7 +272,8 @@ def the_columns_of_a_queue():
         "exclusive_consumer_pid": (row("list_channels", "pid")["pid"], ""),
         "owner_pid": ("", row("list_connections", "pid")["pid"]),
         "leader": ("", ""),
-        "disk_reads": ("", ""),  # not counted
+        "disk_reads": (0, 0),
+        "disk_writes": (1, 0),
     }
     for i, name in enumerate(("kept", "mine")):
         wanted = {column: values[i] for column, values in columns.items()}

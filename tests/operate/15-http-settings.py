@@ -101,13 +101,13 @@ def a_client_that_stops_reading_is_closed():
 @check
 def what_is_not_followed_is_named():
     terms = "[{rabbitmq_management, [{colour, blue}]}, {rabbitmq_auth_backend_oauth2, [{size, 1}]}]."
-    conf = "management.tcp.port = 0\nmanagement.tcp.compress = true\n"
+    conf = "management.tcp.port = 0\nmanagement.tcp.backlog = 5\n"
     with Configured(conf, terms, environment={"TOKKI_MANAGEMENT_PORT": None}, starts=False) as broker:
         code, said = broker.check()
         eq(code, 0, said)
         for name in "rabbitmq_management.colour", "rabbitmq_auth_backend_oauth2.size":
             assert f"there is no setting '{name}', so the term is ignored" in said, said
-        assert "'management.tcp.compress' has no effect" in said, said
+        assert "'management.tcp.backlog' has no effect" in said, said
         assert "'management.tcp.port' has no effect" not in said, said
     for options in "{listener, [{ifaddr, loopback}]}", "{ssl_config, [{verify_fun, mine}]}":
         assert_refused("--lenient does not pass over it", terms=f"[{{rabbitmq_management, [{options}]}}].")
@@ -122,7 +122,7 @@ def requests_are_written_to_the_access_log():
         client = http.client.HTTPConnection("127.0.0.1", broker.http_port(), timeout=WAIT)
         client.request("GET", "/mq/api/whoami?hush=1", headers={**GUEST, "Referer": "here", "User-Agent": 'a "b"'})
         length = len(client.getresponse().read())
-        eq(Api(broker.http_port(), "no\nbody", "hush").send("DELETE", "/vhosts/a")[0], 401)
+        eq(Api(broker.http_port(), "no\nbody", "hush", prefix="/mq/api").send("DELETE", "/vhosts/a")[0], 401)
         eq(Api(broker.http_port(), None).send("GET", "/none", headers={"Authorization": "Bearer hush"})[0], 404)
         Api(broker.http_port(), None).send("GET", "/auth/hash_password/hush", headers={"Referer": "a?hush"})
         files = sorted(directory.iterdir())
@@ -130,7 +130,7 @@ def requests_are_written_to_the_access_log():
         text = "".join(file.read_text() for file in files)
         lines = re.sub(r"\[\d\d/\w{3}/\d{4}(:\d\d){3} [+-]\d{4}\]", "TIME", text).splitlines()
         eq(lines[0], rf'127.0.0.1 - guest TIME "GET /mq/api/whoami HTTP/1.1" 200 {length} "here" "a \x22b\x22"')
-        assert lines[1].startswith(r'127.0.0.1 - no\x0abody TIME "DELETE /api/vhosts/a HTTP/1.1" 401 '), lines
+        assert lines[1].startswith(r'127.0.0.1 - no\x0abody TIME "DELETE /mq/api/vhosts/a HTTP/1.1" 401 '), lines
         assert lines[2].startswith('127.0.0.1 - - TIME "GET /api/none HTTP/1.1" 404 '), lines
         assert len(lines) == 4 and "hush" not in text, text
     assert_refused("cannot open the HTTP access log", f"management.http_log_dir = {os.devnull}/log\n")

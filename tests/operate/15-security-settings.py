@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import socket
+import subprocess
 import tempfile
 
 from broker import answers, free_port
@@ -120,8 +121,14 @@ def the_trust_store_admits_its_certificates_and_no_others():
             eq([admits(*files) for files in clients], [True, True, False, False, False])
             os.remove(os.path.join(store, "listed.pem"))
             shutil.copy(unlisted[0], store)
-            broker.ctl("reload")
+            broker.ctl("refresh_trust_store")
             eq([admits(*listed), admits(*unlisted)], [False, True])
+            serial = subprocess.check_output(["openssl", "x509", "-noout", "-serial", "-in", unlisted[0]], text=True)
+            serial = serial.strip().removeprefix("serial=").lstrip("0")
+            assert f"unlisted.pem\t0x{serial}\t" in broker.ctl("list_trust_store_certificates")
+            client = connect(port=port, tls=authority.client(*unlisted))
+            assert serial in broker.ctl("list_connections", "peer_cert_serial_number").split()
+            client.end()
     assert_refused("cannot read the trust store", conf)
 
 

@@ -63,7 +63,7 @@ def listings():
         c.publish(numbers(0, 10), 3)
     eq(sorted(c.chunk().offset for _ in range(4)), [0, 0, 10, 20])
     eq(rows("list_stream_connections", "user", "subscriptions"), [["guest", "3"]])
-    eq(rows("list_stream_publishers")[0][1:], ["3", "busy", "writer", "30", "30", "0"])
+    eq(rows("list_stream_publishers")[0], ["3", "busy", "writer", "30", "30", "0"])
     consumers = rows("list_stream_consumers", "subscription_id", "messages_consumed", "offset_lag", "activity_status")
     eq(consumers, [["0", "10", "20", "up"], ["1", "30", "0", "single_active"], ["2", "0", "0", "waiting"]])
     eq(rows("list_stream_consumer_groups"), [["busy", "group", "-1", "2"]])

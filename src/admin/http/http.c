@@ -6,7 +6,9 @@
 #include "admin/http/answer_budget.h"
 #include "admin/http/body_budget.h"
 #include "admin/http/client_slots.h"
+#include "admin/http/gzip.h"
 #include "admin/http/local_socket.h"
+#include "admin/http/login_token.h"
 #include "admin/http/silence_watch.h"
 #include "admin/http/tls_door.h"
 #include "admin/http/upload.h"
@@ -280,6 +282,8 @@ static bool take_token(const struct request *request, char **name, char **passwo
     if (!header || strncasecmp(header, "Bearer ", 7) != 0)
         return false;
     /* http_forget frees by MHD_free, which is free(). */
+    if (login_token_open(request->policy, header + 7, name, password))
+        return true;
     *name = strdup("");
     *password = strdup(header + 7);
     if (*name && *password)
@@ -326,12 +330,32 @@ static void free_source(void *context)
     source->free(source);
 }
 
-/* `*len` is that of the body, or 0 if it is not known yet. */
-static struct MHD_Response *make_response(struct request *request, size_t *len)
+/* Takes `text`, which `free_text` frees. */
+static struct MHD_Response *respond_with_text(struct request *request, char *text,
+                                              void (*free_text)(void *), bool compresses,
+                                              size_t *len)
 {
-    char *text = request->text;
+    char *packed;
+
+    *len = strlen(text);
+    if (!compresses || *len < GZIP_BODY_MIN || *len > UINT32_MAX)
+        return MHD_create_response_from_buffer_with_free_callback(*len, text, free_text);
+    packed = gzip_compress(str_of(text, *len), len);
+    free_text(text);
+    request_add_header(request, "Content-Encoding", "gzip");
+    return MHD_create_response_from_buffer_with_free_callback(*len, packed, mem_free);
+}
+
+/* `*len` is that of the body, or 0 if it is not known yet. */
+static struct MHD_Response *make_response(struct request *request, bool compresses, size_t *len)
+{
+    char *text;
 
     *len = 0;
+    if (request->source && compresses) {
+        request->source = gzip_source_new(request->source);
+        request_add_header(request, "Content-Encoding", "gzip");
+    }
     if (request->source)
         return MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, PIECE_BYTES, read_source,
                                                  request->source, free_source);
@@ -340,14 +364,12 @@ static struct MHD_Response *make_response(struct request *request, size_t *len)
         return MHD_create_response_from_buffer(*len, (void *)request->bytes,
                                                MHD_RESPMEM_PERSISTENT);
     }
-    if (text) {
-        *len = strlen(text);
-        return MHD_create_response_from_buffer_with_free_callback(*len, text, mem_free);
-    }
+    if (request->text)
+        return respond_with_text(request, request->text, mem_free, compresses, len);
     text = request->answer ? json_dumps(request->answer, JSON_ANSWER_FLAGS) : NULL;
-    *len = text ? strlen(text) : 0;
-    return MHD_create_response_from_buffer(*len, text ? text : (void *)"",
-                                           text ? MHD_RESPMEM_MUST_FREE : MHD_RESPMEM_PERSISTENT);
+    if (text)
+        return respond_with_text(request, text, free, compresses, len);
+    return MHD_create_response_from_buffer(0, (void *)"", MHD_RESPMEM_PERSISTENT);
 }
 
 static void add_header(void *response, const char *name, const char *value)
@@ -421,8 +443,11 @@ static enum MHD_Result send_answer(const struct http_port *port, struct arrival 
 {
     struct request *request = &arrival->request;
     const struct http_connection *state = state_of(request->connection);
+    /* An ETag stands for exactly one sequence of bytes. */
+    bool compresses = port->policy && !state->keep_alive->never_compresses &&
+                      gzip_is_accepted(request) && !has_header(request, "ETag");
     size_t len;
-    struct MHD_Response *response = make_response(request, &len);
+    struct MHD_Response *response = make_response(request, compresses, &len);
     enum MHD_Result result;
 
     request->text = NULL; /* the response has it */
@@ -460,7 +485,7 @@ static void *on_address(void *context, const char *address, struct MHD_Connectio
     size_t len;
 
     step_back();
-    if (prefix && strncmp(address, prefix, strlen(prefix)) == 0)
+    if (prefix && strncmp(address, prefix, strlen(prefix)) == 0 && address[strlen(prefix)] == '/')
         address += strlen(prefix);
     else
         prefix = NULL;
@@ -560,6 +585,18 @@ static void unpad_names(struct request *request)
     }
 }
 
+/* With management.path_prefix, nothing is served outside the prefix. The UI's addresses are relative, so a browser must
+ * come with the slash behind it. */
+static void answer_outside_prefix(struct request *request, const char *path, const char *prefix)
+{
+    if (strcmp(path, "/") != 0 && strcmp(path, "/mgmt") != 0 && strcmp(path, prefix) != 0) {
+        request_refuse(request, REQUEST_NOT_FOUND, "There is no such path");
+        return;
+    }
+    request->status = MHD_HTTP_MOVED_PERMANENTLY;
+    request_add_header(request, "Location", "%s/", prefix);
+}
+
 static void begin(struct http_port *port, struct arrival *arrival, const char *method)
 {
     struct request *request = &arrival->request;
@@ -571,6 +608,10 @@ static void begin(struct http_port *port, struct arrival *arrival, const char *m
     request->policy = port->policy;
     if (!take_slots(port, arrival))
         return;
+    if (port->role == HTTP_MANAGEMENT && port->policy->path_prefix && !arrival->prefix) {
+        answer_outside_prefix(request, path, port->policy->path_prefix);
+        return;
+    }
     read_head(request);
     if (port->role == HTTP_METRICS) {
         metrics_rules_read_path(&port->events->metrics, path, metrics_path);

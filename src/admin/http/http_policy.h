@@ -27,6 +27,7 @@ struct http_policy {
     const char *xss_protection;
     const char *referrer_policy;
     const char *path_prefix;  /* "/broker": before every path */
+    const char *token_secret; /* login_token.h */
     uint32_t body_max;        /* bytes; 0: each operation has its own limit */
     uint32_t session_minutes; /* after which the page logs its user out; 0: never */
     bool refuses_passwords;   /* only tokens log in */
@@ -37,6 +38,7 @@ struct http_policy {
     bool hides_statistics; /* statistics_switch.h */
     bool has_no_collector; /* another key with the same effect */
     bool keeps_queue_totals;
+    bool needs_json_extension; /* of a file of definitions that a form uploads */
     struct sign_on sign_on;
 };
 

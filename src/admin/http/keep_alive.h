@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How long an HTTP connection may be silent, and how many requests it may carry. */
+/* How long an HTTP connection may be silent, how many requests it may carry, and whether answers are compressed. */
 #ifndef TOKKI_ADMIN_KEEP_ALIVE_H
 #define TOKKI_ADMIN_KEEP_ALIVE_H
 
@@ -15,6 +15,7 @@ struct keep_alive_rules {
     uint32_t request_ms;    /* takes its place until the head of a request has come */
     uint32_t inactivity_ms; /* limits both */
     uint32_t requests_max;
+    uint32_t never_compresses; /* It is 1 if the key "compress" is false. */
 };
 
 /* Returns the seconds of silence after which a connection closes, or 0 for never. */

@@ -29,6 +29,7 @@ static const struct plain_answer {
     {.path = "/api/overview", .columns = OVERVIEW},
     {"/api/queues", QUEUE, QUEUE_TOTALS, .follows_argument = true},
     {"/api/queues/*", QUEUE, QUEUE_TOTALS, .follows_argument = true},
+    {"/api/users/*/queues", QUEUE, QUEUE_TOTALS, .follows_argument = true},
     {.path = "/api/queues/*/*", .columns = QUEUE, .with_totals = QUEUE_TOTALS},
     {.path = "/api/exchanges", .columns = EXCHANGE},
     {.path = "/api/exchanges/*", .columns = EXCHANGE},

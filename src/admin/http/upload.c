@@ -2,6 +2,7 @@
 /* libmicrohttpd takes the form apart. */
 #include "admin/http/upload.h"
 
+#include "admin/http/http_policy.h"
 #include "admin/json/json_document.h"
 #include "base/mem.h"
 
@@ -16,6 +17,7 @@ struct form {
     size_t room;
     bool has_file;
     bool has_two;
+    bool has_json_extension;
 };
 
 static enum MHD_Result take_field(void *context, enum MHD_ValueKind kind, const char *key,
@@ -23,14 +25,15 @@ static enum MHD_Result take_field(void *context, enum MHD_ValueKind kind, const 
                                   const char *data, uint64_t offset, size_t len)
 {
     struct form *form = context;
+    const char *extension = filename ? strrchr(filename, '.') : NULL;
 
     (void)kind;
-    (void)filename;
     (void)type;
     (void)encoding;
     if (!key || strcmp(key, "file") != 0)
         return MHD_YES;
     form->has_file = true;
+    form->has_json_extension = extension && strcasecmp(extension, ".json") == 0;
     form->has_two = offset != form->file.len;
     if (form->has_two || len > form->room - form->file.len)
         return MHD_NO;
@@ -55,6 +58,8 @@ static bool take_file_of_form(struct request *request, struct saved_text *body)
         request_refuse(request, REQUEST_BAD, "The body is not a valid multipart form");
     else if (!form.has_file || form.has_two)
         request_refuse(request, REQUEST_BAD, "The form must have one field with the name 'file'");
+    else if (request->policy && request->policy->needs_json_extension && !form.has_json_extension)
+        request_refuse(request, REQUEST_BAD, "The name of the file must end with .json");
     return request->status == 0;
 }
 

@@ -357,3 +357,8 @@ const struct compatibility *request_compatibility(const struct request *request)
     return request->node ? node_compatibility(request->node)
                          : compatibility_of(request->program->level);
 }
+
+bool request_claims_version(const struct request *request, const char *version)
+{
+    return strverscmp(request_compatibility(request)->version, version) >= 0;
+}

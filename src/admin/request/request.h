@@ -194,5 +194,7 @@ json_t *request_list_parameters(const struct request *request, const struct str 
 
 /* Returns the level that is in effect, or the configured one while no node runs. */
 const struct compatibility *request_compatibility(const struct request *request);
+/* Returns whether that level tells clients this version of RabbitMQ, such as "4.1", or a later one. */
+bool request_claims_version(const struct request *request, const char *version);
 
 #endif

@@ -150,7 +150,8 @@ static const struct audit_action actions[] = {
     {"POST", "/api/node/drain", .name = "node.drain"},
     {"POST", "/api/node/revive", .name = "node.revive"},
     {NULL, "/api/node/alarms/{object}", .name = "alarm"},
-    {NULL, "/api/node/channel-max/{object}", .name = "channel-max"},
+    {NULL, "/api/node/settings/{object}", .name = "setting"},
+    {"POST", "/api/node/trust-store", .name = "trust-store.refresh"},
     {NULL, "/api/node/memory-limit", .name = "memory-limit", .members = "absolute relative"},
     {NULL, "/api/node/disk-free-limit", .name = "disk-free-limit", .members = "absolute relative"},
     {NULL, "/api/node/disk-watch", .name = "disk-watch"},
@@ -161,6 +162,7 @@ static const struct audit_action actions[] = {
 
     /* These change nothing, or only publish. A refused login is recorded where it is checked (request/caller.c). */
     {"POST", "/api/login", .name = NULL},
+    {"DELETE", "/api/login", .name = NULL},
     {"POST", "/login", .name = NULL},
     {"POST", "/api/policies/{}/preview", .name = NULL},
     {"POST", "/api/operator-policies/{}/preview", .name = NULL},

@@ -2,6 +2,7 @@
 /* Clients look for names; descriptions are for people. */
 #include "admin/totals/node_facts.h"
 
+#include "admin/http/http_policy.h"
 #include "admin/totals/node_rows.h"
 #include "core/routing/exchange.h"
 
@@ -57,6 +58,10 @@ json_t *fact_contexts(const struct request *request, bool has_node)
                         json_object_get(listener, "purpose"), "path", "/", "ip", "::", "port",
                         json_sprintf("%lld", json_integer_value(json_object_get(listener, "port"))),
                         "ssl_opts");
+        if (request->policy && request->policy->path_prefix &&
+            !strchr(json_string_in(listener, "protocol"), '/'))
+            json_object_set_new(row, "path",
+                                json_of_text(str_from_c(request->policy->path_prefix)));
         if (has_node)
             json_object_set(row, "node", json_object_get(listener, "node"));
         json_array_append_new(rows, row);

@@ -61,6 +61,7 @@ bool request_skips_served_queues(const struct request *request)
 struct completion {
     const struct request *request;
     struct policy_cache policies;
+    bool is_of_user;   /* The path names the user who declared the queues, not their vhost. */
     json_t *listed;    /* a set; keys are the bytes of incarnations */
     bool wants_down;   /* queues without a leader */
     bool wants_moving; /* queues that changed their leader while the nodes were asked */
@@ -109,15 +110,18 @@ static void add_if_missing(const struct visited_queue *queue, void *context)
         queue->copies.has_leader ? all->wants_moving && is_replicated : all->wants_down;
 
     if (is_wanted &&
-        (!request->names[0].data || str_equals(request->names[0], queue->vhost->name)) &&
+        (!request->names[0].data ||
+         str_equals(request->names[0],
+                    all->is_of_user ? queue->record->declarer : queue->vhost->name)) &&
         remember(all->listed, queue->record->ref.incarnation))
         json_array_append_new(request->answer, describe_missing(all, queue));
 }
 
-void complete_queues(struct request *request)
+static void complete(struct request *request, bool is_of_user)
 {
     bool wants_all = !request_argument(request, "only");
     struct completion all = {.request = request,
+                             .is_of_user = is_of_user,
                              .listed = json_object(),
                              .wants_down = wants_all || has_argument(request, "only", "offline"),
                              .wants_moving = wants_all || has_argument(request, "only", "online")};
@@ -126,4 +130,14 @@ void complete_queues(struct request *request)
     (void)copies_visit(request, STR(""), STR(""), add_if_missing, &all);
     policy_cache_fini(&all.policies);
     json_decref(all.listed);
+}
+
+void complete_queues(struct request *request)
+{
+    complete(request, false);
+}
+
+void complete_queues_of_user(struct request *request)
+{
+    complete(request, true);
 }

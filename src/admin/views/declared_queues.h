@@ -17,6 +17,8 @@ json_t *declared_queue_find(const struct request *request, struct policy_cache *
 
 /* Mends the rows of all nodes in `request->answer`, so that each declared queue is listed once. */
 void complete_queues(struct request *request);
+/* The same for a path that names the user who declared the queues. */
+void complete_queues_of_user(struct request *request);
 
 /* ?only=online, offline or local: are the queues that this node serves left out? */
 bool request_skips_served_queues(const struct request *request);

@@ -43,6 +43,7 @@ enum verdict {
 struct answer {
     enum verdict verdict;
     char reason[ANSWER_TEXT_MAX]; /* for the log */
+    bool is_disclosed;            /* The reason of this refusal is for the client too. */
 
     /* Of a login. */
     char user[256];             /* who it is; "": as he said */

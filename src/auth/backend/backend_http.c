@@ -123,7 +123,8 @@ static const char *url_of(const struct http_backend_settings *settings, enum que
 
 /* ---- the answer ---- */
 
-static void read_body(const struct question *question, char *body, struct answer *answer)
+static void read_body(const struct question *question, char *body, bool discloses,
+                      struct answer *answer)
 {
     char *text = text_trim_in_place(body);
     char *more = text + strcspn(text, " ");
@@ -131,7 +132,11 @@ static void read_body(const struct question *question, char *body, struct answer
 
     *more = '\0';
     more = text_trim_in_place(more + has_more);
-    if (strcasecmp(text, "deny") == 0)
+    answer->is_disclosed =
+        discloses && has_more && question->kind != QUESTION_LOGIN && strcasecmp(text, "deny") == 0;
+    if (answer->is_disclosed)
+        answer_set(answer, VERDICT_NO, " by backend rabbit_auth_backend_http: %s", more);
+    else if (strcasecmp(text, "deny") == 0)
         answer_set(answer, VERDICT_NO, "- the HTTP auth service denied access: %s",
                    has_more ? more : "deny");
     else if (strcasecmp(text, "allow") != 0 || (has_more && question->kind != QUESTION_LOGIN))
@@ -163,7 +168,7 @@ static void http_ask(struct auth_backend *base, const struct question *question,
     else if ((reply.status != 200 && reply.status != 201) || !reply.body)
         answer_set(answer, VERDICT_UNKNOWN, "%s answers with status %ld", url, reply.status);
     else
-        read_body(question, reply.body, answer);
+        read_body(question, reply.body, backend->settings.discloses_reasons, answer);
     http_reply_fini(&reply);
     explicit_bzero(form, strlen(form));
     mem_free(form);

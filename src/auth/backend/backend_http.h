@@ -12,7 +12,8 @@ struct http_backend_settings {
     const char *vhost_url;
     const char *resource_url;
     const char *topic_url;
-    const char *method; /* "get" or "post" */
+    const char *method;     /* "get" or "post" */
+    bool discloses_reasons; /* Clients are told what follows "deny". */
     struct http_client_settings client;
 };
 

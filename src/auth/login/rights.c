@@ -11,6 +11,7 @@
 #include "io/call.h"
 
 #include <pthread.h>
+#include <stdio.h>
 
 #define BUCKETS 64U
 /* Topics have as many questions as there are keys; beyond this the old ones are forgotten. */
@@ -24,7 +25,8 @@ struct kept {
     struct list link;    /* in its bucket */
     struct kept *opened; /* the next open question */
     struct question question;
-    enum verdict verdict; /* VERDICT_UNKNOWN: it is open */
+    enum verdict verdict;  /* VERDICT_UNKNOWN: it is open */
+    struct str disclosure; /* heap; it has no data unless the backend discloses why it refused */
     uint64_t answered_ms;
     uint64_t until_ms;
     char text[];
@@ -46,7 +48,8 @@ struct rights {
     uint32_t look_at;  /* the count at which old ones are looked for */
     struct kept *open; /* oldest first */
     struct kept *last_open;
-    uint64_t opened; /* questions so far */
+    const struct kept *last_asked; /* or NULL */
+    uint64_t opened;               /* questions so far */
     uint64_t answered;
     uint64_t silent_until_ms; /* it hangs: all answers are no */
     struct inquiry *waiting;  /* oldest first */
@@ -107,6 +110,9 @@ static void forget_until(struct rights *rights, uint64_t until_ms)
             if (kept->until_ms > until_ms)
                 continue;
             list_remove(link);
+            if (kept == rights->last_asked)
+                rights->last_asked = NULL;
+            str_free(kept->disclosure);
             mem_free(kept);
             rights->count--;
         }
@@ -253,9 +259,22 @@ enum verdict rights_ask(struct rights *rights, const struct question *question)
     else if (clock_mono_ms() >= kept->until_ms &&
              !(rights->is_frozen && kept->verdict == VERDICT_YES))
         open_again(rights, kept);
+    rights->last_asked = kept;
     verdict = kept ? kept->verdict : VERDICT_UNKNOWN;
     pthread_mutex_unlock(&rights->mutex);
     return verdict;
+}
+
+const char *rights_disclosure(struct rights *rights, char room[ANSWER_TEXT_MAX])
+{
+    room[0] = '\0';
+    if (!rights)
+        return room;
+    pthread_mutex_lock(&rights->mutex);
+    if (rights->last_asked)
+        (void)snprintf(room, ANSWER_TEXT_MAX, "%.*s", STR_ARG(rights->last_asked->disclosure));
+    pthread_mutex_unlock(&rights->mutex);
+    return room;
 }
 
 void rights_doubt(struct rights *rights)
@@ -285,13 +304,16 @@ static void keep(struct kept *kept, enum verdict verdict, uint64_t began_ms)
 }
 
 /* Nothing is forgotten meanwhile, so the question can be read without the mutex. */
-static enum verdict ask_backend(const struct rights *rights, const struct question *question)
+static enum verdict ask_backend(const struct rights *rights, const struct question *question,
+                                struct str *disclosure)
 {
     struct answer answer;
 
     backend_ask(rights->backend, question, &answer);
     if (answer.verdict == VERDICT_UNKNOWN)
         note_unknown(rights, &answer);
+    if (answer.is_disclosed)
+        *disclosure = str_dup(str_from_c(answer.reason));
     answer_fini(&answer);
     return answer.verdict;
 }
@@ -308,11 +330,14 @@ static bool answer_one(struct rights *rights)
     if (kept) {
         uint64_t began_ms = clock_mono_ms();
         bool is_silent = began_ms < rights->silent_until_ms;
+        struct str disclosure = {0};
         enum verdict verdict;
         rights->open = kept->opened;
         pthread_mutex_unlock(&rights->mutex);
-        verdict = is_silent ? VERDICT_NO : ask_backend(rights, &kept->question);
+        verdict = is_silent ? VERDICT_NO : ask_backend(rights, &kept->question, &disclosure);
         pthread_mutex_lock(&rights->mutex);
+        str_free(kept->disclosure);
+        kept->disclosure = disclosure;
         keep(kept, verdict, began_ms);
         if (verdict == VERDICT_UNKNOWN && kept->answered_ms - began_ms >= SILENCE_MS)
             rights->silent_until_ms = kept->answered_ms + REFUSAL_MS;

@@ -25,6 +25,9 @@ void rights_unref(struct rights *rights);
 
 /* `question` without what the login says: user, tags, memory, address. */
 enum verdict rights_ask(struct rights *rights, const struct question *question);
+/* Returns the words that the backend adds for the client to the refusal that rights_ask has just given, or "".
+ * `rights` may be NULL. */
+const char *rights_disclosure(struct rights *rights, char room[ANSWER_TEXT_MAX]);
 /* Answer them all; waits for the backend. */
 void rights_find_out(struct rights *rights);
 /* The next questions go to the backend, whatever it has answered so far, and they doubt the login (backend.h). */

@@ -58,8 +58,9 @@ static int check_access(const struct connection *connection, const struct vhost 
         return 0;
     if (rc == ERR_AGAIN)
         return refuse(refusal, REFUSAL_LATER, "%s", "");
-    return refuse(refusal, REFUSAL_NOT_ALLOWED, "access to vhost '%.*s' refused for user '%s'",
-                  STR_ARG(vhost->name), identity_text(&connection->identity));
+    return refuse(refusal, REFUSAL_NOT_ALLOWED, "access to vhost '%.*s' refused for user '%s'%s",
+                  STR_ARG(vhost->name), identity_text(&connection->identity),
+                  rights_disclosure(connection->identity.rights, (char[ANSWER_TEXT_MAX]){0}));
 }
 
 int connection_admit(struct broker_shard *broker, struct connection *connection, struct str name,

@@ -110,6 +110,8 @@ static void apply_own(struct broker_shard *here, struct agreed *agreed,
     if (command->kind == CATALOG_QUEUE_DECLARE) {
         command->queue_declare.shard = own.shard;
         command->queue_declare.slot = own.slot;
+        if (!command->queue_declare.stores_declarer && own.operation->by.identity)
+            command->queue_declare.declarer = identity_name(own.operation->by.identity);
     }
     catalog_decide(own.operation, here, command, own.applied);
 }

@@ -286,6 +286,8 @@ struct catalog_command ephemeral_promotion(const struct vhost *vhost,
         .owner = queue->owner,
         .home = queue_home(queue),
         .arguments = queue->arguments,
+        .declarer = queue->declarer,
+        .stores_declarer = queue->stores_declarer,
         .shard = CATALOG_SHARD,
         .slot = LOST_SLOT,
     };

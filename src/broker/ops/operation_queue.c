@@ -282,6 +282,8 @@ static void declare_propose(struct operation *operation, struct broker_shard *he
         .owner = declare->settings.owner,
         .home = declare->home,
         .arguments = declare->arguments,
+        .declarer = operation->by.identity ? identity_name(operation->by.identity) : STR(""),
+        .stores_declarer = node_compatibility(here->node)->stores_declarers,
         .shard = declare->placement,
         .slot = declare->slot,
     };

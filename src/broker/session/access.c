@@ -58,8 +58,9 @@ int check_permission(struct requester by, const struct vhost *vhost, enum permis
     if (rc == ERR_AGAIN)
         return refuse(refusal, REFUSAL_LATER, "%s", "");
     return refuse(refusal, REFUSAL_ACCESS_REFUSED,
-                  "%s access to %s '%.*s' in vhost '%.*s' refused for user '%.*s'", words[what],
-                  kind, STR_ARG(shown), STR_ARG(vhost->name), STR_ARG(identity_name(by.identity)));
+                  "%s access to %s '%.*s' in vhost '%.*s' refused for user '%.*s'%s", words[what],
+                  kind, STR_ARG(shown), STR_ARG(vhost->name), STR_ARG(identity_name(by.identity)),
+                  rights_disclosure(by.identity->rights, (char[ANSWER_TEXT_MAX]){0}));
 }
 
 int check_topic(struct requester by, const struct vhost *vhost, enum permission what,
@@ -75,9 +76,10 @@ int check_topic(struct requester by, const struct vhost *vhost, enum permission 
         return refuse(refusal, REFUSAL_LATER, "%s", "");
     return refuse(refusal, REFUSAL_ACCESS_REFUSED,
                   "%s access to topic '%.*s' in exchange '%.*s' in vhost '%.*s' refused for user "
-                  "'%.*s'",
+                  "'%.*s'%s",
                   words[what], STR_ARG(key), STR_ARG(exchange->name), STR_ARG(vhost->name),
-                  STR_ARG(identity_name(by.identity)));
+                  STR_ARG(identity_name(by.identity)),
+                  rights_disclosure(by.identity->rights, (char[ANSWER_TEXT_MAX]){0}));
 }
 
 int find_readable_queue(struct broker_shard *here, struct requester by, const struct vhost *vhost,

@@ -175,6 +175,9 @@ struct catalog_queue_declare {
     uint64_t owner; /* connection of an exclusive queue; else 0 */
     uint32_t home;  /* queue_home; records of the log have none */
     struct str arguments;
+    struct str declarer; /* the user's name; empty if the broker or a tool declares it */
+    bool
+        stores_declarer; /* Otherwise the command is encoded without that name, as older releases need it. */
     uint16_t shard; /* placement, chosen by the broker */
     uint32_t slot;
 };

@@ -56,6 +56,8 @@ static struct catalog_command record_of_queue(const struct vhost *vhost,
         .owner = queue->owner,
         .home = queue_home(queue),
         .arguments = queue->arguments,
+        .declarer = queue->declarer,
+        .stores_declarer = queue->stores_declarer,
         .shard = queue->ref.shard,
         .slot = queue->ref.slot,
     };

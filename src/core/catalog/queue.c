@@ -47,11 +47,15 @@ static struct queue_body *body_new(const struct catalog *catalog,
 {
     struct str name = command->name;
     struct str arguments = command->arguments;
-    struct queue_body *body = mem_alloc(sizeof *body + name.len + arguments.len);
+    struct queue_body *body =
+        mem_alloc(sizeof *body + name.len + arguments.len + command->declarer.len);
     if (name.len)
         memcpy(body->bytes, name.data, name.len);
     if (arguments.len)
         memcpy(body->bytes + name.len, arguments.data, arguments.len);
+    if (command->declarer.len)
+        memcpy(body->bytes + name.len + arguments.len, command->declarer.data,
+               command->declarer.len);
     body->stamp = catalog->edit.stamp;
     return body;
 }
@@ -74,6 +78,9 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
                 .is_durable = command->durable,
                 .type = (uint8_t)queue_arguments_type(command->arguments)},
         .arguments = str_of(body->bytes + command->name.len, command->arguments.len),
+        .declarer =
+            str_of(body->bytes + command->name.len + command->arguments.len, command->declarer.len),
+        .stores_declarer = command->stores_declarer,
         .owner = command->owner,
         .durable = command->durable,
         .auto_delete = command->auto_delete,

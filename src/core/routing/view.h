@@ -21,7 +21,9 @@ struct queue_record {
     };
     struct queue_ref ref; /* ref.incarnation is the queue's incarnation */
     struct str arguments; /* table entries without the u32 length */
+    struct str declarer;  /* as in struct catalog_queue_declare, like stores_declarer */
     uint64_t owner;       /* connection of an exclusive queue; else 0 */
+    bool stores_declarer;
     bool durable;
     bool auto_delete;
     bool exclusive;

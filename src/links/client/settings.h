@@ -13,6 +13,7 @@ struct link_settings {
     struct tls_client_options amqp091_tls;
     struct tls_client_options amqp10_tls;
     uint32_t exchange_check_ms; /* 0: the default */
+    uint32_t least_duration_s;  /* A shorter src-delete-after-duration is raised to this. */
     bool is_predeclared;        /* the default of src-predeclared and dest-predeclared */
 };
 

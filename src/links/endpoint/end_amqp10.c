@@ -109,7 +109,8 @@ static void make_link(struct amqp10_end *self, struct str definition, bool is_so
     pn_terminus_t *terminus;
     char text[UINT8_MAX + 1];
 
-    self->link = is_source ? pn_receiver(session, name) : pn_sender(session, name);
+    snprintf(text, sizeof text, "%.*s", STR_ARG(definition_bytes(definition, "src-consumer-name")));
+    self->link = is_source ? pn_receiver(session, text[0] ? text : name) : pn_sender(session, name);
     terminus = is_source ? pn_link_source(self->link) : pn_link_target(self->link);
     snprintf(text, sizeof text, "%.*s", STR_ARG(address));
     pn_terminus_set_address(terminus, text);

@@ -37,6 +37,7 @@ static const struct definition_key shovel_keys[] = {
     KEY("src-exchange", NAME),
     KEY("src-exchange-key", NAME),
     KEY("src-consumer-args", TABLE),
+    KEY("src-consumer-name", NAME),
     KEY("src-predeclared", FLAG),
     KEY("src-declarations", METHODS),
     NUMBER("src-prefetch-count", 0, INT32_MAX),

@@ -166,6 +166,7 @@ static void consume(struct shovel *self)
         definition_number(definition, "src-prefetch-count", BRIDGE_PREFETCH), UINT16_MAX);
     const struct amqp_basic_consume request = {
         .queue = str_from_c(self->queue),
+        .consumer_tag = definition_bytes(definition, "src-consumer-name"),
         .no_ack = bridge->mover.mode == ACK_NEVER,
         .arguments = stream_offset_begin(&self->offset, bridge),
     };
@@ -303,7 +304,9 @@ static void read_definition(struct shovel *self, struct str definition)
              STR_ARG(definition_bytes(definition, "src-queue")));
     self->limit = (uint64_t)definition_number(definition, "src-delete-after", (int64_t)UNLIMITED);
     if (duration_s > 0 && self->ends_ms == 0)
-        self->ends_ms = bridge_broker(&self->bridge)->shard->now_ms + duration_s * 1000;
+        self->ends_ms =
+            bridge_broker(&self->bridge)->shard->now_ms +
+            MAX(duration_s, (uint64_t)self->bridge.host->site.settings->least_duration_s) * 1000;
     self->to_queue = definition_bytes(definition, "dest-queue");
     self->to_exchange =
         self->to_queue.data ? STR("") : definition_bytes(definition, "dest-exchange");

@@ -16,7 +16,6 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
 /* clang-format off */
 /* The options of RabbitMQ's HTTP server and of its sockets that have no counterpart here. */
 #define HTTP_TUNING(begin) \
-    WARNED(begin ".compress", "answers are never compressed"), \
     WARNED(begin ".max_header*", HEAD_LIMIT, .members = "s _name_length _value_length"), \
     WARNED(begin ".max_request_line_length", HEAD_LIMIT), \
     TUNING(begin ".shutdown_timeout"), WARNED(begin ".backlog", "the port has the longest backlog that the kernel allows"), \
@@ -33,7 +32,8 @@ STATIC_WORDS_RULE(logon_type, "sp_initiated or idp_initiated", "sp_initiated", "
     KEEP_ALIVE_KEY(begin ".idle_timeout", field.idle_ms, .initial = (idle)), \
     KEEP_ALIVE_KEY(begin ".request_timeout", field.request_ms), \
     KEEP_ALIVE_KEY(begin ".inactivity_timeout", field.inactivity_ms), \
-    KEEP_ALIVE_KEY(begin ".max_keepalive", field.requests_max)
+    KEEP_ALIVE_KEY(begin ".max_keepalive", field.requests_max), \
+    ENUM(begin ".compress", field.never_compresses, WORDS({"true", 0}, {"false", 1}, {"on", 0}, {"off", 1}))
 #define HTTP_KEEP_ALIVE(begin, field) \
     KEEP_ALIVE(begin ".tcp", field.plain, "60000"), KEEP_ALIVE(begin ".ssl", field.tls, "60000")
 
@@ -83,6 +83,7 @@ static const struct setting_key rows[] = {
     KEEP_ALIVE("management.listener.server", legacy_keep_alive, NULL),
     HTTP_TUNING("management.listener"),
     /* RabbitMQ reads these only among the options of the server. */
+    TUNING("management.listener.compress"),
     TUNING("management.listener.idle_timeout"),
     TUNING("management.listener.inactivity_timeout"),
     TUNING("management.listener.request_timeout"),
@@ -123,6 +124,10 @@ static const struct setting_key rows[] = {
           http_policy.locks_replicas, 0, 0),
     WORKS("management.login_session_timeout", SETTING_NUMBER32, http_policy.session_minutes, 0,
           UINT32_MAX, WORDS({"undefined", 0}, {"infinity", 0})),
+    WORKS("management.credential_encryption_secret", SETTING_TEXT, http_policy.token_secret, 0, 0),
+    WORKS("management.definitions.require_json_extension", SETTING_BOOL,
+          http_policy.needs_json_extension, 0, 0,
+          .term = "rabbitmq_management.require_definition_json_extension"),
     ITEM("management.oauth_enabled", rule_flag),
     ITEM("management.oauth_disable_basic_auth", rule_flag),
     SIGN_ON_KEYS("management"),

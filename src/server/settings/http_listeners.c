@@ -153,6 +153,17 @@ static void take_legacy_keep_alive(const struct keep_alive_rules *legacy,
         rules->inactivity_ms = legacy->inactivity_ms;
     if (legacy->requests_max != 0)
         rules->requests_max = legacy->requests_max;
+    rules->never_compresses |= legacy->never_compresses;
+}
+
+/* "mq", "/mq" and "/mq/" are the same prefix, and "/" is none. */
+static const char *normalize_prefix(struct arena *arena, const char *written)
+{
+    struct str prefix = str_from_c(written ? written + strspn(written, "/") : "");
+
+    while (prefix.len > 0 && prefix.data[prefix.len - 1] == '/')
+        prefix.len--;
+    return prefix.len > 0 ? arena_print(arena, "/%.*s", STR_ARG(prefix)).data : NULL;
 }
 
 void http_listeners_take(struct settings *settings)
@@ -162,6 +173,8 @@ void http_listeners_take(struct settings *settings)
 
     if (str_has_word(STR("none undefined"), str_from_c(settings->http_log_dir)))
         settings->http_log_dir = NULL;
+    settings->http_policy.path_prefix =
+        normalize_prefix(&settings->items.arena, settings->http_policy.path_prefix);
     take_metrics(settings);
     if (take_management(settings, has_legacy_tls))
         take_legacy_keep_alive(&settings->legacy_keep_alive,

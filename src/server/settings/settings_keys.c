@@ -376,7 +376,8 @@ const struct setting_key setting_keys[] = {
     ITEM("node_tags.$", rule_any),
     WARNED("net_ticktime", FAILURE_TIME, .term = "kernel.net_ticktime"),
     TUNING("metadata_store.*", .term = "rabbit.khepri_*",
-           .members = "khepri.default_timeout default_timeout"),
+           .members =
+               "khepri.default_timeout default_timeout khepri.snapshot_interval snapshot_interval"),
     TUNING("mnesia_table_loading_retry_*", .members = "limit timeout"),
     WORKS("distribution.listener.interface", SETTING_TEXT, far_tools.address, 0, 0,
           .term = "kernel.inet_dist_use_interface"),
@@ -473,6 +474,8 @@ const struct setting_key setting_keys[] = {
     TUNING("tracing.password"),
     ITEM("shovel.shovels", rule_any),
     WORKS("shovel.topology.predeclared", SETTING_BOOL, links.is_predeclared, 0, 0),
+    WORKS("shovel.delete_after_duration_floor", SETTING_NUMBER32, links.least_duration_s, 0,
+          INT32_MAX),
     TUNING("shovel.defaults*",
            .members =
                ".prefetch_count .ack_mode .publish_fields .publish_properties "
@@ -630,6 +633,7 @@ bool setting_name_is_secret(struct str name)
         return str_has_word(STR("pem json"), last) ||
                memmem(name.data, name.len, ".map.", strlen(".map."));
     return str_has_word(STR("password passphrase default_pass anonymous_login_pass acl_token "
-                            "shovels oauth_client_secret secret_key http_proxy https_proxy"),
+                            "shovels oauth_client_secret secret_key http_proxy https_proxy "
+                            "credential_encryption_secret"),
                         last);
 }

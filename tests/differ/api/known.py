@@ -37,7 +37,6 @@ KNOWN = [
     r"^GET /stream/\S+ status 404 against 401 as .*not authorised to access virtual host",
     r"^GET /(vhosts/:vhost|operator-policies/\S+) status 401 against (200|404) as .*Not administrator user",
     r"^GET /stream/publishers/:vhost/:queue status 404 against 200\b.* against \[\]$",
-    r"^DELETE /shovels/\S+ status 204 against 404 ",
     r"^DELETE /auth/attempts/\S+ status 204 against 401 as monitoring ",
     r"^DELETE /shovels/\S+ status (401 against (204|404) as policymaker|(204|404) against 401 as monitoring)",
     r"^DELETE /federation-links/\S+/restart status (404 against 401 as monitoring|401 against 404 as policymaker)",
@@ -49,11 +48,10 @@ KNOWN = [
     r"/(cluster-name|grow) status 204 against 400 .*(A cluster name|'strategy') must be",
     r"^DELETE /connections/username/\S+ status 204 against 200\b",
     r"/shrink status (202 against (204|503)|404 against 400 without its node) |/grow status 400 against 204 ",
-    r"^GET /auth/attempts/\S+ (\[\]\.protocol: other value \|.*'http' against|: other rows \| only RabbitMQ)",
     rf"{EXPORT} \.\w+: other order",
     rf"{EXPORT} \.global_parameters: other rows \| only RabbitMQ has \[internal_cluster_id\]$",
     r"/protocol-listener/\S+ \.(missing: list against text|protocols: (missing|other order))",
-    r"\.value: list against object \|.* \[\] against \{\}$|^GET /vhost-limits\S* : other rows \| only TokkiMQ",
+    r"\.value: list against object \|.* \[\] against \{\}$",
     r"^(GET|DELETE) /parameters/\S+ status 404 against 20[04] of vhost-limits ",
     r"^PUT /stream/super-streams/\S+ status 400 against 204\b.*already",
     r"\.properties_key: other value \|.* '(\S*)~[\w-]+' against '\1~[0-9a-f]{8}'$",
@@ -76,8 +74,7 @@ KNOWN = [
     # RabbitMQ 4 has added these members.
     r"/queues\S* \S*\.(internal|internal_owner|storage_version): missing",
     rf"{LISTS_OF_QUEUES} \S*\.arguments: other value \|.* x-queue-leader-locator: 'balanced' against None$",
-    r"/feature-flags \[\]\.(callbacks|experiment_level|require_level): missing",
-    r"^GET /feature-flags : other rows \| only RabbitMQ has \[rabbitmq_4\.\d\.0\]$",
+    r"/feature-flags \[\]\.callbacks: missing",
     rf"{EXPORT} (\.explanation|\.vhosts\[\]\.(description|tags|metadata\.default_queue_type)): missing",
     r"^GET /definitions/:vhost \.(description|limits|metadata): missing",
     r"/queues\S* \S*\.(open_files|publishers): missing",
@@ -89,7 +86,6 @@ KNOWN = [
     # These describe the program, its machine or its installation.
     r"^GET /(nodes|overview|health/checks/\w+-listener)\S* \S*\.(applications|auth_mechanisms|config_files|log_files"
     r"|contexts|enabled_plugins|exchange_types|ports|protocols)(: other rows|\[\]\.description)",
-    r"^GET /deprecated-features\S* : other rows \| only RabbitMQ",
     r"^GET /extensions : other (rows|order)",
     r"^GET /global-parameters \[\]\.value: other value \| in \[internal_cluster_id\] ",
     r"\.ets_tables_memory\.",

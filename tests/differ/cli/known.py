@@ -21,10 +21,7 @@ KNOWN = [
     r"^add_(signing|uaa)_key: exit (0|65) against 69 \(oauth2 is not among ",
     # RabbitMQ prints an empty line for a table without rows. Ansible needs that of list_vhost_limits for one vhost.
     r"^(list_(?!vhost_limits:)\w+( --global)?|consume_event_stream): empty line$",
-    # RabbitMQ does not look whether the virtual host or the user exists.
-    r"^(clear_(topic_)?permissions|list_(unresponsive_)?queues|list_consumers|close_all_connections|trace_o(n|ff)):"
-    rf" exit 0 against 65 {NO_VHOST}",
-    rf"^clear_(topic_)?permissions: exit 0 against (67 {NO_USER}|6[79] without its vhost .* does not exist\)$)",
+    # RabbitMQ does not look whether the virtual host exists.
     rf"^delete_queue: exit 64 against 65 {NO_VHOST}",
     # An empty set of limits.
     r"^clear_vhost_limits: exit 69 against 0 \(Parameter does not exist\)$",
@@ -63,7 +60,7 @@ KNOWN = [
     r"^(shovel_status|federation_status|resolver_info): lacks str \S*\.(remaining_unacked|local_connection|dnssec_ok)$",
     # Other members and forms of JSON.
     r"^(status|cluster_status): lacks \w+ \S*\.(tags|cluster_tags|relative|cpu_cores)$",
-    r"^cluster_status: lacks \w+ \.feature_flags\[\]\.(callbacks|experiment_level|require_level)$",
+    r"^cluster_status: lacks \w+ \.feature_flags\[\]\.callbacks$",
     r"^list_network_interfaces: lacks str \S*\.(addr|hwaddr|netmask|message)$",
     r"^(resolver_info: lacks str \.resolver\.lookup|rebalance: lacks dict )$",
     # RabbitMQ prints Erlang's or Elixir's form of a value.
@@ -74,9 +71,6 @@ KNOWN = [
     r"^list_policies_that_match: (lacks|adds) /\tp\t\^down\$\tall\t\{.*\}\t0$",
     r"^list_stomp_connections: (lacks|adds) .*STOMP_PORT\t\"?1\.2\"?$",
     r"^list_stream_group_consumers: (lacks|adds) .*STREAM_PORT\tactive( \(connected\))?$",
-    # The default columns.
-    r"^list_stream_connections: (lacks|adds) ((node|NODE)\t)?(conn_name|\S+CLIENT_1 -> \S+STREAM_PORT)$",
-    r"^list_stream_(consumers|publishers): (lacks (\w+_id|0)|adds (connection_pid|PID))\t",
 ]
 # Faults that no pattern may hide.
 FAULTS = [

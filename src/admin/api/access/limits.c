@@ -9,15 +9,20 @@
 #include <stdio.h>
 #include "broker/policy/queue_controls.h"
 
+/* An empty set of limits is not listed. */
 static json_t *describe_user(struct str vhost, const struct setting *setting)
 {
     (void)vhost;
+    if (setting->value.len == 0)
+        return NULL;
     return json_pack("{s:o, s:o}", "user", json_of_text(setting->name), "value",
                      json_of_table(setting->value));
 }
 
 static json_t *describe_vhost(struct str vhost, const struct setting *setting)
 {
+    if (setting->value.len == 0)
+        return NULL;
     return json_pack("{s:o, s:o}", "vhost", json_of_text(vhost), "value",
                      json_of_table(setting->value));
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shovels and federation links: their status, restart and delete. */
 #include "admin/api/routes.h"
+#include "base/err.h"
 #include "links/run/bridges.h"
 
 #include "base/mem.h"
@@ -128,14 +129,20 @@ static bool is_internal(const struct request *request)
     return found;
 }
 
+/* As in RabbitMQ, a shovel that is gone already is an error only for the tools. */
 static void delete_shovel(struct request *request)
 {
-    if (!request_has_flag(request, "force") && is_internal(request))
+    int rc;
+
+    if (!request_finds_vhost(request, request->names[0]))
+        return;
+    if (!request_has_flag(request, "force") && is_internal(request)) {
         request_refuse(request, REQUEST_BAD, "The shovel is internal: only --force deletes it");
-    else
-        request_end_delete(request, setting_delete(request->node, caller_identity(&request->caller),
-                                                   request->names[0], SETTING_PARAMETER,
-                                                   STR(COMPONENT_SHOVEL), request->names[1]));
+        return;
+    }
+    rc = setting_delete(request->node, caller_identity(&request->caller), request->names[0],
+                        SETTING_PARAMETER, STR(COMPONENT_SHOVEL), request->names[1]);
+    request_end_delete(request, rc == ERR_NOT_FOUND && !request->caller.is_local ? 0 : rc);
 }
 
 /* ---- federation ---- */

@@ -106,6 +106,7 @@ static void describe_tls(const struct request *request, json_t *json,
         const char *text;
     } texts[] = {{"peer_cert_subject", facts.subject},
                  {"peer_cert_issuer", facts.issuer},
+                 {"peer_cert_serial_number", facts.serial},
                  {"peer_cert_validity", facts.validity}};
 
     if (row->tls.len == sizeof facts)

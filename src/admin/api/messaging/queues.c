@@ -314,7 +314,8 @@ struct queue_rows {
         sort_rate; /* rows are sorted by the rate of these (queue_rate_find); 0: by something else */
     counter_set sort_needs;
     bool is_measured;
-    bool is_part; /* of the list of a cluster */
+    bool is_part;        /* of the list of a cluster */
+    struct str declarer; /* Only this user's queues are listed; without data: everybody's. */
     struct queue_views views;
     const struct vhost *vhost; /* of the last row, and */
     bool is_seen;              /* whether the caller may see it */
@@ -327,6 +328,19 @@ static bool sees_vhost(const struct request *request, struct queue_rows *all, st
     all->vhost = catalog_find_vhost(request->node->catalog, name);
     all->is_seen = all->vhost && caller_may_enter(&request->caller, all->vhost);
     return all->is_seen;
+}
+
+static bool is_listed(const struct request *request, struct queue_rows *all,
+                      const struct queue_row *row)
+{
+    const struct queue_record *record;
+
+    if (!sees_vhost(request, all, row->vhost))
+        return false;
+    if (!all->declarer.data)
+        return true;
+    record = view_find_queue(catalog_view(all->vhost), row->name);
+    return record && str_equals(record->declarer, all->declarer);
 }
 
 /* What the tools have no columns for. */
@@ -352,7 +366,7 @@ static json_t *describe_row(const struct request *request, void *context, size_t
     const struct queue_record *record;
     json_t *json;
 
-    if (!sees_vhost(request, all, row->vhost))
+    if (!is_listed(request, all, row))
         return NULL;
     view = catalog_view(all->vhost);
     record = view_find_queue(view, row->name);
@@ -414,7 +428,7 @@ static enum page_glance look_at_row(const struct request *request, void *context
     };
     const char *sort = request->sort ? request->sort : "name";
 
-    if (!sees_vhost(request, all, row->vhost) ||
+    if (!is_listed(request, all, row) ||
         !queue_views_take(&all->views, &row->trend, &row->counts, row->consumers))
         return PAGE_HIDDEN;
     *name = row->name;
@@ -580,9 +594,10 @@ static bool samples_come_late(const struct request *request, const struct sample
 }
 
 /* `name` without data: all, as a page; else only that queue. */
-static void answer(struct request *request, struct str vhost, struct str name)
+static void answer(struct request *request, struct str vhost, struct str name, struct str declarer)
 {
     struct queue_rows all = {.is_measured = wants_measure(request),
+                             .declarer = declarer,
                              .is_part = request->is_part && !name.data};
     const struct sample_ranges none = {0};
     struct listing *listing;
@@ -624,13 +639,18 @@ static void answer(struct request *request, struct str vhost, struct str name)
 
 static void get_queues(struct request *request)
 {
-    answer(request, str_of(NULL, 0), str_of(NULL, 0));
+    answer(request, str_of(NULL, 0), str_of(NULL, 0), str_of(NULL, 0));
+}
+
+static void get_queues_of_user(struct request *request)
+{
+    answer(request, str_of(NULL, 0), str_of(NULL, 0), request->names[0]);
 }
 
 static void get_queues_of_vhost(struct request *request)
 {
     if (request_finds_vhost(request, request->names[0]))
-        answer(request, request->names[0], str_of(NULL, 0));
+        answer(request, request->names[0], str_of(NULL, 0), str_of(NULL, 0));
 }
 
 /* What a listing has not. Nobody counts which exchanges the messages came from. */
@@ -657,7 +677,7 @@ static void get_queue(struct request *request)
 {
     if (!request_finds_vhost(request, request->names[0]))
         return;
-    answer(request, request->names[0], request->names[1]);
+    answer(request, request->names[0], request->names[1], str_of(NULL, 0));
     if (request->status == 200 && !request->caller.is_local)
         add_consumers(request, request->answer);
 }
@@ -675,6 +695,9 @@ static const struct admin_operation queue_operations[] = {
     ROUTE("GET", "/api/queues/*", get_queues_of_vhost, FOR_MANAGEMENT,
           .gathered = queue_views_choose_marked, .help = "list the queues in a virtual host",
           .vhost = 1, .is_shared = true, .reach = REACH_ROWS, .merge = complete_queues),
+    ROUTE("GET", "/api/users/*/queues", get_queues_of_user, FOR_MANAGEMENT,
+          .gathered = queue_views_choose_marked, .help = "list the queues that a user has declared",
+          .reach = REACH_ROWS, .merge = complete_queues_of_user),
     ROUTE("GET", "/api/queues/*/*", get_queue, FOR_MANAGEMENT,
           .help = "one queue, with its consumers", .vhost = 1, .reach = REACH_HOME_OR_HERE),
 };

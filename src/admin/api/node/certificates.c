@@ -4,9 +4,11 @@
 #include "admin/http/open_ports.h"
 #include "admin/totals/node_rows.h"
 #include "base/clock.h"
+#include "base/err.h"
 #include "base/text.h"
 #include "broker/state/port.h"
 #include "io/tls_support.h"
+#include "io/tls_trust_store.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -181,6 +183,53 @@ static void check_certificates(struct request *request)
     json_decref(expired);
 }
 
+/* ---- the trust store ---- */
+
+static const char *trust_store_of(const struct port *port)
+{
+    return port->tls ? tls_context_trust_store(port->tls) : NULL;
+}
+
+static void add_trusted(void *rows, const char *file, const struct tls_facts *facts)
+{
+    json_array_append_new(rows, json_pack("{s:o, s:s+, s:s, s:s, s:s}", "name",
+                                          json_of_text(str_from_c(file)), "serial", "0x",
+                                          facts->serial, "subject", facts->subject, "issuer",
+                                          facts->issuer, "validity", facts->validity));
+}
+
+/* All listeners that have a trust store have the same one. */
+static void get_trust_store(struct request *request)
+{
+    const char *directory = NULL;
+    json_t *rows = json_array();
+    int rc;
+
+    for (uint32_t i = 0; i < request->node->port_count && !directory; i++)
+        directory = trust_store_of(&request->node->ports[i]);
+    rc = directory ? tls_trust_store_list(directory, add_trusted, rows) : 0;
+    if (rc == 0)
+        request_answer(request, json_incref(rows));
+    else
+        request_refuse(request, REQUEST_UNAVAILABLE, "Cannot read the trust store '%s': %s",
+                       directory, err_text(rc));
+    json_decref(rows);
+}
+
+static void refresh_trust_store(struct request *request)
+{
+    char error[TLS_ERROR_MAX];
+
+    for (uint32_t i = 0; i < request->node->port_count; i++) {
+        const struct port *port = &request->node->ports[i];
+        if (trust_store_of(port) && tls_context_reload(port->tls, error) != 0) {
+            request_refuse(request, REQUEST_UNAVAILABLE, "%s", error);
+            return;
+        }
+    }
+    request_end(request, 0);
+}
+
 /* ---- the library ---- */
 
 static void add_version(void *rows, const char *version)
@@ -218,6 +267,8 @@ static const struct admin_operation certificate_operations[] = {
     ROUTE("GET", "/api/certificates", get_ends, FOR_MONITORS,
           .help = "when the certificates of each listener expire", .rows = ROWS_ARE_PUBLIC,
           .reach = REACH_ROWS),
+    ROUTE("GET", "/api/node/trust-store", get_trust_store, FOR_TOOLS),
+    ROUTE("POST", "/api/node/trust-store", refresh_trust_store, FOR_TOOLS),
     ROUTE("GET", "/api/node/tls-versions", get_tls_versions, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("GET", "/api/node/cipher-suites", get_cipher_suites, FOR_TOOLS, .need = NEEDS_NOTHING),
     ROUTE("GET", "/api/health/checks/certificate-expiration/*/*", check_certificates,

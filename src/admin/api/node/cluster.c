@@ -21,12 +21,6 @@ static void get_extensions(struct request *request)
     request_answer(request, json_array());
 }
 
-/* Nothing that works here is to go away. */
-static void get_deprecated_features(struct request *request)
-{
-    request_answer(request, json_array());
-}
-
 /* Installers download RabbitMQ's program from here, often to a place where it hides ours. That program is written in Python,
  * so some of them run it with an interpreter: this script is valid both as shell and as Python. */
 static void get_rabbitmqadmin(struct request *request)
@@ -60,11 +54,3 @@ static const struct admin_operation cluster_operations[] = {
           .help = "UI extensions of plugins (always empty)"),
 };
 const struct route_table cluster_routes = ROUTE_TABLE(cluster_operations);
-
-static const struct admin_operation deprecated_feature_operations[] = {
-    ROUTE("GET", "/api/deprecated-features", get_deprecated_features, FOR_MANAGEMENT,
-          .help = "list deprecated features"),
-    ROUTE("GET", "/api/deprecated-features/used", get_deprecated_features, FOR_MANAGEMENT,
-          .help = "list deprecated features that are in use"),
-};
-const struct route_table deprecated_feature_routes = ROUTE_TABLE(deprecated_feature_operations);

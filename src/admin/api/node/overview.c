@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which node answers, with which version, and what it has done; and who asks. */
+/* Which node answers, with which version, and what it has done. */
 #include "admin/api/routes.h"
 #include "admin/http/http_policy.h"
 #include "admin/http/statistics_switch.h"
@@ -102,6 +102,8 @@ static void add_facts(const struct request *request, json_t *overview)
     row_add_word(request, overview, "rates_mode", RATES_MODE);
     row_add_flag(request, overview, "disable_stats", statistics_are_off(request));
     row_add_flag(request, overview, "enable_queue_totals", statistics_keep_totals(request));
+    row_add_flag(request, overview, "require_definition_json_extension",
+                 request->policy && request->policy->needs_json_extension);
     row_add_number(request, overview, "statistics_db_event_queue",
                    0); /* nothing waits to be counted */
     row_add(request, overview, "exchange_types", fact_exchange_types());
@@ -157,49 +159,6 @@ static void get_version(struct request *request)
     request_answer_text(request, "application/json", json_text_end(&out));
 }
 
-static json_t *tags_of_words(struct str words)
-{
-    json_t *tags = json_array();
-    size_t begin = 0;
-
-    for (size_t i = 0; i <= words.len; i++)
-        if (i == words.len || words.data[i] == ' ') {
-            if (i > begin)
-                json_array_append_new(tags, json_of_text(str_of(words.data + begin, i - begin)));
-            begin = i + 1;
-        }
-    return tags;
-}
-
-/* The tools' socket has no name. */
-static void get_caller(struct request *request)
-{
-    struct str name = identity_name(&request->caller.identity);
-    const struct rights *rights = request->caller.identity.rights;
-    const struct setting *setting;
-    json_t *tags = rights ? tags_of_words(rights_tags(rights)) : json_array();
-    struct reclaim_pin pin;
-    struct user user;
-
-    reclaim_pin(request->node->reclaim, &pin);
-    setting = settings_find(catalog_settings(request->node->catalog), SETTING_USER, name, STR(""));
-    if (setting && !rights) {
-        json_decref(tags);
-        user_read(setting->value, &user);
-        tags = json_of_array(user.tags);
-        /* A backend that has only checked the password may have given more. */
-        for (unsigned tag = USER_MANAGEMENT; tag <= USER_IMPERSONATOR; tag <<= 1)
-            if (request->caller.identity.tags & ~user_tag_bits(&user) & tag)
-                json_array_append_new(tags, json_string(user_tag_name(tag)));
-    }
-    reclaim_unpin(request->node->reclaim, &pin);
-    request_answer(request, json_pack("{s:o, s:o, s:b}", "name", json_of_text(name), "tags", tags,
-                                      "is_internal_user", !rights));
-    if (request->policy && request->policy->session_minutes > 0)
-        json_object_set_new(request->answer, "login_session_timeout",
-                            json_integer(request->policy->session_minutes));
-}
-
 /* ---- routes ---- */
 
 static const struct admin_operation overview_operations[] = {
@@ -210,9 +169,3 @@ static const struct admin_operation overview_operations[] = {
     ROUTE("GET", "/api/cluster/listeners", get_own_listeners, FOR_TOOLS),
 };
 const struct route_table overview_routes = ROUTE_TABLE(overview_operations);
-
-static const struct admin_operation whoami_operations[] = {
-    ROUTE("GET", "/api/whoami", get_caller, FOR_MANAGEMENT,
-          .help = "name and tags of the current user"),
-};
-const struct route_table whoami_routes = ROUTE_TABLE(whoami_operations);

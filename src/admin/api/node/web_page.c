@@ -2,6 +2,7 @@
 /* The management page: its files lie packed in the program. */
 #include "admin/api/node/reference.h"
 #include "admin/api/routes.h"
+#include "admin/http/gzip.h"
 #include "admin/http/http_policy.h"
 #include "admin/http/web_files.h"
 #include "base/bug.h"
@@ -30,13 +31,6 @@ static const struct web_file *find_file(struct str name)
     return NULL;
 }
 
-static bool takes_gzip(const struct request *request)
-{
-    const char *encodings = request_header(request, "Accept-Encoding");
-
-    return encodings && strstr(encodings, "gzip");
-}
-
 /* For curl and the like. */
 static char *unpack(const struct web_file *file)
 {
@@ -59,7 +53,7 @@ static char *unpack(const struct web_file *file)
 
 static void answer_file(struct request *request, const struct web_file *file)
 {
-    if (takes_gzip(request)) {
+    if (gzip_is_accepted(request)) {
         request_answer_bytes(request, file->type, file->gzip, file->gzip_len);
         request_add_header(request, "Content-Encoding", "gzip");
     } else {

@@ -13,7 +13,7 @@
  * and --if-unused, `$c` the connections that --vhost, --global and --limit name, `$q` --queue-timeout, `$n` how many
  * the answer counted, `$T` the timeout in whole seconds; `$m`, `$d`, `$f`, `$L`, `$x` what the memory limit, the disk limit,
  * the feature flag, the limit of a user and the exchange are called, `$o` --object-type, `$s` --stream,
- * `$h` whether --hide-secrets is given (expand.c). */
+ * `$U` the path for --used, `$h` whether --hide-secrets is given (expand.c). */
 struct command {
     const char *name;
     unsigned
@@ -31,9 +31,10 @@ struct command {
     /* Instead of sending the request and printing the answer as the rest of the row says; returns the exit code. */
     int (*run)(struct invocation *invocation, const struct command *command);
     bool must_be_new;
-    bool may_exist;       /* with must_be_new: what is there stays as it is, and that is no error */
-    bool is_grant;        /* a missing vhost has another exit code */
-    bool may_be_gone;     /* to end what is not there is no error */
+    bool may_exist;   /* with must_be_new: what is there stays as it is, and that is no error */
+    bool is_grant;    /* a missing vhost has another exit code */
+    bool may_be_gone; /* to end what is not there is no error */
+    bool only_warns_of_unknown; /* A vhost or user that does not exist is no error. */
     int refused;          /* the exit code when the node will not do it; 0: EXIT_UNAVAILABLE */
     int forbidden;        /* the exit code when the object is protected; 0: as `refused` */
     int missing;          /* the exit code when it is not there; 0: EXIT_UNAVAILABLE */

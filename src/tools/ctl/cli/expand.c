@@ -145,6 +145,9 @@ static void add_place(struct text *out, const struct invocation *invocation, cha
     case 'i':
         add_conditions(out, invocation, is_path);
         break;
+    case 'U':
+        add_text(out, invocation_option(invocation, "used") ? "/used" : "", false);
+        break;
     case 'h':
         add_text(out, invocation_option(invocation, "hide-secrets") ? "true" : "false", is_path);
         break;

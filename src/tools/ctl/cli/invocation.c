@@ -32,7 +32,7 @@ enum {
     OPTION_OWN
 };
 
-static bool read_format(const char *name, enum format *out)
+static bool read_format(const char *name, struct invocation *out)
 {
     static const char *const names[] = {[FORMAT_TABLE] = "table",
                                         [FORMAT_JSON] = "json",
@@ -40,16 +40,19 @@ static bool read_format(const char *name, enum format *out)
                                         [FORMAT_PRETTY] = "pretty_table",
                                         [FORMAT_ERLANG] = "erlang"};
 
+    out->is_json_stream = strcmp(name, "json_stream") == 0;
+    if (out->is_json_stream)
+        name = names[FORMAT_JSON];
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(names[i], name) == 0) {
-            *out = (enum format)i;
+            out->format = (enum format)i;
             return true;
         }
-    escape_print_line(
-        stderr,
-        "Error: the formatter '%s' is not supported; use table, pretty_table, json, csv or "
-        "erlang",
-        name);
+    escape_print_line(stderr,
+                      "Error: the formatter '%s' is not supported; use table, pretty_table, json, "
+                      "json_stream, csv or "
+                      "erlang",
+                      name);
     return false;
 }
 
@@ -124,7 +127,7 @@ static bool take_option(int option, struct invocation *out)
         out->wants_help = true;
         return true;
     case OPTION_FORMATTER:
-        return read_format(optarg, &out->format);
+        return read_format(optarg, out);
     case OPTION_DATA_DIR:
         out->data_dir = optarg;
         return true;

@@ -65,6 +65,7 @@ struct invocation {
     struct own_option own[OWN_OPTIONS_MAX];
     size_t own_count;
     enum format format;
+    bool is_json_stream;   /* With FORMAT_JSON, each row is a line of its own, outside any array. */
     bool escapes_formulas; /* in CSV */
     const char *command;
     const char *arguments[ARGUMENTS_MAX];

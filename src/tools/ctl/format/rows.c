@@ -256,7 +256,7 @@ static void print_lines(const struct list *list, const struct invocation *invoca
     for (size_t i = 0; i < list->count; i++) {
         const char *cells = list->rows[i].cells;
         if (format == FORMAT_JSON)
-            print_json_row(cells, list->columns, i == 0);
+            print_json_row(cells, list->columns, i == 0 || invocation->is_json_stream);
         else if (format == FORMAT_CSV)
             print_csv_row(cells, list->columns, invocation->escapes_formulas);
         else
@@ -275,6 +275,8 @@ void rows_print_text(const char *text, const struct columns *columns,
         print_boxes(&list);
     } else if (format == FORMAT_ERLANG) {
         print_terms(&list);
+    } else if (invocation->is_json_stream) {
+        print_lines(&list, invocation);
     } else if (format == FORMAT_JSON) {
         puts("[");
         print_lines(&list, invocation);

@@ -207,6 +207,7 @@ static const struct command commands[] = {
      .body = trace_on_body,
      .done = "Trace enabled for vhost $p",
      .is_never_quiet = true,
+     .only_warns_of_unknown = true,
      .help =
          "start the firehose tracer: copy all messages to amq.rabbitmq.trace until the node stops"},
     {.name = "trace_off",
@@ -217,6 +218,7 @@ static const struct command commands[] = {
      .body = trace_off_body,
      .done = "Trace disabled for vhost $p",
      .is_never_quiet = true,
+     .only_warns_of_unknown = true,
      .help = "stop the firehose tracer in a virtual host"},
 
     {.name = "set_user_limits",
@@ -293,6 +295,7 @@ static const struct command commands[] = {
          "type leader members online policy operator_policy effective_policy_definition "
          "growth_cause growth_reason seconds_to_drain oldest_message_age_seconds "
          "without_consumers_since segments first_offset committed_offset",
+     .only_warns_of_unknown = true,
      .help = "list queues and their message counts"},
     {.name = "purge_queue",
      .usage = "[-p <vhost>] <queue>",

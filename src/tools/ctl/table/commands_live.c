@@ -34,7 +34,7 @@ static const struct command commands[] = {
          "pid name port host peer_port peer_host ssl ssl_protocol ssl_key_exchange ssl_cipher "
          "ssl_hash peer_cert_subject peer_cert_issuer peer_cert_validity state channels protocol "
          "auth_mechanism user vhost timeout frame_max channel_max client_properties connected_at "
-         "recv_oct recv_cnt send_oct send_cnt send_pend container_id",
+         "recv_oct recv_cnt send_oct send_cnt send_pend container_id peer_cert_serial_number",
      .help = "list connections"},
     {.name = "list_mqtt_connections",
      .usage = "[<column> ...]",
@@ -72,7 +72,7 @@ static const struct command commands[] = {
          "pid name node container_id state user vhost auth_mechanism host port peer_host peer_port "
          "protocol sessions=channels frame_max timeout recv_oct recv_cnt send_oct send_cnt "
          "client_properties ssl ssl_protocol ssl_key_exchange ssl_cipher ssl_hash "
-         "peer_cert_subject peer_cert_issuer peer_cert_validity",
+         "peer_cert_subject peer_cert_issuer peer_cert_validity peer_cert_serial_number",
      .help = "list AMQP 1.0 connections"},
     {.name = "list_stomp_connections",
      .usage = "[<column> ...]",
@@ -108,6 +108,7 @@ static const struct command commands[] = {
      .more_columns = "queue_name channel_pid consumer_tag ack_required prefetch_count active "
                      "activity_status arguments messages_unacknowledged held_back_by "
                      "held_back_since acks_per_second seconds_per_message seconds_to_ack",
+     .only_warns_of_unknown = true,
      .help = "list consumers"},
     {.name = "list_unresponsive_queues",
      .usage = "[-p <vhost>] [--queue-timeout <milliseconds>] [<column> ...]",
@@ -117,6 +118,7 @@ static const struct command commands[] = {
      .path = "/api/unresponsive-queues/$p?timeout=$q",
      .columns = "name",
      .more_columns = "name durable auto_delete arguments pid recoverable_slaves",
+     .only_warns_of_unknown = true,
      .help = "list queues that do not respond in time"},
     {.name = "close_connection",
      .usage = "<connection pid> <explanation>",
@@ -140,6 +142,7 @@ static const struct command commands[] = {
      .reason = 1,
      .done = "Closed $n connections",
      .is_never_quiet = true,
+     .only_warns_of_unknown = true,
      .help = "close the connections in a virtual host, or all"},
     {.name = "close_all_user_connections",
      .usage = "<username> <explanation>",

@@ -4,12 +4,12 @@
 #include "tools/ctl/queues/streams.h"
 
 #define LISTING (TOOL_STREAMS | TOOL_CTL | TOOL_DIAGNOSTICS)
-#define MORE_COLUMNS " connection_name node user"
+#define MORE_COLUMNS " connection_pid connection_name node user"
 #define PUBLISHER_COLUMNS                                                                          \
-    "connection_pid publisher_id stream reference messages_published=published "                   \
+    "publisher_id stream reference messages_published=published "                                  \
     "messages_confirmed=confirmed messages_errored=errored"
 #define CONSUMER_COLUMNS                                                                           \
-    "connection_pid subscription_id stream messages_consumed=consumed offset offset_lag credits "  \
+    "subscription_id stream messages_consumed=consumed offset offset_lag credits "                 \
     "active activity_status properties"
 
 static json_t *restart_body(const struct invocation *invocation)
@@ -148,11 +148,12 @@ static const struct command commands[] = {
      .banner = "Listing stream connections ...",
      .method = "GET",
      .path = "/api/stream/connections",
-     .columns = "conn_name=name",
+     .columns = "node conn_name=name",
      .more_columns = "conn_name=name pid node port peer_port host peer_host user vhost "
                      "subscriptions connection_state=state auth_mechanism heartbeat=timeout "
                      "frame_max client_properties connected_at ssl ssl_protocol ssl_key_exchange "
-                     "ssl_cipher ssl_hash peer_cert_subject peer_cert_issuer peer_cert_validity",
+                     "ssl_cipher ssl_hash peer_cert_subject peer_cert_issuer peer_cert_validity "
+                     "peer_cert_serial_number",
      .help = "list stream protocol connections"},
     {.name = "list_stream_publishers",
      .usage = "[-p <vhost>] [<column> ...]",

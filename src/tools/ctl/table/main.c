@@ -65,6 +65,22 @@ static void print_rows(const struct invocation *invocation, const struct command
         rows_print(answer->body, columns, invocation, has_header);
 }
 
+static bool names_unknown(const struct answer *answer)
+{
+    return str_starts_with(str_from_c(json_string_in(answer->body, "error")), STR("no_such_"));
+}
+
+/* RabbitMQ does not look for the vhost or user, and clean-up scripts rely on that. The warning still shows a typo. */
+static void print_for_unknown(const struct invocation *invocation, const struct command *command,
+                              const struct columns *columns, const struct answer *answer)
+{
+    escape_print_line(stderr, "Warning: %s", json_string_in(answer->body, "reason"));
+    if (command->columns)
+        rows_print_text("[]", columns, invocation, false);
+    else
+        print_result(invocation, command);
+}
+
 static int send_command(struct invocation *invocation, const struct command *command,
                         const struct columns *columns)
 {
@@ -88,6 +104,8 @@ static int send_command(struct invocation *invocation, const struct command *com
     invocation->counted = json_integer_value(json_object_get(answer.body, "count"));
     if (answer.status == 404 && command->may_be_gone)
         code = EXIT_SUCCESS;
+    else if (command->only_warns_of_unknown && names_unknown(&answer))
+        print_for_unknown(invocation, command, columns, &answer);
     else if (command->may_exist && strcmp(json_string_in(answer.body, "error"), "exists") == 0)
         print_unchanged(invocation, command);
     else if (answer.status < 200 || answer.status > 299 || answer.error[0])
