@@ -59,7 +59,7 @@ def removed_limits_are_not_listed():
 
 @check
 def what_is_gone_can_be_cleaned_up():
-    for line in "clear_permissions gone", "trace_off -p gone", "close_all_connections -p gone why", "list_queues -p gone":
+    for line in "clear_permissions x", "trace_off -p x", "close_all_connections -p x why", "list_queues -p x":
         assert "Warning: " in broker.ctl(*line.split()), line
     api.delete("/shovels/vhost/%2F/gone", 204)
     api.delete("/shovels/vhost/gone/gone", 404)
@@ -114,6 +114,18 @@ def the_queues_of_a_user():
 
 
 @check
+def level_4_3_stores_who_declared_a_queue():
+    with Configured("tokkimq.compatibility = 4.3\n") as other:
+        Api(other.http_port()).put("/queues/%2F/q", {"durable": True})
+        other.halt()
+        other.start()
+        guest = Api(other.http_port())
+        eq(guest.get("/users/guest/queues?columns=name"), [{"name": "q"}])
+        token = guest.post("/login", b"username=guest&password=guest")["token"]
+        eq(token, {"type": "basic", "value": "Z3Vlc3Q6Z3Vlc3Q="})
+
+
+@check
 def uploaded_definitions_need_their_extension():
     for name, status in (b"a.JSON", 204), (b"a.json.txt", 400):
         form = b'--edge\r\nContent-Disposition: form-data; name="file"; filename="%s"\r\n\r\n{}\r\n--edge--\r\n' % name
@@ -157,7 +169,8 @@ def disk_reads_writes_and_deliveries_are_counted():
     wanted = {"rabbitmq_queue_disk_reads_total": 2}
     for name in "delivered_get_auto_ack", "delivered_consume_manual_ack", "acknowledged":
         for kind, count in ("quorum", 1), ("classic", 0):
-            wanted[f'rabbitmq_global_messages_{name}_total{{protocol="amqp091",queue_type="rabbit_{kind}_queue"}}'] = count
+            labels = f'protocol="amqp091",queue_type="rabbit_{kind}_queue"'
+            wanted[f"rabbitmq_global_messages_{name}_total{{{labels}}}"] = count
     until(lambda: wanted.items() <= metrics.read(port=broker.http_port("metrics")).items(), "the counts")
     eq(Api(broker.http_port(), prefix=api.prefix).get("/overview")["message_stats"]["disk_reads"], 2)
 

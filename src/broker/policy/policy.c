@@ -407,7 +407,7 @@ struct queue_effective policy_queue_effective(struct policy_cache *cache,
                              queue && queue->exclusive);
     if (queue_name_is_hidden(name))
         policy_bound_hidden_queue(cache, view, &effective);
-    effective.policy_digest = digest_of(&match);
+    effective.policy_digest = mqtt_names_state_queue(name) ? 0 : digest_of(&match);
     effective.is_traced = view_has_biographies(view);
     effective.is_paused =
         queue && queue_controls_read(view, queue->ref.incarnation).is_delivery_paused;

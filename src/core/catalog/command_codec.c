@@ -13,6 +13,7 @@
  *     3 exchange declare    | incarnation u64 | name shortstr | type u8 | flags u8 | arguments longstr |
  *     4 exchange delete     | name shortstr | flags u8 |
  *     5 queue declare       | incarnation u64 | name shortstr | flags u8 | arguments longstr |
+ *                           | with bit 6 of the flags: declarer shortstr |
  *     6 queues delete       | count u16 | count times: incarnation u64, name shortstr |
  *     7 bind                | kind u8 | source shortstr | destination shortstr | key shortstr
  *     8 unbind                        | arguments longstr |
@@ -166,7 +167,10 @@ static size_t body_size(const struct catalog_command *command)
         return shortstr_size(command->exchange_delete.name) + FLAGS_BYTES;
     case CATALOG_QUEUE_DECLARE:
         return INCARNATION_BYTES + shortstr_size(command->queue_declare.name) + FLAGS_BYTES +
-               longstr_size(command->queue_declare.arguments);
+               longstr_size(command->queue_declare.arguments) +
+               (command->queue_declare.stores_declarer
+                    ? shortstr_size(command->queue_declare.declarer)
+                    : 0);
     case CATALOG_QUEUES_DELETE:
         return queues_delete_size(&command->queues_delete);
     case CATALOG_QUEUE_GROUP:
@@ -246,6 +250,8 @@ static void write_queue_declare(struct writer *w, const struct catalog_queue_dec
     writer_shortstr(w, declare->name);
     writer_u8(w, (uint8_t)flags);
     write_arguments(w, declare->arguments);
+    if (declare->stores_declarer)
+        writer_shortstr(w, declare->declarer);
 }
 
 static void write_queues_delete(struct writer *w, const struct catalog_queues_delete *gone)
@@ -415,6 +421,8 @@ static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *
     out->durable = flags & FLAG_DURABLE;
     out->auto_delete = flags & FLAG_AUTO_DELETE;
     out->arguments = read_arguments(in);
+    out->stores_declarer = flags & FLAG_DECLARER;
+    out->declarer = out->stores_declarer ? cursor_shortstr(in) : STR("");
     in->failed |= out->durable && incarnation_is_ephemeral(out->incarnation);
 }
 
