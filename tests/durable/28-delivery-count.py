@@ -46,8 +46,8 @@ def counts_stay(node):
     ch = node.again()
     got = counts(ch, queue)
     eq(sum(got), 11)
-    if TOKKI:  # RabbitMQ puts what comes back behind the others
-        eq(got, [4, 4, 2, 1, 0, 0, 0, 0])
+    if TOKKI:  # A restart puts requeued messages at their old places; RabbitMQ leaves them behind the others.
+        eq(got, [3, 3, 2, 1, 1, 1, 0, 0])
     ch.rpc("queue.delete", queue=queue)
 
 
