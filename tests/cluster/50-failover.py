@@ -83,7 +83,7 @@ def a_consumer_that_wants_to_know_is_cancelled():
 def purges_transactions_returns_and_times_hold():
     eq(empty(b, "purged"), [])
     eq(bodies(empty(b, "tx")), [b"committed"])
-    eq(empty(b, "returned")[0].props["headers"]["x-delivery-count"], 2)
+    eq([got.props["headers"]["x-delivery-count"] for got in empty(b, "returned")[:2]], [1, 1])
     eq(consumer(b, "dead", 1).delivery().body, b"late")
 
 

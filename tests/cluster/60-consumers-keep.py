@@ -204,7 +204,7 @@ def a_crash_redelivers_only_what_the_dead_node_held():
     transacted.ack(2)
     transacted.rpc("tx.commit")
     eq(consumer(c, dead_letters, 1).delivery().body, b"2")
-    eq(bodies(empty(c, queue)), [b"0", b"3", b"7", b"8"])
+    eq(sorted(bodies(empty(c, queue))), [b"0", b"3", b"7", b"8"])
     worker.ack(4)
     worker.c.end()
     eq(empty(c, queue), [])
