@@ -92,7 +92,8 @@ void image_readdress(struct shard *shard, struct pool *descriptors, struct messa
     message_separate(shard, descriptors, message);
     /* Other properties than the headers are those of the old image. */
     replace(shard, descriptors, message, str_of(names, writer_len(&w)), props,
-            (uint32_t)(writer_len(&w) + props->headers.len) + 4);
+            (uint32_t)(writer_len(&w) + props->headers.len + props->hidden.len) + 4 +
+                CONTENT_HIDDEN_OVERHEAD);
 }
 
 uint32_t image_own_deaths(const struct message *message)

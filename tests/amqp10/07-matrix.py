@@ -135,6 +135,16 @@ def requests_and_responses_of_mqtt():
 
 
 @check
+def user_properties_of_mqtt():
+    old, mqtt = Amqp091(key := unique()), Mqtt(key)
+    mqtt.publish("a", "user-property n 1", "user-property n 2")
+    eq(old.receive()["n"], "1")
+    props = {"delivery_mode": 2, "correlation_id": "c", "headers": {"x-correlation-id": "own"}}
+    old.ch.publish("amq.topic", key, b"b", props)
+    eq(mqtt.run("sub", "-c", "-i", key, "-C", "2", "-F", "%P"), b"n:1 n:2\nx-correlation-id:own\n")
+
+
+@check
 def binaries_become_strings_and_keys_symbols():
     old, new = Amqp091(key := unique()), Amqp10(key)
     old.ch.publish("amq.topic", key, b"", {"headers": {"x-table": {"key": 1}}})

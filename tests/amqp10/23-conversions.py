@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # The answer to an attach, several volatile queues, and conversions that keep what the publisher sent.
-from amqp10_client import SETTLED, Session, name_of, since
+import time
+
+from amqp10_client import SETTLED, Session, name_of, session_at, since
 from amqp10_codec import Described, Fields, Raw, Symbol, message, symbol_array, symbols
 from codec import Tagged
-from harness import by_level, check, eq, main, only, unique
+from configured import Configured
+from harness import by_level, check, connect, eq, main, only, unique, until
 
 
 @since(4, 2)
@@ -29,9 +32,7 @@ def a_session_has_several_volatile_queues():
         eq(link.get().data, link.name.encode())
 
 
-@check
-def data_sections_are_joined_only_for_other_protocols(ch):
-    s = Session()
+def expect_joined_data(s, ch):
     for parts in [b"a", b"", b"bc"], [b"a" * 150_000, b"b" * 200_000]:
         sent = Raw(message(properties={"subject": "s"}) + b"".join(map(message, parts)) + message(footer={"x-f": 1}))
         s.sender(queue := s.queue("quorum")).put(sent, sent)
@@ -40,6 +41,32 @@ def data_sections_are_joined_only_for_other_protocols(ch):
         link = s.receiver(queue)
         s.settle(first := link.get(), "modified", annotations=symbols({"x-opt-why": "busy"}))
         assert first.payload.endswith(sent) and link.get().payload.endswith(sent)
+        link = s.receiver(stream := s.queue("stream"))
+        ch.consume(name_of(stream))
+        s.sender(stream).put(sent)
+        assert ch.delivery().body == b"".join(parts) and link.get().payload.endswith(sent)
+
+
+@only("tokkimq")
+def level_4_2_joins_data_sections_only_for_other_protocols():
+    with Configured("tokkimq.compatibility = 4.2\n") as broker:
+        ch = connect(port=broker.port).channel()
+        ch.rpc("basic.qos", prefetch_count=10)
+        expect_joined_data(s := session_at(broker), ch)
+        s.peer.close()
+        ch.c.end()
+
+
+@check
+def a_repeated_death_has_its_last_time():
+    s = Session()
+    s.sender(queue := s.queue(dead_letter_exchange="")).put(message(b"a", properties={"subject": "s"}))
+    s.settle((link := s.receiver(queue)).get(), "rejected")
+    first_ms = (got := link.get()).annotations["x-opt-deaths"][0]["first-time"]
+    until(lambda: time.time() * 1000 > first_ms + 1100, "the next second")
+    s.settle(got, "rejected")
+    [death] = link.get().annotations["x-opt-deaths"]
+    assert death["first-time"] == first_ms < death["last-time"], death
 
 
 @check
@@ -48,7 +75,7 @@ def a_dead_letter_keeps_its_deaths_when_it_is_published_again(ch):
     dead, again = s.queue(), s.queue()
     s.sender(s.queue(message_ttl=0, dead_letter_exchange="", dead_letter_routing_key=name_of(dead))).put(b"a")
     letter = s.receiver(dead).get()
-    eq(letter.header.first_acquirer, False)
+    eq(letter.header.first_acquirer, by_level(True, False))
     s.sender(again).put(Raw(letter.payload), Raw(letter.payload))
     [death] = ch.get(name_of(again)).props["headers"]["x-death"]
     eq((death["reason"], death["count"], "time" in death), ("expired", 1, True))
@@ -71,14 +98,15 @@ def sections_in_the_headers_of_rabbitmq_3(ch):
 
 
 @check
-def subject_and_reply_address_follow_the_level(ch):
+def conversions_follow_the_level(ch):
     s = Session()
     link = s.receiver("/topic/" + (key := unique()))
     ch.publish("amq.topic", key, b"a", {"message_id": "m", "headers": {"x-correlation-id": "own"}})
     got = link.get()
     eq((got.properties.subject, got.properties.correlation_id), (by_level(key, None), None))
-    s.sender(queue := s.queue()).put(message(b"a", properties={"reply_to": "/queue/answers"}))
-    eq(ch.get(name_of(queue)).props["reply_to"], by_level("answers", "/queue/answers"))
+    s.sender(queue := s.queue()).put(Raw(message(b"a", properties={"reply_to": "/queue/answers"}) + message(b"b")))
+    props = ch.get(name_of(queue)).props
+    eq((props["reply_to"], props.get("type")), by_level(("answers", "amqp-1.0"), ("/queue/answers", None)))
 
 
 @check

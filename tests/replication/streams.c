@@ -163,7 +163,7 @@ void streams_begin_reading(struct sim_copy *copy)
             ? 0
             : roll(copy->node->sim, stream_of(copy->queue)->tape.committed.offset + 1);
     table_put_i64(&w, STR("x-stream-offset"), (int64_t)copy->next_offset);
-    stream_reader_begin(copy->consumer, writer_text(&w));
+    stream_reader_begin(copy->consumer, writer_text(&w), compatibility_of(COMPATIBILITY_3_13));
 }
 
 /* What a reader has seen must stay, as if it were confirmed. */

@@ -16,6 +16,7 @@
 #include "broker/session/session.h"
 #include "broker/state/drops.h"
 #include "broker/state/service.h"
+#include "core/amqp10/last_deaths.h"
 #include "core/image.h"
 #include "core/image_limits.h"
 #include "core/queue/classic/dead_hand_over.h"
@@ -344,6 +345,22 @@ void dead_letters_free(struct broker_shard *here)
 
 /* ---- publishing ---- */
 
+/* Only AMQP 1.0 tells the time of the last death, so only its messages pay for the hidden header. */
+static void readdress_amqp10(struct broker_shard *here, const struct publication *letter,
+                             struct message *copy, uint64_t time_s)
+{
+    struct content_props props = letter->props;
+    size_t room = props.hidden.len + LAST_DEATHS_BYTES;
+    struct writer hidden = writer_of(mem_alloc(room), room);
+
+    if (last_deaths_write(&hidden, &props, time_s) &&
+        here->queues.events->allow_hidden_headers(&here->queues))
+        props.hidden = writer_text(&hidden);
+    image_readdress(here->shard, &here->queues.descriptors, copy, letter->exchange,
+                    letter->routing_key, &props);
+    mem_free(hidden.start);
+}
+
 static void send_letter(struct broker_shard *here, const struct publication *letter, bool is_new,
                         struct message *message, uint32_t own_deaths)
 {
@@ -351,8 +368,11 @@ static void send_letter(struct broker_shard *here, const struct publication *let
     struct session *session = &letters->session;
     struct message copy = message_reference(here->shard, message);
 
-    image_readdress(here->shard, &here->queues.descriptors, &copy, letter->exchange,
-                    letter->routing_key, &letter->props);
+    if (letter->props.origin.len > 0)
+        readdress_amqp10(here, letter, &copy, letters->form.time_s);
+    else
+        image_readdress(here->shard, &here->queues.descriptors, &copy, letter->exchange,
+                        letter->routing_key, &letter->props);
     image_set_own_deaths(&copy, own_deaths);
     copy.expires_ms = 0;
     copy.state = MESSAGE_READY;

@@ -182,7 +182,8 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
                                                        .seniority = consumer->seniority,
                                                        .is_kept = settings.kept != NULL};
         if (queue->ref.type == QUEUE_STREAM)
-            stream_reader_begin(consumer, consume->subscription->arguments);
+            stream_reader_begin(consumer, consume->subscription->arguments,
+                                node_compatibility(here->node));
         if (is_local)
             consume->subscription->local = consumer;
     }

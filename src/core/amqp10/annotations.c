@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "core/amqp10/annotate.h"
+#include "core/amqp10/last_deaths.h"
 #include "core/amqp10/plugin_headers.h"
 #include "core/amqp10/private.h"
 
@@ -58,8 +59,9 @@ static void put_routing_keys(struct writer *w, struct str keys)
     amqp10_end(w, mark, count);
 }
 
-/* Returns the number of keys and values. x-death knows only the first time. */
-static uint32_t put_death_field(struct writer *w, struct str name, const struct table_value *field)
+/* Returns the number of keys and values. */
+static uint32_t put_death_field(struct writer *w, struct str name, const struct table_value *field,
+                                uint64_t last_s)
 {
     uint64_t ttl_ms;
 
@@ -67,7 +69,7 @@ static uint32_t put_death_field(struct writer *w, struct str name, const struct 
         amqp10_put_symbol(w, STR("first-time"));
         amqp10_put_field(w, field);
         amqp10_put_symbol(w, STR("last-time"));
-        amqp10_put_field(w, field);
+        amqp10_put_number(w, AMQP10_TIMESTAMP, MAX(field->timestamp, last_s) * 1000);
         return 4;
     }
     if (field->tag == 'S' && str_equals(name, STR("original-expiration")) &&
@@ -88,7 +90,7 @@ static uint32_t put_death_field(struct writer *w, struct str name, const struct 
     return 2;
 }
 
-static void put_death(struct writer *w, struct str death)
+static void put_death(struct writer *w, struct str death, uint64_t last_s)
 {
     size_t mark = amqp10_begin_item(w);
     struct table_value field;
@@ -98,11 +100,11 @@ static void put_death(struct writer *w, struct str death)
 
     table_iter_init(&iter, death);
     while (table_next(&iter, &name, &field))
-        count += put_death_field(w, name, &field);
+        count += put_death_field(w, name, &field, last_s);
     amqp10_end_item(w, mark, count);
 }
 
-static void put_deaths(struct writer *w, struct str deaths)
+static void put_deaths(struct writer *w, struct str deaths, struct str hidden)
 {
     size_t mark = amqp10_begin_array(w, AMQP10_MAP);
     struct table_value death;
@@ -111,7 +113,7 @@ static void put_deaths(struct writer *w, struct str deaths)
 
     table_iter_init(&iter, deaths);
     for (; array_next(&iter, &death) && death.tag == 'F'; count++)
-        put_death(w, death.bytes);
+        put_death(w, death.bytes, last_deaths_find(hidden, death.bytes));
     amqp10_end(w, mark, count);
 }
 
@@ -187,7 +189,7 @@ static uint32_t put_headers(struct writer *w, const struct amqp10_outgoing *outg
             continue;
         if (field.tag == 'A' && str_equals(name, STR("x-death"))) {
             amqp10_put_symbol(w, ANNOTATION_DEATHS);
-            put_deaths(w, field.bytes);
+            put_deaths(w, field.bytes, props->hidden);
         } else {
             amqp10_put_symbol(w, str_equals(name, STR("CC")) ? STR("x-cc") : name);
             amqp10_put_field(w, &field);

@@ -18,8 +18,9 @@
 
 enum amqp10_purpose {
     AMQP10_TO_DELIVER, /* for a client: with first-acquirer and delivery-count */
-    /* The same, as RabbitMQ 3.13 does it: the routing key at a named exchange becomes the subject of a converted message. */
-    AMQP10_TO_DELIVER_WITH_SUBJECT,
+    /* The same, as RabbitMQ 3.13 does it: the routing key at a named exchange becomes the subject of a converted message,
+     * and a dead letter has a first acquirer. */
+    AMQP10_TO_DELIVER_LIKE_PLUGIN,
     AMQP10_TO_STORE, /* for a stream: amqp10_message_from_stored gives all properties back */
 };
 
@@ -53,6 +54,7 @@ struct amqp10_incoming {
     struct str more_headers; /* a few table entries; they replace headers of the same name */
     struct block *block;     /* it holds the body, as image_around asks; NULL: the body is copied */
     bool has_v1_reply_to; /* the reply-to address /queue/Q means the queue Q, as in RabbitMQ 3.13 */
+    bool joins_data;      /* several data sections become one body, as in RabbitMQ 4 */
 };
 
 /* Make `*out` of an entry of a stream, as image_new does. ERR_CORRUPT: these are no sections.

@@ -376,8 +376,9 @@ int amqp10_message_new(struct shard *shard, struct pool *descriptors,
     struct conversion c;
 
     conversion_init(&c, sections, incoming, false);
-    return sections->is_body_encoded ? make_of_encoded(shard, descriptors, &c, out)
-                                     : make_message(shard, descriptors, &c, out);
+    return sections->is_body_encoded && incoming->joins_data
+               ? make_of_encoded(shard, descriptors, &c, out)
+               : make_message(shard, descriptors, &c, out);
 }
 
 int amqp10_message_from_stored(struct shard *shard, struct pool *descriptors, struct str encoded,
@@ -389,6 +390,7 @@ int amqp10_message_from_stored(struct shard *shard, struct pool *descriptors, st
     if (amqp10_sections_parse(encoded, &sections) != 0)
         return ERR_CORRUPT;
     conversion_init(&c, &sections, incoming, true);
-    return sections.is_body_encoded ? make_of_encoded(shard, descriptors, &c, out)
-                                    : make_message(shard, descriptors, &c, out);
+    return sections.is_body_encoded && incoming->joins_data
+               ? make_of_encoded(shard, descriptors, &c, out)
+               : make_message(shard, descriptors, &c, out);
 }

@@ -78,9 +78,10 @@ static void write_header(struct writer *w, const struct amqp10_outgoing *outgoin
         uint32_t count = facts->has_delivery_count
                              ? (uint32_t)table_number(props->headers, STR("x-delivery-count"))
                              : 0;
+        bool was_acquired = outgoing->is_dead_letter && outgoing->purpose == AMQP10_TO_DELIVER;
         int64_t failures;
         amqp10_put_boolean(at_field(&list, AMQP10_FIRST_ACQUIRER),
-                           !outgoing->is_redelivered && !outgoing->is_dead_letter);
+                           !outgoing->is_redelivered && !was_acquired);
         if (props->hidden.len > 0 &&
             table_find_integer(props->hidden, STR(AMQP10_FAILURES_HEADER), &failures))
             count = (uint32_t)failures;
@@ -140,7 +141,7 @@ static void write_properties(struct writer *w, const struct amqp10_outgoing *out
         put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id);
     if (props->flags & CONTENT_HAS_USER_ID)
         amqp10_put_binary(at_field(&list, AMQP10_USER_ID), props->user_id);
-    if (outgoing->purpose == AMQP10_TO_DELIVER_WITH_SUBJECT && exchange.len > 0 &&
+    if (outgoing->purpose == AMQP10_TO_DELIVER_LIKE_PLUGIN && exchange.len > 0 &&
         str_is_utf8(outgoing->draft.routing_key))
         amqp10_put_string(at_field(&list, AMQP10_SUBJECT), outgoing->draft.routing_key);
     if (props->flags & CONTENT_HAS_REPLY_TO)

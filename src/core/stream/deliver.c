@@ -151,9 +151,10 @@ static struct message message_of_bytes(const struct queue *queue, const struct c
 }
 
 static struct message message_of_entry(const struct queue *queue, const struct chunk_entry *entry,
-                                       uint64_t offset)
+                                       uint64_t offset, bool joins_data)
 {
-    struct amqp10_incoming incoming = {.exchange = STR(""), .routing_key = queue->name};
+    struct amqp10_incoming incoming = {
+        .exchange = STR(""), .routing_key = queue->name, .joins_data = joins_data};
     uint8_t table[64];
     struct writer headers = writer_of(table, sizeof table);
     struct message message;
@@ -170,7 +171,7 @@ static void deliver_entry(struct stream_reader *reader, const struct chunk_entry
                           uint64_t offset)
 {
     struct queue *queue = reader->consumer->queue;
-    struct message message = message_of_entry(queue, entry, offset);
+    struct message message = message_of_entry(queue, entry, offset, reader->joins_data);
 
     queue->stats.delivered_ack += entry->records;
     reader_deliver(reader, &message, offset);
@@ -219,7 +220,8 @@ size_t stream_unpack_chunk(struct queue *queue, const uint8_t *chunk,
     struct chunk_entry part;
 
     while (within.entry_at < entries.len && next_record(&within, entries, &part)) {
-        struct message message = message_of_entry(queue, &part, within.offset - part.records);
+        struct message message =
+            message_of_entry(queue, &part, within.offset - part.records, false);
         take(context, &message);
         message_unref(queue->host->shard, &queue->host->descriptors, &message);
     }

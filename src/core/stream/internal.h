@@ -28,6 +28,7 @@ struct stream_reader {
     uint64_t from_ms;     /* ... and chunks */
     bool wants_chunks;
     bool is_unlisted;
+    bool joins_data; /* amqp10_incoming.joins_data */
     struct chunk_place within;
     uint32_t filter_count; /* 0: it wants all chunks */
     uint64_t filters[];    /* chunk_filter_hash */

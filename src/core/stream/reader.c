@@ -119,12 +119,14 @@ static struct stream_reader *reader_new(struct str arguments)
 
 /* ---- life ---- */
 
-void stream_reader_begin(struct consumer *consumer, struct str arguments)
+void stream_reader_begin(struct consumer *consumer, struct str arguments,
+                         const struct compatibility *level)
 {
     struct stream_reader *reader = consumer->reader = reader_new(arguments);
     struct str group;
 
     reader->consumer = consumer;
+    reader->joins_data = !level->has_amqp10_plugin;
     reader->cursor.stream = stream_of(consumer->queue);
     reader->cursor.stream->unlisted_readers += reader->is_unlisted;
     stream_close_chunk(reader->cursor.stream);

@@ -3,6 +3,7 @@
 #ifndef TOKKI_CORE_STREAM_READER_H
 #define TOKKI_CORE_STREAM_READER_H
 
+#include "core/compatibility.h"
 #include "core/queue/model/consumer.h"
 #include "core/table.h"
 
@@ -14,7 +15,8 @@ bool stream_offset_is_valid(const struct table_value *value);
 bool stream_filter_is_valid(const struct table_value *value);
 
 /* Right after consumer_add. Arguments that are not valid have no effect. */
-void stream_reader_begin(struct consumer *consumer, struct str arguments);
+void stream_reader_begin(struct consumer *consumer, struct str arguments,
+                         const struct compatibility *level);
 /* 0 when it has read all that is committed; else about how many records are left. */
 uint64_t stream_reader_available(const struct consumer *consumer);
 /* The consumer leaves its stream. */

@@ -18,7 +18,8 @@ static struct str annotated_name(const struct amqp10_sections *sections, struct 
 
 static void hand_over(struct amqp10_end *self, struct amqp10_sections *sections)
 {
-    void *joined = amqp10_join_data(sections);
+    const struct compatibility *level = node_compatibility(self->end.owner.site->broker->node);
+    void *joined = level->has_amqp10_plugin ? NULL : amqp10_join_data(sections);
     size_t room = amqp10_properties_max(sections, STR(""));
     struct writer w = writer_of(mem_alloc(room), room);
     struct parcel parcel = {

@@ -22,6 +22,7 @@
 /* The content type of a payload that is sections of AMQP 1.0. */
 #define ENCODED_SECTIONS STR("message/vnd.rabbitmq.amqp")
 
+#define SEARCHED_BYTES_MAX 512U
 #define NUMBER_TEXT_MAX 32U
 /* Three names of 255 bytes, and the names of all headers above. */
 #define FIXED_ROOM 1200U
@@ -65,6 +66,16 @@ static void map_correlation(struct str data, struct writer *headers, struct cont
     out->correlation_id = data;
 }
 
+/* Other protocols get the first of the user properties with one name. Only the first headers are searched, so that the work
+ * stays linear. */
+static bool is_repeated(const struct writer *headers, struct str name)
+{
+    struct table_value ignored;
+
+    return writer_len(headers) <= SEARCHED_BYTES_MAX &&
+           table_find(writer_text(headers), name, &ignored);
+}
+
 /* False: the way back would not give the same property. */
 static bool map_property(const struct mqtt_property *property, struct writer *headers,
                          struct content_props *out)
@@ -87,7 +98,8 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
         table_put_longstr(headers, HEADER_REPLY_TOPIC, mqtt_name_str(&key));
         return mqtt_key_keeps_topic(property->bytes);
     case MQTT_USER_PROPERTY:
-        if (property->name.len > UINT8_MAX || is_reserved(property->name))
+        if (property->name.len > UINT8_MAX || is_reserved(property->name) ||
+            is_repeated(headers, property->name))
             return false;
         table_put_longstr(headers, property->name, property->bytes);
         return true;
@@ -196,14 +208,21 @@ static bool write_original(struct str headers, struct writer *w)
     return true;
 }
 
-static void write_user_properties(struct str headers, struct writer *w)
+/* The header x-correlation-id is the correlation data only if the message has no other. */
+static bool is_user_property(const struct content_props *props, struct str name)
+{
+    return !is_reserved(name) ||
+           (str_equals(name, HEADER_CORRELATION_ID) && (props->flags & CONTENT_HAS_CORRELATION_ID));
+}
+
+static void write_user_properties(const struct content_props *props, struct writer *w)
 {
     struct mqtt_property property = {.id = MQTT_USER_PROPERTY};
     char text[NUMBER_TEXT_MAX];
     struct table_iter iter;
     struct table_value value;
 
-    table_iter_init(&iter, headers);
+    table_iter_init(&iter, props->headers);
     while (table_next(&iter, &property.name, &value)) {
         if (value.tag == 'S')
             property.bytes = value.bytes;
@@ -213,7 +232,7 @@ static void write_user_properties(struct str headers, struct writer *w)
             property.bytes = STR("");
         else
             continue;
-        if (!is_reserved(property.name) && mqtt_is_text(property.name) &&
+        if (is_user_property(props, property.name) && mqtt_is_text(property.name) &&
             mqtt_is_text(property.bytes))
             mqtt_property_put(w, &property);
     }
@@ -277,5 +296,5 @@ void mqtt_map_from_amqp(const struct content_props *props, const char *exchange,
         mqtt_property_put_bytes(w, MQTT_CONTENT_TYPE, props->content_type);
     write_correlation(props, w);
     write_response_topic(props, exchange, w);
-    write_user_properties(props->headers, w);
+    write_user_properties(props, w);
 }

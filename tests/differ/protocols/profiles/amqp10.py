@@ -53,11 +53,12 @@ LISTINGS = ["list_queues", "list_bindings", "list_events"]
 
 KNOWN = [
     Known(r"/(annotations/x-[\w-]+|max_size): absent", "the plugin tells less", "3.13"),
-    Known(r"/first_acquirer: True", "the plugin takes a dead letter for a new message", "3.13"),
     Known(r"/answer: 'refused with .* \| 'refused with", "the plugin names other conditions", "3.13"),
     Known(r"^list_events/answer/(channel|connection)", "the plugin has a connection for each session", "3.13"),
+    Known(r"/answer: 'refused with amqp:unauth.*'address': '(/queue/)?b'", "the queue exists already", ends=True),
+    Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
     Known(r"/consumer.deleted: ", "RabbitMQ sends no event for the consumers of a connection that ends"),
-    Known(r"/(b|amq.dyn-\*)/\d/arguments/x-queue-type: absent", "a queue that a link declares names its type, too"),
+    Known(r"/(b/0|amq.dyn-\*/\d|body)/arguments/x-queue-type: absent", "a link's queue names its type, too"),
     Known(r"(/amq.dyn-\*/\d|/c/0|/body)/durable: True \| False", "an exclusive queue is never listed as durable"),
     Known(r"^receiver/answer/(target|source/distribution_mode): absent", "the answer says more"),
     Known(r"/answer/rcv_mode: absent \| 0", "the answer names the default"),
@@ -127,7 +128,7 @@ def refusable(step):
 class Player(BasePlayer):
     def __init__(self, side, name):
         super().__init__(side, name)
-        self.channel, self.counted = self.amqp(), []
+        self.channel, self.counted, self.kind = self.amqp(), [], "classic"
         self.session, self.links, self.unsettled = None, {}, []
 
     def stable(self, name):
@@ -158,7 +159,7 @@ class Player(BasePlayer):
         for name, arguments in ("a", {"x-queue-type": kind, **dies}), ("dead", {"x-queue-type": "classic"}):
             self.channel.queue(name, exclusive=False, durable=True, arguments=arguments)
         self.channel.bind("a", "amq.topic", "a")
-        self.counted = [] if kind == "stream" else ["a", "dead"]
+        self.kind, self.counted = kind, [] if kind == "stream" else ["a", "dead"]
 
     def list_counts(self):
         return {name: self.channel.count(name) for name in self.counted}
@@ -219,7 +220,8 @@ class Player(BasePlayer):
                 break
         link.count = end
         self.unsettled += [got for got in messages if not got.settled]
-        return [sections_of(got.payload) | {"settled": bool(got.settled)} for got in messages]
+        seen = [sections_of(got.payload) | {"settled": bool(got.settled)} for got in messages]
+        return {self.kind + " again" * any(not one["header"]["first_acquirer"] for one in seen): seen}
 
     @refusable
     def settle(self, outcome, fields):

@@ -77,23 +77,24 @@ STOMP_HEADERS = {
 KNOWN = [
     # TokkiMQ keeps more of a message.
     Known(r"by stream to \w+/headers/(nested|x-death): absent", "a stream keeps tables and arrays"),
-    Known(r"by stream to amqp091/headers/[\w-]+: .S:'ab'. \| .x:", "a stream keeps byte arrays"),
-    Known(r"by stream to stomp/(plain|x-own): 'ab' \| absent", "a stream keeps byte arrays, which STOMP leaves out"),
+    Known(r"by stream to amqp091/headers/[\w-]+: \W*S:.* \| .x:", "a stream keeps byte arrays"),
+    Known(r"by stream to stomp/[\w-]+: '(ab|\ufffd)' \| absent", "a stream keeps byte arrays, which STOMP leaves out"),
     Known(r"mqtt by stream to (amqp091|stomp)/(headers/)?(x-)?(correlation|reply)", "a queue gives the same"),
     Known(r"mqtt by .*/(expiration|header/ttl): absent|to mqtt/expiry: False", "the expiry is converted"),
     Known(r"to mqtt/user/(x-(first|last)-death-\w+|x-message-id): absent", "MQTT gets these headers, too"),
     Known(r"amqp10 by queue to mqtt/user/[\w-]+: absent \| \['ab'\]", "a binary that is text reaches MQTT"),
     Known(r"to mqtt/content_type: .* \| 'message/vnd", "MQTT is told that a body is encoded"),
     Known(r"to stomp/(plain|x-own): absent \| '(5|5.0|1.5|true|1700000000)'", "STOMP gets all numbers"),
-    Known(r"repeated (dead )?(amqp091|stomp) .*(reply.to|correlation.id)", "a request of MQTT stays one"),
+    Known(r"repeated (dead )?\w+ .*/(x-)?(reply.to|correlation)[\w-]*: ", "a request of MQTT stays one"),
     Known(r"repeated .*/annotations/x-(death|opt-deaths): ", "x-death always becomes x-opt-deaths"),
     # RabbitMQ's conversions leave traces.
     Known(r"dead .*/(expiration|header/ttl): .* \| absent", "a dead letter has no TTL in any protocol"),
     Known(r"mqtt by queue to \w+/timestamp: .* \| absent", "RabbitMQ counts MQTT's expiry with the timestamp"),
-    Known(r"/body: b'\\x00S[vw].* \| b'\\x00S[vw]", "RabbitMQ encodes a value anew, or appends the footer"),
+    Known(r"/body: b'\\x00S[uvw].* \| b'\\x00S[uvw]", "RabbitMQ encodes a value anew, or appends the footer"),
     Known(r"stream by stream .*: '(/queue/)?nowhere' \|", "RabbitMQ takes an entry's x-cc for its routing key"),
     Known(r"to mqtt/user/x-(basic-type|exchange|routing-key): .* \| absent", "these annotations are no headers"),
     Known(r"/x-basic-type: 'amqp-1.0' \| absent", "the sections of the body say so"),
+    Known(r"^publish_again/failure: .RabbitMQ", "RabbitMQ crashes on some of its own headers", ends=True),
     # The meaning is the same.
     Known(r"/delivery_mode: (1 \| absent|absent \| 1)|/persistent: '1' \| absent", "both mean transient"),
     Known(r"to stream/header/first_acquirer: True", "nobody acquires an entry of a stream"),
@@ -104,8 +105,7 @@ KNOWN = [
     Known(r"(amqp10 by|to amqp10/).*: absent \|", "the plugin converts less", "3.13"),
     Known(r"/x-amqp-1.0-[\w-]+: .* \| absent|type: 'binary' \|", "the plugin marks its messages", "3.13"),
     Known(r"amqp10 by .*/timestamp: |/properties/created: ", "the plugin takes seconds for ms", "3.13"),
-    Known(r"to amqp10/(properties/\w*id|annotations/x-stream-offset): ", "the plugin has other types", "3.13"),
-    Known(r"dead .* to amqp10/header/first_acquirer", "the plugin takes a dead letter for a new message", "3.13"),
+    Known(r"to (amqp10|stream)/(properties/\w*id|annotations/x-stream-offset): ", "the plugin has other types", "3.13"),
     Known(r"by stream to amqp10/properties/subject: ", "an entry keeps its own subject", "3.13"),
     Known(r"/reply.to: .*'(/reply-queue/)?/(queue|exchange)", "reply addresses are of version 2", "3.13"),
 ]
@@ -191,6 +191,4 @@ class Player(BasePlayer):
         """Both brokers get what RabbitMQ, which plays first, has delivered. So a known difference does not spread."""
         if self.side.name == "RabbitMQ":
             shared["content"] = self.last.get((protocol, source))
-        if protocol == "amqp10" and b"x-opt-deaths" in (shared["content"] or b""):
-            return None  # RabbitMQ would crash its MQTT consumer.
         return shared["content"] and self.publish(protocol, key, shared["content"], is_repeated=True)
