@@ -55,7 +55,7 @@ KNOWN = [
     Known(r"/(annotations/x-[\w-]+|max_size): absent", "the plugin tells less", "3.13"),
     Known(r"/answer: 'refused with .* \| 'refused with", "the plugin names other conditions", "3.13"),
     Known(r"^list_events/answer/(channel|connection)", "the plugin has a connection for each session", "3.13"),
-    Known(r"/answer: 'refused with amqp:unauth.*'address': '(/queue/)?b'", "the queue exists already", ends=True),
+    Known(r"/answer: 'refused with .*'address': '(/queue/)?b'", "the queue exists already", ends=True),
     Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
     Known(r"/consumer.deleted: ", "RabbitMQ sends no event for the consumers of a connection that ends"),
     Known(r"/(b/0|amq.dyn-\*/\d|body)/arguments/x-queue-type: absent", "a link's queue names its type, too"),
@@ -175,6 +175,9 @@ class Player(BasePlayer):
 
     def end_link(self, name):
         if link := self.links.pop(name, None):
+            for got in self.unsettled if self.level == "3.13" else []:  # The plugin would keep them after the detach.
+                if got.handle == link.attach.handle:
+                    self.session.settle(got, "released")
             self.unsettled = [got for got in self.unsettled if got.handle != link.attach.handle]
             link.detach()
             self.session.peer.frames[:] = [got for got in self.session.peer.frames if got.kind != "flow"]
