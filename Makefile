@@ -104,7 +104,7 @@ torture-boundaries: ## a part of torture: all boundary values for every route, p
 
 torture-tsan: ## a part of torture: the suites of the protocols, streams, links and clusters under ThreadSanitizer, and the long files under ASan
 	@tools/install-deps build test
-	@$(TEST_ALL) torture
+	@TOKKI_LONG_WAITS=1 $(TEST_ALL) torture
 
 torture-cluster: build ## the last part of torture: CLUSTERS=10000 simulated ones, then FAULT_SECONDS=600 of faults on real nodes and PAIRS=regex of actions and faults, and the wire suites on three nodes, as root
 	@$(COMPILE) $(BUILD)/release cluster-simulator

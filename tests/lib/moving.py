@@ -11,11 +11,12 @@ from mqtt_wire import Client
 from stomp_client import dial
 
 
-def start_with_plugins():
+def start_with_plugins(*settings):
     broker = start_ours(starts=False)
     broker.mqtt_port, broker.stream_port = free_port(), free_port()
     with open(os.path.join(broker.directory, "move.conf"), "w") as file:
         file.write(f"mqtt.listeners.tcp.1 = {broker.mqtt_port}\nstream.listeners.tcp.1 = {broker.stream_port}\n")
+        print(*settings, sep="\n", file=file)
     with open(os.path.join(broker.directory, "enabled_plugins"), "w") as plugins:
         plugins.write("[rabbitmq_mqtt, rabbitmq_stream_management, rabbitmq_shovel].")
     broker.options += ["--config", file.name]

@@ -4,8 +4,10 @@
 import os
 from concurrent.futures import ThreadPoolExecutor, wait
 
+from broker import free_port
+from certificates import Authority
 from harness import check, eq, main, skip, until
-from links import ctl, numbers
+from links import Site, ctl, numbers
 from moving import Move, mqtt, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
 
@@ -110,8 +112,8 @@ def a_message_that_a_client_holds_is_in_the_account():
 
 @check
 def it_ends_while_a_client_publishes_and_a_queue_is_full():
-    if "TOKKI_LINK_ROUNDS" not in os.environ:
-        skip("waits for the command's patience; set TOKKI_LINK_ROUNDS")
+    if "TOKKI_LONG_WAITS" not in os.environ:
+        skip("waits for the command's patience; set TOKKI_LONG_WAITS")
     move = Move("import-from", ours, remote)
     move.old.queue("busy")
     move.old.fill(move.old.queue("full"), numbers(5))
@@ -123,6 +125,24 @@ def it_ends_while_a_client_publishes_and_a_queue_is_full():
     said = running.result()
     assert "still publish" in said and "1 messages moved, 4 left; the destination queue accepts no more" in said, said
     eq(move.new.names("parameters/shovel"), [])
+
+
+@check
+def an_amqps_uri_reads_retained_messages_over_verified_tls():
+    authority, stranger = Authority(), Authority("stranger")
+    certificate, key = authority.sign("broker")
+    files = f"ssl_options.certfile = {certificate}", f"ssl_options.keyfile = {key}"
+    secure = start_with_plugins(f"mqtt.listeners.ssl.1 = {free_port()}", *files)
+    old = Site(secure)
+    new = Site(ours, old.vhost)
+    mqtt(old).publish("hosts/10.0.0.1", "up", retain=True)
+    options = "--management", f"http://127.0.0.1:{secure.http_port()}", "-p", old.vhost, "--no-messages"
+    for trusted, code, words in (stranger, 69, "TLS with"), (authority, 0, "1 retained messages copied"):
+        uri = f"amqps://127.0.0.1:{secure.port}?cacertfile={trusted.file}"
+        said = ctl(ours, "import-from", uri, *options, "--retained", topics_file("hosts/10.0.0.1"), code=code)
+        assert words in said and "no retained" not in said, said
+    mqtt(new).subscribe("hosts/#").gets("up")
+    eq(secure.stop(), [])
 
 
 @check

@@ -58,6 +58,10 @@ static void start_tls(struct wire *wire, const struct tls_client_options *option
     ssl = tls_connection_new(wire->tls);
     filter = BIO_new(BIO_f_ssl());
     BUG_ON(!ssl || !filter, "out of memory");
+    /* The context is made for an event loop. Here a read waits for data, and the records that are
+     * not read yet stay in the socket, where wire_await sees them. */
+    (void)SSL_set_mode(ssl, SSL_MODE_AUTO_RETRY);
+    SSL_set_read_ahead(ssl, 0);
     SSL_set_connect_state(ssl);
     (void)BIO_set_ssl(filter, ssl, BIO_CLOSE);
     wire->bio = BIO_push(filter, wire->bio);
