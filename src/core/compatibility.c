@@ -38,6 +38,7 @@ static const struct compatibility levels[COMPATIBILITY_LEVELS] = {
     [COMPATIBILITY_4_3] =
         {
             .name = COMPATIBILITY_NAME_4_3,
+            .stores_declarers = true,
             .version = "4.3.5",
             .amqp10_version = "4.3.5",
             .keeps_client_deaths = false,

@@ -62,6 +62,7 @@ enum {
     FLAG_BORN_SHORT = 8,
     LEVEL_SHIFT = 4,
     FLAGS_OF_LEVEL = 3 << LEVEL_SHIFT,
+    FLAG_DECLARER = 64,
     FLAG_IF_UNUSED = 1,
 };
 
@@ -104,6 +105,7 @@ uint8_t catalog_command_format(const struct catalog_command *command)
         return command->exchange_declare.type > EXCHANGE_HEADERS ? 4 : 1;
     case CATALOG_QUEUE_DECLARE:
         if (queue_name_is_memory(command->queue_declare.name) ||
+            command->queue_declare.stores_declarer ||
             command->queue_declare.level == COMPATIBILITY_4_3)
             return 9;
         if (command->queue_declare.is_born_short || command->queue_declare.level != 0)
@@ -243,7 +245,8 @@ static void write_queue_declare(struct writer *w, const struct catalog_queue_dec
 {
     unsigned flags =
         (declare->durable ? FLAG_DURABLE : 0U) | (declare->auto_delete ? FLAG_AUTO_DELETE : 0U) |
-        (declare->is_born_short ? FLAG_BORN_SHORT : 0U) | (unsigned)declare->level << LEVEL_SHIFT;
+        (declare->is_born_short ? FLAG_BORN_SHORT : 0U) | (unsigned)declare->level << LEVEL_SHIFT |
+        (declare->stores_declarer ? FLAG_DECLARER : 0U);
     w->failed |= declare->exclusive || declare->owner != 0 ||
                  (declare->durable && incarnation_is_ephemeral(declare->incarnation));
     write_queue_incarnation(w, declare->incarnation);
@@ -413,9 +416,9 @@ static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *
 {
     out->incarnation = read_queue_incarnation(in);
     out->name = cursor_shortstr(in);
-    unsigned flags =
-        read_flags(in, FLAG_DURABLE | FLAG_AUTO_DELETE | FLAG_BORN_SHORT | FLAGS_OF_LEVEL);
-    out->level = (uint8_t)(flags >> LEVEL_SHIFT);
+    unsigned flags = read_flags(in, FLAG_DURABLE | FLAG_AUTO_DELETE | FLAG_BORN_SHORT |
+                                        FLAGS_OF_LEVEL | FLAG_DECLARER);
+    out->level = (uint8_t)((flags & FLAGS_OF_LEVEL) >> LEVEL_SHIFT);
     in->failed |= out->level >= COMPATIBILITY_LEVELS;
     out->is_born_short = flags & FLAG_BORN_SHORT;
     out->durable = flags & FLAG_DURABLE;
