@@ -41,7 +41,7 @@ struct copy {
 
 static const char *fault_of_topic(const struct move *move, struct str topic)
 {
-    if (topic.len > UINT8_MAX || !mqtt_is_text(topic) || !mqtt_filter_is_valid(topic))
+    if (topic.len == 0 || topic.len > UINT8_MAX || !mqtt_is_text(topic))
         return "is not a topic of at most 255 bytes";
     if (!mqtt_topic_is_valid(topic) && !side_is_tokkimq(&move->source))
         return "has a wildcard, by which RabbitMQ finds no retained messages";
