@@ -89,7 +89,7 @@ KNOWN = [
     Known(r"repeated .*/annotations/x-(death|opt-deaths): ", "x-death always becomes x-opt-deaths"),
     # RabbitMQ's conversions leave traces.
     Known(r"dead .*/(expiration|header/ttl): .* \| absent", "a dead letter has no TTL in any protocol"),
-    Known(r"mqtt by queue to \w+/timestamp: .* \| absent", "RabbitMQ counts MQTT's expiry with the timestamp"),
+    Known(r"mqtt by .*/(timestamp|created): .* \| .*\d", "a message with an expiry has the time of its arrival"),
     Known(r"/body: b'\\x00S[uvw].* \| b'\\x00S[uvw]", "RabbitMQ encodes a value anew, or appends the footer"),
     Known(r"stream by stream .*: '(/queue/)?nowhere' \|", "RabbitMQ takes an entry's x-cc for its routing key"),
     Known(r"to mqtt/user/x-(basic-type|exchange|routing-key): .* \| absent", "these annotations are no headers"),
