@@ -30,12 +30,15 @@ SUBSCRIPTIONS = [
     {"single-active-consumer": "true", "name": "group"},
     {"single-active-consumer": "true"},
 ]
+# With room for only some partitions, TokkiMQ creates and deletes them, and RabbitMQ sends no events.
+FULL_VHOST = "vhost", "max-queues", 1
 LISTINGS = ["list_queues", "list_bindings", "list_events", "list_consumer_events"]
 
 KNOWN = [
     Known(r"(^list_consumer_events/answer/\d+|/consumer.created): absent", "RabbitMQ sends no event", "3.13"),
     Known(r"^(declare|command)/answer: (2|16|17) \| (2|16|17)$", "each broker names another reason"),
     Known(r"/super-\d/0/arguments/x-queue-leader-locator: .* \| absent", "only given arguments are listed"),
+    Known(r"/binding.deleted: absent", "RabbitMQ sends no event for the bindings of a deleted stream"),
     Known(r"/committed_offset: absent", "RabbitMQ has this figure from 4.3 on"),
 ]
 
@@ -72,7 +75,7 @@ def program(random, level, length):
         (1, lambda: Step("list_stream", pick(published))),
         (0.5, lambda: Step("reconnect", pick(PERMISSIONS))),
         (0.5, lambda: Step("policy", pick(POLICIES))),
-        (0.3, lambda: Step("limit", *pick(LIMITS))),
+        (0.3, lambda: Step("limit", *pick(LIMITS[:2] + [FULL_VHOST]))),
         (1, lambda: Step(pick(LISTINGS))),
     ]
     yield from [Step("command", "create", "a", {}), Step("declare", 0, pick(["", "writer"]), "a")]
