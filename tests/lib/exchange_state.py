@@ -49,7 +49,7 @@ def history(node, exchange):
 def await_delayed(exchange, count, nodes):
     for node in nodes:
         api, what = Api(node.http_port()), f"{count} messages in {exchange} as {node.name} sees it"
-        until(lambda: api.get(f"/exchanges/%2F/{exchange}")["messages_delayed"] == count, what, 60)
+        until(lambda: api.get(f"/exchanges/%2F/{exchange}").get("messages_delayed") == count, what, 60)
 
 
 def await_keys(node, exchange, count):

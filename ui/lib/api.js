@@ -45,6 +45,10 @@ export async function download(where, name) {
   setTimeout(() => URL.revokeObjectURL(link.href), 60000);
 }
 
+// The nodes whose figures an answer lacks.
+const lacking = new WeakMap();
+export const missingNodesOf = (answer) => lacking.get(answer) || [];
+
 // The answer's JSON, or null. Throws a Refusal with the broker's reason; without an answer its status is 0.
 export async function request(method, where, body, headers = {}) {
   let answer;
@@ -66,6 +70,7 @@ export async function request(method, where, body, headers = {}) {
     json = { reason: text };
   }
   if (!answer.ok) throw new Refusal(answer.status, (json && json.reason) || answer.statusText);
+  if (json instanceof Object) lacking.set(json, answer.headers.get("X-Missing-Nodes")?.split(", "));
   return json;
 }
 

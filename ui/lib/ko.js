@@ -1127,4 +1127,13 @@ export default {
   "Show zeros": "0인 항목 보기",
   "Unhealthy queues": "문제가 있는 큐",
   "Every queue is available and has all its replicas.": "모든 큐를 사용할 수 있고 복제본도 모두 정상입니다.",
+  "Queues are not shown for virtual hosts in which you have no permissions.": "권한이 없는 가상 호스트의 큐는 표시되지 않습니다.",
+  "The queues of the nodes that answer are empty.": "응답하는 노드의 큐는 모두 비어 있습니다.",
+  "unknown": "알 수 없음",
+  "The length of {who} is unknown.": "{who}의 길이를 알 수 없습니다.",
+  "A node does not answer. The policy takes effect there when the node is back.": "응답하지 않는 노드가 있습니다. 그 노드가 복구되면 정책이 적용됩니다.",
+  "Save and drop an unknown number of messages": "저장하고 메시지 버리기(개수 알 수 없음)",
+  "Delete with an unknown number of messages": "메시지와 함께 삭제(개수 알 수 없음)",
+  "No message is ready. {n} delayed {n:message is|messages are} waiting.": "준비된 메시지가 없습니다. 지연 메시지 {n}개가 대기 중입니다.",
+  "No answer from {nodes}. The figures on this page leave out {n:its|their} queues and clients.": "{nodes}에서 응답이 없습니다. 이 페이지의 수치에는 해당 노드의 큐와 클라이언트가 빠져 있습니다.",
 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Views whose data are read again every 5 seconds.
 import { Component, h } from "preact";
-import { get } from "./api.js";
+import { get, missingNodesOf } from "./api.js";
 import { changeCount, onChange } from "./changes.js";
 import { checkLogin } from "./login.js";
 import { set, state, subscribe } from "./store.js";
@@ -10,6 +10,15 @@ const PERIOD_MS = 5000;
 const SLOW_MS = 2000; // older data are dimmed
 
 const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
+
+// The page names the nodes that are missing from the data of any view that it shows.
+const missingByView = new Map();
+function noteMissingNodes(view, data) {
+  if (data) missingByView.set(view, Object.values(data).flatMap(missingNodesOf));
+  else missingByView.delete(view);
+  const missingNodes = [...new Set([...missingByView.values()].flat())].sort();
+  if (!same(missingNodes, state.missingNodes)) set({ missingNodes });
+}
 
 // A source that the view can do without: when it is refused, its prop is undefined.
 export const optional = (where) => ({ where });
@@ -47,6 +56,7 @@ export function live(sources, View, { Gone = null, isEager = false, takesRefusal
       clearTimeout(this.timer);
       clearTimeout(this.slow);
       this.turn = -1;
+      noteMissingNodes(this, null);
     }
 
     async refresh() {
@@ -54,10 +64,8 @@ export function live(sources, View, { Gone = null, isEager = false, takesRefusal
       const turn = ++this.turn;
       this.changes = changeCount();
       const asked = sources(this.props);
-      if (!same(asked, this.asked)) {
-        clearTimeout(this.slow);
-        this.slow = setTimeout(() => this.setState({ isStale: true }), SLOW_MS);
-      }
+      clearTimeout(this.slow);
+      this.slow = setTimeout(() => this.setState({ isStale: true }), SLOW_MS);
       this.asked = asked;
       this.isDue = false;
       clearTimeout(this.timer);
@@ -74,12 +82,14 @@ export function live(sources, View, { Gone = null, isEager = false, takesRefusal
     take(result) {
       clearTimeout(this.slow);
       this.setState({ ...result, isStale: false });
+      noteMissingNodes(this, result.data);
       if (state.silentSince) set({ silentSince: null });
     }
 
     refuse(refusal) {
       if (refusal.status === 401) checkLogin();
       if (refusal.status === 0 || refusal.status === 503) {
+        clearTimeout(this.slow);
         if (!state.silentSince) set({ silentSince: Date.now() }); // the last numbers stay readable
       } else this.take({ data: takesRefusal && refusal.status === 400 ? this.state.data || {} : null, refusal });
     }

@@ -35,3 +35,10 @@ export function permits(right, vhost, name) {
 
 // Is there a name with which he could make a queue or an exchange?
 export const mayDeclare = () => !state.user.permissions || state.user.permissions.some(({ configure }) => configure && configure !== "^$");
+
+// Monitors see every virtual host, but the queues and exchanges only of those where they have permissions.
+export function hidesSome(vhosts) {
+  const { permissions } = state.user;
+  const isHidden = ({ name }) => (!state.vhost || name === state.vhost) && !permissions.some(({ vhost }) => vhost === name);
+  return Boolean(permissions) && vhosts.some(isHidden);
+}

@@ -9,6 +9,7 @@ export const state = {
   vhost: "", // "": all
   isLive: true, // false: the reader has paused the numbers
   silentSince: null, // no answer since then
+  missingNodes: [], // the figures on the page lack theirs
   notices: [], // the tray: see tray.jsx
   jobs: [],
 };

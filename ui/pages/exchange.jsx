@@ -17,6 +17,12 @@ import { Publish } from "../parts/publish.jsx";
 import { Publishers } from "../parts/publishers.jsx";
 import { act } from "../parts/tray.jsx";
 
+function tellLoss({ name, type, messages_delayed: n }, bindings) {
+  if (type === "x-delayed-message" && n === undefined) return t("Delete with an unknown number of messages");
+  if (n) return t("Delete with {n} {n:message|messages}", { n });
+  return bindings ? t("Delete with {n} {n:binding|bindings}", { n: bindings }) : t("Delete {name}", { name });
+}
+
 const words = (exchange) => [
   exchange.type,
   exchange.durable ? t("durable") : t("transient"),
@@ -45,7 +51,7 @@ function Head({ exchange, count }) {
       {!isBuiltIn(exchange) && (
         <div class="acts">
           <Danger title={t("Delete")} disabled={!mayDrop} onClick={drop}
-            loss={count ? t("Delete with {n} {n:binding|bindings}", { n: count }) : t("Delete {name}", { name: exchange.name })} />
+            loss={tellLoss(exchange, count)} />
         </div>
       )}
     </div>

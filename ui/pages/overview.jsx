@@ -6,7 +6,7 @@ import { inVhost } from "../lib/chosen_vhost.js";
 import { bytes, duration, number, rate, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, tellQueue } from "../lib/reasons.js";
-import { mayDeclare } from "../lib/rights.js";
+import { hidesSome, mayDeclare } from "../lib/rights.js";
 import { link } from "../lib/route.js";
 import { levels, rateOf, rates, sampleQuery, spans, usualSpan } from "../lib/samples.js";
 import { may, state } from "../lib/store.js";
@@ -51,9 +51,14 @@ function Charts({ totals, stats, span }) {
 
 // ---- queues and node ----
 
-const Longest = ({ queues, count, hasVhosts }) => (
+function tellNone(isPartial) {
+  if (isPartial) return t("Queues are not shown for virtual hosts in which you have no permissions.");
+  return state.missingNodes.length ? t("The queues of the nodes that answer are empty.") : t("All queues are empty.");
+}
+
+const Longest = ({ queues, count, isPartial, hasVhosts }) => (
   <Section title={t("Longest queues")} end={<a href="#/queues">{t("All {n} {n:queue|queues}", { n: count })}</a>}>
-    {!queues.length && <p class="empty">{t("All queues are empty.")}</p>}
+    {!queues.length && <p class="empty">{tellNone(isPartial)}</p>}
     {queues.length > 0 && <table class="longest fold">
       <colgroup><col />{hasVhosts && <col class="vhost" />}<col class="sp" /><col class="num" /><col class="num" /><col class="why" /></colgroup>
       <thead><tr><th>{t("Queue")}</th>{hasVhosts && <th>{t("Virtual host")}</th>}<th>{t("Last 10 min")}</th><th class="num">{t("Messages")}</th><th class="num">{t("Change /s")}</th><th class="pad">{t("Why")}</th></tr></thead>
@@ -180,7 +185,8 @@ export const Overview = live(sources, (props) => {
         ]} />
       </section>
       <div class={node ? "two wide" : "gapped"}>
-        <Longest queues={longest.items.filter(({ messages }) => messages > 0)} count={totals.queues} hasVhosts={!state.vhost && vhosts.length > 1} />
+        <Longest queues={longest.items.filter(({ messages }) => messages > 0)} count={totals.queues} isPartial={state.vhost ? hidesSome(vhosts) : longest.total_count < totals.queues}
+          hasVhosts={!state.vhost && vhosts.length > 1} />
         {node && <Node node={node} overview={overview} />}
       </div>
       {isCluster && <Nodes nodes={nodes} />}

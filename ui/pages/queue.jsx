@@ -46,23 +46,24 @@ const hasCounts = (queue) => queue.messages !== undefined;
 
 // A queue that is down does not tell how many messages it has.
 function lossByDeleting(queue) {
-  if (!hasCounts(queue)) return t("Delete with all its messages");
+  if (!hasCounts(queue)) return t("Delete with an unknown number of messages");
   return queue.messages ? t("Delete with {n} {n:message|messages}", { n: queue.messages }) : t("Delete {queue}", { queue: queue.name });
 }
 
 function Actions({ queue, refresh, onPublish }) {
   const may = rightsOf(queue);
   const where = path`queues/${queue.vhost}/${queue.name}`;
+  const purged = queue.messages_ready + (queue.messages_delayed || 0);
   const purge = async () => {
-    const text = t("Purged {n} {n:message|messages} from {queue}", { n: queue.messages_ready, queue: queue.name });
+    const text = t("Purged {n} {n:message|messages} from {queue}", { n: purged, queue: queue.name });
     if (await act(() => remove(`${where}/contents`), text)) refresh();
   };
   const drop = async () => { if (await act(() => remove(where), t("Deleted {queue}", { queue: queue.name }))) go("#/queues"); };
   return (
     <div class="acts">
       <button class="btn" disabled={!may.publish || isUnavailable(queue)} onClick={onPublish}>{t("Publish message")}</button>
-      {!isStream(queue) && <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: queue.messages_ready })} disabled={!queue.messages_ready || !may.purge || isUnavailable(queue)} onClick={purge} />}
-      <Danger title={t("Delete")} loss={lossByDeleting(queue)} disabled={!may.drop} onClick={drop} />
+      {!isStream(queue) && <Danger title={t("Purge")} loss={t("Purge {n} {n:message|messages}", { n: purged })} onArm={refresh} disabled={!purged || !may.purge || isUnavailable(queue)} onClick={purge} />}
+      <Danger title={t("Delete")} loss={lossByDeleting(queue)} onArm={refresh} disabled={!may.drop} onClick={drop} />
     </div>
   );
 }

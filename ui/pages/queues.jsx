@@ -5,6 +5,7 @@ import { inVhost, isInVhost } from "../lib/chosen_vhost.js";
 import { bytes, duration, number, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, incoming, isStream, outgoing, shortCause } from "../lib/reasons.js";
+import { hidesSome } from "../lib/rights.js";
 import { changeQuery, link } from "../lib/route.js";
 import { levels, rateOf, sampleQuery } from "../lib/samples.js";
 import { state } from "../lib/store.js";
@@ -110,6 +111,7 @@ const Views = ({ counts, open }) => (
 );
 
 const NONE = { growing: "No queue is growing.", "no-consumers": "Every queue with messages has a consumer." };
+const tellNone = (view, vhosts) => (hidesSome(vhosts) ? t("Queues are not shown for virtual hosts in which you have no permissions.") : t(NONE[view] || "No queues yet."));
 
 // The broker's list knows nothing of replicas that are missing, so this view has its own table.
 const Unhealthy = () => (
@@ -132,7 +134,7 @@ export const Queues = live(listSources, class extends Component {
         {isAdding && <AddQueue vhosts={vhosts} onClose={open(false)} />}
         <List name="queues" where={() => inVhost("queues")} columns={columns} query={query}
           keyOf={(queue) => `${queue.vhost}/${queue.name}`} usual={{ sort: "messages" }} samples={sampleQuery("lengths", SPARK)}
-          none={({ name, view }) => (name ? t("No queue name contains “{name}”.", { name }) : t(NONE[view] || "No queues yet."))}
+          none={({ name, view }) => (name ? t("No queue name contains “{name}”.", { name }) : tellNone(view, vhosts))}
           views={(answer) => <Views counts={answer.views} open={query.view || ""} />}
           end={() => !isAdding && <AddButton title={t("Add queue")} onClick={open(true)} />} />
         <DeletedQueues vhost={state.vhost} />

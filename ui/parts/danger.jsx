@@ -12,15 +12,17 @@ export class Danger extends Component {
     this.onKey = (e) => { if (e.key === "Escape") this.calm(); };
     this.click = () => {
       const { since } = this.state;
-      if (!since) this.setState({ since: Date.now() });
-      else if (Date.now() - since > ARM_MS) {
+      if (!since) {
+        this.setState({ since: Date.now() });
+        this.props.onArm?.();
+      } else if (Date.now() - since > ARM_MS) {
         this.calm();
         this.props.onClick();
       }
     };
   }
 
-  // title: "Purge"; loss: "Purge 1,204 messages"
+  // title: "Purge"; loss: "Purge 1,204 messages". `onArm` may read the count again, which can be old while the page is paused.
   render({ title, loss, disabled }, { since }) {
     return (
       <button type="button" class={since ? "btn danger" : "btn"} disabled={disabled} aria-live="polite"

@@ -90,6 +90,9 @@ class Destination extends Component {
   }
 }
 
+const tellNone = ({ name, messages_delayed: n }) => (n
+  ? t("No message is ready. {n} delayed {n:message is|messages are} waiting.", { n }) : t("{queue} is empty.", { queue: name }));
+
 export class Messages extends Component {
   constructor(props) {
     super(props);
@@ -172,7 +175,7 @@ export class Messages extends Component {
     const { queue } = this.props;
     const { picked, messages, filter, listed } = this.state;
     const scope = this.scope();
-    const isOff = filter !== listed || !(picked.size || (listed ? messages.length : queue.messages_ready));
+    const isOff = !permits("read", queue.vhost, queue.name) || filter !== listed || !(picked.size || (listed ? messages.length : queue.messages_ready));
     const maySend = permits("write", queue.vhost, "amq.default");
     const hasDied = messages.some(({ properties }) => properties?.headers?.["x-death"]);
     return (
@@ -236,7 +239,7 @@ export class Messages extends Component {
         )}
         {refusal && <p class="empty" role="alert">{refusal.message}</p>}
         {messages.length > 0 && this.renderList(state)}
-        {isRead && !refusal && !messages.length && <p class="empty">{filter ? t("No messages match.") : t("{queue} is empty.", { queue: queue.name })}</p>}
+        {isRead && !refusal && !messages.length && <p class="empty">{filter ? t("No messages match.") : tellNone(queue)}</p>}
       </Section>
     );
   }

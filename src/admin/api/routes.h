@@ -37,6 +37,7 @@
     X(permission_routes) \
     X(limit_routes) \
     X(vhost_usage_routes) \
+    X(vhost_contents_routes) \
     X(definitions_routes) \
     X(backup_routes) \
     X(shovel_and_federation_routes) \

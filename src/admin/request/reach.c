@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Requests go on with the path and arguments that they came with. Nodes that do not answer are left out. */
+/* Requests go on with the path and arguments that they came with. Nodes that do not answer are named (missing_nodes.h). */
 #include "admin/request/reach.h"
 
 #include "admin/json/json_meter.h"
+#include "admin/request/missing_nodes.h"
 #include "admin/request/operations.h"
 #include "admin/request/relayed_user.h"
 #include "base/mem.h"
@@ -69,6 +70,7 @@ static bool write_path(const struct request *request, const char *kind, const ch
         (void)snprintf(text, sizeof text, isalnum(*at) ? "%c" : "%%%02X", *at);
         writer_str(&w, str_from_c(text));
     }
+    missing_nodes_write(request, &w);
     if (request->reason.len > 0) {
         writer_str(&w, STR("&x-reason="));
         percent_encode(&w, str_cut_utf8(request->reason, UINT8_MAX));
@@ -81,6 +83,24 @@ static bool write_path(const struct request *request, const char *kind, const ch
     return !w.failed;
 }
 
+/* Reads from `node`, or with NULL from all others. Returns an array of their answers. */
+static json_t *read_answers(const struct request *request, const char *node, const char *path)
+{
+    json_t *nodes = node ? json_pack("[o]", json_string_nocheck(node)) : NULL;
+    json_t *by_name = nodes_read(request, nodes, path);
+    json_t *answers = json_array();
+    const char *name;
+    json_t *answer;
+
+    json_object_foreach(by_name, name, answer)
+    {
+        json_array_append(answers, answer);
+    }
+    json_decref(by_name);
+    json_decref(nodes);
+    return answers;
+}
+
 static json_t *send_as(const struct admin_operation *operation, const struct request *request,
                        const char *node, const char *kind, const char *who)
 {
@@ -89,6 +109,8 @@ static json_t *send_as(const struct admin_operation *operation, const struct req
 
     if (!who || !write_path(request, kind, who, path))
         return NULL;
+    if (strcmp(operation->method, "GET") == 0)
+        return read_answers(request, node, path);
     return program->send_on(program->program, node, operation->method, path, request->body);
 }
 
@@ -239,30 +261,9 @@ static json_t *sort_rows(json_t *rows)
     return sorted;
 }
 
-/* Add the names of the other nodes that are linked to this one. False: not all are. */
-static bool find_linked(const struct node *node, json_t *names)
+static void add_rows_of_others(const struct request *request, const char *path, json_t *rows)
 {
-    struct peer_facts facts;
-    struct reclaim_pin pin;
-    struct hamt_iter iter;
-    bool are_all = true;
-
-    reclaim_pin(node->reclaim, &pin);
-    peers_iter_init(&iter, node);
-    while (peer_next(&iter, &facts))
-        if (peer_is_heard(node, facts.home))
-            json_array_append_new(names, json_of_text(facts.name));
-        else if (facts.home != node->home)
-            are_all = false;
-    reclaim_unpin(node->reclaim, &pin);
-    return are_all;
-}
-
-static void add_rows_of(const struct request *request, const char *node, const char *path,
-                        json_t *rows)
-{
-    const struct program_access *program = request->program;
-    json_t *answers = program->send_on(program->program, node, "GET", path, NULL);
+    json_t *answers = read_answers(request, NULL, path);
 
     for (size_t i = 0; i < json_array_size(answers); i++) {
         json_t *body = json_object_get(json_array_get(answers, i), "body");
@@ -273,28 +274,36 @@ static void add_rows_of(const struct request *request, const char *node, const c
     json_decref(answers);
 }
 
-/* A node that is frozen or cut off is not asked: each list would wait for its timeout. */
-static void add_rows_of_others(const struct request *request, const char *path, json_t *rows)
+json_t *reach_read_rows(const struct request *request, const char *path)
 {
-    json_t *linked = json_array();
+    json_t *rows = json_array();
 
-    if (find_linked(request->node, linked))
-        add_rows_of(request, NULL, path, rows);
-    else
-        for (size_t i = 0; i < json_array_size(linked); i++)
-            add_rows_of(request, json_string_value(json_array_get(linked, i)), path, rows);
-    json_decref(linked);
+    if (request->node->agreed)
+        add_rows_of_others(request, path, rows);
+    return rows;
 }
 
 json_t *reach_collect(const struct request *request, const char *path)
 {
-    json_t *rows;
+    return request->node->agreed && !request->caller.is_local ? reach_read_rows(request, path)
+                                                              : NULL;
+}
 
-    if (!request->node->agreed || request->caller.is_local)
-        return NULL;
-    rows = json_array();
-    add_rows_of_others(request, path, rows);
-    return rows;
+void reach_extend(const struct request *request, const char *path, uint64_t incarnation,
+                  json_t *rows)
+{
+    char address[PATH_MAX_BYTES];
+
+    (void)snprintf(address, sizeof address, "%s=%llu", path, (unsigned long long)incarnation);
+    if (request->node->agreed && !request->caller.is_local)
+        add_rows_of_others(request, address, rows);
+}
+
+uint64_t reach_number(const struct request *request, const char *argument)
+{
+    const char *text = request_argument(request, argument);
+
+    return text ? strtoull(text, NULL, 10) : 0;
 }
 
 void reach_add_rows(const struct request *request, json_t *rows)

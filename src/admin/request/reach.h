@@ -27,6 +27,13 @@ void reach_finish(const struct admin_operation *operation, struct request *reque
 /* GET `path`, an operation for tools, from all other nodes that run. Returns the rows of all answers in one array, the
  * caller's. NULL outside a cluster, and when a tool asks: tools show no figures of the cluster. */
 json_t *reach_collect(const struct request *request, const char *path);
+/* The same for every caller; outside a cluster the array is empty. */
+json_t *reach_read_rows(const struct request *request, const char *path);
+/* Adds to `rows` what reach_collect gets for "PATH=INCARNATION". The handler of that route calls reach_number, which
+ * returns 0 for an argument that is absent. */
+void reach_extend(const struct request *request, const char *path, uint64_t incarnation,
+                  json_t *rows);
+uint64_t reach_number(const struct request *request, const char *argument);
 
 /* GET the request's own address from all other nodes, as a tool, and add their rows. */
 void reach_add_rows(const struct request *request, json_t *rows);

@@ -9,6 +9,7 @@
 #include "admin/jobs/sponsor.h"
 #include "admin/jobs/traces.h"
 #include "admin/json/json_meter.h"
+#include "admin/request/missing_nodes.h"
 #include "admin/request/node_gate.h"
 #include "admin/request/page.h"
 #include "admin/request/reach.h"
@@ -207,7 +208,9 @@ static void serve(void *context, const struct admin_operation *operation, struct
     struct str names[REQUEST_NAMES_MAX];
 
     memcpy(names, request->names, sizeof names); /* is_for_this_node shifts them */
+    missing_nodes_begin(request);
     dispatch(server, operation, request);
+    missing_nodes_end(request);
     request_audit(operation, request, names, server->program.node_name);
 }
 

@@ -21,10 +21,11 @@
 #define KEY_MAX 2000U
 
 struct entry {
-    char *key;         /* user and address; NULL: free */
-    char *text;        /* NULL: nobody has made it */
-    uint64_t version;  /* of the catalog, before it was made */
-    uint64_t until_ms; /* it may be given */
+    char *key;             /* user and address; NULL: free */
+    char *text;            /* NULL: nobody has made it */
+    uint64_t version;      /* of the catalog, before it was made */
+    uint64_t until_ms;     /* it may be given */
+    json_t *missing_nodes; /* whose figures the text lacks */
     bool is_being_made;
 };
 
@@ -47,6 +48,7 @@ static void clear(struct entry *entry)
 {
     mem_free(entry->key);
     mem_free(entry->text);
+    json_decref(entry->missing_nodes);
     *entry = (struct entry){0};
 }
 
@@ -104,7 +106,7 @@ static char *copy_text(const char *text)
 
 /* The text, for mem_free. NULL: the caller makes the answer, for others too when `*is_maker`. */
 static char *take_or_claim(struct shared_answers *self, const char *key, uint64_t version,
-                           bool *is_maker)
+                           json_t *missing_nodes, bool *is_maker)
 {
     struct entry *entry;
 
@@ -114,8 +116,10 @@ static char *take_or_claim(struct shared_answers *self, const char *key, uint64_
     if (!entry || entry->is_being_made)
         return NULL;
     drop_old(self);
-    if (entry->text && entry->version == version)
+    if (entry->text && entry->version == version) {
+        json_object_update(missing_nodes, entry->missing_nodes);
         return copy_text(entry->text);
+    }
     mem_free(entry->text);
     entry->text = NULL;
     entry->version = version;
@@ -125,7 +129,7 @@ static char *take_or_claim(struct shared_answers *self, const char *key, uint64_
 
 /* Takes `text`; NULL: it is not to be shared. */
 static void keep(struct shared_answers *self, const char *key, uint64_t version, char *text,
-                 uint64_t cost_ns, bool is_maker)
+                 const json_t *missing_nodes, uint64_t cost_ns, bool is_maker)
 {
     struct entry *entry = find(self, key);
 
@@ -147,6 +151,8 @@ static void keep(struct shared_answers *self, const char *key, uint64_t version,
     if (!entry->key)
         entry->key = copy_text(key);
     entry->text = text;
+    json_decref(entry->missing_nodes);
+    entry->missing_nodes = json_deep_copy(missing_nodes);
     entry->version = version;
     entry->until_ms = clock_mono_ms() + MIN(cost_ns / NS_PER_MS * TIMES_AS_LONG, SHARED_MS_MAX);
     entry->is_being_made = false;
@@ -177,7 +183,7 @@ void shared_answers_serve(struct shared_answers *self, struct request *request,
         return;
     }
     pthread_mutex_lock(&self->mutex);
-    text = take_or_claim(self, key, version, &is_maker);
+    text = take_or_claim(self, key, version, request->missing_nodes, &is_maker);
     pthread_mutex_unlock(&self->mutex);
     if (text) {
         request_answer_text(request, "application/json", text);
@@ -190,7 +196,7 @@ void shared_answers_serve(struct shared_answers *self, struct request *request,
     if (!text && !is_maker)
         return;
     pthread_mutex_lock(&self->mutex);
-    keep(self, key, version, text, cost_ns, is_maker);
+    keep(self, key, version, text, request->missing_nodes, cost_ns, is_maker);
     pthread_cond_broadcast(&self->changed);
     pthread_mutex_unlock(&self->mutex);
 }

@@ -30,8 +30,14 @@ struct consumer_row {
     uint64_t incarnation; /* the queue's */
     struct session_trend session_trend;
     struct consumer_trend trend;
+    /* A consumer whose client and queue are on two nodes has a row on each (remote_consumers.h). */
+    bool is_far;     /* the queue is on the other node */
+    bool is_relayed; /* the client is on the other node */
     bool
-        is_far; /* the queue is on another node: `trend` and `is_exclusive` are not known, nor whose turn it is */
+        lacks_queue_state; /* the queue's node has not told `trend`, `consumed` and whose turn it is */
+    uint32_t other_home;
+    uint32_t number;                 /* on the client's node */
+    const struct consumed *consumed; /* the listing's; NULL until it is counted (pairs.h) */
     uint8_t in_group; /* enum activity, of a single active consumer of the stream protocol */
     bool no_ack;
     bool lacks_credit; /* a receiver of AMQP 1.0 */
@@ -40,7 +46,7 @@ struct consumer_row {
     bool is_one_at_a_time; /* ... as the queue has a single active consumer */
 };
 
-/* Rows are of struct consumer_row. NULL: the request is refused. The caller frees it. */
+/* Lists what this node knows, relayed consumers included. Rows are of struct consumer_row. NULL: the request is refused. The caller frees it. */
 struct listing *consumers_list(struct request *request, const struct connection_filter *filter);
 
 /* "queue" of a row. The caller's. */

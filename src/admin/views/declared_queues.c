@@ -2,6 +2,7 @@
 /* Nodes list the queues that they lead, each at another moment. So a queue may come twice, or not at all. */
 #include "admin/views/declared_queues.h"
 
+#include "admin/request/missing_nodes.h"
 #include "admin/request/reach.h"
 #include "admin/request/row.h"
 #include "admin/views/copies.h"
@@ -105,9 +106,12 @@ static void add_if_missing(const struct visited_queue *queue, void *context)
     struct completion *all = context;
     const struct request *request = all->request;
     bool is_replicated = queue->copies.group.revision != 0;
+    bool is_unanswered =
+        json_object_size(request->missing_nodes) > 0 &&
+        missing_nodes_have(request, home_name(request->node, queue->copies.group.leader));
     /* A transient queue that is down is listed too, because it makes publishes fail. */
-    bool is_wanted =
-        queue->copies.has_leader ? all->wants_moving && is_replicated : all->wants_down;
+    bool is_wanted = queue->copies.has_leader && !is_unanswered ? all->wants_moving && is_replicated
+                                                                : all->wants_down;
 
     if (is_wanted &&
         (!request->names[0].data ||

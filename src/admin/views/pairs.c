@@ -3,6 +3,7 @@
 #include "admin/views/pairs.h"
 
 #include "admin/request/message_stats.h"
+#include "admin/request/reach.h"
 #include "base/mem.h"
 #include "broker/session/published.h"
 #include "core/queue/model/consumed.h"
@@ -20,7 +21,6 @@ struct chosen_consumers {
 };
 
 struct consumed_row {
-    const struct consumer_row *consumer;
     size_t place; /* of its key */
     struct consumed consumed;
 };
@@ -47,12 +47,12 @@ static void add_if_chosen(struct listing *listing, struct consumer *consumer)
     consumer_look(consumer, &row->consumed);
 }
 
-/* NULL: the request is refused. */
-static struct listing *list_consumed(struct request *request, const struct consumer_row *rows,
-                                     size_t count)
+bool consumers_count_deliveries(struct request *request, struct listing *consumers)
 {
     static const struct collector collector = {.row_bytes = sizeof(struct consumed_row),
                                                .consumer = add_if_chosen};
+    struct consumer_row *rows = consumers->rows;
+    size_t count = consumers->count;
     struct chosen_consumers *chosen = mem_alloc(sizeof *chosen + count * sizeof *chosen->keys);
     struct consumed_row *consumed;
     struct listing *listing;
@@ -64,20 +64,24 @@ static struct listing *list_consumed(struct request *request, const struct consu
     rc = listing_collect(request->node, &collector, chosen, ANSWER_MS, &listing);
     if (rc != 0) {
         request_end(request, rc);
-        return NULL;
+        return false;
     }
     consumed = listing->rows;
-    for (size_t i = 0; i < listing->count; i++)
-        consumed[i].consumer = &rows[consumed[i].place];
-    return listing;
+    for (size_t i = 0; i < listing->count; i++) {
+        struct consumed *copy = listing_reserve(consumers, sizeof *copy);
+        *copy = consumed[i].consumed;
+        rows[consumed[i].place].consumed = copy;
+    }
+    listing_free(listing);
+    return true;
 }
 
 /* ---- deliveries ---- */
 
 static int compare_pairs(const void *a, const void *b)
 {
-    const struct consumer_row *one = ((const struct consumed_row *)a)->consumer;
-    const struct consumer_row *two = ((const struct consumed_row *)b)->consumer;
+    const struct consumer_row *one = a;
+    const struct consumer_row *two = b;
 
     if (one->incarnation != two->incarnation)
         return one->incarnation < two->incarnation ? -1 : 1;
@@ -95,12 +99,14 @@ static void add(struct statistics *sum, enum counter counter, const struct consu
     sum->rates[counter] += consumed->rates[kind];
 }
 
-static void add_consumed(struct statistics *sum, const struct consumed_row *row)
+static void add_consumed(struct statistics *sum, const struct consumer_row *row)
 {
-    add(sum, row->consumer->no_ack ? COUNTER_DELIVER_NO_ACK : COUNTER_DELIVER, &row->consumed,
+    if (!row->consumed)
+        return;
+    add(sum, row->no_ack ? COUNTER_DELIVER_NO_ACK : COUNTER_DELIVER, row->consumed,
         CONSUMED_DELIVERIES);
-    add(sum, COUNTER_ACK, &row->consumed, CONSUMED_ACKS);
-    add(sum, COUNTER_REDELIVER, &row->consumed, CONSUMED_REDELIVERIES);
+    add(sum, COUNTER_ACK, row->consumed, CONSUMED_ACKS);
+    add(sum, COUNTER_REDELIVER, row->consumed, CONSUMED_REDELIVERIES);
 }
 
 static void add_pair(const struct request *request, json_t *pairs, const struct consumer_row *row,
@@ -117,33 +123,28 @@ static void add_pair(const struct request *request, json_t *pairs, const struct 
             pairs, json_pack("{s:o, s:o}", "stats", stats, "queue", consumer_queue(row)));
 }
 
-bool row_add_deliveries(struct request *request, json_t *row, const struct consumer_row *rows,
-                        size_t count, bool is_of_queue)
+json_t *deliveries_describe(struct request *request, struct listing *consumers, bool is_of_queue)
 {
-    struct listing *listing = list_consumed(request, rows, count);
-    struct consumed_row *consumed;
+    struct consumer_row *rows = consumers->rows;
     struct statistics sum;
     json_t *pairs;
 
-    if (!listing)
-        return false;
-    consumed = listing->rows;
-    if (listing->count > 0)
-        qsort(consumed, listing->count, sizeof *consumed, compare_pairs);
+    if (!consumers_count_deliveries(request, consumers))
+        return NULL;
+    if (consumers->count > 0)
+        qsort(rows, consumers->count, sizeof *rows, compare_pairs);
     pairs = json_array();
     statistics_init(&sum, NULL);
-    for (size_t i = 0; i < listing->count; i++) {
-        add_consumed(&sum, &consumed[i]);
+    for (size_t i = 0; i < consumers->count; i++) {
+        add_consumed(&sum, &rows[i]);
         /* A channel may have several consumers of one queue. */
-        if (i + 1 < listing->count && compare_pairs(&consumed[i], &consumed[i + 1]) == 0)
+        if (i + 1 < consumers->count && compare_pairs(&rows[i], &rows[i + 1]) == 0)
             continue;
-        add_pair(request, pairs, consumed[i].consumer, &sum, is_of_queue);
+        add_pair(request, pairs, &rows[i], &sum, is_of_queue);
         statistics_clear(&sum);
     }
     statistics_fini(&sum);
-    listing_free(listing);
-    json_object_set_new(row, "deliveries", pairs);
-    return true;
+    return pairs;
 }
 
 /* ---- publishes ---- */
@@ -259,6 +260,8 @@ bool row_add_publishes(struct request *request, json_t *row, const char *member,
         if (incarnation ? rows[i].incarnation == incarnation : rows[i].channel == channel)
             json_array_append_new(pairs, describe_publishes(request, &rows[i], incarnation != 0));
     listing_free(listing);
+    if (incarnation)
+        reach_extend(request, "/api/cluster/incoming?exchange", incarnation, pairs);
     json_object_set_new(row, member, pairs);
     return true;
 }
@@ -296,7 +299,10 @@ bool row_add_publishers(struct request *request, json_t *row, uint64_t incarnati
 {
     json_t *publishers = publishers_find(request, &(struct publisher_search){.queue = incarnation});
 
-    if (publishers)
-        json_object_set_new(row, "publishers", publishers);
-    return publishers != NULL;
+    if (!publishers)
+        return false;
+    if (request_wants(request, "publishers"))
+        reach_extend(request, "/api/cluster/publishers?queue", incarnation, publishers);
+    json_object_set_new(row, "publishers", publishers);
+    return true;
 }

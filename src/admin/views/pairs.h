@@ -7,10 +7,11 @@
 
 /* RabbitMQ has them only with management.rates_mode = detailed. Messages taken by basic.get belong to no pair. */
 
-/* Add "deliveries" to the row of a queue or channel, whose consumers `rows` are, in the order of their keys. False: the
- * request is refused. */
-MUST_CHECK bool row_add_deliveries(struct request *request, json_t *row,
-                                   const struct consumer_row *rows, size_t count, bool is_of_queue);
+/* Sets `consumed` of the rows whose queue is on this node. The rows must be in the order of their keys. False: the request
+ * is refused. */
+MUST_CHECK bool consumers_count_deliveries(struct request *request, struct listing *consumers);
+/* Counts likewise, sorts the rows anew, and returns the "deliveries" of their queue or channel. NULL: the request is refused. */
+json_t *deliveries_describe(struct request *request, struct listing *consumers, bool is_of_queue);
 
 /* Add `member` to the row of a channel (its number: "publishes"), or of an exchange (its incarnation, else 0: "incoming").
  * False: the request is refused. */

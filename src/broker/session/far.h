@@ -115,6 +115,8 @@ struct far_ops {
     void (*send_notes)(struct broker_shard *here, struct note_batch *batch);
     /* Changes of this node's ephemeral queues, for all other nodes (ephemeral.h). Borrows them. */
     void (*send_ephemeral)(struct broker_shard *here, const struct ephemeral_changes *changes);
+    /* Returns the node that a relayed subscription serves, and sets the consumer's number on that node. */
+    uint32_t (*origin)(const struct subscription *subscription, uint32_t *number);
     void (*turn)(struct broker_shard *here); /* once a turn, before mail and output leave */
     void (*stop)(struct broker_shard *here); /* the node stops: serve no other node any more */
     void (*free)(struct broker_shard *here); /* no thread runs any more */

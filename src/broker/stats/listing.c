@@ -109,6 +109,8 @@ static bool next_session(struct listing *listing, struct broker_shard *here)
     session = slot_table_get(&here->session_slots, listing->slot++);
     if (session && session->connection) /* the broker's own have none */
         listing->collector->session(listing, session);
+    else if (session && (session->gate & GATE_RELAYING) && listing->collector->relay)
+        listing->collector->relay(listing, session);
     return true;
 }
 

@@ -24,6 +24,8 @@ struct collector {
     void (*shard)(struct listing *listing, const struct broker_shard *broker);
     void (*connection)(struct listing *listing, struct connection *connection); /* may close it */
     void (*session)(struct listing *listing, const struct session *session);
+    /* Gets the sessions through which other nodes use queues of this one; only with `session`. */
+    void (*relay)(struct listing *listing, const struct session *session);
     void (*consumer)(struct listing *listing,
                      struct consumer *consumer); /* may look at what it consumed */
     void (*queue)(struct listing *listing, const struct queue *queue);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/net/neighbour.h"
 
+#include "base/clock.h"
 #include "base/config/node_place.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -24,12 +25,18 @@
 /* Lists of all queues can be long. */
 #define ANSWER_MAX (256U << 20)
 #define URL_MAX 5000U
+/* A node that has shown no sign of life for PROBE_AFTER_MS gets a probe, and hangs if it is still silent at HUNG_MS. */
+#define PROBE_AFTER_MS 150U
+#define PROBE_MIN_MS 700U
+#define HUNG_MS 1800U
 
 struct neighbours {
     const struct cookie *cookie;
     struct http_client *http;
     struct authority_cache authority;
 };
+
+enum manner { ASK_PATIENTLY, ASK_UNLESS_HUNG, ASK_AT_DOOR };
 
 struct place {
     char url[URL_MAX];
@@ -124,22 +131,50 @@ static void read_reply(const struct http_reply *got, struct neighbour_reply *rep
     snprintf(reply->error, sizeof reply->error, "%s", reason ? reason : "it answers with an error");
 }
 
+struct liveness {
+    struct neighbours *neighbours;
+    const struct neighbour *neighbour;
+    uint64_t alive_ms;
+    bool hangs;
+};
+
+/* A second request, which costs the node nothing, tells a node that hangs from one that is busy with the first. */
+static bool is_alive(void *context)
+{
+    struct liveness *node = context;
+    uint64_t silent_ms = clock_mono_ms() - node->alive_ms;
+    struct neighbour_request probe = {.method = "GET", .path = "/api/version"};
+    struct neighbour_reply reply;
+
+    if (node->hangs || silent_ms < PROBE_AFTER_MS)
+        return !node->hangs;
+    probe.timeout_ms = HUNG_MS - (uint32_t)MIN(silent_ms, (uint64_t)HUNG_MS - PROBE_MIN_MS);
+    neighbour_ask(node->neighbours, node->neighbour, &probe, &reply);
+    json_decref(reply.body);
+    node->alive_ms = clock_mono_ms();
+    node->hangs = reply.status == 0;
+    return !node->hangs;
+}
+
 static void send_request(struct neighbours *neighbours, const struct neighbour *neighbour,
-                         const struct neighbour_request *request, bool uses_socket,
+                         const struct neighbour_request *request, enum manner manner,
                          struct neighbour_reply *reply)
 {
     struct http_reply got = {.most = ANSWER_MAX};
     char *body = request->body ? json_dumps(request->body, JSON_COMPACT) : NULL;
+    struct liveness liveness = {neighbours, neighbour, clock_mono_ms(), false};
     struct place place;
 
     *reply = (struct neighbour_reply){0};
-    if (find_place(neighbour, request->path, uses_socket, &place, reply->error) == 0) {
+    if (find_place(neighbour, request->path, manner != ASK_AT_DOOR, &place, reply->error) == 0) {
         const struct http_request http = {
             .url = place.url,
             .socket = place.socket[0] ? place.socket : NULL,
             .method = request->method,
             .post = str_from_c(body),
             .total_ms = request->timeout_ms,
+            .goes_on = manner == ASK_UNLESS_HUNG ? is_alive : NULL,
+            .context = &liveness,
         };
         if (http_client_send(neighbours->http, &http, &got) == 0)
             read_reply(&got, reply);
@@ -156,13 +191,13 @@ static void send_request(struct neighbours *neighbours, const struct neighbour *
 void neighbour_ask(struct neighbours *neighbours, const struct neighbour *neighbour,
                    const struct neighbour_request *request, struct neighbour_reply *reply)
 {
-    send_request(neighbours, neighbour, request, true, reply);
+    send_request(neighbours, neighbour, request, ASK_PATIENTLY, reply);
 }
 
 void neighbour_ask_at_door(struct neighbours *neighbours, const struct neighbour *neighbour,
                            const struct neighbour_request *request, struct neighbour_reply *reply)
 {
-    send_request(neighbours, neighbour, request, false, reply);
+    send_request(neighbours, neighbour, request, ASK_AT_DOOR, reply);
 }
 
 /* ---- many ---- */
@@ -173,6 +208,7 @@ struct question {
     const struct neighbour_request *request;
     struct neighbour_reply *reply;
     pthread_t thread;
+    enum manner manner;
     bool has_thread;
 };
 
@@ -180,18 +216,20 @@ static void *ask(void *arg)
 {
     const struct question *question = arg;
 
-    neighbour_ask(question->neighbours, question->neighbour, question->request, question->reply);
+    send_request(question->neighbours, question->neighbour, question->request, question->manner,
+                 question->reply);
     return NULL;
 }
 
-void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
-                    const struct neighbour_request *request, struct neighbour_reply *replies)
+static void ask_all(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
+                    const struct neighbour_request *request, enum manner manner,
+                    struct neighbour_reply *replies)
 {
     struct question *questions = mem_alloc_zero((count + 1) * sizeof *questions);
 
     for (uint32_t i = 0; i < count; i++) {
         struct question *question = &questions[i];
-        *question = (struct question){neighbours, &all[i], request, &replies[i], 0, false};
+        *question = (struct question){neighbours, &all[i], request, &replies[i], 0, manner, false};
         replies[i] = (struct neighbour_reply){0};
         /* The last one has this thread. */
         question->has_thread =
@@ -203,4 +241,16 @@ void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, 
         if (questions[i].has_thread)
             pthread_join(questions[i].thread, NULL);
     mem_free(questions);
+}
+
+void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
+                    const struct neighbour_request *request, struct neighbour_reply *replies)
+{
+    ask_all(neighbours, all, count, request, ASK_PATIENTLY, replies);
+}
+
+void neighbours_read(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
+                     const struct neighbour_request *request, struct neighbour_reply *replies)
+{
+    ask_all(neighbours, all, count, request, ASK_UNLESS_HUNG, replies);
 }

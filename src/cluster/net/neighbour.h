@@ -51,6 +51,10 @@ void neighbour_ask_at_door(struct neighbours *neighbours, const struct neighbour
 /* Many at the same time; `replies` has one for each. */
 void neighbours_ask(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
                     const struct neighbour_request *request, struct neighbour_reply *replies);
+/* The same for a request that changes nothing. It gives up within 2 s on a node that hangs, while a node that only works
+ * on a long answer has the whole timeout. */
+void neighbours_read(struct neighbours *neighbours, const struct neighbour *all, uint32_t count,
+                     const struct neighbour_request *request, struct neighbour_reply *replies);
 
 static inline bool neighbour_has_done(const struct neighbour_reply *reply)
 {

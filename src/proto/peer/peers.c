@@ -202,6 +202,7 @@ static const struct far_ops peer_ops = {
     .home_changed = home_changed,
     .send_notes = replication_send,
     .send_ephemeral = ephemeral_links_send,
+    .origin = server_origin,
     .turn = take_turn,
     .stop = stop,
     .free = free_peers,

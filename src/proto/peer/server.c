@@ -30,6 +30,12 @@ static uint32_t number_of(const struct subscription *subscription)
     return *(const uint32_t *)subscription->context;
 }
 
+uint32_t server_origin(const struct subscription *subscription, uint32_t *number)
+{
+    *number = number_of(subscription);
+    return server_of(subscription->session)->home;
+}
+
 /* ---- what the broker calls for its session ---- */
 
 static HOT void on_deliver(struct subscription *subscription, struct message *message, uint64_t tag)

@@ -47,6 +47,8 @@ void server_ended(struct call *call);
 /* Each turn: tell the alarms; go on with what waited. */
 void servers_look(struct peer_links *links);
 void servers_stop(struct peer_links *links);
+/* far_ops.origin */
+uint32_t server_origin(const struct subscription *subscription, uint32_t *number);
 
 /* ---- server_questions.c ---- */
 

@@ -18,10 +18,9 @@ static bool is_among(const json_t *nodes, const char *name)
 }
 
 /* `nodes` NULL: all others. */
-json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, const char *method,
-                             const char *path, const json_t *body, uint32_t timeout_ms)
+static json_t *ask_each(struct cluster_life *life, const json_t *nodes,
+                        const struct neighbour_request *request, bool only_reads)
 {
-    const struct neighbour_request request = {method, path, body, timeout_ms};
     struct neighbour_reply *replies;
     json_t *answers = json_object();
     struct neighbour *others;
@@ -36,7 +35,8 @@ json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, con
             others[count++] = others[i];
     replies = mem_alloc_zero((count + 1) * sizeof *replies);
     if (count > 0)
-        neighbours_ask(life->neighbours, others, count, &request, replies);
+        (only_reads ? neighbours_read : neighbours_ask)(life->neighbours, others, count, request,
+                                                        replies);
     for (uint32_t i = 0; i < count; i++) {
         if (replies[i].status != 0)
             json_object_set_new_nocheck(answers, others[i].name,
@@ -49,6 +49,22 @@ json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, con
     mem_free(others);
     roll_fini(&roll);
     return answers;
+}
+
+json_t *cluster_send_to_each(struct cluster_life *life, const json_t *nodes, const char *method,
+                             const char *path, const json_t *body, uint32_t timeout_ms)
+{
+    return ask_each(life, nodes,
+                    &(struct neighbour_request){
+                        .method = method, .path = path, .body = body, .timeout_ms = timeout_ms},
+                    false);
+}
+
+json_t *cluster_read_from(struct cluster_life *life, const json_t *nodes, const char *path)
+{
+    return ask_each(
+        life, nodes,
+        &(struct neighbour_request){.method = "GET", .path = path, .timeout_ms = SEND_ON_MS}, true);
 }
 
 json_t *cluster_send_on(struct cluster_life *life, const char *node, const char *method,

@@ -75,7 +75,7 @@ int task_status(const struct errand *errand)
     replies = mem_alloc_zero((count + 1) * sizeof *replies);
     nodes = roll_describe(&roll);
     if (count > 0)
-        neighbours_ask(errand->life->neighbours, others, count, &request, replies);
+        neighbours_read(errand->life->neighbours, others, count, &request, replies);
     for (uint32_t i = 0; i < count; i++) {
         size_t at = (size_t)(roll_find(&roll, others[i].name) - roll.nodes);
         if (neighbour_has_done(&replies[i]))

@@ -348,6 +348,11 @@ static json_t *send_on(void *context, const char *node, const char *method, cons
     return cluster_send_on(&((struct program *)context)->cluster, node, method, path, body);
 }
 
+static json_t *read_from(void *context, const json_t *nodes, const char *path)
+{
+    return cluster_read_from(&((struct program *)context)->cluster, nodes, path);
+}
+
 static json_t *send_to_each(void *context, const json_t *nodes, const char *method,
                             const char *path, const json_t *body, uint32_t timeout_ms)
 {
@@ -503,6 +508,7 @@ static int open_admin(struct program *program, struct lines *complaints)
         .follow_plugins = follow_plugins,
         .cluster = run_cluster_task,
         .send_on = send_on,
+        .read_from = read_from,
         .send_to_each = send_to_each,
     };
     const char *data_dir = program->configuration->settings.data_dir;

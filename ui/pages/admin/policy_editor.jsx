@@ -34,6 +34,7 @@ const explain = ({ message }) => /regular expression/.test(message) && { pattern
 function tellLoss(answer) {
   if (!answer) return null;
   const lost = answer.matches.filter((match) => match.messages_dropped !== 0 && match.type === "queue" && match.dead_letter_exchange === null);
+  if (lost.some((match) => match.messages === null)) return t("Save and drop an unknown number of messages");
   const isKnown = lost.every((match) => match.messages_dropped !== null) && answer.messages_dropped !== null;
   const n = isKnown ? answer.messages_dropped - answer.matches.reduce((all, match) => all + (lost.includes(match) ? 0 : match.messages_dropped || 0), 0) : 0;
   if (isKnown && n > 0) return t("Save and drop {n} {n:message|messages}", { n });

@@ -39,13 +39,18 @@ const Expired = ({ matches }) => (
   </Effect>
 );
 
-function Effects({ matches }) {
+function Effects({ matches: all }) {
+  const unknown = all.filter(({ messages }) => messages === null);
+  const matches = all.filter(({ messages }) => messages !== null);
   const over = matches.filter((match) => match.messages_dropped === null || match.messages_dropped > 0);
   const lost = over.filter((match) => match.dead_letter_exchange === null);
   const kept = over.filter((match) => match.dead_letter_exchange !== null);
   const expired = matches.filter((match) => typeof match.seconds_to_deletion === "number");
   return (
     <div>
+      {unknown.length > 0 && (
+        <Effect kind="need" title={t("The length of {who} is unknown.", { who: who(unknown) })}>{t("A node does not answer. The policy takes effect there when the node is back.")}</Effect>
+      )}
       {lost.length > 0 && <Dropped matches={lost} isLost />}
       {kept.length > 0 && <Dropped matches={kept} />}
       {expired.length > 0 && <Expired matches={expired} />}
@@ -88,7 +93,7 @@ export function Matches({ answer, vhost, pattern, name, others, isUnfinished }) 
               {matches.map((match) => (
                 <tr key={match.type + match.name}>
                   <td class="name"><a href={link(`${match.type}s`, vhost, match.name)}><Marked name={match.name} pattern={pattern} /></a></td>
-                  <td class="num">{match.type === "queue" ? number(match.messages) : <span class="quiet">{t("exchange")}</span>}</td>
+                  <td class="num">{typeof match.messages === "number" ? number(match.messages) : <span class="quiet">{match.type === "queue" ? t("unknown") : t("exchange")}</span>}</td>
                   <td class="pad quiet"><After after={match.policy_after} name={name} others={others} /></td>
                 </tr>
               ))}

@@ -46,11 +46,16 @@ const trace = ({ name, tracing }, refresh) =>
   act(() => patch(path`vhosts/${name}`, { tracing: !tracing }),
     tracing ? t("Stopped tracing {name}", { name }) : t("Copies of its messages go to the exchange amq.rabbitmq.trace")).then(refresh);
 
-const Actions = ({ vhost, queues, refresh }) => (
+function tellLoss({ queues: n, messages: m }) {
+  if (m === null) return t("Delete with an unknown number of messages");
+  return n || m ? t("Delete {n} {n:queue|queues} with {m} {m:message|messages}", { n, m }) : t("Delete permanently");
+}
+
+const Actions = ({ vhost, contents, refresh }) => (
   <div class="acts">
     <button class="btn" onClick={() => trace(vhost, refresh)}>{vhost.tracing ? t("Stop tracing") : t("Start tracing")}</button>
     <Danger title={t("Delete")} disabled={vhost.protected_from_deletion} onClick={() => deleteVhost(vhost)}
-      loss={queues ? t("Delete {n} {n:queue|queues} with {m} {m:message|messages}", { n: queues, m: vhost.messages || 0 }) : t("Delete permanently")} />
+      loss={tellLoss(contents)} onArm={refresh} />
   </div>
 );
 
@@ -85,7 +90,8 @@ const Properties = ({ vhost, limits, refresh }) => (
 
 const sources = ({ names: [name] }) => ({
   vhost: `${path`vhosts/${name}`}?${sampleQuery("lengths", SPAN)}&${sampleQuery("msg_rates", SPAN)}`,
-  queues: `${path`queues/${name}`}?page=1&page_size=1&columns=name`,
+  contents: may.monitor() ? path`vhosts/${name}/contents` : null,
+  queues: may.monitor() ? null : `${path`queues/${name}`}?page=1&page_size=1&columns=name`,
   limits: path`vhost-limits/${name}`,
   usage: path`vhost-usage/${name}`,
   permissions: may.administer() ? path`vhosts/${name}/permissions` : null,
@@ -95,7 +101,7 @@ const sources = ({ names: [name] }) => ({
 
 const Gone = ({ names: [name] }) => <Missing list="#/vhosts" title={t("Virtual hosts")} name={name}>{t("There is no virtual host {name}.", { name })}</Missing>;
 
-export const Vhost = live(sources, ({ vhost, queues, limits, usage, permissions, topics, users, refresh }) => {
+export const Vhost = live(sources, ({ vhost, contents, queues, limits, usage, permissions, topics, users, refresh }) => {
   const { name, description, message_stats: stats } = vhost; // no stats before the first message
   const rights = users && { other: "user", owner: { vhost: name }, names: users.map((user) => user.name), refresh };
   return (
@@ -106,10 +112,10 @@ export const Vhost = live(sources, ({ vhost, queues, limits, usage, permissions,
           <h1>{name}</h1>
           <p class="quiet">{[description, vhost.protected_from_deletion && t("Protected from deletion"), vhost.tracing && t("Tracing is on, which reduces throughput")].filter(Boolean).join(" · ")}</p>
         </div>
-        {may.administer() && <Actions vhost={vhost} queues={queues.total_count} refresh={refresh} />}
+        {may.administer() && <Actions vhost={vhost} contents={contents} refresh={refresh} />}
       </div>
       <Facts rows={[
-        [t("Queues"), <a href={link("queues")} onClick={() => set({ vhost: name })}>{number(queues.total_count)}</a>],
+        [t("Queues"), <a href={link("queues")} onClick={() => set({ vhost: name })}>{number(contents ? contents.queues : queues.total_count)}</a>],
         [t("Ready"), number(vhost.messages_ready || 0)],
         [t("Unacked"), number(vhost.messages_unacknowledged || 0)],
         [t("Publish"), rate(rateOf(stats, "publish")), "/s"],

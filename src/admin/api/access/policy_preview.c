@@ -3,6 +3,7 @@
  * for real policies gives the answer, with one more among them. */
 #include "admin/api/routes.h"
 #include "admin/request/row.h"
+#include "admin/views/queue_lengths.h"
 #include "base/array.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -12,54 +13,16 @@
 
 #include <stdlib.h>
 
-#define ANSWER_MS 60000U
 /* Matches that are shown unless the request has a limit of its own; all are counted. */
 #define SHOWN_DEFAULT 500U
-
-/* ---- on the shards ---- */
-
-struct queue_row {
-    struct str name;
-    uint64_t incarnation;
-    struct queue_counts counts;
-    uint32_t consumers;
-};
-
-static void add_queue(struct listing *listing, const struct queue *queue)
-{
-    const struct vhost *const *vhost = listing->context;
-    struct queue_row *row;
-
-    if (!str_equals(queue->vhost, (*vhost)->name))
-        return;
-    row = listing_add(listing);
-    row->name = listing_keep(listing, queue->name);
-    row->incarnation = queue->ref.incarnation;
-    row->counts = queue_count(queue);
-    row->consumers = queue->consumer_count;
-}
-
-/* NULL: the request is refused. */
-static struct listing *list_queues(struct request *request, const struct vhost *vhost)
-{
-    static const struct collector collector = {.row_bytes = sizeof(struct queue_row),
-                                               .queue = add_queue};
-    const struct vhost **context = mem_alloc(sizeof *context);
-    struct listing *listing;
-    int rc;
-
-    *context = vhost;
-    rc = listing_collect(request->node, &collector, context, ANSWER_MS, &listing);
-    if (rc != 0)
-        request_end(request, rc);
-    return listing;
-}
 
 /* ---- what would be ---- */
 
 /* Of one queue or exchange that the pattern matches. Strings are the catalog's or the listing's. */
 struct match {
     bool is_exchange;
+    bool is_unknown; /* the queue's node has not reported its length ... */
+    bool may_drop;   /* ... and the queue would have a limit */
     struct str name;
     struct str now;   /* its policy of this kind; "" for none */
     struct str after; /* and with the new one */
@@ -112,28 +75,38 @@ static struct match *match_object(struct preview *preview, enum type_bit type, s
 }
 
 /* As core/queue/classic/classic_length.c does it. A time to live counts for new messages only. */
-static void match_queue(struct preview *preview, const struct queue_row *row)
+static void match_queue(struct preview *preview, const struct queue_record *record,
+                        const struct listing *lengths)
 {
-    const struct queue_record *record = view_find_queue(preview->view, row->name);
+    struct match *match = match_object(preview, type_bit_of(record->ref.type), record->name);
+    const struct queue_length *row;
     struct queue_effective effective;
-    struct match *match;
 
-    if (!record || record->ref.incarnation != row->incarnation)
-        return;
-    match = match_object(preview, type_bit_of(record->ref.type), record->name);
     if (!match)
         return;
+    row = queue_lengths_find(lengths, record->name);
     effective =
         policy_queue_effective(&preview->after, preview->view, record->name, record->arguments);
-    match->messages = row->counts.ready + row->counts.unacked;
-    if (row->consumers == 0)
+    match->is_unknown = !row;
+    match->messages = row ? queue_length_total(row) : 0;
+    if (!row || row->consumers == 0)
         match->expires_ms = effective.expires_ms;
     if (effective.overflow != OVERFLOW_DROP_HEAD)
         return;
+    match->dead_letter_exchange = effective.dead_letter_exchange;
+    if (!row) {
+        match->may_drop =
+            effective.max_length != QUEUE_NO_LIMIT || effective.max_bytes != QUEUE_NO_LIMIT;
+        return;
+    }
     match->dropped = row->counts.ready - MIN(row->counts.ready, effective.max_length);
     match->dropped_bytes =
         row->counts.ready_bytes - MIN(row->counts.ready_bytes, effective.max_bytes);
-    match->dead_letter_exchange = effective.dead_letter_exchange;
+}
+
+static bool is_loss_known(const struct match *match)
+{
+    return match->dropped_bytes == 0 && !match->may_drop;
 }
 
 /* What loses most comes first. */
@@ -146,17 +119,20 @@ static int compare(const void *a, const void *b)
         return one->dropped > two->dropped ? -1 : 1;
     if (one->dropped_bytes != two->dropped_bytes)
         return one->dropped_bytes > two->dropped_bytes ? -1 : 1;
+    if (one->may_drop != two->may_drop)
+        return one->may_drop ? -1 : 1;
     return str_compare(one->name, two->name);
 }
 
 static void find_matches(struct preview *preview, const struct listing *queues)
 {
-    const struct queue_row *rows = queues->rows;
+    const struct queue_record *queue;
     const struct exchange *exchange;
     struct hamt_iter iter;
 
-    for (size_t i = 0; i < queues->count; i++)
-        match_queue(preview, &rows[i]);
+    hamt_iter_init(&iter, &preview->view->queues);
+    while ((queue = view_next_queue(&iter)))
+        match_queue(preview, queue, queues);
     hamt_iter_init(&iter, &preview->view->exchanges);
     while ((exchange = view_next_exchange(&iter)))
         if (exchange->name.len > 0)
@@ -174,7 +150,7 @@ static json_t *text_or_null(struct str text)
 
 static json_t *describe(const struct match *match)
 {
-    bool is_known = match->dropped_bytes == 0;
+    bool is_known = is_loss_known(match);
     bool expires = match->expires_ms != QUEUE_NO_TTL;
     json_t *json =
         json_pack("{s:s, s:o, s:o, s:o}", "type", match->is_exchange ? "exchange" : "queue", "name",
@@ -183,7 +159,9 @@ static json_t *describe(const struct match *match)
 
     if (match->is_exchange)
         return json;
-    json_object_set_new(json, "messages", json_integer((json_int_t)match->messages));
+    json_object_set_new(json, "messages",
+                        match->is_unknown ? json_null()
+                                          : json_integer((json_int_t)match->messages));
     json_object_set_new(json, "messages_dropped",
                         is_known ? json_integer((json_int_t)match->dropped) : json_null());
     json_object_set_new(json, "message_bytes_dropped_at_least",
@@ -200,6 +178,7 @@ static json_t *answer_of(const struct preview *preview, uint64_t limit)
 {
     json_t *rows = json_array();
     uint64_t exchanges = 0;
+    uint64_t unknown = 0;
     uint64_t dropped = 0;
     bool is_known = true;
 
@@ -207,13 +186,15 @@ static json_t *answer_of(const struct preview *preview, uint64_t limit)
         const struct match *match = &preview->matches[i];
         exchanges += match->is_exchange;
         dropped += match->dropped;
-        is_known &= match->dropped_bytes == 0;
+        unknown += match->is_unknown;
+        is_known &= is_loss_known(match);
         if (i < limit)
             json_array_append_new(rows, describe(match));
     }
-    return json_pack("{s:I, s:I, s:o, s:o}", "queue_count",
+    return json_pack("{s:I, s:I, s:o*, s:o, s:o}", "queue_count",
                      (json_int_t)(preview->count - exchanges), "exchange_count",
-                     (json_int_t)exchanges, "messages_dropped",
+                     (json_int_t)exchanges, "unknown_queue_count",
+                     unknown > 0 ? json_integer((json_int_t)unknown) : NULL, "messages_dropped",
                      is_known ? json_integer((json_int_t)dropped) : json_null(), "matches", rows);
 }
 
@@ -236,7 +217,7 @@ static void preview_setting(struct request *request, enum setting_kind kind,
         (void)request_finds_vhost(request, request->names[0]);
         return;
     }
-    queues = list_queues(request, vhost);
+    queues = queue_lengths_list(request, vhost->name);
     if (!queues)
         return;
     preview.after.draft = &preview.draft;

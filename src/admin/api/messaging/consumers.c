@@ -9,14 +9,24 @@
 #include "admin/request/row.h"
 #include "admin/views/pairs.h"
 #include "admin/views/reasons.h"
+#include "admin/views/remote_consumers.h"
 #include "broker/limits/ack_timeout.h"
 #include "broker/policy/arguments.h"
 #include "broker/session/subscriptions.h"
+#include "broker/session/far.h"
+#include "broker/state/peers.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- on the shards ---- */
+
+static struct consumer_key key_of(const struct subscription *subscription)
+{
+    const struct session_ref *session = &subscription->session->ref;
+
+    return (struct consumer_key){session->shard, session->slot, session->generation,
+                                 subscription->id};
+}
 
 /* No shard of this node gives the queue's half. */
 static void add_far_queue(struct listing *listing, struct consumer_row *row,
@@ -29,7 +39,10 @@ static void add_far_queue(struct listing *listing, struct consumer_row *row,
 
     if (queue)
         arguments_apply(queue->arguments, &settings);
-    row->is_far = true;
+    row->is_far = row->lacks_queue_state = true;
+    row->other_home = peer_home(session->broker->node, subscription->queue.slot);
+    row->number = subscription->consumer.slot;
+    row->is_exclusive = subscription->is_exclusive;
     row->queue = listing_keep(listing, subscription->queue_name);
     row->incarnation = subscription->queue.incarnation;
     row->is_one_at_a_time = settings.single_active_consumer;
@@ -48,8 +61,7 @@ static void add_half(struct listing *listing, const struct session *session,
         return;
     row = listing_add(listing);
     session->events->describe(session, &about);
-    row->key = (struct consumer_key){session->ref.shard, session->ref.slot, session->ref.generation,
-                                     subscription->id};
+    row->key = key_of(subscription);
     row->connection = session->connection->id;
     row->channel = about.number;
     row->ends = connection_ends_of(connection);
@@ -79,6 +91,22 @@ static void add_subscriptions(struct listing *listing, const struct session *ses
         const struct subscription *subscription = CONTAINER_OF(link, struct subscription, link);
         if (!subscription->is_reply)
             add_half(listing, session, subscription, &connection);
+    }
+}
+
+static void add_relayed(struct listing *listing, const struct session *session)
+{
+    LIST_FOR_EACH (link, &session->subscriptions) {
+        const struct subscription *subscription = CONTAINER_OF(link, struct subscription, link);
+        struct consumer_row *row;
+
+        if (!subscription->context) /* its queue has not accepted it yet */
+            continue;
+        row = listing_add(listing);
+        row->key = key_of(subscription);
+        row->is_relayed = true;
+        row->other_home = session->broker->far->ops->origin(subscription, &row->number);
+        row->tag = listing_keep(listing, subscription->tag);
     }
 }
 
@@ -141,6 +169,7 @@ struct listing *consumers_list(struct request *request, const struct connection_
 {
     static const struct collector collector = {.row_bytes = sizeof(struct consumer_row),
                                                .session = add_subscriptions,
+                                               .relay = add_relayed,
                                                .consumer = add_consumer};
     struct listing *listing = live_list(request, &collector, filter);
 
@@ -164,7 +193,7 @@ static void add_activity(const struct request *request, json_t *json,
     bool is_active = is_member ? row->in_group == ACTIVITY_ACTIVE : row->is_active;
     const char *turn = is_active ? "single_active" : "waiting";
 
-    if (row->is_far && row->is_one_at_a_time) {
+    if (row->lacks_queue_state && row->is_one_at_a_time) {
         row_add(request, json, "active", json_null());
         row_add(request, json, "activity_status", json_null());
         return;
@@ -190,12 +219,11 @@ static json_t *describe(const struct request *request, const struct consumer_row
             channel_details(request, &row->ends, row->client, row->user, row->channel));
     row_add_text(request, json, "consumer_tag", row->tag);
     row_add_flag(request, json, "ack_required", !row->no_ack);
-    row_add(request, json, "exclusive",
-            row->is_far ? json_null() : json_boolean(row->is_exclusive));
+    row_add_flag(request, json, "exclusive", row->is_exclusive);
     row_add_number(request, json, "prefetch_count", row->prefetch);
     row_add_number(request, json, "consumer_timeout", row->timeout_ms);
     add_activity(request, json, row);
-    if (!row->is_far)
+    if (!row->lacks_queue_state)
         row_add_consumer_reasons(request, json, &row->trend, &row->session_trend,
                                  row->lacks_credit);
     request_add_arguments(request, json, row->arguments);
@@ -204,73 +232,75 @@ static json_t *describe(const struct request *request, const struct consumer_row
 
 /* ---- of one queue or channel ---- */
 
-static size_t choose(struct consumer_row *rows, size_t count, uint64_t incarnation,
-                     uint32_t channel)
+/* Lists the consumers of this node's clients, with the state that their queues on any node have of them. An `incarnation`
+ * of 0 means all queues, and a `channel` of NULL all channels. NULL: the request is refused. */
+static struct listing *list_of_clients(struct request *request,
+                                       const struct connection_filter *filter, uint64_t incarnation,
+                                       const uint32_t *channel, bool wants_counts)
 {
+    struct listing *listing = consumers_list(request, filter);
+    struct consumer_row *rows;
     size_t chosen = 0;
 
-    for (size_t i = 0; i < count; i++)
-        if (incarnation ? rows[i].incarnation == incarnation : rows[i].channel == channel)
+    if (!listing)
+        return NULL;
+    rows = listing->rows;
+    for (size_t i = 0; i < listing->count; i++)
+        if (!rows[i].is_relayed && (!incarnation || rows[i].incarnation == incarnation) &&
+            (!channel || rows[i].channel == *channel))
             rows[chosen++] = rows[i];
-    return chosen;
+    listing->count = chosen;
+    remote_consumers_complete(request, listing, incarnation, wants_counts);
+    return listing;
 }
 
-static void add_those_of_other_nodes(const struct request *request, uint64_t incarnation,
-                                     json_t *details)
+static json_t *describe_all(const struct request *request, const struct listing *listing)
 {
-    char path[64];
-    json_t *others;
+    const struct consumer_row *rows = listing->rows;
+    json_t *array = json_array();
 
-    (void)snprintf(path, sizeof path, "/api/cluster/consumers?queue=%llu",
-                   (unsigned long long)incarnation);
-    others = reach_collect(request, path);
-    json_array_extend(details, others);
-    json_decref(others);
+    for (size_t i = 0; i < listing->count; i++)
+        json_array_append_new(array, describe(request, &rows[i]));
+    return array;
 }
 
 bool row_add_consumers(struct request *request, json_t *row, const struct connection_filter *filter,
                        uint64_t incarnation, uint32_t channel)
 {
-    struct listing *listing = consumers_list(request, filter);
+    struct listing *listing =
+        list_of_clients(request, filter, incarnation, incarnation ? NULL : &channel, true);
     struct request whole = *request; /* columns are those of the outer row */
-    struct consumer_row *rows;
+    json_t *deliveries;
     json_t *details;
-    size_t count;
-    bool is_done;
 
     if (!listing)
         return false;
     whole.columns = columns_of(NULL);
-    rows = listing->rows;
-    count = choose(rows, listing->count, incarnation, channel);
-    details = json_array();
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(details, describe(&whole, &rows[i]));
+    details = describe_all(&whole, listing);
+    deliveries = deliveries_describe(request, listing, incarnation != 0);
     if (incarnation)
-        add_those_of_other_nodes(request, incarnation, details);
-    json_object_set_new(row, "consumer_details", details);
-    is_done = row_add_deliveries(request, row, rows, count, incarnation != 0);
+        reach_extend(request, "/api/cluster/consumers?queue", incarnation, details);
+    if (deliveries && json_array_size(details) > listing->count)
+        reach_extend(request, "/api/cluster/deliveries?queue", incarnation, deliveries);
     listing_free(listing);
-    return is_done;
+    if (!deliveries) {
+        json_decref(details);
+        return false;
+    }
+    json_object_set_new(row, "consumer_details", details);
+    json_object_set_new(row, "deliveries", deliveries);
+    return true;
 }
 
 /* `incarnation` 0: of all queues. */
 static void answer_consumers(struct request *request, const struct connection_filter *filter,
                              uint64_t incarnation)
 {
-    struct listing *listing = consumers_list(request, filter);
-    const struct consumer_row *rows;
-    json_t *array;
+    struct listing *listing = list_of_clients(request, filter, incarnation, NULL, false);
 
-    if (!listing)
-        return;
-    rows = listing->rows;
-    array = json_array();
-    for (size_t i = 0; i < listing->count; i++)
-        if (incarnation == 0 || rows[i].incarnation == incarnation)
-            json_array_append_new(array, describe(request, &rows[i]));
+    if (listing)
+        request_answer(request, describe_all(request, listing));
     listing_free(listing);
-    request_answer(request, array);
 }
 
 static void get_consumers(struct request *request)
@@ -286,18 +316,59 @@ static void get_consumers_of_vhost(struct request *request)
         answer_consumers(request, &filter, 0);
 }
 
+/* ---- for other nodes ---- */
+
+/* The rows go into an answer of the HTTP API, which leaves out the members that tools get as null. */
 static void get_own_consumers_of_queue(struct request *request)
 {
-    const char *queue = request_argument(request, "queue");
+    struct listing *listing = list_of_clients(request, &(struct connection_filter){0},
+                                              reach_number(request, "queue"), NULL, false);
+    struct request over_http = *request;
 
-    answer_consumers(request, &(struct connection_filter){0},
-                     queue ? strtoull(queue, NULL, 10) : 0);
+    over_http.caller.is_local = false;
+    if (listing)
+        request_answer(request, describe_all(&over_http, listing));
+    listing_free(listing);
+}
+
+static void get_own_deliveries_of_queue(struct request *request)
+{
+    struct listing *listing = list_of_clients(request, &(struct connection_filter){0},
+                                              reach_number(request, "queue"), NULL, true);
+    json_t *deliveries = listing ? deliveries_describe(request, listing, true) : NULL;
+
+    if (deliveries)
+        request_answer(request, deliveries);
+    listing_free(listing);
+}
+
+static void get_consumer_states(struct request *request)
+{
+    struct listing *listing = consumers_list(request, &(struct connection_filter){0});
+    uint64_t queue = reach_number(request, "queue");
+    uint64_t home = reach_number(request, "home");
+    struct consumer_row *rows;
+    size_t chosen = 0;
+
+    if (!listing)
+        return;
+    rows = listing->rows;
+    for (size_t i = 0; i < listing->count; i++)
+        if (rows[i].is_relayed && rows[i].other_home == home &&
+            (!queue || rows[i].incarnation == queue))
+            rows[chosen++] = rows[i];
+    listing->count = chosen;
+    if (!request_has_flag(request, "counts") || consumers_count_deliveries(request, listing))
+        request_answer(request, remote_consumer_states(listing));
+    listing_free(listing);
 }
 
 /* ---- routes ---- */
 
 static const struct admin_operation consumer_operations[] = {
     ROUTE("GET", "/api/cluster/consumers", get_own_consumers_of_queue, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/deliveries", get_own_deliveries_of_queue, FOR_TOOLS),
+    ROUTE("GET", CONSUMER_STATES_PATH, get_consumer_states, FOR_TOOLS),
     ROUTE("GET", "/api/consumers", get_consumers, FOR_MANAGEMENT,
           .help = "consumers, and what holds them back", .rows = ROWS_OF_USERS, .is_shared = true,
           .reach = REACH_ROWS),

@@ -4,71 +4,14 @@
 #include "admin/request/message_stats.h"
 #include "admin/request/object_answer.h"
 #include "admin/totals/sums.h"
+#include "admin/views/delayed_counts.h"
 #include "admin/views/pairs.h"
-#include "broker/exchange/delayed.h"
 #include "broker/stats/listing.h"
 #include "core/catalog/catalog.h"
 
-#define ANSWER_MS 60000U
-
-/* ---- messages that exchanges keep for later ---- */
-
-struct delayed_row {
-    uint64_t queue; /* incarnation */
-    uint64_t messages;
-};
-
-static void count_delayed(struct listing *listing, const struct queue *queue)
-{
-    struct queue_counts counts;
-    struct delayed_row *row;
-
-    if (!queue->is_hidden || queue->is_memory)
-        return;
-    counts = queue_count(queue);
-    row = listing_add(listing);
-    row->queue = queue->ref.incarnation;
-    row->messages = counts.delayed + counts.ready + counts.dead;
-}
-
-static bool has_delayed(const struct request *request)
-{
-    const struct vhost *vhost;
-    struct reclaim_pin pin;
-    struct hamt_iter iter;
-    size_t hidden = 0;
-
-    reclaim_pin(request->node->reclaim, &pin);
-    hamt_iter_init(&iter, catalog_vhosts(request->node->catalog));
-    while ((vhost = catalog_next_vhost(&iter)))
-        hidden += catalog_view(vhost)->hidden_queues;
-    reclaim_unpin(request->node->reclaim, &pin);
-    return hidden > 0;
-}
-
-/* NULL: there are none, nobody asked, or the node stops. */
 static struct listing *list_delayed(const struct request *request)
 {
-    static const struct collector collector = {
-        .row_bytes = sizeof(struct delayed_row), .queue = count_delayed, .takes_followers = true};
-    struct listing *delayed = NULL;
-
-    if (request_wants(request, "messages_delayed") && has_delayed(request) &&
-        listing_collect(request->node, &collector, NULL, ANSWER_MS, &delayed) != 0)
-        return NULL;
-    return delayed;
-}
-
-static uint64_t find_delayed(const struct listing *delayed, const struct vhost_view *view,
-                             const struct exchange *exchange)
-{
-    const struct queue_record *queue = delayed_queue_find(view, exchange);
-    const struct delayed_row *rows = delayed ? delayed->rows : NULL;
-
-    for (size_t i = 0; queue && delayed && i < delayed->count; i++)
-        if (rows[i].queue == queue->ref.incarnation)
-            return rows[i].messages;
-    return 0;
+    return request_wants(request, "messages_delayed") ? delayed_counts_list(request) : NULL;
 }
 
 /* ---- rows ---- */
@@ -78,6 +21,7 @@ static json_t *describe(const struct request *request, const struct vhost *vhost
                         struct sums *sums, const struct listing *delayed)
 {
     struct policy_match match;
+    uint64_t messages;
     json_t *row = json_pack("{s:o, s:o, s:s, s:b, s:b, s:b}", "name", json_of_text(exchange->name),
                             "vhost", json_of_text(vhost->name), "type",
                             exchange_type_name(exchange->type), "durable", exchange->durable,
@@ -88,10 +32,9 @@ static json_t *describe(const struct request *request, const struct vhost *vhost
     if (match.name.len > 0)
         json_object_set_new(row, "policy", json_of_text(match.name));
     row_add_exchange_stats(request, row, sums_find(sums, exchange->name, exchange->incarnation));
-    if (exchange->type == EXCHANGE_DELAYED && request_wants(request, "messages_delayed"))
-        json_object_set_new(
-            row, "messages_delayed",
-            json_integer((json_int_t)find_delayed(delayed, catalog_view(vhost), exchange)));
+    if (exchange->type == EXCHANGE_DELAYED && request_wants(request, "messages_delayed") &&
+        delayed_counts_find(delayed, catalog_view(vhost), exchange, &messages))
+        json_object_set_new(row, "messages_delayed", json_integer((json_int_t)messages));
     return row;
 }
 
@@ -200,6 +143,7 @@ static void get_exchange(struct request *request)
 /* ---- routes ---- */
 
 static const struct admin_operation exchange_operations[] = {
+    ROUTE("GET", DELAYED_COUNTS_PATH, delayed_counts_answer_own, FOR_TOOLS),
     ROUTE("GET", "/api/exchanges", get_exchanges, FOR_MANAGEMENT, .order = BY_NAME,
           .help = "exchanges", .is_shared = true),
     ROUTE("GET", "/api/exchanges/*", get_exchanges_of_vhost, FOR_MANAGEMENT, .order = BY_NAME,

@@ -2,6 +2,7 @@
 /* The channels of all nodes that publish to one queue or exchange. */
 #include "admin/api/routes.h"
 #include "admin/request/object_answer.h"
+#include "admin/request/reach.h"
 #include "admin/views/pairs.h"
 #include "core/catalog/catalog.h"
 
@@ -79,7 +80,32 @@ static void get_of_exchange(struct request *request)
     answer(request, false);
 }
 
+/* Another node adds these rows to the "publishers" of a queue. */
+static void get_own_publishers(struct request *request)
+{
+    json_t *rows = publishers_find(
+        request, &(struct publisher_search){.queue = reach_number(request, "queue")});
+
+    if (rows)
+        request_answer(request, rows);
+}
+
+/* Another node adds these rows to the "incoming" of an exchange. */
+static void get_own_incoming(struct request *request)
+{
+    json_t *rows = publishers_find(
+        request,
+        &(struct publisher_search){.count = 1, .exchanges = {reach_number(request, "exchange")}});
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        json_object_del(json_array_get(rows, i), "exchange");
+    if (rows)
+        request_answer(request, rows);
+}
+
 static const struct admin_operation operations[] = {
+    ROUTE("GET", "/api/cluster/publishers", get_own_publishers, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/incoming", get_own_incoming, FOR_TOOLS),
     ROUTE("GET", "/api/queues/*/*/publishers", get_of_queue, FOR_MANAGEMENT,
           .help = "the channels that publish to a queue, or to an exchange that it is bound to",
           .vhost = 1, .reach = REACH_ROWS),

@@ -166,7 +166,7 @@ static void describe_exclusive_consumer(const struct request *request, json_t *j
     row_add_text(request, json, "exclusive_consumer_tag",
                  consumer ? consumer->tag : str_of(NULL, 0));
     row_add_text(request, json, "exclusive_consumer_pid",
-                 consumer
+                 consumer && !consumer->is_relayed
                      ? connection_pid(request->node, consumer->connection, consumer->channel, pid)
                      : str_of(NULL, 0));
 }
@@ -420,7 +420,7 @@ static enum page_glance look_at_row(const struct request *request, void *context
         const char *path;
         uint64_t number;
     } numbers[] = {
-        {"messages", row->counts.ready + row->counts.unacked},
+        {"messages", row->counts.ready + row->counts.unacked + row->counts.delayed},
         {"messages_ready", row->counts.ready},
         {"messages_unacknowledged", row->counts.unacked},
         {"message_bytes_ready", row->counts.ready_bytes},

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Searching the recent audit records of all nodes. Each node filters its own, and the one that was asked merges them. */
 #include "admin/api/routes.h"
+#include "admin/request/missing_nodes.h"
 #include "base/logger/audit.h"
 #include "base/mem.h"
 #include "base/percent.h"
@@ -14,7 +15,6 @@
 #define RECORDS_MAX 1000U
 #define SEARCH_MAX_BYTES 1000U
 /* A node that is frozen holds up the search no longer than this. */
-#define NODE_WAIT_MS 5000U
 
 /* ---- this node's records ---- */
 
@@ -71,53 +71,31 @@ static void add_missing(json_t *missing, struct str node, const char *reason)
                           json_pack("{s:o, s:s}", "node", json_of_text(node), "reason", reason));
 }
 
-/* Returns the names of the other nodes that are up; the caller's. */
-static json_t *list_others(const struct node *node, json_t *missing)
-{
-    json_t *names = json_array();
-    struct peer_facts facts;
-    struct reclaim_pin pin;
-    struct hamt_iter iter;
-
-    reclaim_pin(node->reclaim, &pin);
-    peers_iter_init(&iter, node);
-    while (peer_next(&iter, &facts)) {
-        if (facts.home == node->home)
-            continue;
-        if (peer_is_heard(node, facts.home))
-            json_array_append_new(names, json_of_text(facts.name));
-        else
-            add_missing(missing, facts.name, "down");
-    }
-    reclaim_unpin(node->reclaim, &pin);
-    return names;
-}
-
 static void add_records_of_others(const struct request *request, struct str search, uint64_t limit,
                                   json_t *records, json_t *missing)
 {
-    const struct program_access *program = request->program;
-    json_t *names = list_others(request->node, missing);
     char encoded[3 * SEARCH_MAX_BYTES];
     char path[sizeof encoded + 64];
     struct writer w = writer_of(encoded, sizeof encoded);
+    const char *name;
     json_t *answers;
+    json_t *answer;
 
     percent_encode(&w, search);
     (void)snprintf(path, sizeof path, "/api/audit?caller=tool&limit=%u&search=%.*s",
                    (unsigned)limit, STR_ARG(writer_text(&w)));
-    answers = program->send_to_each(program->program, names, "GET", path, NULL, NODE_WAIT_MS);
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const json_t *name = json_array_get(names, i);
-        const json_t *answer = json_object_get(answers, json_string_value(name));
-        uint64_t status = json_count(answer, "status");
-        if (status == 200)
-            json_array_extend(records, json_object_get(json_object_get(answer, "body"), "records"));
-        else
-            add_missing(missing, json_text(name), status == 404 ? "too_old" : "down");
+    answers = nodes_read(request, NULL, path);
+    json_object_foreach(answers, name, answer)
+    {
+        if (json_count(answer, "status") == 404)
+            add_missing(missing, str_from_c(name), "too_old");
+        json_array_extend(records, json_object_get(json_object_get(answer, "body"), "records"));
+    }
+    json_object_foreach(request->missing_nodes, name, answer)
+    {
+        add_missing(missing, str_from_c(name), "down");
     }
     json_decref(answers);
-    json_decref(names);
 }
 
 /* ---- the answer ---- */

@@ -3,6 +3,7 @@
 #include "tools/ctl/client/client.h"
 
 #include "base/config/node_place.h"
+#include "base/escape.h"
 #include "cluster/net/cookie.h"
 #include "tools/ctl/client/far_node.h"
 #include "tools/http_call.h"
@@ -246,6 +247,20 @@ static void ask_far(const struct invocation *invocation, struct http_call *call,
     explicit_bzero(&cookie, sizeof cookie);
 }
 
+/* Warns when an answer lacks the figures of some nodes. */
+static size_t on_header(const char *line, size_t size, size_t count, void *context)
+{
+    const struct str name = STR("X-Missing-Nodes: ");
+    size_t len = size * count;
+
+    (void)context;
+    if (len > name.len + 2 && memcmp(line, name.data, name.len) == 0)
+        escape_print_line(stderr,
+                          "Warning: the result lacks the data of nodes that do not respond: %.*s",
+                          (int)(len - name.len - 2), line + name.len);
+    return len;
+}
+
 void client_request(const struct invocation *invocation, const char *method, const char *path,
                     const json_t *body, bool must_be_new, struct answer *out)
 {
@@ -258,6 +273,8 @@ void client_request(const struct invocation *invocation, const char *method, con
     snprintf(url, sizeof url, "%s%s", address, path);
     http_call_init(&call, method, url, invocation->timeout_s);
     curl_easy_setopt(call.curl, CURLOPT_NOSIGNAL, 1L);
+    if (!invocation->is_silent)
+        curl_easy_setopt(call.curl, CURLOPT_HEADERFUNCTION, on_header);
     if (is_far)
         ask_far(invocation, &call, body, must_be_new, out);
     else

@@ -19,7 +19,11 @@ static void print_sum(const json_t *answer)
 
     printf("%lld queues and %lld exchanges match.\n", number_of(answer, "queue_count"),
            number_of(answer, "exchange_count"));
-    if (json_is_null(dropped))
+    if (json_is_null(dropped) && number_of(answer, "unknown_queue_count") > 0)
+        printf("%lld queues do not report their length, so it is unknown how many messages would "
+               "be dropped.\n",
+               number_of(answer, "unknown_queue_count"));
+    else if (json_is_null(dropped))
         puts("Queues that are over a limit of bytes would drop messages.");
     else if (json_integer_value(dropped) > 0)
         printf("%lld messages would be dropped.\n", (long long)json_integer_value(dropped));

@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+# Every GET route and listing command gives one answer on all nodes, or names the node that it lacks. timeout: 180
+import json
+import os
+import re
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
+
+from harness import check, eq, main, until
+from management import Api
+from replicated import QUORUM, stop_threads, three_nodes
+
+nodes = a, b, c = three_nodes("--management-port=0")
+apis = [Api(node.http_port()) for node in nodes]
+channels = [node.connect().channel() for node in nodes]
+CAP = {"pattern": "^on-", "definition": {"max-length": 2}, "apply-to": "queues"}
+
+# These routes describe the node that is asked, or have no stable answer.
+OF_ONE_NODE = r"/(config/effective|health/checks/(port|protocol)-listener|auth/hash_password|aliveness-test|audit)"
+# These members change between two requests.
+MOVING = r"(?<!consumer)(?<!channel)_details$|^seconds_|_seconds$|_since$|_per_second$"
+# A name in a path, by the segment before it.
+NAMES = {
+    "queues": "on-a",
+    "q": "on-a",
+    "quorum": "quorum",
+    "stream": "stream",
+    "exchanges": "amq.fanout",
+    "e": "amq.fanout",
+    **dict.fromkeys(("users", "username", "permissions", "user-limits"), "guest"),
+    **dict.fromkeys(("nodes", "node", "attempts"), b.name),
+    "vhosts": "/",
+}
+
+
+def stable(value):
+    if isinstance(value, dict):
+        return {key: stable(one) for key, one in value.items() if not re.search(MOVING, key)}
+    if isinstance(value, list):
+        return sorted(map(stable, value), key=lambda one: json.dumps(one, sort_keys=True))
+    return value
+
+
+def fill_path(route):
+    parts, subject = route.split("/"), ""
+    for i, part in enumerate(parts):
+        if part.startswith("{"):
+            parts[i] = quote("/" if part == "{vhost}" else NAMES.get(subject, "none"), safe="")
+        else:
+            subject = part
+    return "/".join(parts)
+
+
+def read(api, path):
+    status, headers, body = api.send("GET", path)
+    answer = stable(json.loads(body)) if body and "json" in headers["Content-Type"] else body
+    if path == "/overview":
+        del answer["node"]
+    if path.startswith("/nodes"):  # Asking a node changes its figures.
+        answer = sorted((row.get("name"), sorted(row)) for row in (answer if isinstance(answer, list) else [answer]))
+    return status, answer
+
+
+def await_same(what, ask, askers):
+    answers = []
+
+    def agree():
+        answers[:] = map(ask, askers)
+        return answers[0] == answers[1] == answers[2]
+
+    try:
+        until(agree, f"one answer to {what}")
+    except AssertionError as error:
+        raise AssertionError("\n".join(map(str, [error, *answers]))) from None
+    return answers[0]
+
+
+@check
+def clients_of_other_nodes_have_all_fields():
+    for node, channel in zip(nodes, channels):
+        channel.bind(channel.queue(f"on-{node.name[0]}", durable=True, exclusive=False), "amq.fanout")
+    a.declare("single", {"x-single-active-consumer": True})
+    for node, channel in zip(nodes, channels):
+        channel.rpc("confirm.select")
+        for _ in range(4):
+            channel.publish("amq.fanout")
+        channel.confirms(4)
+        channel.rpc("basic.qos", prefetch_count=3)
+        channel.consume("on-a", node.name[0])
+        channel.deliveries(3)
+    channels[1].consume("single", "first")
+    channels[2].consume("single", "second")
+    for api in apis:
+        queue = api.get("/queues/%2F/on-a")
+        listed = {row["consumer_tag"]: row for row in api.get("/consumers")}
+        for rows in queue["consumer_details"], [listed[tag] for tag in "abc"]:
+            found = [(row["messages_unacknowledged"], row["held_back_by"], row["exclusive"]) for row in rows]
+            eq(found, [(3, "prefetch used up", False)] * 3)
+            assert not any(None in row.values() for row in rows), rows
+        eq([pair["stats"]["deliver"] for pair in queue["deliveries"]], [3] * 3)
+        eq([listed[tag]["activity_status"] for tag in ("first", "second")], ["single_active", "waiting"])
+        eq(api.get("/queues/%2F/single")["single_active_consumer_tag"], "first")
+        eq((len(queue["publishers"]), len(api.get("/exchanges/%2F/amq.fanout")["incoming"])), (3, 3))
+
+
+@check
+def counts_before_a_loss_are_of_all_nodes():
+    with b.visit() as channel:
+        channel.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "direct"})
+        channel.rpc("confirm.select")
+        channel.publish("later", "", b"", {"headers": {"x-delay": 3600000}})
+        channel.publish("", "on-b", b"", {"headers": {"x-opt-delivery-time": int(time.time() + 3600) * 1000}})
+        channel.confirms(2)
+    for api in apis:
+        preview = api.post("/policies/%2F/preview", CAP)
+        eq((preview["queue_count"], preview["messages_dropped"]), (3, 21))
+        eq({row["name"]: row["messages"] for row in preview["matches"]}, {"on-a": 12, "on-b": 13, "on-c": 12})
+        eq(api.get("/vhosts/%2F/contents"), {"queues": 4, "messages": 38})
+
+
+@check
+def every_get_route():
+    b.declare("quorum", QUORUM)
+    b.declare("stream", {"x-queue-type": "stream"})
+    consumer = next(row for row in apis[0].get("/consumers") if row["consumer_tag"] == "b")["channel_details"]
+    NAMES.update(connections=consumer["connection_name"], channels=consumer["name"])
+    routes = re.findall(r"<code>GET /api(/[^<]*)", apis[0].send("GET", "/index.html")[2].decode())
+    paths = [fill_path(route) for route in routes if not re.match(OF_ONE_NODE, route)]
+    statuses = [await_same(path, lambda api: read(api, path), apis)[0] for path in paths]
+    assert statuses.count(200) > 80, list(zip(paths, statuses))
+
+
+@check
+def every_listing_command():
+    commands = sorted(set(re.findall(r"^ +(list_\w+)", a.ctl("help"), re.M)))
+    assert len(commands) > 15, commands
+
+    def listing(node, command):
+        code, out, _ = node.tool("-q", command, *["guest"] * bool(re.match("list_user_.*permissions", command)))
+        return code, sorted(out.splitlines())
+
+    for command in commands:
+        await_same(command, lambda node: listing(node, command), nodes)
+
+
+@check
+def a_node_that_hangs_is_named():
+    api, paths = apis[1], ["/overview", "/queues", "/queues/%2F/on-a", "/queues/%2F/on-c", "/consumers", "/nodes"]
+    stop_threads(c)
+    try:
+        # All requests begin before the link to the node times out.
+        with ThreadPoolExecutor(16) as pool:
+            command = pool.submit(b.tool, "list_queues")
+            preview = pool.submit(api.post, "/policies/%2F/preview", CAP)
+            contents = pool.submit(api.get, "/vhosts/%2F/contents")
+            answers = dict(zip(paths, pool.map(lambda path: api.send("GET", path), paths)))
+    finally:
+        os.kill(c.pid, signal.SIGCONT)
+    for path, (status, headers, _) in answers.items():
+        assert status == 200 and c.name in headers["X-Missing-Nodes"], (path, status, headers.items())
+    eq(["messages" in row for row in json.loads(answers["/queues"][2]) if row["name"] == "on-c"], [False])
+    eq((preview.result()["queue_count"], preview.result()["messages_dropped"]), (3, None))
+    assert contents.result()["messages"] is None and c.name in contents.result()["missing_nodes"]
+    assert c.name in command.result()[2], command.result()
+
+
+main()
