@@ -17,7 +17,7 @@ ORDERS = {
     "broker": "policy state session commit events metadata limits remote stats exchange ops control node",
     "proto/mqtt": "codec store conn",
     "links": "client endpoint run",
-    "admin": "json request http totals views definitions metrics jobs api server",
+    "admin": "json request http totals views definitions findings metrics jobs api server",
     "admin/api": "access messaging node",
     "server": "settings config node cluster process",
     "tools/ctl": "cli format client node queues move eval table",

@@ -44,6 +44,7 @@
     X(policy_routes) \
     X(policy_preview_routes) \
     X(parameter_routes) \
+    X(finding_routes) \
     X(health_check_routes) \
     X(certificate_routes) \
     X(legacy_health_check_routes) \

@@ -412,6 +412,8 @@ bool figures_collect(struct request *request, const struct figures_wish *wish, s
         gathering_add_bridges(request->node, listing);
     if (wish->subjects & (SUBJECT_BIT(OF_SHARE) | SUBJECT_BIT(OF_SHARE_KIND)))
         gathering_add_shares(request->node, listing);
+    if (wish->subjects & SUBJECT_BIT(OF_FINDINGS))
+        gathering_add_findings(request, listing);
     *out = (struct figures){.listing = listing, .rows = listing->rows};
     put_in_order(wish, out);
     for (size_t i = 0; i < out->first[METRIC_SUBJECTS]; i++)

@@ -37,6 +37,7 @@ enum metric_subject {
     OF_BRIDGE,
     OF_SHARE,      /* a vhost with max-bytes */
     OF_SHARE_KIND, /* the bytes of one kind in such a vhost */
+    OF_FINDINGS,   /* a count for each kind and severity */
     METRIC_SUBJECTS,
 };
 #define SUBJECT_BIT(subject) (1U << (subject))
@@ -185,6 +186,7 @@ struct queue_figures {
     uint64_t paged_out;
     uint64_t paged_out_bytes;
     uint64_t memory;
+    uint64_t oldest_age_s;   /* in a sum, the highest */
     uint64_t head_timestamp; /* 0: none */
 };
 

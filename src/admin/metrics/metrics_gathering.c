@@ -9,6 +9,7 @@
 #include "broker/remote/replicas.h"
 #include "broker/session/message_sizes.h"
 #include "broker/stats/counting.h"
+#include "broker/stats/trend.h"
 #include "broker/state/description.h"
 #include "cluster/replica/replica.h"
 
@@ -251,6 +252,7 @@ static void add_queue(struct listing *listing, const struct queue *queue)
     }
     if (queue->ref.type == QUEUE_STREAM)
         all->queue->segments += stream_figures_of(queue).segments;
+    all->queue->oldest_age_s = MAX(all->queue->oldest_age_s, queue_oldest_age_s(queue));
     all->queue->ready += counts.ready;
     all->queue->unacked += counts.unacked;
     all->queue->messages += counts.ready + counts.unacked;

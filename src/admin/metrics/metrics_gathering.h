@@ -49,6 +49,9 @@ void gathering_add_bridges(struct node *node, struct listing *listing);
 /* metrics_shares.c, likewise: the rows of vhosts with max-bytes. */
 void gathering_add_shares(struct node *node, struct listing *listing);
 
+/* metrics_findings.c, likewise: the counts of findings. */
+void gathering_add_findings(const struct request *request, struct listing *listing);
+
 /* Behind the listing: what counts for the node. Levels are of what is there now, counters of all that ever was. */
 void gathering_sum_up(struct gathering *all);
 

@@ -335,6 +335,12 @@ const struct metric metrics[] = {
            "Messages that its destination has not confirmed"),
 
     /* Ours. */
+    ROW("tokkimq_metrics", "findings", "gauge", OF_FINDINGS, 0,
+        "Objects with a finding; the sum over all nodes is that of the cluster",
+        .flags = METRIC_OURS),
+    QUEUE("tokkimq_metrics", "queue_oldest_message_age_seconds", "gauge", oldest_age_s,
+          "Age of the oldest message in a queue, or in any queue of the node",
+          .flags = METRIC_OURS),
     ROW("tokkimq_metrics", "vhost_bytes", "gauge", OF_SHARE_KIND, 0,
         "Bytes that a virtual host with max-bytes keeps on this node", .flags = METRIC_OURS),
     ROW("tokkimq_metrics", "vhost_max_bytes", "gauge", OF_SHARE, AT(share_figures, limit_bytes),

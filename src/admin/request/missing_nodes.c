@@ -11,7 +11,7 @@
 /* So many names are passed on, which keeps the address short. */
 #define PASSED_ON_MAX 4U
 
-static void add(const struct request *request, struct str node)
+void missing_nodes_add(const struct request *request, struct str node)
 {
     if (node.len > 0)
         json_object_setn_new(request->missing_nodes, node.data, node.len, json_true());
@@ -30,7 +30,7 @@ void missing_nodes_begin(struct request *request)
 
     request->missing_nodes = json_object();
     for (size_t i = 0; i < count; i++)
-        add(request, str_from_c(names[i]));
+        missing_nodes_add(request, str_from_c(names[i]));
 }
 
 void missing_nodes_write(const struct request *request, struct writer *query)
@@ -97,7 +97,7 @@ static json_t *choose_nodes(const struct request *request, const json_t *wanted)
         if (facts.home == node->home || (wanted && !is_named(wanted, facts.name)))
             continue;
         if (!wanted && !peer_is_heard(node, facts.home))
-            add(request, facts.name);
+            missing_nodes_add(request, facts.name);
         if (!missing_nodes_have(request, facts.name))
             json_array_append_new(chosen, json_of_text(facts.name));
     }
@@ -120,9 +120,9 @@ json_t *nodes_read(const struct request *request, const json_t *nodes, const cha
         const json_t *lacking = json_object_get(json_object_get(answer, "body"), MEMBER);
 
         if (!answer || (!nodes && json_count(answer, "status") >= 500))
-            add(request, json_text(name));
+            missing_nodes_add(request, json_text(name));
         for (size_t k = 0; k < json_array_size(lacking); k++)
-            add(request, json_text(json_array_get(lacking, k)));
+            missing_nodes_add(request, json_text(json_array_get(lacking, k)));
     }
     json_decref(chosen);
     return answers;

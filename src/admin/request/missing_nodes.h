@@ -13,6 +13,7 @@ void missing_nodes_begin(struct request *request);
 /* Names the missing nodes in the header X-Missing-Nodes and, if the answer is an object, in "missing_nodes". Frees the set. */
 void missing_nodes_end(struct request *request);
 
+void missing_nodes_add(const struct request *request, struct str node);
 bool missing_nodes_have(const struct request *request, struct str node);
 /* Appends the set to the query of a request that is passed on. */
 void missing_nodes_write(const struct request *request, struct writer *query);

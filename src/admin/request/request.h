@@ -48,6 +48,7 @@ struct request {
     struct jobs *jobs;                /* jobs.h */
     struct traces *traces;            /* traces.h */
     struct backups *backups;          /* backups.h */
+    struct findings *findings;        /* findings.h */
     json_t *missing_nodes;            /* missing_nodes.h */
     enum node_state state;
     struct http_numbers management;

@@ -42,7 +42,7 @@ void row_add_flag(const struct request *request, json_t *row, const char *column
         json_object_set_new_nocheck(row, column, json_boolean(flag));
 }
 
-void row_add_time(const struct request *request, json_t *row, const char *column, uint64_t at_s)
+json_t *row_time(uint64_t at_s)
 {
     time_t at = (time_t)at_s;
     char text[32];
@@ -50,7 +50,12 @@ void row_add_time(const struct request *request, json_t *row, const char *column
 
     if (at_s == 0 || !gmtime_r(&at, &tm) ||
         strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S.000+00:00", &tm) == 0)
-        row_add_word(request, row, column, NULL);
-    else
-        row_add_word(request, row, column, text);
+        return json_null();
+    return json_string(text);
+}
+
+void row_add_time(const struct request *request, json_t *row, const char *column, uint64_t at_s)
+{
+    if (request_wants(request, column))
+        row_add(request, row, column, row_time(at_s));
 }

@@ -15,6 +15,7 @@ void row_add_number(const struct request *request, json_t *row, const char *colu
 /* Of 1: what is no number of things. */
 void row_add_share(const struct request *request, json_t *row, const char *column, double share);
 /* "2026-01-31T12:00:00.000+00:00", from seconds since 1970; 0: null. */
+json_t *row_time(uint64_t at_s);
 void row_add_time(const struct request *request, json_t *row, const char *column, uint64_t at_s);
 void row_add_flag(const struct request *request, json_t *row, const char *column, bool flag);
 

@@ -2,6 +2,7 @@
 /* Requests use the node while it runs, and change settings one at a time. They wait for shards on threads of their own. */
 #include "admin/server/server.h"
 
+#include "admin/findings/findings.h"
 #include "admin/http/open_ports.h"
 #include "admin/http/statistics_switch.h"
 #include "admin/jobs/backups.h"
@@ -35,6 +36,7 @@ struct admin_server {
     struct jobs jobs;
     struct traces traces;
     struct backups *backups;
+    struct findings *findings;
     struct http_events events;
     struct open_ports ports;
     struct shared_answers *answers;
@@ -191,6 +193,7 @@ static void dispatch(struct admin_server *server, const struct admin_operation *
     request->jobs = &server->jobs;
     request->traces = &server->traces;
     request->backups = server->backups;
+    request->findings = server->findings;
     if (!statistics_switch_apply(operation, request))
         return;
     if (operation->is_of_node && !is_for_this_node(operation, request))
@@ -261,6 +264,7 @@ int admin_server_start(const struct program_access *program, const char *data_di
     traces_init(&server->traces, program->traces_dir, data_dir);
     pthread_mutex_init(&server->changes, NULL);
     open_ports_init(&server->ports);
+    server->findings = findings_new(&server->program, &server->ports);
     rc = open_ports_open_tools(&server->ports, &server->events, data_dir, ADMIN_SOCKET);
     if (rc == 0)
         *out = server;
@@ -325,6 +329,7 @@ void admin_server_set_node(struct admin_server *server, struct node *node, enum 
     if (!server)
         return;
     if (!node) {
+        findings_stop(server->findings);
         jobs_close(&server->jobs);
         backups_close(server->backups);
         traces_close(&server->traces);
@@ -337,10 +342,18 @@ void admin_server_set_node(struct admin_server *server, struct node *node, enum 
     }
 }
 
+void admin_server_start_findings(struct admin_server *server, struct node *node,
+                                 const char *webhook_url, const struct tls_client_options *tls)
+{
+    if (server)
+        findings_start(server->findings, node, webhook_url, tls);
+}
+
 void admin_server_stop(struct admin_server *server)
 {
     if (!server)
         return;
+    findings_stop(server->findings);
     jobs_close(&server->jobs);
     backups_close(server->backups);
     traces_close(&server->traces);
@@ -350,6 +363,7 @@ void admin_server_stop(struct admin_server *server)
     mem_free(server->metrics_path);
     node_gate_fini(&server->gate);
     jobs_fini(&server->jobs);
+    findings_free(server->findings);
     backups_free(server->backups);
     traces_fini(&server->traces);
     shared_answers_free(server->answers);

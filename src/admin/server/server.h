@@ -6,6 +6,7 @@
 #include "admin/http/http.h"
 #include "admin/request/program.h"
 #include "broker/state/node.h"
+#include "io/tls_client.h"
 
 /* Its name in the data directory. */
 #define ADMIN_SOCKET "admin.sock"
@@ -44,6 +45,9 @@ void admin_server_try_change(struct admin_server *server, void (*change)(void *c
                              void *context);
 /* The node has started, or is to stop (NULL): waits for requests that use it. A server NULL is fine. */
 void admin_server_set_node(struct admin_server *server, struct node *node, enum node_state state);
+/* Looks for findings until the node is to stop (findings/findings.h). A server NULL is fine. */
+void admin_server_start_findings(struct admin_server *server, struct node *node,
+                                 const char *webhook_url, const struct tls_client_options *tls);
 /* Waits for requests that are being served; before the node stops. NULL is fine. */
 void admin_server_stop(struct admin_server *server);
 

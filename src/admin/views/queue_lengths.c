@@ -10,7 +10,7 @@
 
 #define QUERY                                                                                      \
     "?" REACH_ARGUMENT "=tool&columns=name,consumers,messages_ready,messages_unacknowledged,"      \
-                       "messages_delayed,message_bytes_ready"
+    "messages_delayed,message_bytes_ready"
 
 static void add_own(struct listing *listing, const struct queue *queue)
 {

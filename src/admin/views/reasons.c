@@ -10,7 +10,6 @@
 #include <math.h>
 #include <stdio.h>
 
-#define RATE_TEXT_MAX 32U
 /* So many acknowledgements make an average. */
 #define ENOUGH_ACKS 10U
 
@@ -32,8 +31,7 @@ static void row_add_seconds(const struct request *request, json_t *row, const ch
         row_add(request, row, column, is_known ? json_real(seconds) : json_null());
 }
 
-/* "12,400", "0.3" */
-static const char *rate_text(double rate, char out[RATE_TEXT_MAX])
+const char *rate_text(double rate, char out[RATE_TEXT_MAX])
 {
     char digits[RATE_TEXT_MAX];
     char *at = out;
@@ -90,6 +88,12 @@ static enum growth find_growth(const struct queue_trend *trend, const struct que
     if (trend->obstacle == OBSTACLE_OUTPUT)
         return GROWS_BY_NETWORK;
     return trend->obstacle == OBSTACLE_FLOW ? GROWS_BY_FLOW : GROWS_BY_CONSUMERS;
+}
+
+const char *queue_growth_cause(const struct queue_trend *trend, const struct queue_counts *counts,
+                               uint32_t consumers)
+{
+    return causes[find_growth(trend, counts, consumers)];
 }
 
 bool queue_grows(const struct queue_trend *trend, const struct queue_counts *counts,

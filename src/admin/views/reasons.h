@@ -27,4 +27,12 @@ void row_add_alarm_times(const struct request *request, json_t *row);
 /* The same, but 0 also during another node's alarm, which blocks publishers here as well. */
 void row_add_cluster_alarm_times(const struct request *request, json_t *row);
 
+/* Returns the word of "growth_cause", or NULL if the queue does not grow. */
+const char *queue_growth_cause(const struct queue_trend *trend, const struct queue_counts *counts,
+                               uint32_t consumers);
+
+#define RATE_TEXT_MAX 32U
+/* Writes a number for a sentence: "12,400", "0.3". */
+const char *rate_text(double rate, char out[RATE_TEXT_MAX]);
+
 #endif

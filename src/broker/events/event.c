@@ -290,6 +290,11 @@ void event_put_value(struct event *event, struct str name, const struct table_va
 
 /* ---- alarms ---- */
 
+bool events_have_listeners(const struct node *node)
+{
+    return atomic_load_explicit(&events_of(node)->listeners, memory_order_relaxed) != 0;
+}
+
 struct alarm_call {
     struct call call;
     enum alarm alarm;

@@ -47,6 +47,10 @@ void event_queue_policy(struct broker_shard *here, const struct queue *queue,
                         const struct setting *policy, const struct requester *by);
 /* Any thread. */
 void event_alarm(struct node *node, enum alarm alarm, bool on);
+/* Publishes an event whose headers are the entries of a table, which is copied. `key` is a constant. Any thread. */
+void event_post(struct node *node, const char *key, struct str headers);
+/* Are events published or kept? Any thread. */
+bool events_have_listeners(const struct node *node);
 
 /* ---- for the files that write them ---- */
 

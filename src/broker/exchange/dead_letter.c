@@ -193,9 +193,10 @@ static bool must_arrive(const struct queue *queue)
            effective->overflow == OVERFLOW_REJECT_PUBLISH;
 }
 
-static void note_drop(const struct broker_shard *here, const struct queue *queue,
-                      enum queue_death death, enum drop_reason reason)
+static void note_drop(const struct broker_shard *here, struct queue *queue, enum queue_death death,
+                      enum drop_reason reason)
 {
+    queue->stats.lost_letters += queue->settings.effective.dead_letter_exchange.data != NULL;
     if (death == DEATH_DUE)
         drops_note(here->node, DROP_DELAYED_UNDELIVERABLE, queue->vhost,
                    queue->settings.effective.dead_letter_exchange);

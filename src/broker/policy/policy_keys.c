@@ -2,6 +2,8 @@
 /* What the keys of a policy must say together, in RabbitMQ's words: it checks those of a feature as a whole. */
 #include "broker/policy/policy.h"
 
+#include "broker/policy/alert_silence.h"
+
 #include <stdio.h>
 #include "core/queue/features/steering.h"
 
@@ -151,4 +153,6 @@ void policy_check_together(struct str definition, char *out, size_t cap)
         check_division(definition, out, cap);
     if (out[0] == '\0')
         check_headers(definition, out, cap);
+    if (out[0] == '\0')
+        alert_silence_check(definition, out, cap);
 }

@@ -60,6 +60,19 @@ void usage_table_fini(struct usage_table *table)
     hash_table_fini(&table->by_name);
 }
 
+uint32_t usage_connections(struct usage_table *table, enum usage_kind kind, struct str name)
+{
+    struct usage *usage;
+    uint32_t count;
+
+    pthread_mutex_lock(&table->mutex);
+    usage = find(table, kind, name);
+    count = usage->all_connections - MIN(usage->all_connections, usage->departed);
+    drop_unused(table, usage);
+    pthread_mutex_unlock(&table->mutex);
+    return count;
+}
+
 /* ---- clients of this node ---- */
 
 static void note_change(struct usage_table *table, struct usage *usage)

@@ -55,6 +55,8 @@ void usage_give(struct usage_table *table, struct usage *usage);
 void usage_count_departed(struct usage_table *table, struct usage *usage, bool is_added);
 /* `more` UINT32_MAX: one less. */
 void usage_count_channel(struct usage_table *table, struct usage *usage, uint32_t more);
+/* Returns the connections on all nodes. */
+uint32_t usage_connections(struct usage_table *table, enum usage_kind kind, struct str name);
 
 /* ---- between nodes ---- */
 

@@ -23,6 +23,7 @@
 /* Heartbeats are no traffic, nor is a login that nothing follows: such connections have no history. */
 #define HEARTBEATS_BYTES 64U
 #define LOGIN_BYTES 2048U
+#define SHORT_CONNECTION_MS 5000U
 
 static uint64_t tick_now(const struct broker_shard *here)
 {
@@ -519,6 +520,11 @@ void sampler_end_connection(struct broker_shard *here, struct connection *connec
     connection->history = NULL;
     if (connection->vhost)
         sampler_count(here, COUNTER_CONNECTION_CLOSED);
+    if (of.user.data && connection->port &&
+        clock_wall_ms() - connection->connected_ms < SHORT_CONNECTION_MS)
+        tally_of(&sampler_of(here)->tallies,
+                 &(struct tally_key){.kind = TALLY_OF_USER, .name = of.user})
+            ->short_connections++;
 }
 
 void sampler_lend_connection(struct broker_shard *here, struct connection *connection)

@@ -29,6 +29,7 @@ struct tally {
     struct tally_key key;
     struct history *history;
     struct publish_outcomes outcomes; /* only of an exchange; they have no history */
+    uint64_t short_connections;       /* only of a user: those that were closed within seconds */
     uint32_t width;                   /* an exchange has the first two counters only */
     uint64_t values[];                /* `width` of them */
 };

@@ -93,6 +93,8 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
                           COUNTER_BIT(COUNTER_ACK) | COUNTER_BIT(COUNTER_DELIVER_NO_ACK) |
                               COUNTER_BIT(COUNTER_GET_NO_ACK),
                           now, QUEUE_TICKS);
+    out->rejected = slope(history, COUNTER_BIT(COUNTER_DEAD_REJECTED), now, QUEUE_TICKS);
+    out->redelivered = slope(history, COUNTER_BIT(COUNTER_REDELIVER), now, QUEUE_TICKS);
     out->growth =
         slope(history, COUNTER_BIT(COUNTER_READY) | COUNTER_BIT(COUNTER_UNACKED), now, QUEUE_TICKS);
     out->keeps_up = keeps_up(history, now);
@@ -100,6 +102,19 @@ void queue_trend_read(const struct queue *queue, struct queue_trend *out)
         out->obstacle = find_obstacle(queue);
         out->busy_count = is_single ? 1 : queue->consumer_count;
     }
+}
+
+uint64_t queue_oldest_age_s(const struct queue *queue)
+{
+    const struct broker_shard *here = CONTAINER_OF(queue->host, struct broker_shard, queues);
+    uint64_t now_s = node_steady_ms(here->node, here->shard->now_ms) / 1000;
+    struct queue_counts counts = queue_count(queue);
+    uint64_t came_s;
+
+    if (queue->ref.type == QUEUE_STREAM || counts.ready + counts.unacked == 0)
+        return 0;
+    came_s = MAX(arrivals_oldest(queue, tick_of(here) + 1) * TICK_S, here->node->started_s);
+    return now_s - MIN(now_s, came_s);
 }
 
 /* ---- consumers ---- */

@@ -18,7 +18,9 @@ struct queue_trend {
     /* Per second, over the last 10 s. */
     double arriving; /* messages */
     double finished; /* acknowledged, or taken without the need to */
-    double growth;   /* of all that it has; negative: it shrinks */
+    double rejected; /* without requeue */
+    double redelivered;
+    double growth; /* of all that it has; negative: it shrinks */
 
     bool keeps_up;        /* it was without ready messages at a sample in these 10 s */
     uint64_t waits_since; /* there are always ready messages */
@@ -32,6 +34,8 @@ struct queue_trend {
 
 /* Thread: the queue's shard, in a listing. */
 void queue_trend_read(const struct queue *queue, struct queue_trend *out);
+/* Returns 0 for an empty queue and a stream. A message from before the node's start counts from that start. */
+uint64_t queue_oldest_age_s(const struct queue *queue);
 
 /* What a consumer's queue knows of it. Thread: the queue's shard. */
 struct consumer_trend {

@@ -97,6 +97,11 @@ int start_check_backends(const struct settings *settings, struct lines *errors)
         check_client("definitions.tls", &settings->definitions_tls, errors);
     if (settings->otlp_tls.ca_file || settings->otlp_tls.cert_file)
         check_client("tokkimq.otlp_ssl_options", &settings->otlp_tls, errors);
+    if (is_https(settings->alert_webhook_url))
+        check_client("tokkimq.alert_ssl_options", &settings->alert_tls, errors);
+    else if (settings->alert_webhook_url &&
+             !str_starts_with(str_from_c(settings->alert_webhook_url), STR("http://")))
+        lines_add(errors, "%s", "tokkimq.alert_webhook_url must begin with http:// or https://");
     if (has_https_endpoint(&formation->etcd.client))
         check_client("cluster_formation.etcd.ssl_options", &formation->etcd.client.tls, errors);
     if (formation->backend == &discovery_consul && strcmp(formation->consul.scheme, "https") == 0)

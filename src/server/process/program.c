@@ -128,6 +128,8 @@ static int start_node(struct program *program, struct log *log, struct log *spil
     node = program->served.node;
     program->configuration->node = program->served.node;
     admin_server_set_node(program->admin, program->served.node, NODE_RUNS);
+    admin_server_start_findings(program->admin, program->served.node, settings->alert_webhook_url,
+                                &settings->alert_tls);
     cluster_life_started(&program->cluster, program->served.node);
     banner_log_tls_listeners(node);
     log_info("Server startup complete: node started", "name=%s port=%u shards=%u", program->name,

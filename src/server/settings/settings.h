@@ -91,6 +91,8 @@ struct settings {
     const char *event_protocol;
     const char *otlp_traces_url; /* NULL: no spans are sent */
     struct tls_client_options otlp_tls;
+    const char *alert_webhook_url; /* NULL: findings are sent nowhere */
+    struct tls_client_options alert_tls;
     struct replicas_settings replicas;
     const char *queue_leader_locator; /* NULL: see the next one, then client-local */
     const char *queue_master_locator;

@@ -75,6 +75,8 @@ const struct setting_key setting_keys[] = {
     WORKS("tokkimq.spin", SETTING_NUMBER32, node.spin_us, 0, 100000, .initial = "50"),
     WORKS("tokkimq.otlp_traces_url", SETTING_TEXT, otlp_traces_url, 0, 0),
     CLIENT_TLS("tokkimq.otlp_ssl_options"),
+    WORKS("tokkimq.alert_webhook_url", SETTING_TEXT, alert_webhook_url, 0, 0),
+    CLIENT_TLS("tokkimq.alert_ssl_options"),
     WORKS("tokkimq.alarm_headroom", SETTING_SIZE, limits.alarm_headroom_bytes, 0, 1ULL << 40),
     WORKS("tokkimq.queue_memory", SETTING_SIZE, limits.queue_memory_bytes, 1U << 20,
           SIZE_MAX_BYTES),
@@ -634,6 +636,6 @@ bool setting_name_is_secret(struct str name)
                memmem(name.data, name.len, ".map.", strlen(".map."));
     return str_has_word(STR("password passphrase default_pass anonymous_login_pass acl_token "
                             "shovels oauth_client_secret secret_key http_proxy https_proxy "
-                            "credential_encryption_secret"),
+                            "credential_encryption_secret alert_webhook_url"),
                         last);
 }

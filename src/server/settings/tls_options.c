@@ -287,6 +287,7 @@ static int take_clients(struct settings *settings, struct lines *errors)
         {STR("cluster_formation.k8s.tls"), &settings->formation.k8s_api.client.tls},
         {STR("definitions.tls"), &settings->definitions_tls},
         {STR("tokkimq.otlp_ssl_options"), &settings->otlp_tls},
+        {STR("tokkimq.alert_ssl_options"), &settings->alert_tls},
         {STR("log.syslog.ssl_options"), &settings->syslog_tls},
         {STR("amqp_client.ssl_options"), &settings->links.amqp091_tls},
         {STR("amqp10_client.ssl_options"), &settings->links.amqp10_tls},

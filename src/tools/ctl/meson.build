@@ -48,6 +48,7 @@ ctl_sources += files(
   'node/checks.c',
   'node/diagnostics.c',
   'node/event_stream.c',
+  'node/findings.c',
   'node/log_view.c',
   'node/machine.c',
   'node/node_life.c',

@@ -79,6 +79,11 @@ struct queue_effective {
     uint64_t max_delayed_bytes; /* of messages with a delivery time; QUEUE_NO_LIMIT: any */
     uint64_t undo_window_ms;    /* at most; QUEUE_NO_LIMIT: that of the node */
 
+    /* Thresholds of findings; 0: there is none. */
+    uint64_t alert_length;
+    uint64_t alert_age_ms;
+    uint64_t alert_consumers;
+
     /* docs/beyond.md. 0, or a string without data: the feature is off. */
     bool is_paused;           /* it delivers nothing */
     bool is_traced;           /* it reports what happens to marked messages */
@@ -179,6 +184,7 @@ struct queue_stats {
     uint64_t buried;             /* dead letters whose copy is safe */
     uint64_t disk_reads;         /* messages that were read back into memory */
     uint64_t disk_writes;
+    uint64_t lost_letters;       /* dead letters that no queue has taken */
 };
 
 struct queue_counts {

@@ -5,6 +5,7 @@
 #include "tools/ctl/node/checks.h"
 #include "tools/ctl/node/diagnostics.h"
 #include "tools/ctl/node/event_stream.h"
+#include "tools/ctl/node/findings.h"
 #include "tools/ctl/node/log_view.h"
 #include "tools/ctl/node/machine.h"
 #include "tools/ctl/node/status.h"
@@ -38,6 +39,16 @@ static const struct command commands[] = {
      .path = "/api/node",
      .run = tell_booting,
      .help = "show whether the node is booting"},
+    {.name = "findings",
+     .usage = "[--critical]",
+     .options = "critical",
+     .tools = TOOL_DIAGNOSTICS,
+     .banner = "Asking node $N what is wrong in its cluster ...",
+     .method = "GET",
+     .path = "/api/findings",
+     .run = show_findings,
+     .done = "Node $N reported no findings",
+     .help = "show what is wrong in the cluster, and fail if anything is"},
     {.name = "check_local_alarms",
      .usage = "",
      .tools = TOOL_DIAGNOSTICS,

@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The symptoms that need no look at a queue: alarms, missing nodes and replicas, certificates, limits and links. */
+#include "admin/findings/symptoms.h"
+
+#include "admin/http/open_ports.h"
+#include "admin/views/copies.h"
+#include "base/mem.h"
+#include "broker/limits/entry.h"
+#include "broker/limits/share.h"
+#include "broker/metadata/agreed.h"
+#include "broker/remote/replicas.h"
+#include "broker/state/memory_use.h"
+#include "broker/state/peers.h"
+#include "broker/state/port.h"
+#include "broker/state/usage.h"
+#include "broker/stats/forecast.h"
+#include "io/tls_certificates.h"
+#include "links/run/bridges.h"
+
+#include <stdio.h>
+
+#define ALARM_SOON_S 7200
+#define CERTIFICATE_SOON_S (30LL * 86400)
+#define CERTIFICATES_KEPT_MS 30000U
+#define NO_VHOST str_of(NULL, 0)
+
+/* ---- alarms ---- */
+
+static void add_forecast(const struct node *node, struct listing *symptoms, enum finding_type type,
+                         double seconds)
+{
+    if (seconds > 0 && seconds < ALARM_SOON_S)
+        symptom_add(symptoms, type, NO_VHOST, node->settings.name)->figures[0] = seconds;
+}
+
+static void add_alarms(struct node *node, struct listing *symptoms)
+{
+    const struct limits *limits = node_limits(node);
+    struct str name = node->settings.name;
+
+    if (node_alarms(node) & ALARM_MEMORY)
+        symptom_set_figures(symptom_add(symptoms, FINDING_MEMORY_ALARM, NO_VHOST, name),
+                            node_memory_used(node), limits->memory_bytes);
+    if (node_alarms(node) & ALARMS_OF_DISK)
+        symptom_set_figures(symptom_add(symptoms, FINDING_DISK_ALARM, NO_VHOST, name),
+                            atomic_load(&node->disk_free_bytes), limits->disk_free_bytes);
+    add_forecast(node, symptoms, FINDING_MEMORY_FORECAST, forecast_memory_alarm(node));
+    add_forecast(node, symptoms, FINDING_DISK_FORECAST, forecast_disk_alarm(node));
+}
+
+/* ---- the cluster ---- */
+
+/* Under a pin. Returns whether all nodes run. */
+static bool add_nodes(const struct node *node, struct listing *symptoms)
+{
+    struct peer_facts facts;
+    struct hamt_iter iter;
+    uint64_t nodes = 0;
+    uint64_t down = 0;
+
+    peers_iter_init(&iter, node);
+    for (; node->agreed && peer_next(&iter, &facts); nodes++)
+        if (facts.home != node->home && !peer_is_heard(node, facts.home)) {
+            symptom_add(symptoms, FINDING_NODE_DOWN, NO_VHOST, facts.name);
+            down++;
+        }
+    if (agreed_lacks_majority(node))
+        symptom_set_figures(
+            symptom_add(symptoms, FINDING_NO_MAJORITY, NO_VHOST, node_cluster_name(node)),
+            nodes - down, nodes);
+    return down == 0;
+}
+
+static void look_at_replicas(const struct visited_queue *queue, void *symptoms)
+{
+    const struct copies *copies = &queue->copies;
+    enum finding_type type = FINDING_REPLICA_MISSING;
+    uint32_t online = 0;
+    uint32_t in_sync = 0;
+
+    if (copies_serve(copies) && copies_are_whole(copies))
+        return;
+    for (uint32_t i = 0; i < copies->group.count; i++) {
+        online += copies->is_online[i];
+        in_sync += copies_can_lead(copies, i);
+    }
+    if (!copies_serve(copies))
+        type = FINDING_UNAVAILABLE;
+    else if (online < copies->group.count)
+        type = FINDING_REPLICA_DOWN;
+    else if (in_sync < online)
+        type = FINDING_REPLICA_BEHIND;
+    symptom_set_figures(symptom_add(symptoms, type, queue->vhost->name, queue->record->name),
+                        type == FINDING_UNAVAILABLE ? online : in_sync,
+                        (uint64_t)copies->group.count + copies->missing);
+}
+
+/* Replicas that were in order stay so until the catalog or a link changes. */
+static void add_replicas(struct request *request, struct symptom_memory *memory, bool all_run,
+                         struct listing *symptoms)
+{
+    const struct node *node = request->node;
+    uint64_t version =
+        1 + atomic_load(&node->catalog_commits) + atomic_load(&node->peers.changed_s);
+    size_t before = symptoms->count;
+
+    if ((!node->agreed && !replicas_expect_nodes(node)) ||
+        (all_run && version == memory->healthy_version))
+        return;
+    (void)copies_visit(request, STR(""), STR(""), look_at_replicas, symptoms);
+    memory->healthy_version = symptoms->count == before ? version : 0;
+}
+
+/* ---- vhosts ---- */
+
+/* A limit of 0 closes a vhost on purpose. */
+static void add_limit(struct listing *symptoms, enum finding_type type, struct str vhost,
+                      uint64_t used, uint64_t limit)
+{
+    if (limit > 0 && used >= limit)
+        symptom_set_figures(symptom_add(symptoms, type, vhost, vhost), used, limit);
+}
+
+/* Under a pin. */
+static void add_vhosts(const struct node *node, struct listing *symptoms)
+{
+    const struct vhost *vhost;
+    struct hamt_iter iter;
+
+    hamt_iter_init(&iter, catalog_vhosts(node->catalog));
+    while ((vhost = catalog_next_vhost(&iter))) {
+        const struct vhost_view *view = catalog_view(vhost);
+        const struct share *share = share_if_limited(vhost);
+        uint64_t connections = vhost_limit(view, STR("max-connections"));
+
+        if (share && (vhost->alarms & ALARM_SHARE))
+            symptom_set_figures(
+                symptom_add(symptoms, FINDING_VHOST_BYTES, vhost->name, vhost->name),
+                share->limit_bytes, 0);
+        if (connections != UINT64_MAX)
+            add_limit(symptoms, FINDING_VHOST_CONNECTIONS, vhost->name,
+                      usage_connections(node->usage, USAGE_OF_VHOST, vhost->name), connections);
+        add_limit(symptoms, FINDING_VHOST_QUEUES, vhost->name, view_queue_count(view),
+                  vhost_limit(view, STR("max-queues")));
+    }
+}
+
+/* ---- certificates ---- */
+
+/* A file is of no use any more when the first of its certificates expires. */
+static void note_ends(json_t *ends, const struct tls_certificates *certificates)
+{
+    const struct tls_certificate_file *files[] = {&certificates->own, &certificates->authorities};
+
+    for (size_t i = 0; i < 2; i++) {
+        int64_t ends_s = INT64_MAX;
+
+        for (const struct tls_certificate *one = files[i]->first; one; one = one->next)
+            ends_s = MIN(ends_s, one->ends_s);
+        if (files[i]->name && files[i]->first)
+            json_object_set_new_nocheck(ends, files[i]->name, json_integer(ends_s));
+    }
+}
+
+static json_t *read_certificates(const struct request *request)
+{
+    const struct {
+        enum http_role role;
+        uint16_t port;
+    } http[] = {
+        {HTTP_MANAGEMENT, open_ports_numbers(request->ports, HTTP_MANAGEMENT).tls},
+        {HTTP_MANAGEMENT, open_ports_second_numbers(request->ports).tls},
+        {HTTP_METRICS, open_ports_numbers(request->ports, HTTP_METRICS).tls},
+    };
+    struct tls_certificates certificates;
+    json_t *ends = json_object();
+    struct arena arena = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(http); i++)
+        if (http[i].port != 0 && open_ports_certificates(request->ports, http[i].role, http[i].port,
+                                                         &arena, &certificates))
+            note_ends(ends, &certificates);
+    for (uint32_t i = 0; i < request->node->port_count; i++)
+        if (request->node->ports[i].tls) {
+            tls_certificates_read(request->node->ports[i].tls, &arena, &certificates);
+            note_ends(ends, &certificates);
+        }
+    arena_fini(&arena);
+    return ends;
+}
+
+static void add_certificates(const struct request *request, struct symptom_memory *memory,
+                             struct listing *symptoms)
+{
+    const char *path;
+    json_t *end;
+
+    if (!memory->certificates ||
+        clock_mono_ms() - memory->certificates_ms >= CERTIFICATES_KEPT_MS) {
+        json_decref(memory->certificates);
+        memory->certificates = read_certificates(request);
+        memory->certificates_ms = clock_mono_ms();
+    }
+    json_object_foreach(memory->certificates, path, end)
+    {
+        int64_t left_s = json_integer_value(end) - (int64_t)clock_wall_s();
+        enum finding_type type =
+            left_s > 0 ? FINDING_CERTIFICATE_EXPIRING : FINDING_CERTIFICATE_EXPIRED;
+
+        if (left_s < CERTIFICATE_SOON_S)
+            symptom_add(symptoms, type, NO_VHOST, str_from_c(path))->figures[0] =
+                (double)llabs(left_s);
+    }
+}
+
+/* ---- shovels and federation ---- */
+
+static void add_link(struct listing *symptoms, bool is_shovel, const json_t *row)
+{
+    const json_t *error = json_object_get(row, is_shovel ? "reason" : "error");
+    char name[2 * UINT8_MAX + 10];
+    struct symptom *symptom;
+
+    if (!error || strcmp(json_string_in(row, is_shovel ? "state" : "status"), "running") == 0)
+        return;
+    if (is_shovel)
+        (void)snprintf(name, sizeof name, "%s", json_string_in(row, "name"));
+    else
+        (void)snprintf(
+            name, sizeof name, "%s -> %s", json_string_in(row, "upstream"),
+            json_string_in(row, json_object_get(row, "exchange") ? "exchange" : "queue"));
+    symptom = symptom_add(symptoms, is_shovel ? FINDING_SHOVEL_DOWN : FINDING_FEDERATION_DOWN,
+                          json_text(json_object_get(row, "vhost")), str_from_c(name));
+    symptom->note = listing_keep(symptoms, json_text(error));
+}
+
+static void add_links(struct node *node, struct listing *symptoms, enum bridge_group group)
+{
+    struct str array;
+    json_t *rows = bridges_list(node, group, &array) == 0 ? json_of_array(array) : NULL;
+
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        add_link(symptoms, group == BRIDGES_SHOVELS, json_array_get(rows, i));
+    json_decref(rows);
+    str_free(array);
+}
+
+void symptoms_add_of_node(struct request *request, struct symptom_memory *memory,
+                          struct listing *symptoms)
+{
+    struct node *node = request->node;
+    struct reclaim_pin pin;
+    bool all_run;
+
+    reclaim_pin(node->reclaim, &pin);
+    all_run = add_nodes(node, symptoms);
+    add_vhosts(node, symptoms);
+    reclaim_unpin(node->reclaim, &pin);
+    add_replicas(request, memory, all_run, symptoms);
+    add_alarms(node, symptoms);
+    add_certificates(request, memory, symptoms);
+    add_links(node, symptoms, BRIDGES_SHOVELS);
+    add_links(node, symptoms, BRIDGES_FEDERATION);
+}

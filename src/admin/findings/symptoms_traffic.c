@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The symptoms of queues, exchanges and clients. They follow from counters and samples that the shards keep anyway. */
+#include "admin/findings/symptoms.h"
+
+#include "admin/views/reasons.h"
+#include "broker/state/connection_name.h"
+#include "core/catalog/catalog.h"
+#include "core/queue/model/queue.h"
+
+#define SHARDS_MS 4000U
+#define LOOP_RATE_MIN 0.5
+/* A message that is this old in a queue without a backlog is overtaken again and again. */
+#define LOOP_AGE_S 20U
+/* This bounds the time that one connection takes of its shard's turn. */
+#define WALKED_MAX 2048U
+
+struct symptom *symptom_add(struct listing *symptoms, enum finding_type type, struct str vhost,
+                            struct str name)
+{
+    struct symptom *symptom = listing_add(symptoms);
+
+    symptom->rule = &finding_rules[type];
+    symptom->name = listing_keep(symptoms, name);
+    if (vhost.data)
+        symptom->vhost = listing_keep(symptoms, vhost);
+    return symptom;
+}
+
+/* ---- queues ---- */
+
+static struct symptom *add(struct listing *symptoms, enum finding_type type,
+                           const struct queue *queue)
+{
+    return symptom_add(symptoms, type, queue->vhost, queue->name);
+}
+
+static void add_drops(struct listing *symptoms, const struct queue *queue)
+{
+    const struct queue_stats *stats = &queue->stats;
+    const struct {
+        enum finding_type type;
+        uint64_t count;
+    } drops[] = {
+        {FINDING_DROPS_BY_LENGTH, stats->died[DEATH_MAXLEN]},
+        {FINDING_DROPS_BY_TTL, stats->died[DEATH_EXPIRED]},
+        {FINDING_DROPS_BY_DELIVERY_LIMIT, stats->died[DEATH_DELIVERY_LIMIT]},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(drops); i++)
+        if (drops[i].count > 0 && !queue->settings.effective.dead_letter_exchange.data)
+            add(symptoms, drops[i].type, queue)->amount = drops[i].count;
+    if (stats->lost_letters > 0)
+        add(symptoms, FINDING_DROPS_DEAD_LETTERS, queue)->amount = stats->lost_letters;
+}
+
+static void add_thresholds(struct listing *symptoms, const struct queue *queue, uint64_t messages)
+{
+    const struct queue_effective *limits = &queue->settings.effective;
+    uint64_t age_s = limits->alert_age_ms > 0 ? queue_oldest_age_s(queue) : 0;
+
+    if (limits->alert_length > 0 && messages >= limits->alert_length)
+        symptom_set_figures(add(symptoms, FINDING_TOO_LONG, queue), messages, limits->alert_length);
+    if (age_s > 0 && age_s * 1000 >= limits->alert_age_ms)
+        symptom_set_figures(add(symptoms, FINDING_TOO_OLD, queue), age_s,
+                            limits->alert_age_ms / 1000);
+    if (queue->consumer_count < limits->alert_consumers)
+        symptom_set_figures(add(symptoms, FINDING_TOO_FEW_CONSUMERS, queue), queue->consumer_count,
+                            limits->alert_consumers);
+}
+
+/* Messages are meant to wait in the queue of an offline MQTT session, and in one that delays them until they expire. */
+static bool needs_no_consumer(const struct queue *queue)
+{
+    const struct queue_effective *settings = &queue->settings.effective;
+
+    return str_starts_with(queue->name, STR("mqtt-subscription-")) ||
+           (queue->abandoned_ms == 0 && settings->dead_letter_exchange.data &&
+            (settings->ttl_ms != QUEUE_NO_TTL || queue->stats.died[DEATH_EXPIRED] > 0));
+}
+
+static bool is_looping(const struct queue *queue, const struct queue_trend *trend)
+{
+    return trend->redelivered >= LOOP_RATE_MIN &&
+           (trend->redelivered > 2 * trend->finished ||
+            (trend->keeps_up && queue_oldest_age_s(queue) >= LOOP_AGE_S));
+}
+
+/* One unacknowledged message for each consumer, with none waiting, may be a long job. */
+static void add_standstill(struct listing *symptoms, const struct queue *queue,
+                           const struct queue_counts *counts)
+{
+    const struct queue_effective *settings = &queue->settings.effective;
+    enum finding_type type = FINDING_STUCK;
+
+    if (counts->ready == 0 && counts->unacked <= MAX(queue->consumer_count, 1U))
+        return;
+    if (counts->ready == 0)
+        type = FINDING_STUCK_UNACKED;
+    else if (settings->is_paused)
+        type = FINDING_STUCK_PAUSED;
+    else if (queue->consumer_count == 0)
+        type = FINDING_NO_CONSUMER;
+    else if (settings->rate_limit != 0 && counts->unacked == 0)
+        return;
+    symptom_set_figures(add(symptoms, type, queue), counts->ready, counts->unacked);
+}
+
+static void add_flow(struct listing *symptoms, const struct queue *queue,
+                     const struct queue_counts *counts)
+{
+    struct queue_trend trend;
+    struct symptom *symptom;
+    const char *cause;
+
+    queue_trend_read(queue, &trend);
+    cause = queue_growth_cause(&trend, counts, queue->consumer_count);
+    if (cause) {
+        symptom = add(
+            symptoms,
+            (enum finding_type)(finding_rule_find("queue_growing", cause) - finding_rules), queue);
+        symptom->figures[0] = trend.growth;
+        symptom->figures[1] = trend.arriving;
+        symptom->figures[2] = trend.finished;
+    }
+    if (is_looping(queue, &trend)) {
+        symptom = add(symptoms, FINDING_REQUEUE_LOOP, queue);
+        symptom->figures[0] = trend.redelivered;
+        symptom->figures[1] = trend.finished;
+    } else if (trend.finished == 0 && trend.rejected == 0) {
+        add_standstill(symptoms, queue, counts);
+    }
+}
+
+static void look_at_queue(struct listing *symptoms, const struct queue *queue)
+{
+    struct queue_counts counts;
+
+    if (queue->is_hidden || queue->ref.type == QUEUE_STREAM)
+        return;
+    /* A queue gets its history with the first sample that finds messages or traffic. */
+    counts = queue->history ? queue_count(queue) : (struct queue_counts){0};
+    if (queue->history)
+        add_drops(symptoms, queue);
+    add_thresholds(symptoms, queue, counts.ready + counts.unacked);
+    if (queue->consumer_count == 0 && !queue->settings.exclusive &&
+        str_starts_with(queue->name, STR("amq.gen-")))
+        symptom_add(symptoms, FINDING_SERVER_NAMED_LEAK, queue->vhost, queue->vhost)->amount = 1;
+    if (counts.ready + counts.unacked > 0 &&
+        (queue->consumer_count > 0 || !needs_no_consumer(queue)))
+        add_flow(symptoms, queue, &counts);
+}
+
+/* ---- clients and exchanges ---- */
+
+static void add_leak(struct listing *symptoms, enum finding_type type,
+                     const struct connection *connection, uint64_t unused)
+{
+    struct connection_description description;
+    struct connection_names names;
+    struct connection_ends ends;
+    struct symptom *symptom;
+
+    if (unused < finding_rules[type].least)
+        return;
+    connection->events->describe(connection, &description);
+    ends = connection_ends_of(&description);
+    connection_names_fill(&ends, &names);
+    symptom = symptom_add(symptoms, type, connection->vhost->name, str_from_c(names.name));
+    symptom->note = listing_keep(symptoms, identity_name(&connection->identity));
+    symptom->amount = unused;
+}
+
+static void look_at_connection(struct listing *symptoms, struct connection *connection)
+{
+    uint32_t channels = 0;
+    uint32_t queues = 0;
+    uint32_t walked = 0;
+
+    if (!connection->vhost)
+        return;
+    if (connection->session_count >= finding_rules[FINDING_CHANNEL_LEAK].least)
+        LIST_FOR_EACH (link, &connection->sessions) {
+            channels += list_is_empty(&CONTAINER_OF(link, struct session, link)->subscriptions);
+            if (++walked == WALKED_MAX)
+                break;
+        }
+    walked = 0;
+    LIST_FOR_EACH (link, &connection->exclusive_queues) {
+        queues += CONTAINER_OF(link, struct queue, exclusive)->consumer_count == 0;
+        if (++walked == WALKED_MAX)
+            break;
+    }
+    add_leak(symptoms, FINDING_CHANNEL_LEAK, connection, channels);
+    add_leak(symptoms, FINDING_EXCLUSIVE_LEAK, connection, queues);
+}
+
+static void look_at_tally(struct listing *symptoms, const struct broker_shard *here,
+                          const struct tally *tally)
+{
+    const struct tally_key *key = &tally->key;
+    struct str exchange = key->name.len > 0 ? key->name : STR("amq.default");
+
+    (void)here;
+    if (tally->short_connections > 0)
+        symptom_add(symptoms, FINDING_CHURN, str_of(NULL, 0), key->name)->amount =
+            tally->short_connections;
+    if (tally->outcomes.dropped > 0)
+        symptom_add(symptoms, FINDING_UNROUTABLE_DROPPED, key->vhost->name, exchange)->amount =
+            tally->outcomes.dropped;
+    if (tally->outcomes.returned > 0)
+        symptom_add(symptoms, FINDING_UNROUTABLE_RETURNED, key->vhost->name, exchange)->amount =
+            tally->outcomes.returned;
+}
+
+struct listing *symptoms_of_traffic(struct node *node)
+{
+    static const struct collector collector = {.row_bytes = sizeof(struct symptom),
+                                               .connection = look_at_connection,
+                                               .queue = look_at_queue,
+                                               .tally = look_at_tally};
+    struct listing *symptoms;
+
+    return listing_collect(node, &collector, NULL, SHARDS_MS, &symptoms) == 0 ? symptoms : NULL;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The exit code is that of the other health checks. */
+#include "tools/ctl/node/findings.h"
+
+#include "admin/json/json.h"
+#include "admin/json/json_print.h"
+#include "base/escape.h"
+#include "tools/ctl/client/ask.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static void print_finding(const json_t *finding)
+{
+    const char *vhost = json_string_in(finding, "vhost");
+
+    escape_print_line(stdout, "%s: %s", json_string_in(finding, "severity"),
+                      json_string_in(finding, "text"));
+    escape_print_line(stdout, "  %s", json_string_in(finding, "advice"));
+    escape_print_line(stdout, "  (%s%s%s, since %s)", json_string_in(finding, "kind"),
+                      vhost[0] ? ", vhost " : "", vhost, json_string_in(finding, "since"));
+}
+
+int show_findings(struct invocation *invocation, const struct command *command)
+{
+    json_t *findings;
+    int code = ask_node(invocation, command, &findings);
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    for (size_t i = json_array_size(findings);
+         invocation_option(invocation, "critical") && i-- > 0;)
+        if (strcmp(json_string_in(json_array_get(findings, i), "severity"), "critical") != 0)
+            json_array_remove(findings, i);
+    if (invocation->format == FORMAT_JSON) {
+        json_print(stdout, findings, JSON_COMPACT);
+        putchar('\n');
+    } else if (json_array_size(findings) == 0) {
+        print_result(invocation, command);
+    } else {
+        for (size_t i = 0; i < json_array_size(findings); i++)
+            print_finding(json_array_get(findings, i));
+    }
+    code = json_array_size(findings) > 0 ? EXIT_UNAVAILABLE : EXIT_SUCCESS;
+    json_decref(findings);
+    return code;
+}
