@@ -2,6 +2,7 @@
 // The start of the page: language, theme, login, and which view an address shows.
 import { Component, h, render } from "preact";
 import { containFaults } from "./lib/faults.jsx";
+import { keepFocus } from "./lib/focus.js";
 import { onKey } from "./lib/keys.js";
 import { resumeLogin } from "./lib/login.js";
 import { readRoute } from "./lib/route.js";
@@ -65,6 +66,7 @@ class App extends Component {
 
 async function start() {
   containFaults();
+  keepFocus();
   applyTheme();
   await Promise.all([loadLanguage(), resumeLogin()]);
   render(<App />, document.body);

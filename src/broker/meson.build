@@ -15,6 +15,7 @@ sources += files(
   'control/administration_policy.c',
   'control/browse.c',
   'control/browse_read.c',
+  'control/browse_stream.c',
   'control/draft.c',
   'control/import.c',
   'control/import_pieces.c',

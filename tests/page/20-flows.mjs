@@ -139,8 +139,8 @@ check("a user, and what he may do", async ({ open, api }) => {
   await page.getByLabel("Password").fill("anna's password");
   await button(page, "Add user").click();
   await page.getByText("Added anna").waitFor();
-  const [permission] = await api("GET", "users/anna/permissions");
-  if (permission.vhost !== "/" || permission.configure !== ".*") throw new Error(JSON.stringify(permission));
+  const permissions = await api("GET", "users/anna/permissions");
+  if (permissions.length) throw new Error(`nobody asked for ${JSON.stringify(permissions)}`);
   const hers = await open({ user: ["anna", "anna's password"] }); // without a tag she may not see the page
   hers.mayLog = /401/;
   await hers.goto("/");

@@ -34,6 +34,8 @@ check("every text is there in Korean", async () => {
     for (const [, quoted] of text.matchAll(/\bt\(\s*("(?:[^"\\]|\\.)*")/g)) used.add(JSON.parse(quoted));
     for (const [, quoted] of text.matchAll(/\b(?:title|group|hint): ("(?:[^"\\]|\\.)*")/g)) used.add(JSON.parse(quoted));
   }
+  const rules = readFileSync(`${root}/src/admin/findings/finding_rules.c`, "utf8");
+  for (const [, text] of rules.matchAll(/\.(?:title|title_of_many|detail|advice) = "(.*)"/g)) used.add(text);
   const missing = [...used].filter((text) => !korean[text]);
   if (used.size < 50 || missing.length) throw new Error(`without Korean: ${missing.map((text) => JSON.stringify(text)).join(", ")}`);
   // A piece that is glued to a number or to another text cannot be put into Korean word order.

@@ -113,7 +113,7 @@ def a_stream_among_queues():
     server.streams("stream_status", "missing", code=65)
     server.streams("restart_stream", "busy")
     server.streams("coordinator_status")
-    for words in ["purge_queue"], ["browse_queue"], ["delete_messages", "--filter", "x"]:
+    for words in ["purge_queue"], ["delete_messages", "--filter", "x"]:
         assert "not supported by stream" in server.ctl(*words, "busy", code=69)
     assert "is a stream" in server.ctl("peek", "busy", "1", tool="rabbitmq-queues", code=69)
     get = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}

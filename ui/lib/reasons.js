@@ -11,6 +11,7 @@ export const incoming = (queue) => rateOf(queue.message_stats, "publish");
 export const outgoing = (queue) => rateOf(queue.message_stats, "deliver_get");
 // Without acknowledgements a message is finished when it is sent.
 const FINISHES = ["ack", "deliver_no_ack", "get_no_ack"];
+const KEEPING_UP = 0.9;
 export const growth = (queue) => (queue.messages_details || {}).rate || 0;
 
 // A word or two for a table; null: it keeps up.
@@ -64,7 +65,10 @@ export function tellQueue(queue) {
   if (queue.consumers === 0) return t("No consumer");
   if (queue.growth_cause) return tellCause(queue);
   if (growth(queue) < 0 && queue.seconds_to_drain > 0) return t("Draining, empty in {time}", { time: duration(queue.seconds_to_drain) });
-  return t("Keeping up");
+  // Only a queue whose consumers finish about as much as arrives is said to keep up.
+  const finished = rateOf(queue.message_stats, ...FINISHES);
+  if (!finished) return queue.messages === queue.messages_delayed ? t("Only delayed messages") : t("Nothing was processed lately");
+  return finished >= KEEPING_UP * incoming(queue) ? t("Keeping up") : t("More arrives than is processed");
 }
 
 const OBSTACLES = {

@@ -13,7 +13,7 @@ import { Chart, SpanChoice } from "../parts/chart.jsx";
 import { Churn, churnQuery } from "../parts/churn.jsx";
 import { DegradedQueues } from "../parts/degraded_queues.jsx";
 import { Mark } from "../parts/icons.jsx";
-import { missingVoters, ResetStatistics } from "../parts/nodes.jsx";
+import { Maintenance, missingVoters, ResetStatistics } from "../parts/nodes.jsx";
 
 // ---- what is wrong ----
 
@@ -142,7 +142,7 @@ export const Node = live(() => ({ nodes: may.monitor() ? "nodes" : null }), ({ n
           <h1>{name}</h1>
           {node.running && <p class="quiet">{node.applications[0].description}, {t("up {time}", { time: duration(node.uptime / 1000) })}</p>}
         </div>
-        {node.running && <div class="acts wraps"><SpanChoice span={span} /><ResetStatistics node={name} /></div>}
+        {node.running && <div class="acts wraps"><SpanChoice span={span} /><ResetStatistics node={name} /><Maintenance node={node} /></div>}
       </div>
       <OtherNodes nodes={nodes} name={name} />
       <Troubles node={node} nodes={nodes} />

@@ -3,6 +3,7 @@
 import { h } from "preact";
 import { path } from "../lib/api.js";
 import { inVhost } from "../lib/chosen_vhost.js";
+import { allFindings } from "../lib/findings.js";
 import { bytes, duration, number, rate, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, tellQueue } from "../lib/reasons.js";
@@ -11,7 +12,7 @@ import { link } from "../lib/route.js";
 import { levels, rateOf, rates, sampleQuery, spans, usualSpan } from "../lib/samples.js";
 import { may, state } from "../lib/store.js";
 import { t } from "../lib/text.js";
-import { Attention, attentionSources, findTroubles, isAlarmSoon } from "../parts/attention.jsx";
+import { Attention, findTroubles } from "../parts/attention.jsx";
 import { Bar, Facts, NameLink, Section } from "../parts/basics.jsx";
 import { Chart, SpanChoice } from "../parts/chart.jsx";
 import { ClusterChurn } from "../parts/churn.jsx";
@@ -56,7 +57,16 @@ function tellNone(isPartial) {
   return state.missingNodes.length ? t("The queues of the nodes that answer are empty.") : t("All queues are empty.");
 }
 
-const Longest = ({ queues, count, isPartial, hasVhosts }) => (
+// The worst finding of a queue says more than its figures do.
+function tellWhy(queue, findings) {
+  const isOfQueue = ({ vhost, name }) => vhost === queue.vhost && name === queue.name;
+  const finding = findings.find((one) => one.object === "queue" && (one.objects || [one]).some(isOfQueue));
+  return {
+    queue_dropping: t("Dropping messages"), queue_requeue_loop: t("Redelivering in a loop"), queue_stuck: t("Stuck"), queue_threshold: t("Past an alert threshold"),
+  }[finding?.kind] || tellQueue(queue);
+}
+
+const Longest = ({ queues, findings, count, isPartial, hasVhosts }) => (
   <Section title={t("Longest queues")} end={<a href="#/queues">{t("All {n} {n:queue|queues}", { n: count })}</a>}>
     {!queues.length && <p class="empty">{tellNone(isPartial)}</p>}
     {queues.length > 0 && <table class="longest fold">
@@ -70,7 +80,7 @@ const Longest = ({ queues, count, isPartial, hasVhosts }) => (
             <td class="sp"><Spark samples={levels(queue.messages_details)} grows={Boolean(queue.growth_cause)} /></td>
             <td class="num total titled" data-title={t("Messages")}>{number(queue.messages)}</td>
             <td class="num chg">{signed(growth(queue))}</td>
-            <td class="held pad quiet">{tellQueue(queue)}</td>
+            <td class="held pad quiet">{tellWhy(queue, findings)}</td>
           </tr>
         ))}
       </tbody>
@@ -87,18 +97,19 @@ const Limit = ({ title, usage, part, warning: [kind, text] = [] }) => (
 );
 
 // [how bad it is, in words]
-const tellAlarm = (isOn, seconds, node) =>
-  isOn ? ["need", t("Publishers are blocked")] : isAlarmSoon(seconds, node) ? ["watch", t("Alarm in {time} at this rate", { time: duration(seconds) })] : [];
+const tellAlarm = (isOn, forecast) =>
+  isOn ? ["need", t("Publishers are blocked")] : forecast ? ["watch", t("Alarm in {time} at this rate", { time: duration(forecast.evidence.seconds) })] : [];
 
-function Node({ node, overview }) {
+function Node({ node, findings }) {
+  const forecast = (cause) => findings.find((one) => one.kind === "alarm_forecast" && one.cause === cause && one.name === node.name);
   const disk = node.disk_free_limit / Math.max(node.disk_free, 1);
   return (
     <Section title={<span>{t("Node")} <a href={link("nodes", node.name)}>{node.name}</a></span>} end={<span class="quiet">{t("up {time}", { time: duration(node.uptime / 1000) })}</span>}>
       <ul class="lim">
         <Limit title={t("Disk")} usage={t("{size} free, alarm at {limit}", { size: <b>{bytes(node.disk_free)}</b>, limit: bytes(node.disk_free_limit) })}
-          part={disk} warning={tellAlarm(node.disk_free_alarm, overview.seconds_to_disk_alarm, node)} />
+          part={disk} warning={tellAlarm(node.disk_free_alarm, forecast("disk"))} />
         <Limit title={t("Memory")} usage={t("{size} used, alarm at {limit}", { size: <b>{bytes(node.mem_used)}</b>, limit: bytes(node.mem_limit) })}
-          part={node.mem_used / node.mem_limit} warning={tellAlarm(node.mem_alarm, overview.seconds_to_memory_alarm, node)} />
+          part={node.mem_used / node.mem_limit} warning={tellAlarm(node.mem_alarm, forecast("memory"))} />
         <Limit title={t("File descriptors")} usage={t("{n} of {all}", { n: <b>{number(node.fd_used)}</b>, all: node.fd_total })} part={node.fd_used / node.fd_total} />
       </ul>
     </Section>
@@ -151,14 +162,14 @@ function sources({ query }) {
     overview: `overview?${samples}`,
     ...(state.vhost && vhostSources(state.vhost, samples)),
     longest: queues(`page_size=${LONGEST}&sort=messages&${sampleQuery("lengths", [600, 20])}`),
-    ...attentionSources(),
+    findings: allFindings(),
     vhosts: "vhosts?columns=name",
     nodes: may.monitor() ? "nodes" : null,
   };
 }
 
 export const Overview = live(sources, (props) => {
-  const { query, overview, longest, nodes, vhosts } = props;
+  const { query, overview, longest, nodes, vhosts, findings = [] } = props;
   const attention = <Attention rows={findTroubles(props)} />;
   const { lengths, stats, totals } = figuresOf(props);
   if (!vhosts.length && !may.monitor()) return <NoAccess attention={attention} />;
@@ -186,8 +197,8 @@ export const Overview = live(sources, (props) => {
       </section>
       <div class={node ? "two wide" : "gapped"}>
         <Longest queues={longest.items.filter(({ messages }) => messages > 0)} count={totals.queues} isPartial={state.vhost ? hidesSome(vhosts) : longest.total_count < totals.queues}
-          hasVhosts={!state.vhost && vhosts.length > 1} />
-        {node && <Node node={node} overview={overview} />}
+          findings={findings} hasVhosts={!state.vhost && vhosts.length > 1} />
+        {node && <Node node={node} findings={findings} />}
       </div>
       {isCluster && <Nodes nodes={nodes} />}
       {nodes && <ClusterChurn span={span} />}

@@ -2,6 +2,7 @@
 // One queue: why it grows, its consumers, where its messages come from, and the messages.
 import { Component, h } from "preact";
 import { path, remove } from "../lib/api.js";
+import { findingsOf } from "../lib/findings.js";
 import { duration, number, rate } from "../lib/format.js";
 import { live, optional } from "../lib/live.jsx";
 import { incoming, isStream, isUnavailable, whyItGrows } from "../lib/reasons.js";
@@ -9,6 +10,7 @@ import { permits } from "../lib/rights.js";
 import { go, link } from "../lib/route.js";
 import { levels, rateOf, rates, sampleQuery, spans, sum, usualSpan } from "../lib/samples.js";
 import { t } from "../lib/text.js";
+import { Findings } from "../parts/attention.jsx";
 import { Facts, Lacks, Missing, Section } from "../parts/basics.jsx";
 import { Bindings, bindingSources } from "../parts/bindings.jsx";
 import { Chart, Key, SpanChoice } from "../parts/chart.jsx";
@@ -85,6 +87,15 @@ class Head extends Component {
   }
 }
 
+// What the queue drops or dead-letters, for each reason that has occurred.
+function discards({ messages_discarded: all = {} }) {
+  const titles = { rejected: t("Rejected"), expired: t("Expired"), maxlen: t("Over length limit"), delivery_limit: t("Over delivery limit") };
+  return Object.entries(all).map(([reason, one]) => [titles[reason] || reason, rate(one.rate), t("/s, {n} in all", { n: one.count })]);
+}
+
+// ReplicaWarning and Because tell these with more details.
+const TOLD_APART = ["queue_unavailable", "queue_degraded", "queue_growing"];
+
 const Figures = ({ queue }) => (
   <Facts rows={[
     [t("Ready"), number(queue.messages_ready)],
@@ -92,6 +103,8 @@ const Figures = ({ queue }) => (
     queue.messages_delayed ? [t("Delayed"), number(queue.messages_delayed)] : null,
     [t("Incoming"), rate(incoming(queue)), "/s"],
     [t("Ack"), rate(rateOf(queue.message_stats, "ack")), "/s"],
+    [t("Redelivered"), rate(rateOf(queue.message_stats, "redeliver")), "/s"],
+    ...discards(queue),
     [t("Oldest message"), queue.oldest_message_age_seconds === undefined ? "–" : duration(queue.oldest_message_age_seconds)],
     queue.messages === 0 ? [t("Time to drain"), "–"]
       : queue.seconds_to_drain === undefined ? [t("Time to drain"), t("not draining")] : [t("Time to drain"), duration(queue.seconds_to_drain)],
@@ -133,6 +146,7 @@ function sources({ names, query }) {
   const [vhost, name] = names;
   return {
     queue: path`queues/${vhost}/${name}` + `?${sampleQuery("lengths", span)}&${sampleQuery("msg_rates", span)}`,
+    findings: findingsOf(vhost, name),
     settings: optional(path`queues/${vhost}/${name}/settings`),
     publishers: optional(path`queues/${vhost}/${name}/publishers`),
     replicas: path`queues/${vhost}/${name}/replicas`,
@@ -156,21 +170,23 @@ function UsersOfStream({ queue }) {
   );
 }
 
-export const Queue = live(sources, ({ queue, settings, publishers = queue.publishers || [], replicas, into, query, refresh }) => (
+export const Queue = live(sources, ({ queue, findings = [], settings, publishers = queue.publishers || [], replicas, into, query, refresh }) => (
   <div>
     <p class="crumb"><a href="#/queues">{t("Queues and Streams")}</a></p>
     <Head queue={queue} refresh={refresh} />
     {hasCounts(queue) && (isStream(queue) ? <StreamFigures queue={queue} /> : <Figures queue={queue} />)}
     <ReplicaWarning queue={queue} replicas={replicas} />
+    <Findings findings={findings.filter(({ object, kind }) => object === "queue" && !TOLD_APART.includes(kind))} />
     <Because queue={queue} />
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
     {hasCounts(queue) && (isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details || []} />)}
     {hasCounts(queue) && (!isStream(queue) || publishers.some(({ possible }) => !possible)) && <Publishers publishers={publishers} vhost={queue.vhost} arriving={incoming(queue)} />}
-    {hasCounts(queue) && (isStream(queue) ? <Retention queue={queue} /> : <Messages queue={queue} />)}
+    {hasCounts(queue) && <Messages queue={queue} />}
+    {hasCounts(queue) && isStream(queue) && <Retention queue={queue} />}
     <QueueSettings queue={queue} settings={settings} />
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}
     <DeletedQueues vhost={queue.vhost} name={queue.name} />
-    <Replicas queue={queue} replicas={replicas} refresh={refresh} />
+    <Replicas queue={queue} replicas={replicas} />
     <Bindings kind="queue" object={queue} into={into} query={query} refresh={refresh} />
   </div>
 ), { Gone });

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Small pieces that most views are made of.
 import { Component, h } from "preact";
+import { focusBehind } from "../lib/focus.js";
 import { number, rate } from "../lib/format.js";
 import { mayDeclare } from "../lib/rights.js";
 import { t } from "../lib/text.js";
@@ -23,6 +24,13 @@ export class Section extends Component {
     );
   }
 }
+
+const LONG_LIST = 10;
+
+// It stands just before a list, and shows only while the keyboard is on it.
+export const SkipList = ({ count }) => count > LONG_LIST && (
+  <button type="button" class="skip-list" onClick={({ target }) => focusBehind(target.nextElementSibling)}>{t("Skip the list")}</button>
+);
 
 // Zeros are lighter: what is there stands out.
 export const Count = ({ value }) => (value ? number(value) : <span class="zero">0</span>);

@@ -5,7 +5,7 @@ import { live } from "../lib/live.jsx";
 import { changeQuery, linkWith } from "../lib/route.js";
 import { state } from "../lib/store.js";
 import { t } from "../lib/text.js";
-import { Search } from "./basics.jsx";
+import { Search, SkipList } from "./basics.jsx";
 import { Check } from "./form.jsx";
 import { ColumnsIcon } from "./icons.jsx";
 import { Menu } from "./menu.jsx";
@@ -266,6 +266,7 @@ export const List = live(sources, class extends Component {
           <div class="end"><ColumnMenu name={name} columns={columns} onChange={() => this.setState({})} />{end && end(refresh)}</div>
         </div>
         {refusal && <p class="hint bad lead" role="alert">{isUnfinished ? t("This regular expression is incomplete or invalid. The list shows the last result.") : refusal.message}</p>}
+        <SkipList count={answer.items.length} />
         <Table columns={shown} items={answer.items} sorting={sorting} keyOf={keyOf} address={location.hash} />
         {answer.items.length ? <Pager answer={answer} size={query.size || SIZE_USUAL} /> : !refusal && this.renderNone(props)}
       </div>

@@ -5,9 +5,10 @@ import { Component, h } from "preact";
 import { get, path, post } from "../lib/api.js";
 import { onChange } from "../lib/changes.js";
 import { bytes, time } from "../lib/format.js";
+import { isStream } from "../lib/reasons.js";
 import { permits } from "../lib/rights.js";
 import { t } from "../lib/text.js";
-import { Search, Section } from "./basics.jsx";
+import { Search, Section, SkipList } from "./basics.jsx";
 import { Danger } from "./danger.jsx";
 import { GetMessages } from "./get_messages.jsx";
 import { NameField } from "./name_field.jsx";
@@ -25,7 +26,7 @@ const isReady = ({ state }) => state === "ready";
 const Row = ({ message, isOpen, isPicked, onOpen, onPick }) => (
   <tr class={isOpen ? "on" : ""} onClick={onOpen}>
     <td onClick={(e) => e.stopPropagation()}>
-      {isReady(message) && <input type="checkbox" checked={isPicked} onChange={onPick} aria-label={t("Select message {n}", { n: message.position })} />}
+      {onPick && isReady(message) && <input type="checkbox" checked={isPicked} onChange={onPick} aria-label={t("Select message {n}", { n: message.position })} />}
     </td>
     <td class="num quiet">{message.position}</td>
     <td class="pad"><button class="pick" aria-pressed={String(isOpen)}>{message.routing_key || "–"}</button></td>
@@ -194,19 +195,21 @@ export class Messages extends Component {
   }
 
   renderList({ messages, next, picked, open }) {
+    const canPick = !isStream(this.props.queue);
     const count = messages.filter(isReady).length;
     return (
       <div class="msgs">
         <div class="list">
+          <SkipList count={messages.length} />
           <table>
             <thead><tr>
-              <th><input type="checkbox" aria-label={t("Select all shown")} checked={count > 0 && picked.size === count} disabled={!count} onChange={(e) => this.pickAll(e.target.checked)} /></th>
-              <th class="num">#</th><th class="pad">{t("Routing key")}</th><th>{messages.some((one) => isReady(one) && one.properties?.timestamp) ? t("Timestamp") : t("State")}</th><th class="num">{t("Size")}</th>
+              <th>{canPick ? <input type="checkbox" aria-label={t("Select all shown")} checked={count > 0 && picked.size === count} disabled={!count} onChange={(e) => this.pickAll(e.target.checked)} /> : <span class="sr">{t("Messages")}</span>}</th>
+              <th class="num">{canPick ? "#" : t("Offset")}</th><th class="pad">{t("Routing key")}</th><th>{messages.some((one) => isReady(one) && one.properties?.timestamp) ? t("Timestamp") : t("State")}</th><th class="num">{t("Size")}</th>
             </tr></thead>
             <tbody>
               {messages.map((message, i) => (
                 <Row key={message.position} message={message} isOpen={i === open} isPicked={picked.has(message.position)}
-                  onOpen={() => this.setState({ open: i })} onPick={() => this.pick(message.position)} />
+                  onOpen={() => this.setState({ open: i })} onPick={canPick && (() => this.pick(message.position))} />
               ))}
             </tbody>
           </table>
@@ -220,18 +223,20 @@ export class Messages extends Component {
   render({ queue }, state) {
     const { messages, refusal, filter, order, isGetting, isRead, start } = state;
     return (
-      <Section title={t("Messages")} aside={!isGetting && t("Browsing does not remove them from the queue.")} end={
+      <Section title={t("Messages")} aside={!isGetting && t("Browsing does not remove them from the queue.")} end={!isStream(queue) &&
         <button class="btn" aria-expanded={String(Boolean(isGetting))} disabled={!permits("read", queue.vhost, queue.name)}
           onClick={() => this.setState({ isGetting: !isGetting, order: null })}>{t("Get messages")}</button>
       }>
         {isGetting && <GetMessages queue={queue} truncate={SHOWN_BYTES} close={() => this.setState({ isGetting: false })} />}
         <div class="bar">
           <select aria-label={t("Start at")} value={start} onChange={(e) => { this.setState({ start: e.target.value }); this.load(e.target.value); }}>
-            <option value="ready">{t("From the first ready")}</option><option value="">{t("From the first unacked")}</option><option value="end">{t("From the newest")}</option>
+            <option value="ready">{isStream(queue) ? t("From the oldest") : t("From the first ready")}</option>
+            {!isStream(queue) && <option value="">{t("From the first unacked")}</option>}
+            <option value="end">{t("From the newest")}</option>
           </select>
           <Search label={t("Routing key, header or text")} value={filter} onInput={(text) => this.search(text)} />
           <button class="btn plain" onClick={() => this.load()}>{t("Refresh")}</button>
-          {this.renderActions()}
+          {!isStream(queue) && this.renderActions()}
         </div>
         {order && (
           <Destination key={order.action + JSON.stringify(order.choice)} action={order.action} words={order.words} vhost={queue.vhost} close={() => this.setState({ order: null })}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // All nodes of a cluster, one in each row.
 import { h } from "preact";
-import { path, remove } from "../lib/api.js";
+import { path, post, remove } from "../lib/api.js";
 import { bytes, number } from "../lib/format.js";
 import { link } from "../lib/route.js";
 import { may } from "../lib/store.js";
@@ -27,6 +27,15 @@ export const ResetStatistics = ({ node }) => may.administer() && (
   <Danger title={t("Reset statistics")} loss={node ? t("Clear this node's charts") : t("Clear the charts of all nodes")}
     onClick={() => act(() => remove(node ? path`reset/${node}` : "reset"), t("Cleared the charts"))} />
 );
+
+export function Maintenance({ node: { name, being_drained: isDrained, sockets_used: n } }) {
+  if (!may.administer()) return null;
+  if (isDrained) return <button class="btn" onClick={() => act(() => post(path`nodes/${name}/revive`, {}), t("{name} accepts clients again", { name }))}>{t("Revive")}</button>;
+  return (
+    <Danger title={t("Drain")} loss={t("Close {n} {n:connection|connections} and move the leaders", { n })}
+      onClick={() => act(() => post(path`nodes/${name}/drain`, {}), t("{name} is in maintenance mode", { name }))} />
+  );
+}
 
 export const Nodes = ({ nodes, end }) => (
   <Section title={t("Nodes")} end={end}>

@@ -2,11 +2,13 @@
 // The nodes that have a copy of a mirrored or quorum queue.
 import { h } from "preact";
 import { path, post, put } from "../lib/api.js";
+import { live, optional } from "../lib/live.jsx";
 import { isUnavailable } from "../lib/reasons.js";
 import { link } from "../lib/route.js";
 import { may } from "../lib/store.js";
 import { t } from "../lib/text.js";
 import { Chip, Section } from "./basics.jsx";
+import { Danger } from "./danger.jsx";
 import { Mark } from "./icons.jsx";
 import { act } from "./tray.jsx";
 
@@ -45,17 +47,21 @@ function State({ replica }) {
   return <Chip kind="watch">{replica.syncing ? t("catching up") : t("not in sync")}</Chip>;
 }
 
-function Action({ queue, replica, refresh }) {
+function Action({ queue, replica, isDrained, refresh }) {
   const where = path`queues/${queue.vhost}/${queue.name}`;
   const button = (title, work) => <button class="btn" onClick={async () => { if (await act(work)) refresh(); }}>{title}</button>;
   if (!may.administer() || queue.state !== "running" || !replica.online || replica.leader) return null;
-  if (replica.synchronised) return button(t("Make leader"), () => put(`${where}/leader`, { node: replica.node }));
+  const lead = () => put(`${where}/leader`, { node: replica.node });
+  if (replica.synchronised && isDrained) return <Danger title={t("Make leader")} loss={t("Make leader despite maintenance")} onClick={() => act(lead)} />;
+  if (replica.synchronised) return button(t("Make leader"), lead);
   if (queue.type !== "classic") return null;
   return replica.syncing ? button(t("Cancel sync"), () => post(`${where}/actions`, { action: "cancel_sync" }))
     : button(t("Synchronise"), () => post(`${where}/actions`, { action: "sync" }));
 }
 
-export const Replicas = ({ queue, replicas, refresh }) => (replicas.length < 2 && queue.state === "running" ? null : (
+const isInMaintenance = (replica, nodes) => nodes.some((node) => node.name === replica.node && node.being_drained);
+
+const ReplicaTable = live(() => ({ nodes: may.monitor() ? optional("nodes?columns=name,being_drained") : null }), ({ queue, replicas, nodes = [], refresh }) => (
   <Section title={t("Replicas")} aside={queue.state !== "running" && t("The queue is waiting for nodes that are down.")}>
     <table class="replicas">
       <thead><tr><th>{t("Node")}</th><th>{t("State")}</th><td /></tr></thead>
@@ -63,11 +69,13 @@ export const Replicas = ({ queue, replicas, refresh }) => (replicas.length < 2 &
         {replicas.map((replica) => (
           <tr key={replica.node}>
             <td class="name"><a href={link("nodes", replica.node)}>{replica.node}</a></td>
-            <td><State replica={replica} /></td>
-            <td class="num"><Action queue={queue} replica={replica} refresh={refresh} /></td>
+            <td><State replica={replica} /> {isInMaintenance(replica, nodes) && <Chip kind="watch">{t("maintenance mode")}</Chip>}</td>
+            <td class="num"><Action queue={queue} replica={replica} isDrained={isInMaintenance(replica, nodes)} refresh={refresh} /></td>
           </tr>
         ))}
       </tbody>
     </table>
   </Section>
 ));
+
+export const Replicas = ({ queue, replicas }) => (replicas.length < 2 && queue.state === "running" ? null : <ReplicaTable queue={queue} replicas={replicas} />);

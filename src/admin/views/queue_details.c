@@ -88,6 +88,29 @@ static json_t *describe_backing(const struct queue_pace *pace)
                      rate_of(statistics, BIT(ACK)));
 }
 
+/* The messages that the queue has dropped or dead-lettered, by the reasons of x-death. A queue without any has no such member. */
+static void add_discards(const struct request *request, json_t *row,
+                         const struct statistics *statistics)
+{
+    static const char *const reasons[] = {"rejected", "expired", "maxlen", "delivery_limit"};
+    json_t *discards = NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
+        size_t counter = COUNTER_DEAD_REJECTED + i;
+
+        if (statistics->values[counter] == 0)
+            continue;
+        if (!discards)
+            discards = json_object();
+        json_object_set_new(discards, reasons[i],
+                            json_pack("{s:I, s:f}", "count",
+                                      (json_int_t)statistics->values[counter], "rate",
+                                      statistics->rates[counter]));
+    }
+    if (discards)
+        row_add(request, row, "messages_discarded", discards);
+}
+
 void row_add_queue_pace(const struct request *request, json_t *row, const struct queue_pace *pace)
 {
     const struct queue_measure *measure = pace->measure;
@@ -99,6 +122,7 @@ void row_add_queue_pace(const struct request *request, json_t *row, const struct
         row_add_number(request, row, "message_bytes_paged_out",
                        bytes - MIN(bytes, measure->bytes_in_memory));
     }
+    add_discards(request, row, pace->statistics);
     if (pace->type == QUEUE_CLASSIC && request_wants(request, "backing_queue_status"))
         json_object_set_new_nocheck(row, "backing_queue_status", describe_backing(pace));
 }

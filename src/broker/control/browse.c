@@ -143,7 +143,7 @@ static void look(struct call *call, struct shard *shard)
 /* ---- the thread that browses ---- */
 
 static int find_queue(struct browsing *browsing, const struct identity *by, struct str vhost,
-                      struct str name, struct refusal *refusal)
+                      struct str name, bool only_looks, struct refusal *refusal)
 {
     const struct vhost *place = catalog_find_vhost(browsing->node->catalog, vhost);
     struct requester who = {.identity = by};
@@ -156,14 +156,15 @@ static int find_queue(struct browsing *browsing, const struct identity *by, stru
     queue = view_find_queue(catalog_view(place), name);
     if (!queue)
         return refuse_no_queue(refusal, name, place);
-    if (streams_check_not_one(queue->ref, "browsing or moving messages", name, place, refusal) != 0)
+    if (!only_looks &&
+        streams_check_not_one(queue->ref, "moving or deleting messages", name, place, refusal) != 0)
         return ERR_REFUSED;
     browsing->queue = queue->ref;
     return check_owner(queue, who, place, refusal);
 }
 
-int browse_begin(struct browsing *browsing, struct node *node, const struct identity *by,
-                 struct str vhost, struct str queue, struct refusal *refusal)
+static int begin(struct browsing *browsing, struct node *node, const struct identity *by,
+                 struct str vhost, struct str queue, bool only_looks, struct refusal *refusal)
 {
     struct reclaim_pin pin;
     int rc;
@@ -174,9 +175,21 @@ int browse_begin(struct browsing *browsing, struct node *node, const struct iden
                                   .next = QUEUE_PLACE_FIRST,
                                   .body_max = UINT64_MAX};
     reclaim_pin(node->reclaim, &pin);
-    rc = find_queue(browsing, by, vhost, queue, refusal);
+    rc = find_queue(browsing, by, vhost, queue, only_looks, refusal);
     reclaim_unpin(node->reclaim, &pin);
     return rc;
+}
+
+int browse_begin(struct browsing *browsing, struct node *node, const struct identity *by,
+                 struct str vhost, struct str queue, struct refusal *refusal)
+{
+    return begin(browsing, node, by, vhost, queue, false, refusal);
+}
+
+int browse_begin_looking(struct browsing *browsing, struct node *node, const struct identity *by,
+                         struct str vhost, struct str queue, struct refusal *refusal)
+{
+    return begin(browsing, node, by, vhost, queue, true, refusal);
 }
 
 static void drop_batch(struct browsing *browsing)
@@ -240,10 +253,13 @@ static void take_batch(struct browsing *browsing, struct browse_call *ask)
 
 int browse_next(struct browsing *browsing)
 {
-    struct browse_call *ask = mem_alloc_zero(sizeof *ask);
+    struct browse_call *ask;
     int rc;
 
     drop_batch(browsing);
+    if (browsing->queue.type == QUEUE_STREAM)
+        return browse_stream_next(browsing);
+    ask = mem_alloc_zero(sizeof *ask);
     ask->call.ended = on_given_up;
     if (browsing->is_bounded && !browsing->ends)
         ask->ends = mem_alloc_zero(QUEUE_LANES_MAX * sizeof *ask->ends);

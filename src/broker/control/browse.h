@@ -54,9 +54,18 @@ struct browsing {
 /* As `by` (NULL: the broker itself). ERR_REFUSED: `refusal` says why. ERR_NOT_FOUND: there is no such vhost. */
 MUST_CHECK int browse_begin(struct browsing *browsing, struct node *node, const struct identity *by,
                             struct str vhost, struct str queue, struct refusal *refusal);
+/* The same for a caller who only looks at the messages, which works for a stream too. */
+MUST_CHECK int browse_begin_looking(struct browsing *browsing, struct node *node,
+                                    const struct identity *by, struct str vhost, struct str queue,
+                                    struct refusal *refusal);
 /* The next batch, which may be empty. ERR_NOT_FOUND: the queue is gone. ERR_STOPPED, -ETIMEDOUT. */
 MUST_CHECK int browse_next(struct browsing *browsing);
 void browse_end(struct browsing *browsing);
+
+/* ---- browse_stream.c ---- */
+
+/* browse_next for a stream. ERR_CORRUPT: the next chunk cannot be read. */
+MUST_CHECK int browse_stream_next(struct browsing *browsing);
 
 /* ---- browse_read.c ---- */
 

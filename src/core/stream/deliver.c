@@ -228,6 +228,29 @@ size_t stream_unpack_chunk(struct queue *queue, const uint8_t *chunk,
     return chunk_bytes(&header);
 }
 
+bool stream_unpack_from(struct queue *queue, const uint8_t *chunk, uint64_t *offset,
+                        bool (*take)(void *context, struct message *message, uint64_t offset),
+                        void *context)
+{
+    struct chunk_header header = chunk_header_read(chunk);
+    struct str entries = chunk_entries(chunk, &header);
+    struct chunk_place within = {.offset = header.offset};
+    struct chunk_entry part;
+    bool goes_on = true;
+
+    while (goes_on && within.entry_at < entries.len && next_record(&within, entries, &part)) {
+        struct message message;
+
+        if (within.offset <= *offset)
+            continue;
+        message = message_of_entry(queue, &part, within.offset - part.records);
+        *offset = within.offset;
+        goes_on = take(context, &message, within.offset - part.records);
+        message_unref(queue->host->shard, &queue->host->descriptors, &message);
+    }
+    return goes_on;
+}
+
 static void take_record(struct stream_reader *reader, struct str entries)
 {
     uint64_t offset = reader->within.offset;

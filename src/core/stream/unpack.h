@@ -10,4 +10,10 @@
 size_t stream_unpack_chunk(struct queue *queue, const uint8_t *chunk,
                            void (*take)(void *context, struct message *message), void *context);
 
+/* The same for the records from `*offset` on, while `take` returns true. `*offset` moves behind each record that was taken.
+ * Returns false if `take` has ended it. */
+bool stream_unpack_from(struct queue *queue, const uint8_t *chunk, uint64_t *offset,
+                        bool (*take)(void *context, struct message *message, uint64_t offset),
+                        void *context);
+
 #endif

@@ -4,7 +4,7 @@ import { h } from "preact";
 import { bytes, duration, number } from "../../lib/format.js";
 import { link } from "../../lib/route.js";
 import { t } from "../../lib/text.js";
-import { Section } from "../../parts/basics.jsx";
+import { Section, SkipList } from "../../parts/basics.jsx";
 import { Mark } from "../../parts/icons.jsx";
 
 const Effect = ({ kind, title, children }) => <div class="effect"><Mark kind={kind} /><p><strong>{title}</strong> <span class="quiet">{children}</span></p></div>;
@@ -85,6 +85,7 @@ export function Matches({ answer, vhost, pattern, name, others, isUnfinished }) 
       aside={[exchanges > 0 && queues > 0 && t("and {n} {n:exchange|exchanges}", { n: exchanges }), elsewhere > 0 && t("{n} {n:keeps|keep} another policy", { n: elsewhere })].filter(Boolean).join(", ")}>
       <Effects matches={matches} />
       {total === 0 && <p class="none">{t("No names match.")}</p>}
+      <SkipList count={matches.length} />
       {total > 0 && (
         <div class={isUnfinished ? "preview stale" : "preview"} tabIndex="0" role="region" aria-label={t("Matching queues and exchanges")}>
           <table>

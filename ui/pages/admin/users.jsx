@@ -6,7 +6,7 @@ import { live } from "../../lib/live.jsx";
 import { changeQuery, go, link } from "../../lib/route.js";
 import { t } from "../../lib/text.js";
 import { Chip, Section, yesNo } from "../../parts/basics.jsx";
-import { Entry, firstVhost, RequestForm, Tick } from "../../parts/request_form.jsx";
+import { Entry, RequestForm, Tick } from "../../parts/request_form.jsx";
 import { List } from "../../parts/list.jsx";
 import { Tags } from "./tags.jsx";
 
@@ -37,7 +37,7 @@ const PasswordEntry = (_, { form }) => (
 
 const AddUser = ({ vhosts }) => (
   <Section title={t("Add user")}>
-    <RequestForm start={{ name: "", password: "", tags: [], vhost: firstVhost(vhosts) }} send={addUser} button={t("Add user")}
+    <RequestForm start={{ name: "", password: "", tags: [], vhost: "" }} send={addUser} button={t("Add user")}
       needs={{ name: t("Enter a name") }} check={({ password, hasNoPassword }) => (password || hasNoPassword ? {} : { password: t("Enter a password") })}
       done={({ name }) => t("Added {name}", { name })}
       onDone={({ name }) => go(link("users", name))} onCancel={() => changeQuery({ add: "" })}>

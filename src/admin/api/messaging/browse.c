@@ -202,8 +202,8 @@ static void browse_queue(struct request *request)
         !read_place(request, &from))
         return;
     answer.messages = json_array();
-    rc = browse_begin(&browsing, request->node, caller_identity(&request->caller),
-                      request->names[0], request->names[1], &refusal);
+    rc = browse_begin_looking(&browsing, request->node, caller_identity(&request->caller),
+                              request->names[0], request->names[1], &refusal);
     browsing.next = from;
     browsing.body_max = message_filter_reads_bodies(&answer.filter) ? UINT64_MAX : answer.body_max;
     if (rc == 0)
