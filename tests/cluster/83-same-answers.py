@@ -8,6 +8,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
+import metrics
+from broker import SLOW
 from harness import check, eq, main, until
 from management import Api
 from replicated import QUORUM, stop_threads, three_nodes
@@ -118,6 +120,31 @@ def counts_before_a_loss_are_of_all_nodes():
         eq((preview["queue_count"], preview["messages_dropped"]), (3, 21))
         eq({row["name"]: row["messages"] for row in preview["matches"]}, {"on-a": 12, "on-b": 13, "on-c": 12})
         eq(api.get("/vhosts/%2F/contents"), {"queues": 4, "messages": 38})
+
+
+@check
+def a_finding_is_told_everywhere():
+    eq(c.tool("findings", "--critical", tool="rabbitmq-diagnostics")[0], 0)
+    eq(c.tool("enable", "rabbitmq_event_exchange", tool="rabbitmq-plugins")[0], 0)
+    events = channels[2].queue()
+    channels[2].bind(events, "amq.rabbitmq.event", "finding.began")
+    a.declare("full", {"x-max-length": 0})
+
+    def event():
+        channels[1].publish("", "full")
+        message = channels[2].get(events)
+        return message and "queue_dropping" in str(message.props["headers"]["kind"])
+
+    until(event, "the event", 30 * SLOW)
+    (finding,) = apis[1].get("/findings/%2F?object=full")
+    eq([finding[key] for key in ("cause", "severity", "node")], ["length_limit", "critical", a.name])
+    code, out, _ = c.tool("findings", "--critical", tool="rabbitmq-diagnostics")
+    assert code == 69 and "full drops messages at the length limit" in out, (code, out)
+    series = 'tokkimq_findings{kind="queue_dropping",severity="critical"}'
+    eq([metrics.read(port=node.http_port("metrics"))[series] for node in nodes], [1, 0, 0])
+    eq(list(apis[1].get("/queues/%2F/full")["messages_discarded"]), ["maxlen"])
+    apis[1].put("/users/tenant", {"password": "secret", "tags": "management"})
+    eq(apis[1].as_user("tenant", "secret").get("/findings"), [])
 
 
 @check

@@ -89,33 +89,12 @@ check("busy queues are in the picture, and their publisher is found", async ({ o
   }
 });
 
-check("what needs attention, the worst first", async ({ open, api }) => {
-  await api("PUT", "queues/%2F/any", { durable: true });
-  await api("PUT", "parameters/shovel/%2F/broken", { value: { "src-uri": "amqp://", "src-exchange": "missing", "dest-uri": "amqp://", "dest-queue": "b", "reconnect-delay": 0 } });
-  await until(async () => (await api("GET", "shovels"))[0]?.state === "terminated", "the shovel's end");
-  const page = await open();
-  await amend(page, "overview?*", (overview) => ({ ...overview, seconds_to_disk_alarm: 600 }));
-  await amend(page, "nodes", ([node]) => [{ ...node, uptime: 1e7, missing_etcd_voters: ["rabbit@z"] }, { name: "rabbit@z", running: false }]);
-  await amend(page, "certificates", () => [{ node: "rabbit@a", certfile: { path: "/etc/a.pem", expires_at: Date.now() / 1000 + 3.5 * 86400 } }]);
-  await amend(page, "degraded-queues", () => [{ vhost: "/", name: "any", available: true, down: [], out_of_sync: ["rabbit@b"] }]);
-  await page.goto("/");
-  await page.locator(".attn button").click();
-  await button(page, "Show fewer").waitFor();
-  const wanted = [/^Node rabbit@z/, /etcd voters/, /^Shovel broken/, /^any has a replica out of sync/, /disk/, /certificate expires in 3 d/];
-  const titles = await page.locator(".attn strong").allInnerTexts(); // queues of earlier checks may be among them
-  assert.deepEqual(titles.map((title) => wanted.findIndex((pattern) => pattern.test(title))).filter((at) => at >= 0), [0, 1, 2, 3, 4, 5]);
-  await picture(page, "attention");
-  await page.unrouteAll({ behavior: "ignoreErrors" });
-});
-
 check("a queue with too few replicas is shown as degraded everywhere", async ({ open, api }) => {
   await api("PUT", "queues/%2F/short", { durable: true, arguments: { "x-queue-type": "quorum" } });
   const page = await open();
   const lacking = (queue) => (queue.name === "short" ? { ...queue, missing_replicas: 2 } : queue);
   await amend(page, "degraded-queues", () => [lacking({ vhost: "/", name: "short", available: true, down: [], out_of_sync: [] })]);
   await amend(page, "queues/%2F/short?*", lacking);
-  await page.goto("/");
-  await page.getByText("short has too few replicas").waitFor();
   await page.goto("/#/queues?view=unhealthy");
   assert.equal(await words(section(page, "Unhealthy queues").locator("tbody")), "short / too few replicas");
   await page.getByRole("link", { name: "short" }).click();
@@ -127,14 +106,17 @@ check("a queue with too few replicas is shown as degraded everywhere", async ({ 
 check("what could not be checked needs attention, and a queue is named with its virtual host", async ({ open, api, atEnd }) => {
   await api("PUT", "vhosts/second", {});
   atEnd(() => api("DELETE", "vhosts/second"));
+  await api("PUT", "queues/second/any", { durable: true, arguments: { "x-max-length": 0 } });
+  await api("POST", "exchanges/second/amq.default/publish", { routing_key: "any", payload: "", payload_encoding: "string", properties: {} });
   const page = await open();
   page.mayLog = /500/;
-  await page.route(/api\/(shovels|certificates)$/, (route) => route.fulfill({ status: 500 }));
-  await amend(page, "degraded-queues", () => [{ vhost: "second", name: "any", available: false, down: [], out_of_sync: [] }]);
+  await page.route(/api\/findings/, (route) => route.fulfill({ status: 500 }));
   await page.goto("/");
-  await page.getByText("Could not check: shovels, certificates").waitFor();
-  await page.getByText("any (vhost second) is unavailable").waitFor();
+  await page.getByText("Could not check for problems").waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
+  await until(async () => (await api("GET", "findings/second?object=any")).length, "the finding");
+  await page.reload();
+  await page.getByText("any (vhost second) drops messages at the length limit").waitFor();
 });
 
 check("the busiest of many publishers is shown, and an empty list follows its queue", async ({ open, api }) => {
@@ -185,8 +167,8 @@ check("growth under a fan-out, and causes that are not the consumers' fault", as
     const causes = async () => (await api("GET", "queues?sort=name")).map((queue) => queue.growth_cause).join();
     await until(async () => /^.+,.+,.+$/.test(await causes()), "the causes", 3 * patience); // they take three samples
     await page.reload();
-    await page.locator(".attn li").filter({ hasText: /^paused/ }).getByText("Delivery from this queue is paused.").waitFor();
-    await page.locator(".attn li").filter({ hasText: /^limited/ }).getByText("faster than its rate limit").waitFor();
+    await page.locator(".longest tr").filter({ hasText: /^paused/ }).getByText("Delivery from this queue is paused.").waitFor();
+    await page.locator(".longest tr").filter({ hasText: /^limited/ }).getByText("faster than its rate limit").waitFor();
   } finally {
     client.kill();
     await page.unrouteAll({ behavior: "ignoreErrors" });
@@ -233,8 +215,7 @@ check("what a node that is down takes with it", async ({ open, api }) => {
   await amend(page, "queues/%2F?*", (list) => ({ ...list, items: list.items.map(({ name }) => ({ name, state: "down" })) }));
   await page.goto("/#/nodes/rabbit%40z");
   assert.equal(await words(section(page, "Affected queues").locator("tbody")), "gone / unavailable a / a replica is down");
-  await page.goto("/#/");
-  await page.locator(".attn li").filter({ hasText: "2 queues are unavailable" }).getByRole("link", { name: "Open queues" }).click();
+  await page.goto("/#/queues?view=unhealthy");
   assert.equal(await words(section(page, "Unhealthy queues").locator("tbody")), "b / unavailable gone / unavailable a / a replica is down");
   await amend(page, "queues/%2F/gone?*", ({ vhost, name, type, arguments: all }) => ({ vhost, name, type, arguments: all, state: "down" }));
   await page.getByRole("link", { name: "gone" }).click();

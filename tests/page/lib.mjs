@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the page's tests share: a broker of their own, a browser, checks one after the other.
-import { spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
@@ -18,11 +19,11 @@ export const patience = 1000 * Number(process.env.TOKKI_TEST_PATIENCE || 15);
 // ---- the broker ----
 
 // `conf` has lines of rabbitmq.conf, and `plugins` names some between commas.
-export async function startBroker(conf = "", plugins = "") {
+export async function startBroker(conf = "", plugins = "", variables = {}) {
   const data = mkdtempSync(path.join(tmpdir(), "tokki-page-"));
   writeFileSync(path.join(data, "rabbitmq.conf"), conf + "\n");
   const child = spawn(process.env.TOKKI_BIN, ["--config", path.join(data, "rabbitmq.conf"), "--data-dir", data, "--address", "127.0.0.1", "--port", "0", "--management-port", "0", "--metrics-port", "0", "--log", path.join(data, "log")],
-    { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, ...(plugins && { RABBITMQ_ENABLED_PLUGINS: `rabbitmq_management,${plugins}` }) } });
+    { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, ...variables, ...(plugins && { RABBITMQ_ENABLED_PLUGINS: `rabbitmq_management,${plugins}` }) } });
   let url = null;
   let amqp = null;
   for await (const line of createInterface({ input: child.stdout })) {
@@ -30,8 +31,10 @@ export async function startBroker(conf = "", plugins = "") {
     amqp = (line.match(/AMQP 1\.0 on (\S+)/) || [])[1] || amqp;
     if (url && line.includes("memory limit")) break;
   }
+  child.stdout.resume();
   if (!url) throw new Error("the broker did not start");
   const stop = async () => {
+    if (child.killed) return;
     const ended = new Promise((resolve) => { child.on("exit", resolve); });
     child.kill();
     const code = await ended;
@@ -40,6 +43,28 @@ export async function startBroker(conf = "", plugins = "") {
   };
   return { url, amqp: `amqp://${amqp}`, stop, api: client(url), log: () => readFileSync(path.join(data, "log"), "utf8") };
 }
+
+// Three nodes, each with its `name`, and `ctl(...)` for rabbitmqctl. `atEnd` is that of the check.
+export async function startCluster(atEnd) {
+  const nodes = [];
+  for (const letter of "abc") {
+    const name = `${letter}${process.pid}@localhost`;
+    const port = await freePort();
+    const node = await startBroker("tokkimq.shards = 2", "", { RABBITMQ_NODENAME: name, RABBITMQ_DIST_PORT: port });
+    const ctl = (...words) => execFileSync(path.join(path.dirname(process.env.TOKKI_BIN), "rabbitmqctl"), ["-n", name, ...words]);
+    atEnd(node.stop);
+    if (nodes.length) for (const words of [["await_startup"], ["stop_app"], ["join_cluster", nodes[0].name], ["start_app"]]) ctl(...words);
+    nodes.push({ ...node, name, ctl });
+  }
+  return nodes;
+}
+
+const freePort = () => new Promise((resolve) => {
+  const server = createServer().listen(0, () => {
+    const { port } = server.address();
+    server.close(() => resolve(port));
+  });
+});
 
 // A publisher and a consumer, with options of tokki-perf. Returns what ends them.
 function startClients(url, ...options) {

@@ -33,7 +33,7 @@ export function keepFocus() {
   }).observe(document.body, { childList: true, subtree: true, attributeFilter: ["disabled"] });
 }
 
-// Moves the focus to the first control behind `element`, or to the page's last one.
+// Moves the focus to the first control behind `element`, or else to its own last one.
 export function focusBehind(element) {
   const stops = [...document.querySelectorAll(TAB_STOPS)].filter((one) => one.offsetParent);
   (stops.find((one) => element.compareDocumentPosition(one) === Node.DOCUMENT_POSITION_FOLLOWING) || stops.pop()).focus();

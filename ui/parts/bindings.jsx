@@ -10,7 +10,7 @@ import { changeQuery, link, linkWith } from "../lib/route.js";
 import { rateOf } from "../lib/samples.js";
 import { t } from "../lib/text.js";
 import { AddBinding } from "./add_binding.jsx";
-import { Choice, Section } from "./basics.jsx";
+import { Choice, Section, SkipList } from "./basics.jsx";
 import { Pager } from "./list.jsx";
 import { RoutePicture } from "./route_picture.jsx";
 import { act } from "./tray.jsx";
@@ -198,6 +198,7 @@ const Row = ({ binding, isInto, refresh }) => (
 
 const Table = ({ title, answer, isInto, refresh }) => (
   <div>
+    <SkipList count={answer.items.length} />
     <table class="cons fold">
       <thead><tr><th>{title}</th><th>{t("Type")}</th><th>{t("Routing key and arguments")}</th><th class="num">{t("Messages /s")}</th><td /></tr></thead>
       <tbody>

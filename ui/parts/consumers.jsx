@@ -5,7 +5,7 @@ import { duration, number, rate, time } from "../lib/format.js";
 import { tellObstacle } from "../lib/reasons.js";
 import { link } from "../lib/route.js";
 import { t } from "../lib/text.js";
-import { Bar, Chip, ClientLink, Section } from "./basics.jsx";
+import { Bar, Chip, ClientLink, Section, SkipList } from "./basics.jsx";
 
 const Obstacle = ({ consumer }) => {
   if (consumer.messages_unacknowledged === undefined) return "–"; // its queue is on another node
@@ -33,6 +33,7 @@ const QueueLink = ({ queue: { vhost, name } }) => <a href={link("queues", vhost,
 export const Consumers = ({ consumers, isOfChannel }) => (
   <Section title={t("Consumers")} aside={number(consumers.length)}>
     {!consumers.length && <p class="empty">{isOfChannel ? t("This channel has no consumers.") : t("This queue has no consumers.")}</p>}
+    <SkipList count={consumers.length} />
     {consumers.length > 0 && (
       <table class="cons fold">
         <thead><tr>

@@ -5,7 +5,7 @@ import { number } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { link } from "../lib/route.js";
 import { t } from "../lib/text.js";
-import { Chip, NameLink, Section } from "./basics.jsx";
+import { Chip, NameLink, Section, SkipList } from "./basics.jsx";
 
 const MOST = 100;
 
@@ -21,6 +21,7 @@ export const DegradedQueues = live(() => ({ degraded: "degraded-queues" }), ({ t
   return (
     <Section title={title} aside={number(queues.length)}>
       {!queues.length && <p class="empty">{empty}</p>}
+      <SkipList count={queues.length} />
       {queues.length > 0 && (
         <table class="cons fold affected">
           <thead><tr><th>{t("Queue")}</th><th>{t("Virtual host")}</th><th>{t("State")}</th></tr></thead>

@@ -1,0 +1,225 @@
+# SPDX-License-Identifier: Apache-2.0
+# timeout: 900
+# Real clients cause each kind of finding, which is seen through another node and ends when its cause is mended.
+# Findings take up to two minutes to begin, so this runs only with TOKKI_LONG_WAITS=1, as in `make torture-cluster`.
+import itertools
+import json
+import os
+import threading
+import time
+from collections import Counter
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+import metrics
+from broker import free_port
+from certificates import Authority
+from cluster import Node
+from harness import check, eq, main, skip, until
+from management import Api
+from replicated import QUORUM
+
+if not os.environ.get("TOKKI_LONG_WAITS"):
+    skip("waits for minutes: make torture-cluster")
+
+PATIENCE = 150
+alerts, attempts = [], itertools.count()
+
+
+class Webhook(BaseHTTPRequestHandler):
+    """It fails twice before it accepts anything."""
+
+    def do_POST(self):
+        alert = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        fails = next(attempts) < 2
+        if not fails:
+            alerts.append(alert)
+        self.send_response(503 if fails else 200)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+hook = HTTPServer(("127.0.0.1", 0), Webhook)
+threading.Thread(target=hook.serve_forever, daemon=True).start()
+authority = Authority()
+certificate, key = authority.sign("node", days=3)
+nodes = a, b, c = [Node(letter, options=["--shards=2", "--management-port=0"], starts=False) for letter in "abc"]
+for node in nodes:
+    tls = f"listeners.ssl.1 = {free_port()}\nssl_options.certfile = {certificate}\nssl_options.keyfile = {key}"
+    node.configure(f"tokkimq.alert_webhook_url = http://127.0.0.1:{hook.server_port}/t0ken\n{tls if node is a else ''}")
+    node.start()
+    if node is not a:
+        node.join(a)
+api = Api(c.http_port())
+steps, connections, troubles = [], [], set()
+
+
+def objects_of(entries, forecasts=False):
+    """Other programs on the machine may fill its disk, so forecasts count only where a check asks for them."""
+    return [
+        (entry["kind"], entry.get("cause"), "client" if entry["object"] == "connection" else one["name"])
+        for entry in entries
+        for one in entry.get("objects", [entry])
+        if forecasts or entry["kind"] != "alarm_forecast"
+    ]
+
+
+def keep_going_until(read, wanted):
+    """The clients take a step five times a second."""
+    deadline = time.monotonic() + PATIENCE
+    while (found := read()) != wanted:
+        assert time.monotonic() < deadline, f"{found} is not {wanted}"
+        for step in steps:
+            step()
+        time.sleep(0.2)
+
+
+def await_findings(wanted):
+    keep_going_until(lambda: set(objects_of(api.get("/findings"))) ^ wanted, set())
+
+
+def announced(event):
+    return Counter(objects_of(alert["finding"] for alert in alerts if alert["event"] == event))
+
+
+def client(node=b, **options):
+    connections.append(node.connect(**options))
+    return connections[-1].channel()
+
+
+def queue(name, messages=0, is_fed=False, **arguments):
+    """The queue is on node a and its client on node b."""
+    a.declare(name, {"x-" + key.replace("_", "-"): value for key, value in arguments.items()})
+    channel = client()
+    for _ in range(messages):
+        channel.publish("", name)
+    if is_fed:
+        steps.append(lambda: channel.publish("", name))
+    return channel
+
+
+def cause_healthy_traffic():
+    queue("parked")
+    queue("delaying", is_fed=True, message_ttl=20000, dead_letter_exchange="", dead_letter_routing_key="parked")
+    queue("stream", is_fed=True, queue_type="stream")
+    queue("busy", is_fed=True).consume("busy", no_ack=True)
+    burst = queue("burst", 2000)
+    steps.append(lambda: burst.get("burst"))
+    api.put("/policies/%2F/quiet", {"pattern": "^quiet", "definition": {"alert-silence": "queue_without_consumers"}})
+    queue("quiet", 1)
+
+
+def cause_troubles_of_queues():
+    queue("growing", is_fed=True)
+    queue("left", 3)
+    queue("full", is_fed=True, max_length=0)
+    queue("expiring", is_fed=True, message_ttl=0)
+    queue("nowhere", is_fed=True, message_ttl=0, dead_letter_exchange="missing")
+    hung, looping = queue("hung", 20), queue("looping", 1)
+    hung.rpc("basic.qos", prefetch_count=2)
+    hung.consume("hung")
+    looping.consume("looping")
+    steps.append(lambda: looping.send("basic.reject", delivery_tag=looping.delivery().delivery_tag, requeue=True))
+    poison = queue("poison", is_fed=True, queue_type="quorum", delivery_limit=0)
+    poison.consume("poison")
+    steps.append(lambda: poison.send("basic.reject", delivery_tag=poison.delivery().delivery_tag, requeue=True))
+    thresholds = {"alert-length": 3, "alert-message-age": 10000, "alert-min-consumers": 1}
+    api.put("/operator-policies/%2F/alerts", {"pattern": "^left", "definition": thresholds})
+    return {
+        ("queue_growing", "no_consumers", "growing"),
+        ("queue_without_consumers", None, "left"),
+        ("queue_dropping", "length_limit", "full"),
+        ("queue_dropping", "ttl", "expiring"),
+        ("queue_dropping", "no_dead_letter_target", "nowhere"),
+        ("queue_dropping", "delivery_limit", "poison"),
+        ("queue_stuck", "no_progress", "hung"),
+        ("queue_requeue_loop", None, "looping"),
+        *(("queue_threshold", cause, "left") for cause in ("length", "age", "consumers")),
+    }
+
+
+def cause_other_troubles():
+    leaking, numbers = client(), itertools.count(2)
+    steps.extend([leaking.queue, lambda: leaking.c.channel(next(numbers))] * 2)
+    steps.extend([lambda: leaking.publish("amq.direct", "nobody"), lambda: a.connect().end()] * 2)
+    api.put("/vhosts/small")
+    api.put("/queues/small/one", {"durable": True})
+    client(vhost="small")
+    for limit in "max-queues", "max-connections":
+        api.put(f"/vhost-limits/small/{limit}", {"value": 1})
+    ends = {"src-uri": "amqp://", "src-exchange": "missing", "dest-uri": "amqp://", "dest-queue": "busy"}
+    api.put("/parameters/shovel/%2F/broken", {"value": ends})
+    return {
+        ("channel_leak", None, "client"),
+        ("queue_leak", "exclusive", "client"),
+        ("unroutable", "dropped", "amq.direct"),
+        ("connection_churn", None, "guest"),
+        ("vhost_limit", "max_queues", "small"),
+        ("vhost_limit", "max_connections", "small"),
+        ("link_down", "shovel", "broken"),
+        ("certificate", "expiring", certificate),
+    }
+
+
+@check
+def troubles_are_found_and_healthy_traffic_is_not():
+    cause_healthy_traffic()
+    troubles.update(cause_troubles_of_queues(), cause_other_troubles())
+    await_findings(troubles)
+    keep_going_until(lambda: announced("began"), Counter(troubles))
+    assert any("hung is stuck. Its consumers finish nothing. Ready: 18" in alert["text"] for alert in alerts), alerts
+    assert metrics.read(port=a.http_port("metrics"))["tokkimq_queue_oldest_message_age_seconds"] >= 20
+    assert b"t0ken" not in a.log() and "t0ken" not in a.ctl("environment") + str(api.get("/config/effective"))
+
+
+@check
+def they_end_when_they_are_mended():
+    steps.clear()
+    for connection in connections:
+        connection.close()
+    api.delete("/parameters/shovel/%2F/broken")
+    api.delete("/vhost-limits/small/max-queues")
+    authority.sign("node", days=90)
+    for name in "growing", "left", "hung", "looping", "burst":
+        client().consume(name, no_ack=True)
+    await_findings(set())
+    keep_going_until(lambda: announced("ended"), Counter(troubles))
+    eq(announced("began"), Counter(troubles))
+    for row in api.get("/queues"):
+        a.ctl("delete_queue", "-p", row["vhost"], row["name"])
+
+
+@check
+def an_alarm_is_foreseen():
+    filling = queue("filling", queue_type="stream")
+    a.ctl("set_disk_free_limit", str(max(api.get(f"/nodes/{a.name}")["disk_free"] - (4 << 30), 1000000)))
+    steps.append(lambda: filling.publish("", "filling", bytes(1 << 20)))
+    keep_going_until(lambda: ("alarm_forecast", "disk", a.name) in objects_of(api.get("/findings"), True), True)
+    steps.clear()
+    a.ctl("set_disk_free_limit", "1000000")
+    a.ctl("delete_queue", "filling")
+    keep_going_until(lambda: ("alarm_forecast", "disk", a.name) in objects_of(api.get("/findings"), True), False)
+
+
+@check
+def another_node_announces_when_the_first_one_dies():
+    names = [f"plain{i}" for i in range(5)]
+    for name in names:
+        a.declare(name)
+    b.declare("replicated", QUORUM)
+    alerts.clear()
+    a.power_off()
+    down = {("node_down", None, a.name), ("queue_degraded", "replica_down", "replicated")}
+    down.update(("queue_unavailable", None, name) for name in names)
+    await_findings(down)
+    eq([entry["count"] for entry in api.get("/findings") if entry["kind"] == "queue_unavailable"], [5])
+    keep_going_until(lambda: announced("began"), Counter(down))
+    b.power_off()
+    until(lambda: api.get("/findings")[0]["kind"] == "no_majority", "the missing majority", PATIENCE)
+    a.start(wait=False)
+    b.start()
+    await_findings(set())
+
+
+main()
