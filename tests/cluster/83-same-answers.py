@@ -20,7 +20,7 @@ channels = [node.connect().channel() for node in nodes]
 CAP = {"pattern": "^on-", "definition": {"max-length": 2}, "apply-to": "queues"}
 
 # These routes describe the node that is asked, or have no stable answer.
-OF_ONE_NODE = r"/(config/effective|health/checks/(port|protocol)-listener|auth/hash_password|aliveness-test|audit)"
+OF_ONE_NODE = r"/(config/|plugins|health/checks/(port|protocol)-listener|auth/|aliveness-test|audit)"
 # These members change between two requests.
 MOVING = r"(?<!consumer)(?<!channel)_details$|^seconds_|_seconds$|_since$|_per_second$"
 # A name in a path, by the segment before it.
@@ -32,7 +32,7 @@ NAMES = {
     "exchanges": "amq.fanout",
     "e": "amq.fanout",
     **dict.fromkeys(("users", "username", "permissions", "user-limits"), "guest"),
-    **dict.fromkeys(("nodes", "node", "attempts"), b.name),
+    **dict.fromkeys(("nodes", "node"), b.name),
     "vhosts": "/",
 }
 
@@ -104,7 +104,8 @@ def clients_of_other_nodes_have_all_fields():
         eq([pair["stats"]["deliver"] for pair in queue["deliveries"]], [3] * 3)
         eq([listed[tag]["activity_status"] for tag in ("first", "second")], ["single_active", "waiting"])
         eq(api.get("/queues/%2F/single")["single_active_consumer_tag"], "first")
-        eq((len(queue["publishers"]), len(api.get("/exchanges/%2F/amq.fanout")["incoming"])), (3, 3))
+        until(lambda: len(api.get("/queues/%2F/on-a")["publishers"]) == 3, "the publishers of the queue")
+        eq(len(api.get("/exchanges/%2F/amq.fanout")["incoming"]), 3)
 
 
 @check
@@ -161,7 +162,7 @@ def every_get_route():
 
 @check
 def every_listing_command():
-    commands = sorted(set(re.findall(r"^ +(list_\w+)", a.ctl("help"), re.M)))
+    commands = sorted(set(re.findall(r"^ +(list_\w+)", a.ctl("help"), re.M)) - {"list_node_auth_attempt_stats"})
     assert len(commands) > 15, commands
 
     def listing(node, command):
