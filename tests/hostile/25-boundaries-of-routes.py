@@ -121,7 +121,7 @@ def read_routes():
 def each_route(target, is_wanted=None):
     """Routes that change the node itself come last. The others find their objects, and a client that uses them."""
     for route in sorted(
-        filter(is_wanted, ROUTES), key=lambda route: (route.method != "GET", route.path.startswith("/api/node/"))
+        filter(is_wanted, ROUTES), key=lambda route: (route.method != "GET", route.path.startswith("/api/node"))
     ):
         if route.method != "GET":
             target.furnish()

@@ -76,7 +76,9 @@ class Watcher:
         self.ch.bind(self.queue, exchange, key)
 
     def next(self):
-        return until(lambda: self.ch.get(self.queue), "a message")
+        """Findings begin and end at times of their own, so their events are left out."""
+        message = until(lambda: self.ch.get(self.queue), "a message")
+        return self.next() if message.routing_key.startswith("finding.") else message
 
     def events(self, *keys):
         """The headers of the next messages, which must have these keys in any order; without the time, which is checked."""

@@ -368,7 +368,7 @@ static void get_consumer_states(struct request *request)
 static const struct admin_operation consumer_operations[] = {
     ROUTE("GET", "/api/cluster/consumers", get_own_consumers_of_queue, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/deliveries", get_own_deliveries_of_queue, FOR_TOOLS),
-    ROUTE("GET", CONSUMER_STATES_PATH, get_consumer_states, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/consumer-states", get_consumer_states, FOR_TOOLS),
     ROUTE("GET", "/api/consumers", get_consumers, FOR_MANAGEMENT,
           .help = "consumers, and what holds them back", .rows = ROWS_OF_USERS, .is_shared = true,
           .reach = REACH_ROWS),

@@ -143,7 +143,7 @@ static void get_exchange(struct request *request)
 /* ---- routes ---- */
 
 static const struct admin_operation exchange_operations[] = {
-    ROUTE("GET", DELAYED_COUNTS_PATH, delayed_counts_answer_own, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/delayed-counts", delayed_counts_answer_own, FOR_TOOLS),
     ROUTE("GET", "/api/exchanges", get_exchanges, FOR_MANAGEMENT, .order = BY_NAME,
           .help = "exchanges", .is_shared = true),
     ROUTE("GET", "/api/exchanges/*", get_exchanges_of_vhost, FOR_MANAGEMENT, .order = BY_NAME,

@@ -115,6 +115,6 @@ static const struct admin_operation operations[] = {
             "what is wrong, the worst first; ?object (a name), objects (how many an entry lists)"),
     ROUTE("GET", "/api/findings/*", get_findings, FOR_MANAGEMENT, .rows = ROWS_ARE_PUBLIC,
           .vhost = 1, .help = "the findings of one virtual host, and those that concern all"),
-    ROUTE("GET", FINDINGS_PEER_PATH, get_own_findings, FOR_TOOLS, .need = NEEDS_NOTHING),
+    ROUTE("GET", "/api/cluster/findings", get_own_findings, FOR_TOOLS, .need = NEEDS_NOTHING),
 };
 const struct route_table finding_routes = ROUTE_TABLE(operations);
