@@ -65,18 +65,21 @@ def read(api, path):
     return status, answer
 
 
-def await_same(what, ask, askers):
-    answers = []
+def await_same(questions, ask, askers):
+    """Figures may be between two samples, so a question whose answers differ is asked again. Returns the answers."""
+    answers, differing = {}, list(questions)
 
     def agree():
-        answers[:] = map(ask, askers)
-        return answers[0] == answers[1] == answers[2]
+        answers.update({question: [ask(asker, question) for asker in askers] for question in differing})
+        differing[:] = [question for question in differing if answers[question].count(answers[question][0]) < 3]
+        return not differing
 
     try:
-        until(agree, f"one answer to {what}")
-    except AssertionError as error:
-        raise AssertionError("\n".join(map(str, [error, *answers]))) from None
-    return answers[0]
+        agree()
+        until(agree, "the same answers")
+    except AssertionError:
+        raise AssertionError("\n".join(f"{question}: {answers[question]}" for question in differing)) from None
+    return [answers[question][0] for question in questions]
 
 
 @check
@@ -156,7 +159,7 @@ def every_get_route():
     NAMES.update(connections=consumer["connection_name"], channels=consumer["name"])
     routes = re.findall(r"<code>GET /api(/[^<]*)", apis[0].send("GET", "/index.html")[2].decode())
     paths = [fill_path(route) for route in routes if not re.match(OF_ONE_NODE, route)]
-    statuses = [await_same(path, lambda api: read(api, path), apis)[0] for path in paths]
+    statuses = [status for status, _ in await_same(paths, read, apis)]
     assert statuses.count(200) > 80, list(zip(paths, statuses))
 
 
@@ -169,8 +172,7 @@ def every_listing_command():
         code, out, _ = node.tool("-q", command, *["guest"] * bool(re.match("list_user_.*permissions", command)))
         return code, sorted(out.splitlines())
 
-    for command in commands:
-        await_same(command, lambda node: listing(node, command), nodes)
+    await_same(commands, listing, nodes)
 
 
 @check

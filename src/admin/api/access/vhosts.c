@@ -15,6 +15,24 @@
 static const char *const metadata_keys[] = {"description", "tags", "default_queue_type",
                                             "protected_from_deletion"};
 
+/* A vhost runs on each node that runs. Under a pin. */
+static json_t *describe_nodes(const struct request *request)
+{
+    const struct node *node = request->node;
+    json_t *states = json_pack("{s:s}", request->program->node_name.data, "running");
+    struct peer_facts facts;
+    struct hamt_iter iter;
+
+    peers_iter_init(&iter, node);
+    while (node->agreed && peer_next(&iter, &facts)) {
+        const char *state = peer_is_heard(node, facts.home) ? "running" : "nodedown";
+
+        if (facts.home != node->home)
+            json_object_setn_new(states, facts.name.data, facts.name.len, json_string(state));
+    }
+    return states;
+}
+
 static json_t *describe(const struct request *request, const struct vhost *vhost)
 {
     const struct setting *setting =
@@ -32,8 +50,7 @@ static json_t *describe(const struct request *request, const struct vhost *vhost
     json_object_update(row, metadata);
     json_object_set_new(row, "metadata", metadata);
     if (!request->caller.is_local) /* by node; the tools print it in a column */
-        json_object_set_new(row, "cluster_state",
-                            json_pack("{s:s}", request->program->node_name.data, "running"));
+        json_object_set_new(row, "cluster_state", describe_nodes(request));
     return row;
 }
 
