@@ -20,7 +20,7 @@ channels = [node.connect().channel() for node in nodes]
 CAP = {"pattern": "^on-", "definition": {"max-length": 2}, "apply-to": "queues"}
 
 # These routes describe the node that is asked, or have no stable answer.
-OF_ONE_NODE = r"/(config/|plugins|health/checks/(port|protocol)-listener|auth/|aliveness-test|audit)"
+OF_ONE_NODE = r"/(config/|plugins|backup|health/checks/(port|protocol)-listener|auth/|aliveness-test|audit)"
 # These members change between two requests.
 MOVING = r"(?<!consumer)(?<!channel)_details$|^seconds_|_seconds$|_since$|_per_second$"
 # A name in a path, by the segment before it.

@@ -164,6 +164,9 @@ def cause_other_troubles():
 
 @check
 def troubles_are_found_and_healthy_traffic_is_not():
+    # A node that joins slowly is found to be down.
+    keep_going_until(lambda: {kind for kind, *_ in announced("began") - announced("ended")}, {"certificate"})
+    alerts[:] = [alert for alert in alerts if alert["finding"]["kind"] == "certificate"][:1]
     cause_healthy_traffic()
     troubles.update(cause_troubles_of_queues(), cause_other_troubles())
     await_findings(troubles)

@@ -46,6 +46,7 @@ check("a stream and a super stream", async ({ open, api }) => {
     await page.getByRole("heading", { name, exact: true }).waitFor();
   }
   await page.getByText("Old segments are deleted once the stream exceeds 7D.").waitFor();
+  await page.getByText("journal is empty.").waitFor();
   if (await button(page, "Purge").count()) throw new Error("a stream cannot be purged");
   await api("DELETE", "queues/%2F/invoices-2");
   await api("DELETE", "stream/super-streams/%2F/invoices");

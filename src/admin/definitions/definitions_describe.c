@@ -410,8 +410,7 @@ json_t *definitions_describe_catalog(const struct node *node, const struct catal
     struct sorted vhosts = sort(catalog_vhosts(catalog), compare_keys);
 
     json_object_set_new(document, "rabbitmq_definition_format", json_string("cluster"));
-    json_object_set_new(document, "original_cluster_name",
-                        json_of_text(node->settings.cluster_name));
+    json_object_set_new(document, "original_cluster_name", json_of_text(node_cluster_name(node)));
     add_settings(json_object_get(document, "users"), settings, SETTING_USER, NULL, describe_user);
     add_more_of_users(settings, json_object_get(document, "users"));
     add_settings(json_object_get(document, "global_parameters"), settings, SETTING_GLOBAL_PARAMETER,

@@ -356,8 +356,10 @@ static lsn_t bury(struct lane *lane, const struct message *message, enum queue_d
     lsn_t lsn;
 
     if (!has_dead_letters(lane)) {
-        if (reason == DEATH_EXPIRED)
+        if (reason == DEATH_EXPIRED) {
+            lane->queue->stats.died[reason]++;
             observe_refusal(lane, message, "expired");
+        }
         message_unref(lane->host->shard, &lane->host->descriptors, message);
         return 0;
     }
