@@ -19,10 +19,10 @@ export const patience = 1000 * Number(process.env.TOKKI_TEST_PATIENCE || 15);
 // ---- the broker ----
 
 // `conf` has lines of rabbitmq.conf, and `plugins` names some between commas.
-export async function startBroker(conf = "", plugins = "", variables = {}) {
+export async function startBroker(conf = "", plugins = "", { variables = {}, httpPort = 0 } = {}) {
   const data = mkdtempSync(path.join(tmpdir(), "tokki-page-"));
   writeFileSync(path.join(data, "rabbitmq.conf"), conf + "\n");
-  const child = spawn(process.env.TOKKI_BIN, ["--config", path.join(data, "rabbitmq.conf"), "--data-dir", data, "--address", "127.0.0.1", "--port", "0", "--management-port", "0", "--metrics-port", "0", "--log", path.join(data, "log")],
+  const child = spawn(process.env.TOKKI_BIN, ["--config", path.join(data, "rabbitmq.conf"), "--data-dir", data, "--address", "127.0.0.1", "--port", "0", "--management-port", String(httpPort), "--metrics-port", "0", "--log", path.join(data, "log")],
     { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, ...variables, ...(plugins && { RABBITMQ_ENABLED_PLUGINS: `rabbitmq_management,${plugins}` }) } });
   let url = null;
   let amqp = null;
@@ -49,8 +49,9 @@ export async function startCluster(atEnd) {
   const nodes = [];
   for (const letter of "abc") {
     const name = `${letter}${process.pid}@localhost`;
-    const port = await freePort();
-    const node = await startBroker("tokkimq.shards = 2", "", { RABBITMQ_NODENAME: name, RABBITMQ_DIST_PORT: port });
+    // A node that joins opens its ports again, so they must not be chosen by the system.
+    const variables = { RABBITMQ_NODENAME: name, RABBITMQ_DIST_PORT: await freePort() };
+    const node = await startBroker("tokkimq.shards = 2", "", { variables, httpPort: await freePort() });
     const ctl = (...words) => execFileSync(path.join(path.dirname(process.env.TOKKI_BIN), "rabbitmqctl"), ["-n", name, ...words]);
     atEnd(node.stop);
     if (nodes.length) for (const words of [["await_startup"], ["stop_app"], ["join_cluster", nodes[0].name], ["start_app"]]) ctl(...words);
