@@ -149,7 +149,7 @@ def an_amqps_uri_reads_retained_messages_over_verified_tls():
 def a_bad_list_of_topics_stops_the_move_before_it_begins():
     move = Move("import-from", ours, remote)
     move.old.queue("q")
-    assert "line 2" in move.run("--retained", topics_file("good\nb#d\n"), code=65)
+    assert "line 2" in move.run("--retained", topics_file("good\n" + "long" * 64), code=65)
     assert "cannot read" in move.run("--retained", ours.directory, code=65)
     eq(move.new.names("queues"), [])
 
