@@ -86,6 +86,7 @@ KNOWN = [
     Known(r"to mqtt/content_type: .* \| 'message/vnd", "MQTT is told that a body is encoded"),
     Known(r"to stomp/(plain|x-own): absent \| '(5|5.0|1.5|true|1700000000)'", "STOMP gets all numbers"),
     Known(r"repeated (dead )?\w+ .*/(x-)?(reply.to|correlation)[\w-]*: ", "a request of MQTT stays one"),
+    Known(r"repeated .* to mqtt/response_topic: absent", "a reply address of AMQP 1.0 counts in every protocol"),
     Known(r"repeated .*/annotations/x-(death|opt-deaths): ", "x-death always becomes x-opt-deaths"),
     # RabbitMQ's conversions leave traces.
     Known(r"dead .*/(expiration|header/ttl): .* \| absent", "a dead letter has no TTL in any protocol"),
