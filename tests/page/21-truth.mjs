@@ -107,16 +107,16 @@ check("what could not be checked needs attention, and a queue is named with its 
   await api("PUT", "vhosts/second", {});
   atEnd(() => api("DELETE", "vhosts/second"));
   await api("PUT", "queues/second/any", { durable: true, arguments: { "x-max-length": 0 } });
-  await api("POST", "exchanges/second/amq.default/publish", { routing_key: "any", payload: "", payload_encoding: "string", properties: {} });
   const page = await open();
   page.mayLog = /500/;
   await page.route(/api\/findings/, (route) => route.fulfill({ status: 500 }));
   await page.goto("/");
   await page.getByText("Could not check for problems").waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
-  await until(async () => (await api("GET", "findings/second?object=any")).length, "the finding");
-  await page.reload();
-  await page.getByText("any (vhost second) drops messages at the length limit").waitFor();
+  await until(async () => {
+    await api("POST", "exchanges/second/amq.default/publish", { routing_key: "any", payload: "", payload_encoding: "string", properties: {} });
+    return page.getByText("any (vhost second) drops messages at the length limit").count();
+  }, "the finding", 3 * patience);
 });
 
 check("the busiest of many publishers is shown, and an empty list follows its queue", async ({ open, api }) => {
@@ -262,6 +262,29 @@ check("a fault in one part leaves the rest working", async ({ open, api }) => {
   await page.unrouteAll({ behavior: "ignoreErrors" });
   await page.getByRole("link", { name: "Admin" }).click();
   await button(page, "Add user").waitFor();
+});
+
+check("a purge counts delayed messages and keeps the focus, and a stream is browsed", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/reminders", { durable: true });
+  await publish(api, "reminders", "later", { headers: { "x-opt-delivery-time": Date.now() + 3600000 } });
+  await api("PUT", "queues/%2F/log", { durable: true, arguments: { "x-queue-type": "stream" } });
+  await publish(api, "log", "the first record");
+  const page = await open();
+  await page.goto("/#/queues/%2F/reminders");
+  await page.getByText("1 delayed message is waiting.").waitFor();
+  await confirm(page, button(page, "Purge"), "Purge 1 message");
+  await page.waitForSelector(".acts:focus");
+  await page.goto("/#/queues/%2F/log");
+  await page.getByText("the first record").waitFor();
+  await picture(page, "stream-messages");
+});
+
+check("queues that a user may not see are not called empty", async ({ open, api }) => {
+  await api("PUT", "queues/%2F/unseen", { durable: true });
+  await api("PUT", "users/oncall", { password: "oncall", tags: "monitoring" });
+  const page = await open({ user: ["oncall", "oncall"] });
+  await page.goto("/");
+  await section(page, "Longest queues").getByText("you have no permissions").waitFor();
 });
 
 await main();

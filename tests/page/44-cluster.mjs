@@ -3,7 +3,12 @@
 // timeout: 240
 // The page on a real cluster of three nodes: maintenance, and then a node that is down, an alarm and 300 queues.
 import assert from "node:assert/strict";
-import { check, confirm, main, patience, picture, publish, startCluster, until } from "./lib.mjs";
+import { check, confirm, main, patience, picture, startCluster, until } from "./lib.mjs";
+
+if (!process.env.TOKKI_LONG_WAITS) {
+  console.log("waits for a cluster and its findings: make torture-cluster");
+  process.exit(77);
+}
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 const section = (page, name) => page.getByRole("region", { name, exact: true });
@@ -64,29 +69,6 @@ check("maintenance, a node that is down, and an alarm", async ({ open, atEnd }) 
   await korean.getByText("큐 300개를 사용할 수 없습니다").waitFor();
   await picture(korean, "attention-ko");
   await Promise.all([page.close(), korean.close()]); // before their broker goes
-});
-
-check("a purge counts delayed messages and keeps the focus, and a stream is browsed", async ({ open, api }) => {
-  await api("PUT", "queues/%2F/reminders", { durable: true });
-  await publish(api, "reminders", "later", { headers: { "x-opt-delivery-time": Date.now() + 3600000 } });
-  await api("PUT", "queues/%2F/log", { durable: true, arguments: { "x-queue-type": "stream" } });
-  await publish(api, "log", "the first record");
-  const page = await open();
-  await page.goto("/#/queues/%2F/reminders");
-  await page.getByText("1 delayed message is waiting.").waitFor();
-  await confirm(page, button(page, "Purge"), "Purge 1 message");
-  await page.waitForSelector(".acts:focus");
-  await page.goto("/#/queues/%2F/log");
-  await page.getByText("the first record").waitFor();
-  await picture(page, "stream-messages");
-});
-
-check("queues that a user may not see are not called empty", async ({ open, api }) => {
-  await api("PUT", "queues/%2F/unseen", { durable: true });
-  await api("PUT", "users/oncall", { password: "oncall", tags: "monitoring" });
-  const page = await open({ user: ["oncall", "oncall"] });
-  await page.goto("/");
-  await section(page, "Longest queues").getByText("you have no permissions").waitFor();
 });
 
 await main();
