@@ -243,7 +243,7 @@ bool stream_unpack_from(struct queue *queue, const uint8_t *chunk, uint64_t *off
 
         if (within.offset <= *offset)
             continue;
-        message = message_of_entry(queue, &part, within.offset - part.records);
+        message = message_of_entry(queue, &part, within.offset - part.records, false);
         *offset = within.offset;
         goes_on = take(context, &message, within.offset - part.records);
         message_unref(queue->host->shard, &queue->host->descriptors, &message);
