@@ -79,7 +79,7 @@ def only_committed_transactions_count():
     client.publish(f"/queue/{target}", b"before")
     for name in "aborted", "committed", "open":
         client.call("BEGIN", transaction=name)
-        client.send("ACK", id=client.message()["ack"], transaction=name)
+        client.call("ACK", id=client.message()["ack"], transaction=name)
         client.send("SEND", name.encode(), destination=f"/queue/{target}", transaction=name, receipt=name)
     client.call("ABORT", transaction="aborted")
     holds(target, "before")

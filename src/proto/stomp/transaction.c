@@ -19,7 +19,7 @@ struct action {
         struct message message; /* holds a reference */
         struct stomp_settlement settlement;
     };
-    struct str receipt; /* heap, or without data; sent after the commit, as by RabbitMQ */
+    struct str receipt; /* of a SEND, for after the commit; heap, or without data */
 };
 
 /* Owner: stomp_conn.transactions. Thread: its shard's. Freed by: COMMIT, ABORT, the connection's end. */
@@ -128,13 +128,15 @@ enum stomp_result stomp_on_begin(struct stomp_conn *conn, const struct stomp_fra
 static enum stomp_result add_action(struct stomp_conn *conn, struct stomp_transaction *transaction,
                                     struct action action)
 {
-    if (conn->progress.receipt.data)
+    bool is_send = action.kind == ACTION_SEND;
+
+    if (is_send && conn->progress.receipt.data)
         action.receipt = str_dup(conn->progress.receipt);
     *RING_PUSH(&transaction->actions, struct action) = action;
     stomp_keep(conn, sizeof action + action.receipt.len);
     if (conn->client.state == CLIENT_OPEN && transaction->actions.count > ACTIONS_MAX)
         return stomp_fail(conn, "Bad transaction", "A transaction may have 65,536 frames");
-    return FRAME_ANSWERED;
+    return is_send ? FRAME_ANSWERED : FRAME_DONE;
 }
 
 enum stomp_result stomp_defer_send(struct stomp_conn *conn, struct stomp_transaction *transaction,
