@@ -42,7 +42,7 @@ def from_mqtt():
 def to_mqtt():
     root, body = unique(), os.urandom(400_000)
     c = b.client().subscribe(f"{root}/+")
-    headers = {"a": "text", "b": 7, "c": True, "d": {"nested": 1}, "x-reply-to-topic": "r.1"}
+    headers = {"a": "text", "b": 7, "c": True, "x-correlation-id": "8", "d": {"nested": 1}, "x-reply-to-topic": "r.1"}
     ch.publish(
         "amq.topic",
         f"{root}.a",
@@ -51,7 +51,7 @@ def to_mqtt():
     )
     m = c.receive()
     eq((m.topic, m.qos, m.payload == body), (f"{root}/a", 1, True))
-    user = [("a", "text"), ("b", "7"), ("c", "true")]
+    user = [("a", "text"), ("b", "7"), ("c", "true"), ("x-correlation-id", "8")]
     eq(m.props, {"content_type": "a/b", "correlation": b"7", "response_topic": "r/1", "user": user})
     ch.publish("amq.topic", f"{root}.a", b"transient")
     eq(c.receive().qos, 0)
@@ -71,6 +71,13 @@ def filters_and_keys_in_the_style_of_amqp():
     ch.bind(f"mqtt-subscription-{c.id}qos1", ch.exchange(root, "fanout", auto_delete=True))
     ch.publish(root, "", "no key")
     c.gets("no key")
+
+
+@ours
+def a_packet_may_be_as_large_as_a_message():
+    c = b.client()
+    eq(c.connack.props["packet_max"], (128 if LEVEL == "3.13" else 16) << 20)
+    eq(c.publish(unique(), bytes((17 if LEVEL == "3.13" else 1) << 20)), 0x10)
 
 
 @ours

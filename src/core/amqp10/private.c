@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "core/amqp10/codes.h"
 #include "core/amqp10/convert_internal.h"
+#include "core/mqtt_names.h"
 
 /* These are the encodings that the broker writes. */
 #define HEADER_START STR("\x00\x53\x70\xC0")
@@ -16,12 +17,7 @@
 /* Earlier releases stored MQTT's private headers as annotations. */
 bool amqp10_is_private_annotation(struct str name, bool is_text)
 {
-    if (is_text)
-        return false;
-    if (text_skip(&name, STR("x-mqtt-")))
-        return name.len > 0 &&
-               str_has_word(STR("utf8 properties qos2 topic publisher retained-for retain"), name);
-    return str_equals(name, ANNOTATION_EXACT);
+    return !is_text && (mqtt_names_private_header(name) || str_equals(name, ANNOTATION_EXACT));
 }
 
 /* Returns the number of keys and values, or 0 if `bytes` do not begin with annotations that the broker has written. */

@@ -33,8 +33,7 @@
 static bool is_reserved(struct str name)
 {
     return str_equals(name, STR("CC")) || str_equals(name, STR("BCC")) ||
-           str_equals(name, HEADER_REPLY_TOPIC) || str_equals(name, HEADER_CORRELATION_ID) ||
-           mqtt_names_private_header(name);
+           str_equals(name, HEADER_REPLY_TOPIC) || mqtt_names_private_header(name);
 }
 
 /* ---- to AMQP ---- */
@@ -102,7 +101,7 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
             is_repeated(headers, property->name))
             return false;
         table_put_longstr(headers, property->name, property->bytes);
-        return true;
+        return !str_equals(property->name, HEADER_CORRELATION_ID);
     default:
         return true;
     }
@@ -208,13 +207,6 @@ static bool write_original(struct str headers, struct writer *w)
     return true;
 }
 
-/* The header x-correlation-id is the correlation data only if the message has no other. */
-static bool is_user_property(const struct content_props *props, struct str name)
-{
-    return !is_reserved(name) ||
-           (str_equals(name, HEADER_CORRELATION_ID) && (props->flags & CONTENT_HAS_CORRELATION_ID));
-}
-
 static void write_user_properties(const struct content_props *props, struct writer *w)
 {
     struct mqtt_property property = {.id = MQTT_USER_PROPERTY};
@@ -224,6 +216,9 @@ static void write_user_properties(const struct content_props *props, struct writ
 
     table_iter_init(&iter, props->headers);
     while (table_next(&iter, &property.name, &value)) {
+        if (!(props->flags & CONTENT_HAS_CORRELATION_ID) &&
+            str_equals(property.name, HEADER_CORRELATION_ID))
+            continue; /* It has become the Correlation Data. */
         if (value.tag == 'S')
             property.bytes = value.bytes;
         else if (table_tag_is_integer(value.tag) || strchr("tfdT", value.tag))
@@ -232,7 +227,7 @@ static void write_user_properties(const struct content_props *props, struct writ
             property.bytes = STR("");
         else
             continue;
-        if (is_user_property(props, property.name) && mqtt_is_text(property.name) &&
+        if (!is_reserved(property.name) && mqtt_is_text(property.name) &&
             mqtt_is_text(property.bytes))
             mqtt_property_put(w, &property);
     }

@@ -148,8 +148,7 @@ static HOT size_t on_parse(struct client *client, struct str input)
 {
     struct mqtt_conn *conn = mqtt_conn_of(client);
     const struct mqtt_settings *settings = conn->shard->settings;
-    uint32_t max_bytes =
-        conn->is_connected ? settings->packet_max_bytes : settings->connect_max_bytes;
+    uint32_t max_bytes = conn->is_connected ? conn->input_max_bytes : settings->connect_max_bytes;
     struct mqtt_packet packet;
     int rc = mqtt_read_packet(input, &packet);
 

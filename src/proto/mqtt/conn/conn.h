@@ -56,6 +56,7 @@ struct mqtt_conn {
     enum mqtt_version version;    /* 0 before it */
     uint32_t window;              /* deliveries in flight at a time */
     uint32_t packet_max_bytes;    /* that the client takes */
+    uint32_t input_max_bytes;     /* of a packet from the client, as CONNACK has said */
     uint16_t keepalive_s;
     bool clean_start;
     bool wants_reasons;

@@ -209,6 +209,16 @@ static int resume_session(struct mqtt_conn *conn, const struct mqtt_connect *con
     return rc != 0 ? rc : mqtt_shares_resume(conn);
 }
 
+/* RabbitMQ 4 takes packets of 16 MiB by default, and RabbitMQ 3 larger ones. max_message_size differs in the same way. */
+static uint32_t input_max_bytes(const struct mqtt_conn *conn)
+{
+    uint64_t bytes =
+        MAX(node_limits(conn->client.broker->node)->message_max_bytes, UINT64_C(16) << 20);
+    uint32_t configured = conn->shard->settings->packet_max_bytes;
+
+    return configured != 0 ? configured : (uint32_t)MIN(bytes, (uint64_t)MQTT_VARINT_MAX);
+}
+
 static int send_connack(struct mqtt_conn *conn, const struct mqtt_connect *connect)
 {
     uint8_t bytes[CONNACK_ROOM];
@@ -220,7 +230,8 @@ static int send_connack(struct mqtt_conn *conn, const struct mqtt_connect *conne
     w = mqtt_output_begin(conn, CONNACK_ROOM);
     mqtt_property_put_number(&list, MQTT_SESSION_EXPIRY, conn->request->expiry_s);
     mqtt_property_put_number(&list, MQTT_ALIAS_MAXIMUM, conn->received_aliases.max);
-    mqtt_property_put_number(&list, MQTT_PACKET_MAXIMUM, conn->shard->settings->packet_max_bytes);
+    conn->input_max_bytes = input_max_bytes(conn);
+    mqtt_property_put_number(&list, MQTT_PACKET_MAXIMUM, conn->input_max_bytes);
     if (connect->client_id.len == 0)
         mqtt_property_put_bytes(&list, MQTT_ASSIGNED_CLIENT_ID, conn->client_id);
     mqtt_write_connack(&w, conn->version, conn->request->has_session, MQTT_SUCCESS,

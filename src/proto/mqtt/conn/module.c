@@ -31,7 +31,6 @@ static const struct mqtt_configuration defaults = {
                  .prefetch = 10,
                  .qos0_backlog_max = 100000,
                  .connect_max_bytes = 65536,
-                 .packet_max_bytes = 16U << 20,
                  .aliases_max = 16,
                  .login_timeout_ms = 10000,
                  .sys_interval_s = 10,

@@ -27,7 +27,7 @@ struct mqtt_settings {
     uint32_t
         qos0_backlog_max; /* messages that wait for a slow subscriber without a lasting session; 0: any number */
     uint32_t connect_max_bytes;
-    uint32_t packet_max_bytes;
+    uint32_t packet_max_bytes; /* 0: it follows max_message_size */
     uint32_t aliases_max;
     uint32_t login_timeout_ms;
     uint32_t sys_interval_s; /* 0: no $SYS topics */

@@ -25,6 +25,10 @@ MESSAGE_PROPERTIES = {
 }
 
 KNOWN = [
+    Known(r"-opts: absent", "RabbitMQ 3.13 does not list the options.", level="3.13"),
+    Known(r"/packet_max: 268435455", "max_message_size also holds for MQTT.", level="3.13"),
+    Known(r"^subscribe/.*/payload: b'\\x00' \| b'\\x80'", "RabbitMQ's SUBACK for MQTT 3.1 cannot say no."),
+    Known(r"^connect/old c\d qos", "A will races with the end of its own connection."),
     Known(r"^subscribe/c\d socket: .* \| absent", "A SUBSCRIBE beyond max-queues keeps the connection.", ends=True),
     Known(r"list_events/answer/binding\.", "RabbitMQ binds again for a repeated SUBSCRIBE."),
     Known(r"^subscribe/.*/props/ids: absent", "A retained message has the subscription's identifier."),
@@ -57,9 +61,13 @@ def program(random, level, length):
 
     def connect(name):
         online.add(name)
-        options = {"session_expiry": 3600} if random.random() < 0.6 else {}
+        clean = random.random() < 0.35
+        # RabbitMQ keeps a session that was resumed with an expiry of 0.
+        options = {"session_expiry": 3600} if not clean or random.random() < 0.4 else {}
         options |= some(random, {"will": [message()], "receive_max": [2], "alias_max": [2]}, 0.2)
-        return [Step("connect", name, versions[name], clean=random.random() < 0.35, **options)]
+        if "will" in options:  # A persistent session could get its own will, before or after its connection ends.
+            clean, options["session_expiry"] = True, 0
+        return [Step("connect", name, versions[name], clean=clean, **options)]
 
     def by_client(step, *arguments, **options):
         name = random.choice(list(versions))
@@ -74,10 +82,14 @@ def program(random, level, length):
 
     def subscribe():
         flags = random.choice([0, 0, wire.NO_LOCAL, wire.AS_PUBLISHED, wire.RETAINED_NEVER])
-        return by_client("subscribe", topic_filter(), random.randrange(2), flags, **some(random, {"ids": [[7]]}, 0.2))
+        if "." in (chosen := topic_filter()):  # RabbitMQ ignores the options of a filter in AMQP's notation.
+            return by_client("subscribe", chosen, 1, 0)
+        return by_client("subscribe", chosen, random.randrange(2), flags, **some(random, {"ids": [[7]]}, 0.2))
 
     def service_publishes():
         props = some(random, PROPERTIES, 0.3)
+        if level == "3.13" and "expiration" in props:  # RabbitMQ 3.13 crashes on an expiration without a timestamp.
+            props["timestamp"] = 1700000000
         return [Step("service_publishes", "amq.topic", random.choice(KEYS), f"m{next(numbers)}", props)]
 
     makers = [
@@ -90,8 +102,10 @@ def program(random, level, length):
         (3, lambda: by_client(random.choice(["disconnect", "vanish"]))),
         (1, lambda: connect(random.choice(list(versions)))),
     ]
-    if random.random() < 0.1:  # Only at the start, because RabbitMQ's connections cache permissions.
+    if random.random() < 0.05:  # Only at the start, because RabbitMQ's connections cache permissions.
         yield Step("permit", **{random.choice(["configure", "write", "read"]): "^$"})
+        yield from by_client("publish", *message()) + subscribe()
+        return  # RabbitMQ keeps the queue of a refused subscription.
     for step in weighted_program(random, length, makers):
         if step is RESTART:
             online.clear()

@@ -50,6 +50,8 @@ SPELLINGS = {
 }
 
 KNOWN = [
+    Known(r"list_events/answer/binding\.created", "RabbitMQ repeats the event for a durable subscription."),
+    Known(r"list_events/answer/channel\.", "RabbitMQ opens another channel to clean up after a refusal."),
     Known(r" end: \['silent'\] \| absent", "RabbitMQ crashes when a queue goes away under a SEND.", ends=True),
     Known(r"ERROR/\d/receipt-id: absent", "An ERROR names the frame that caused it."),
     Known(r"ERROR/\d/(message|body): 'Processing error'", "TokkiMQ names the header that is wrong."),
@@ -198,7 +200,8 @@ class Player(ObservedPlayer):
             head = frame("SEND", receipt=None if client.within_transaction(headers) else "r", **headers)[:-1]
             data = SPELLINGS.get(spelling, bytes)(head) + body.encode() + b"\0"
             if "transaction" in headers:
-                client.ask(data + frame("BEGIN", transaction="probe", receipt="r"), "RECEIPT")
+                if client.ask(data + frame("BEGIN", transaction="probe", receipt="r"), "RECEIPT"):
+                    client.frames.pop()
             else:
                 client.ask(data, "RECEIPT", "ERROR")
 
