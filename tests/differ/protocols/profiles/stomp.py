@@ -50,6 +50,7 @@ SPELLINGS = {
 }
 
 KNOWN = [
+    Known(r"^service_\w+/answer: 'basic.nack'", "RabbitMQ refuses a message while a queue deletes itself."),
     Known(r"list_events/answer/binding\.created", "RabbitMQ repeats the event for a durable subscription."),
     Known(r"list_events/answer/channel\.", "RabbitMQ opens another channel to clean up after a refusal."),
     Known(r" end: \['silent'\] \| absent", "RabbitMQ crashes when a queue goes away under a SEND.", ends=True),
@@ -90,7 +91,9 @@ def program(random, level, length):
             headers |= {"durable": "true", "auto_delete": "false"}
         if "durable" in headers:
             headers["exclusive"] = "false"  # Otherwise RabbitMQ drops a durable subscription to an exchange.
-        return by_client("subscribe", destination(), random.choice("123456"), **headers)
+        if "absent" in str(target := destination()):
+            headers = {}  # After the refusal TokkiMQ keeps a queue that is not exclusive, and RabbitMQ deletes it.
+        return by_client("subscribe", target, random.choice("123456"), **headers)
 
     def service_publishes():
         target = random.choice([("amq.topic", "a.b"), ("amq.topic", "a.b/c d"), ("", "a"), ("amq.fanout", "")])
@@ -222,6 +225,9 @@ class Player(ObservedPlayer):
         client = self.clients.get(name)
         if client and client.unsettled:
             client.unsettled.sort(key=lambda got: got["subscription"])
+            first, last = (client.unsettled[i]["subscription"] for i in (0, -1))
+            if first != last and client.subscriptions[first] == "client":
+                return  # RabbitMQ would also settle the messages of other subscriptions.
             got = client.unsettled.pop(0)
             client.within_transaction(headers)
             data = frame(command, id=got.get("ack"), message_id=got["message-id"], receipt="r", **headers)
