@@ -19,7 +19,7 @@ static void note(struct attempts *attempts, uint32_t address, const char *user, 
 
     in->sin_family = AF_INET;
     in->sin_addr.s_addr = htonl(address);
-    in->sin_port = htons((uint16_t)(1000 + attempts->sum.failed));
+    in->sin_port = htons((uint16_t)(1000 + attempts->sums[0].failed));
     attempts_note(attempts, ATTEMPT_FIRST_PROTOCOL, &peer, str_from_c(user), is_right);
 }
 
@@ -76,7 +76,7 @@ static void made_up_names(void **state)
         snprintf(name, sizeof name, "%u", i);
         note(&attempts, 1, name, false);
     }
-    assert_int_equal(attempts.sum.failed, ATTEMPT_SOURCES_MAX + 5);
+    assert_int_equal(attempts.sums[0].failed, ATTEMPT_SOURCES_MAX + 5);
     mem_free(attempts_copy(&attempts, true, &count));
     assert_int_equal(count, ATTEMPT_SOURCES_MAX);
     attempts_fini(&attempts);
