@@ -54,6 +54,11 @@ struct limits {
     bool takes_queues[QUEUE_TYPES];
     bool takes_local_random; /* exchanges of that type may be declared */
 
+    /* Each of these is 1 if its key deprecated_features.permit.* is false. */
+    uint32_t denies_transient_queues; /* unless they are exclusive */
+    uint32_t denies_global_qos;
+    uint32_t denies_master_locator;
+
     /* Resources. */
     uint64_t memory_total_bytes; /* relative limits are parts of this */
     uint64_t memory_bytes;       /* more used memory raises the memory alarm */

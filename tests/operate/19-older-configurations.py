@@ -131,7 +131,7 @@ def settings_that_do_not_work_cost_a_warning():
         "default_queue_type": "foo",
         "default_permissions.read": "(",
         "credential_validator.regexp": "[",
-        "deprecated_features.permit.global_qos": "false",
+        "deprecated_features.permit.ram_node_type": "false",
     }
     with Configured("".join(f"{key} = {value}\n" for key, value in flawed.items())) as broker:
         warnings = [line for line in broker.check()[1].splitlines() if line.startswith("Warning")]

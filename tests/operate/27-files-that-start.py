@@ -87,7 +87,7 @@ def a_key_warns_only_if_its_value_asks_for_something_else():
         ("collect_statistics_interval", "5000", "60000"),
         ("ssl_options.client_renegotiation", "false", "true"),
         ("ssl_options.honor_ecc_order", "false", "true"),
-        ("deprecated_features.permit.global_qos", "true", "false"),
+        ("deprecated_features.permit.ram_node_type", "true", "false"),
         ("cluster_formation.aws.use_private_ip", "false", "true"),
         ("management.enable_uaa", "false", "true"),
     ]

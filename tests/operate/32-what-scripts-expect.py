@@ -126,6 +126,28 @@ def level_4_3_stores_who_declared_a_queue():
 
 
 @check
+def deprecated_features_can_be_forbidden():
+    declarations = {
+        "transient_nonexcl_queues": {},
+        "queue_master_locator": {"durable": True, "arguments": {"x-queue-master-locator": "random"}},
+    }
+    conf = "".join(f"deprecated_features.permit.{name} = false\n" for name in (*declarations, "global_qos"))
+    with Configured(conf) as other:
+        for feature, properties in declarations.items():
+            client = connect(port=other.port)
+            client.channel().send("queue.declare", queue="q", **properties)
+            close = client.wait(0, "connection.close")
+            eq((close.reply_code, f"`{feature}`" in close.reply_text), (541, True))
+            client.close()
+        client = connect(port=other.port)
+        ch = client.channel()
+        ch.queue(exclusive=True)
+        ch.rpc("basic.qos", prefetch_count=7, global_=True)
+        eq(other.ctl("-s", "list_channels", "prefetch_count", "global_prefetch_count"), "7\t0\n")
+        client.end()
+
+
+@check
 def uploaded_definitions_need_their_extension():
     for name, status in (b"a.JSON", 204), (b"a.json.txt", 400):
         form = b'--edge\r\nContent-Disposition: form-data; name="file"; filename="%s"\r\n\r\n{}\r\n--edge--\r\n' % name

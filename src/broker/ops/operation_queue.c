@@ -28,6 +28,7 @@
 #include "broker/stats/sampler.h"
 #include "core/stream/stream.h"
 #include "core/mqtt_names.h"
+#include "core/table.h"
 
 /* ---- declare ---- */
 
@@ -483,6 +484,25 @@ static int check_type(const struct queue_declare *declare, const struct node *no
                   STR_ARG(declare->name), STR_ARG(declare->vhost->name), queue_type_name(type));
 }
 
+/* The code and the first sentence are RabbitMQ's. */
+static int check_deprecated(const struct queue_declare *declare, const struct limits *limits,
+                            struct refusal *refusal)
+{
+    const char *feature = NULL;
+    struct table_value locator;
+
+    if (limits->denies_transient_queues && !declare->durable && !declare->exclusive)
+        feature = "transient_nonexcl_queues";
+    else if (limits->denies_master_locator &&
+             table_find(declare->arguments, STR("x-queue-master-locator"), &locator))
+        feature = "queue_master_locator";
+    if (!feature || !declare->operation.by.identity) /* The broker's own queues are exempt. */
+        return 0;
+    return refuse(refusal, REFUSAL_INTERNAL_ERROR,
+                  "Feature `%s` is deprecated. deprecated_features.permit.%s = false forbids it",
+                  feature, feature);
+}
+
 static int declare_check_new(struct queue_declare *declare, const struct node *node)
 {
     struct refusal *refusal = &declare->operation.refusal;
@@ -490,7 +510,8 @@ static int declare_check_new(struct queue_declare *declare, const struct node *n
 
     if (declare->passive)
         return refuse_no_queue(refusal, declare->name, declare->vhost);
-    if (check_hidden(declare, refusal) != 0 || check_type(declare, node, refusal) != 0)
+    if (check_hidden(declare, refusal) != 0 || check_type(declare, node, refusal) != 0 ||
+        check_deprecated(declare, node_limits(node), refusal) != 0)
         return ERR_REFUSED;
     if (arguments_queue_settings(declare->name, declare->vhost->name, declare->arguments, settings,
                                  refusal) != 0 ||

@@ -39,6 +39,7 @@ static void answer_qos(struct amqp_channel *channel)
 void channel_basic_qos(struct amqp_channel *channel, union amqp_args *args, uint32_t id)
 {
     const struct amqp_basic_qos *qos = &args->basic_qos;
+    bool is_global = qos->global && !node_limits(channel->session.broker->node)->denies_global_qos;
 
     if (qos->prefetch_size != 0) {
         channel_fail(channel, REFUSAL_NOT_IMPLEMENTED, id, "prefetch_size!=0 (%u)",
@@ -47,9 +48,9 @@ void channel_basic_qos(struct amqp_channel *channel, union amqp_args *args, uint
     }
     /* As in RabbitMQ: global=true limits the whole channel. global=false is for later consumers, and ends
      * the limit of the channel. */
-    if (!qos->global)
+    if (!is_global)
         channel->session.prefetch = qos->prefetch_count;
-    places_set_limit(&channel->session, qos->global ? qos->prefetch_count : 0);
+    places_set_limit(&channel->session, is_global ? qos->prefetch_count : 0);
     answer_qos(channel);
 }
 

@@ -21,6 +21,9 @@ const struct protocol_module *const protocol_modules[] = {&amqp10_module, &stomp
     }
 #define LIMIT(name, field, least, ...)                                                             \
     WORKS(name, SETTING_LIMIT, limits.field, least, SIZE_MAX_BYTES, __VA_ARGS__)
+#define PERMIT(feature, field)                                                                     \
+    ENUM("deprecated_features.permit." feature, limits.field,                                      \
+         WORDS({"true", 0}, {"false", 1}, {"on", 0}, {"off", 1}))
 #define FORMATION(name, type, field, least, most, ...)                                             \
     WORKS("cluster_formation." name, type, formation.field, least, most, __VA_ARGS__)
 
@@ -522,6 +525,9 @@ const struct setting_key setting_keys[] = {
     TUNING("credentials_obfuscation*",
            .members = ".enabled .cipher .hash .iterations _fallback_secret"),
     TERMS("deprecated_features.permit.*", "rabbit.permit_deprecated_features.*"),
+    PERMIT("transient_nonexcl_queues", denies_transient_queues),
+    PERMIT("global_qos", denies_global_qos),
+    PERMIT("queue_master_locator", denies_master_locator),
     WARNED("deprecated_features.*", "clients can still use the feature if this version has it",
            .agrees = "true on []", .members = "permit.$"),
     TUNING("hipe_compile"),
