@@ -224,7 +224,8 @@ static void sums_outlive_what_is_in_them(void **state)
     struct session session;
 
     connection_init(&connection);
-    session_open(&session, f->here, &connection, connection.vhost, &connection.identity, NULL);
+    session_open(&session, f->here, &connection, connection.vhost, &connection.identity,
+                 &(const struct session_events){0});
     session.counts.published = 5;
     connection_note_traffic(f->here, &connection);
     sampler_turn(f->here);
