@@ -283,6 +283,9 @@ void client_purge(struct sim_copy *copy)
 
     if (copy->of->is_stream || !queue_serves(copy->queue))
         return;
+    replica_prepare_purge(replica_of(copy->queue));
+    if (!queue_serves(copy->queue))
+        return;
     copy_read(copy, &before);
     (void)queue_purge(copy->queue, &round);
     copy_read(copy, &after);

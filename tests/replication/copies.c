@@ -172,7 +172,7 @@ void copies_open(struct sim_node *node, const struct recovery *recovery)
                                            .run = chance_next(&sim->chance),
                                            .broken_rule = (enum replica_rule)sim->broken_rule};
     node->replicas.chance = chance_next(&sim->chance);
-    node->replicas.was_damaged = node->was_damaged;
+    node->replicas.was_damaged = node->replicas.has_lost_data = node->was_damaged;
     replica_host_init(&node->replicas);
     node->applied = sim->agreed.count;
     for (uint32_t i = 0; i < sim->node_count; i++)

@@ -652,6 +652,18 @@ static void purged_far(struct operation *operation, struct broker_shard *here,
     operation_return(operation, here);
 }
 
+/* Returns true if the queue may have stopped serving. Each leader prepares once, or a running restore could hold the purge up. */
+static bool prepare_purge(struct queue_purge *purge, struct queue *queue)
+{
+    struct replica *replica = queue_is_live(queue) ? replica_of(queue) : NULL;
+
+    if (!replica || replica->epoch == purge->prepared_epoch)
+        return false;
+    purge->prepared_epoch = replica->epoch;
+    replica_prepare_purge(replica);
+    return true;
+}
+
 /* On the queue's shard. */
 static void purge_drop(struct operation *operation, struct broker_shard *here)
 {
@@ -662,6 +674,8 @@ static void purge_drop(struct operation *operation, struct broker_shard *here)
     const struct queue_errand errand = purge_errand(purge);
 
     if (failover_defers(here, queue, &errand))
+        return;
+    if (prepare_purge(purge, queue) && failover_defers(here, queue, &errand))
         return;
     if (queue_is_live(queue)) {
         purged = queue_purge(queue, &lsn);

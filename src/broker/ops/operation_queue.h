@@ -56,6 +56,7 @@ struct queue_purge {
     uint32_t message_count; /* result: messages dropped */
 
     struct queue_ref queue; /* on the way */
+    uint32_t prepared_epoch; /* of the last leader that has prepared it */
 };
 
 /* All exclusive queues of a connection. Each change of the catalog takes a batch of them, in a turn of its own. */

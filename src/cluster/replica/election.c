@@ -19,7 +19,7 @@ static bool is_in_sync(const struct replica *replica)
 /* After --recover it may lack anything. As a leader it would take that from the whole copies, too. */
 static bool has_safer_copy(const struct replica *replica, const struct replica_group *next)
 {
-    return replica->host->was_damaged && replica->is_newcomer && group_in_sync_count(next) > 1;
+    return replica_was_damaged(replica) && replica->is_newcomer && group_in_sync_count(next) > 1;
 }
 
 static bool is_leader_away(struct replica *replica)

@@ -84,7 +84,7 @@ static uint8_t state_flags(const struct replica *replica)
     if (!replica->is_newcomer)
         return 0;
     return NOTE_IS_NEWCOMER |
-           (!replica_is_quorum(replica) || replica->host->was_damaged ? NOTE_MAY_HAVE_LOST : 0);
+           (!replica_is_quorum(replica) || replica_was_damaged(replica) ? NOTE_MAY_HAVE_LOST : 0);
 }
 
 void follower_describe(struct replica *replica)

@@ -80,6 +80,7 @@ struct replica_host {
     uint64_t run;     /* random: the same on all shards, another one after each start of the node */
     uint64_t chance;  /* the seed of its random numbers */
     bool was_damaged; /* the node started with --recover: its copies may lack anything */
+    bool has_lost_data; /* that recovery has dropped something */
     enum replica_rule broken_rule;
 
     uint64_t started_ms;

@@ -76,7 +76,8 @@ static bool may_deliver(struct leader *leader)
 {
     const struct replica *replica = leader->replica;
 
-    if (leader->handover != HANDOVER_NONE || leader->wants_end)
+    if (leader->handover != HANDOVER_NONE || leader->wants_end ||
+        leader->committed < leader->purge_round)
         return false;
     if (replica->copy.awaits_claims ||
         leader->committed < leader->claims.end_round) /* rules 40 and 43 */

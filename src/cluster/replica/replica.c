@@ -151,6 +151,7 @@ static void take_lead(struct replica *replica, bool was_claimed)
         replica->may_be_old = false;
     rescue_cancel(replica);
     leader_begin(replica);
+    restores_end_after_loss(replica, !was_claimed);
     consumer_claims_begin(replica->leader);
 }
 
@@ -238,7 +239,9 @@ struct replica *replica_open(struct replica_host *host, struct queue *queue,
     replica->is_newcomer = true;
     replica->delivered_epoch = group->epoch;
     replica->may_be_old = queue->settings.durable;
-    if (host->was_damaged)
+    if (host->has_lost_data && queue->copy_id != 0 && history_may_keep(replica))
+        copy_history_note_damage(queue);
+    else if (host->was_damaged && !copy_history_of(queue)->is_damaged)
         copy_history_forget(queue);
     replica->quiet_until_ms = host->started_ms + QUIET_MS;
     queue_copy_follow(queue);

@@ -99,6 +99,9 @@ void replica_set_policy(struct replica *replica, const struct replica_policy *po
  * cut off could, much later, delete what its successor has confirmed. */
 bool replica_end(struct replica *replica);
 
+/* Call this on the leader before a purge, and purge only when the queue serves afterwards. */
+void replica_prepare_purge(struct replica *replica);
+
 /* This copy has quarantined messages that it cannot read. If it leads, another copy takes over and delivers them. */
 void replica_note_unreadable(struct replica *replica);
 

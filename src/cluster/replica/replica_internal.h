@@ -142,6 +142,7 @@ struct leader {
     struct leader_stall stall;
     struct leader_claims claims;
     uint64_t whole_round; /* after a restart: nothing commits before the members have this one */
+    uint64_t purge_round; /* the queue does not serve before this round commits (rule 44) */
     uint64_t committed;
     uint64_t committed_ms;
     uint64_t committed_published; /* `published` of the last round that was committed ... */
@@ -179,6 +180,12 @@ static inline uint64_t host_now(const struct replica_host *host)
 static inline bool replica_is_quorum(const struct replica *replica)
 {
     return replica->queue->ref.type != QUEUE_CLASSIC;
+}
+
+/* Returns true if this copy may lack anything while it is a newcomer, also when its node has restarted since --recover. */
+static inline bool replica_was_damaged(const struct replica *replica)
+{
+    return replica->host->was_damaged || copy_history_of(replica->queue)->is_damaged;
 }
 
 static inline uint32_t replica_majority(const struct replica *replica,
@@ -384,6 +391,12 @@ void follower_take_receipt(struct replica *replica, struct lane *lane, uint64_t 
 /* False: the note does not fit this copy. */
 bool follower_obey_receipt(struct replica *replica, struct lane *lane,
                            const struct replica_note *note);
+
+/* ---- restores.c ---- */
+
+/* Only a leader calls these. The first returns false if no lane had the receipts of a restore. */
+bool restores_end(struct queue *queue);
+void restores_end_after_loss(struct replica *replica, bool was_in_sync);
 
 /* ---- stream_copy.c ---- */
 

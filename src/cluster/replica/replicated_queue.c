@@ -100,27 +100,11 @@ static enum queue_got replicated_get(struct queue *queue, bool no_ack, struct me
     return queue->type_ops->get(queue, no_ack, message, position);
 }
 
-/* After a purge an interrupted restore must begin anew, under any leader. Receipts reach a member only with their
- * sequences, so the receipt that ends a restore takes a sequence, which gets no message. */
-static void end_restores(struct lane *lane)
-{
-    struct receipt end;
-
-    while (receipts_end_a_restore(&lane->receipts, &end)) {
-        end.number = end.floor;
-        end.first = lane_copy_end(lane);
-        end.end = end.first + 1;
-        lane_copy_note_receipt(lane, &end, true);
-    }
-}
-
 static uint64_t replicated_purge(struct queue *queue, lsn_t *lsn)
 {
-    struct lane *lane;
     uint64_t purged;
 
-    for (uint32_t i = 0; (lane = queue_lane(queue, i)); i++)
-        end_restores(lane);
+    (void)restores_end(queue); /* a restore may have gone on since replica_prepare_purge */
     purged = queue->type_ops->purge(queue, lsn);
     *lsn = leader_join_round(replica_of(queue)->leader);
     return purged;

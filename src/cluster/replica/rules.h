@@ -50,6 +50,7 @@ enum replica_rule {
     RULE_CLAIMNAME,
     RULE_CLAIMLATE,
     RULE_CLAIMSTALE,
+    RULE_PURGEWAIT,
     REPLICA_RULES,
 };
 

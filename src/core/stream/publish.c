@@ -171,33 +171,47 @@ static void track(struct stream_queue *stream, const struct tracked *tracked)
 
 /* ---- restores (restores.h) ---- */
 
-/* Returns the last publishing id of a `restore --queue` that has appended to the stream, or NULL if there is none. */
-static struct tracked *find_restore(struct tracking *tracking)
+static bool is_restore(const struct tracked *publisher)
 {
-    LIST_FOR_EACH (link, &tracking->by_age[TRACKED_SEQUENCE]) {
-        struct tracked *publisher = CONTAINER_OF(link, struct tracked, link);
-
-        if (publisher->value > 0 && str_starts_with(publisher->name, STR(RESTORE_PUBLISHER_PREFIX)))
-            return publisher;
-    }
-    return NULL;
+    return str_starts_with(publisher->name, STR(RESTORE_PUBLISHER_PREFIX));
 }
 
-/* The next start reads the trailers of the newest chunks again, so the change goes into a chunk, too. A replica may add none. */
+/* Tracking moves a publisher to the end of the list, so the walk stops at the one that was last before. */
+void stream_end_restores(struct stream_queue *stream)
+{
+    struct list *publishers = &stream->tape.tracking.by_age[TRACKED_SEQUENCE];
+    const struct list *last = publishers->prev;
+
+    LIST_FOR_EACH_SAFE (link, publishers) {
+        struct tracked *publisher = CONTAINER_OF(link, struct tracked, link);
+
+        if (is_restore(publisher)) {
+            publisher->value = 0;
+            (void)reserve(stream, 0);
+            track(stream, publisher);
+        }
+        if (link == last)
+            break;
+    }
+    queue_mark_dirty(&stream->queue);
+}
+
+/* The next start reads the trailers of the newest chunks again, so the change goes into a chunk, too. A replica adds that
+ * chunk only when it leads. */
 bool stream_forget_restores(struct stream_queue *stream)
 {
-    struct tracked *publisher;
     bool had_restore = false;
 
-    while ((publisher = find_restore(&stream->tape.tracking))) {
-        had_restore = true;
-        publisher->value = 0;
-        if (stream->queue.copy_id != 0 || stream->queue.copy)
-            continue;
-        (void)reserve(stream, 0);
-        track(stream, publisher);
-        queue_mark_dirty(&stream->queue);
+    LIST_FOR_EACH (link, &stream->tape.tracking.by_age[TRACKED_SEQUENCE]) {
+        struct tracked *publisher = CONTAINER_OF(link, struct tracked, link);
+
+        if (is_restore(publisher) && publisher->value > 0) {
+            publisher->value = 0;
+            had_restore = true;
+        }
     }
+    if (had_restore && stream->queue.copy_id == 0 && !stream->queue.copy)
+        stream_end_restores(stream);
     return had_restore;
 }
 

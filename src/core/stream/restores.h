@@ -13,5 +13,7 @@ struct stream_queue;
 /* Call this at a start, when damage may have cost the stream entries. An interrupted restore then begins anew, and skips none of them.
  * Returns false if no restore had added an entry. */
 bool stream_forget_restores(struct stream_queue *stream);
+/* Sets the publishing ids of all restores to 0 in the open chunk, from which later starts and other replicas learn of it. */
+void stream_end_restores(struct stream_queue *stream);
 
 #endif

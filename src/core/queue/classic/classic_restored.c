@@ -23,7 +23,7 @@ void classic_forget_excess(struct queue *queue)
     classic_of(queue)->excess = (struct length_excess){.is_known = true};
 }
 
-/* A replicated queue has done this already, in a way that reaches its replicas (cluster/replica/replicated_queue.c). */
+/* A replicated queue has done this already, in a way that reaches its replicas (cluster/replica/restores.c). */
 void lane_forget_restores(struct lane *lane, lsn_t *lsn)
 {
     struct queue_identity identity = identity_of(lane);

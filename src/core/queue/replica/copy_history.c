@@ -9,6 +9,8 @@
 #define ROUND_BYTES 12U
 #define GAP_BYTES (ROUND_BYTES + 7U)
 #define END_BYTES 8U
+/* The record of a damaged copy has this commit point. No leader has the epoch 0. */
+#define DAMAGED_POINT ((struct round_id){0, 1})
 
 struct history_extension {
     struct queue_extension extension;
@@ -70,6 +72,11 @@ void history_gap_add_end(struct history_gap *gap, uint64_t end)
 {
     gap->ends = mem_resize(gap->ends, (gap->lane_count + 1ULL) * sizeof *gap->ends);
     gap->ends[gap->lane_count++] = end;
+}
+
+static bool is_same(struct round_id a, struct round_id b)
+{
+    return a.epoch == b.epoch && a.round == b.round;
 }
 
 static bool lies_in(struct history_gap gap, struct round_id round, uint32_t epoch)
@@ -171,7 +178,7 @@ static void write_record(struct writer w, const struct queue *queue, enum record
     writer_u64(&w, queue->ref.incarnation & LANE_REST);
     if (kind == RECORD_COPY_ROUNDS) {
         write_round(&w, history->reached);
-        write_round(&w, history->committed);
+        write_round(&w, history->is_damaged ? DAMAGED_POINT : history->committed);
         return;
     }
     for (uint32_t i = 0; i < history->gap_count; i++)
@@ -220,6 +227,9 @@ bool copy_history_read(struct copy_history **history, enum record_kind kind, str
     if (kind == RECORD_COPY_ROUNDS) {
         to->reached = read_round(in);
         to->committed = read_round(in);
+        to->is_damaged = is_same(to->committed, DAMAGED_POINT);
+        if (to->is_damaged)
+            to->committed = (struct round_id){0};
         return cursor_is_done(in);
     }
     drop_gaps(to);
@@ -254,11 +264,6 @@ void copy_history_free(struct copy_history *history)
 
 /* ---- changes ---- */
 
-static bool is_same(struct round_id a, struct round_id b)
-{
-    return a.epoch == b.epoch && a.round == b.round;
-}
-
 void copy_history_begin(struct queue *queue)
 {
     if (copy_history_exists(queue))
@@ -272,8 +277,9 @@ void copy_history_set_rounds(struct queue *queue, struct round_id reached,
 {
     const struct copy_history *old = copy_history_of(queue);
 
-    if (is_same(old->reached, reached) && is_same(old->committed, committed))
+    if (is_same(old->reached, reached) && is_same(old->committed, committed) && !old->is_damaged)
         return;
+    own_history(queue)->is_damaged = false;
     own_history(queue)->reached = reached;
     own_history(queue)->committed = committed;
     stage_record(queue, RECORD_COPY_ROUNDS);
@@ -321,4 +327,11 @@ void copy_history_forget(struct queue *queue)
         return;
     drop_gaps(own_history(queue));
     stage_record(queue, RECORD_COPY_GAPS);
+}
+
+void copy_history_note_damage(struct queue *queue)
+{
+    copy_history_forget(queue);
+    own_history(queue)->is_damaged = true;
+    stage_record(queue, RECORD_COPY_ROUNDS);
 }

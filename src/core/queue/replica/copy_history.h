@@ -32,6 +32,7 @@ struct history_gap {
 struct copy_history {
     struct round_id reached;   /* the copy has everything up to this round */
     struct round_id committed; /* the commit point, as far as the copy has heard of it */
+    bool is_damaged; /* --recover has dropped data, and the copy has had no round since */
     uint32_t gap_count;
     struct history_gap gaps[COPY_GAPS_MAX]; /* the oldest is first */
 };
@@ -69,6 +70,8 @@ void copy_history_set_rounds(struct queue *queue, struct round_id reached,
 /* The history takes over `gap.ends`. A gap that is known is ignored. When there is no room, the two oldest become one. */
 void copy_history_add_gap(struct queue *queue, struct history_gap gap);
 void copy_history_forget(struct queue *queue);
+/* Forgets the history, and sets `is_damaged`. */
+void copy_history_note_damage(struct queue *queue);
 
 /* ---- records ---- */
 
