@@ -122,6 +122,7 @@ static void on_hello(struct replica *replica, struct replica_peer *peer,
     replica->following.due_ms = 0;
     replica->following.announced = (struct receipt){0};
     history_forget_announced_gap(replica);
+    undelivered_forget(replica);
     replica->following.asks_history = (note->flags & NOTE_KNOWS_HISTORY) != 0;
     replica_mark_dirty(replica);
     if (replica_name_copy(replica) && lane)
@@ -238,6 +239,9 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
         break;
     case NOTE_MARK:
         lane_copy_flag(lane, lane_copy_position(lane, note->first));
+        break;
+    case NOTE_UNDELIVERED:
+        undelivered_receive(replica, note);
         break;
     case NOTE_SENDER:
     case NOTE_NUMBERS:

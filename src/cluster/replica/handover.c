@@ -91,6 +91,7 @@ void handover_look(struct leader *leader)
         leader->must_plan = true;
     } else if (leader->handover == HANDOVER_DRAINING && is_drained(leader)) {
         leader->handover = HANDOVER_CLOSED;
+        undelivered_send(members_feed(leader, leader->successor));
         leader->is_changed = true;
         replica_mark_dirty(replica);
     } else if (leader->handover == HANDOVER_CLOSED && leader->rounds.count == 0 &&

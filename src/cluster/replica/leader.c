@@ -157,6 +157,8 @@ static void seal(struct leader *leader)
     struct lane *lane;
 
     for (; (lane = queue_lane(replica->queue, round.lane)); round.lane++) {
+        if (leader->handover == HANDOVER_CLOSED) /* rule 45 */
+            break;
         round.mark = marks_advance(lane, &leader->paces[round.lane]);
         if (round.mark != 0)
             *RING_PUSH(&leader->rounds, struct open_round) = round;

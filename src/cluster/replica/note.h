@@ -44,6 +44,8 @@ enum note_kind {
     /* Since version 9 of the protocol, between a leader and any node (consumer_claims.c). */
     NOTE_ASK_CLAIMS, /* from the leader: have your consumers claim what they hold */
     NOTE_CLAIMED,    /* the answer, with that leader's epoch: they have */
+    /* From a leader that hands over, since version 9 (undelivered.c). */
+    NOTE_UNDELIVERED, /* nobody has got [first, end); first == end: forget the earlier such notes */
     NOTE_KINDS,
 };
 

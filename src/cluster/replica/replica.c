@@ -150,6 +150,7 @@ static void take_lead(struct replica *replica, bool was_claimed)
     if (was_claimed || replica->group.was_handed_over)
         replica->may_be_old = false;
     rescue_cancel(replica);
+    undelivered_apply(replica);
     leader_begin(replica);
     restores_end_after_loss(replica, !was_claimed);
     consumer_claims_begin(replica->leader);
@@ -288,6 +289,7 @@ void replica_free(struct replica *replica)
         leader_free(replica->leader);
     rescue_cancel(replica);
     history_forget_announced_gap(replica);
+    undelivered_forget(replica);
     timer_stop(&replica->host->queues->shard->timers, &replica->timer);
     list_remove(&replica->link);
     list_remove(&replica->dirty);

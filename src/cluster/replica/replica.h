@@ -54,6 +54,7 @@ struct replica {
         uint64_t due_ms;          /* the next message is held until then; 0: it is not */
         struct receipt announced; /* for the messages that come next ... */
         uint32_t announced_lane;  /* ... in this lane */
+        struct ring undelivered;  /* of struct replica_note (undelivered.c) */
         bool asks_history;        /* that HELLO had NOTE_KNOWS_HISTORY */
         bool has_resigned;        /* NOTE_RESIGN has come */
     } following;

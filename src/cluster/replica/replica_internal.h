@@ -277,6 +277,15 @@ void handover_look(struct leader *leader);
 void handover_to_fuller_copy(struct leader *leader);
 void handover_for_unreadable(struct leader *leader);
 
+/* ---- undelivered.c ---- */
+
+/* The leader calls this before the last round of a handover. */
+void undelivered_send(struct feed *successor);
+void undelivered_receive(struct replica *replica, const struct replica_note *note);
+/* This copy is about to lead. */
+void undelivered_apply(struct replica *replica);
+void undelivered_forget(struct replica *replica);
+
 /* ---- consumer_claims.c ---- */
 
 /* The leader follows another one, so it awaits claims if the cluster has them. */

@@ -157,26 +157,40 @@ void lane_copy_mark(struct lane *lane, uint64_t position)
 }
 
 /* Returns the position where it goes on. */
-static uint64_t flag_some(struct lane *lane, uint64_t position, uint64_t end)
+static uint64_t flag_some(struct lane *lane, uint64_t position, uint64_t end, bool is_redelivered)
 {
     struct entry_page *page = entries_page(&lane->entries, position);
     struct entry_bits range;
 
     if (!page) {
-        entries_at(&lane->entries, position)->flags |= MESSAGE_REDELIVERED;
+        struct message *message = entries_at(&lane->entries, position);
+
+        message->flags &= (uint8_t)~MESSAGE_REDELIVERED;
+        message->flags |= is_redelivered ? MESSAGE_REDELIVERED : 0;
         return position + 1;
     }
     range = bits_from(position, end);
-    page->redelivered = bits_or(&page->redelivered, &range);
+    page->redelivered = is_redelivered ? bits_or(&page->redelivered, &range) : bits_without(&page->redelivered, &range);
     return chunk_end(position);
+}
+
+static void flag_range(struct lane *lane, uint64_t first, uint64_t end, bool is_redelivered)
+{
+    uint64_t p = entries_next_live(&lane->entries, first);
+
+    while (p < end)
+        p = entries_next_live(&lane->entries, flag_some(lane, p, end, is_redelivered));
+}
+
+void lane_copy_unflag(struct lane *lane, uint64_t first, uint64_t end)
+{
+    flag_range(lane, first, end, false);
+    lane->flagged_below = MIN(lane->flagged_below, first);
 }
 
 void lane_copy_flag(struct lane *lane, uint64_t position)
 {
-    uint64_t p = entries_next_live(&lane->entries, lane->flagged_below);
-
-    while (p < position)
-        p = entries_next_live(&lane->entries, flag_some(lane, p, position));
+    flag_range(lane, lane->flagged_below, position, true);
     lane->flagged_below = MAX(lane->flagged_below, position);
     lane_copy_mark(lane, position);
 }

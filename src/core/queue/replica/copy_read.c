@@ -64,3 +64,56 @@ uint64_t lane_copy_time_left_ms(const struct lane *lane, uint64_t position)
         due_ms = holds_until(holds, i);
     return due_ms - MIN(due_ms, now_ms);
 }
+
+/* Returns the live entries of the chunk at `position` that a consumer has, or may have had. */
+static struct entry_bits delivered_in(const struct lane *lane, uint64_t position)
+{
+    const struct entry_page *page = entries_page(&lane->entries, position);
+    const struct entry_bits held = lane_held_in(lane, position / ENTRIES_PER_CHUNK);
+    struct entry_bits delivered = {0};
+
+    if (page) {
+        delivered = bits_without(&page->unacked, &held);
+        delivered = bits_or(&delivered, &page->redelivered);
+        return bits_and(&delivered, &page->live);
+    }
+    for (uint64_t p = position; p < MIN(chunk_end(position), lane->entries.tail); p = entries_next_live(&lane->entries, p + 1)) {
+        const struct message *message = entries_at(&lane->entries, p);
+        uint32_t i = (uint32_t)(p % ENTRIES_PER_CHUNK);
+
+        if ((message->flags & MESSAGE_REDELIVERED) || (message->state != MESSAGE_READY && !bits_has(&held, i)))
+            bits_set(&delivered, i);
+    }
+    return delivered;
+}
+
+/* Returns the first live position in [from, end) whose message was delivered, or was not; `end` if there is none. */
+static uint64_t find_next(const struct lane *lane, uint64_t from, uint64_t end, bool was_delivered)
+{
+    uint64_t p = entries_next_live(&lane->entries, from);
+
+    while (p < end) {
+        const struct entry_bits delivered = delivered_in(lane, p);
+        const struct entry_bits rest = bits_from(p, end);
+        const struct entry_bits wanted = was_delivered ? bits_and(&rest, &delivered) : bits_without(&rest, &delivered);
+        uint64_t base = p - p % ENTRIES_PER_CHUNK;
+
+        for (uint32_t i = bits_next(&wanted, 0); i < ENTRIES_PER_CHUNK; i = bits_next(&wanted, i + 1))
+            if (entries_next_live(&lane->entries, base + i) == base + i)
+                return base + i;
+        p = entries_next_live(&lane->entries, chunk_end(p));
+    }
+    return end;
+}
+
+bool lane_copy_next_undelivered(const struct lane *lane, uint64_t *position, struct sequence_run *out)
+{
+    uint64_t end = MIN(lane->marked, lane->entries.tail);
+    uint64_t first = find_next(lane, lane_next_current(lane, *position), end, false);
+
+    if (first == end)
+        return false;
+    *position = find_next(lane, first, end, true);
+    *out = (struct sequence_run){spans_sequence_of(&lane->spans, first), spans_sequence_of(&lane->spans, *position)};
+    return true;
+}
