@@ -2,36 +2,36 @@
 # A consumer of higher priority gets the messages while it has room, on whichever nodes the consumers and the queue are.
 # timeout: 120
 import itertools
+import os
+import signal
 
 import codec
 from cluster import Node
 from harness import check, eq, main, unique
-from replicated import QUORUM, bodies, fill, numbers
+from replicated import QUORUM, bodies, fill, numbers, stop_threads
 
 home, other = nodes = [Node(letter, options=["--shards=2"]) for letter in "ab"]
 other.join(home)
-# They fit the window of deliveries that a remote consumer begins with (docs/priorities.md).
+# They fit the window of deliveries that a remote consumer begins with.
 BURST = numbers(0, 200)
 
 
-def compete(arguments, limit, room):
+def compete(arguments, limit, room, burst=BURST):
     for high_node, low_node in itertools.product(nodes, nodes):
         home.declare(queue := unique(), arguments)
         with high_node.visit() as high, low_node.visit() as low:
             low.consume(queue)
             high.rpc("basic.qos", **limit)
             high.consume(queue, arguments={"x-priority": 5})
-            if limit.get("global_"):
-                high.count(queue)  # The window of a remote consumer has reached the queue before this request.
-            fill(home, queue, BURST)
+            fill(home, queue, burst)
             where = f"high on {high_node.name}, low on {low_node.name}:"
-            eq(bodies(high.deliveries(room)), BURST[:room], where)
-            eq(bodies(low.deliveries(len(BURST) - room)), BURST[room:], where)
+            eq(bodies(high.deliveries(room)), burst[:room], where)
+            eq(bodies(low.deliveries(len(burst) - room)), burst[room:], where)
 
 
 @check
 def without_a_limit():
-    compete({}, {"prefetch_count": 0}, len(BURST))
+    compete({}, {"prefetch_count": 0}, 2000, numbers(0, 2000))
 
 
 @check
@@ -60,6 +60,34 @@ def a_remote_consumer_has_its_turns_at_once():
             eq(second.wait().name, "basic.consume-ok")
             eq(bodies(first.deliveries(len(BURST) // 2)), BURST[0::2])
             eq(bodies(second.deliveries(len(BURST) // 2)), BURST[1::2])
+
+
+@check
+def places_come_back_from_an_idle_queue_of_another_node():
+    other.declare(idle := unique())
+    home.declare(queue := unique())
+    with home.visit() as high, home.visit() as low:
+        high.rpc("basic.qos", prefetch_count=1, global_=True)
+        high.consume(idle)
+        high.consume(queue, arguments={"x-priority": 5})
+        low.consume(queue)
+        fill(home, queue, numbers(0, 2))
+        eq((low.delivery().body, high.delivery().body), (b"1", b"0"))
+
+
+@check
+def a_frozen_node_does_not_hold_up_lower_priorities_until_its_link_ends():
+    home.declare(queue := unique())
+    with home.visit() as low:
+        (high := other.connect().channel()).consume(queue, arguments={"x-priority": 5})
+        low.consume(queue)
+        stop_threads(other)
+        try:
+            fill(home, queue, numbers(0, 600))
+            eq(low.delivery().redelivered, False)  # The end of the link would bring back what `high` was sent.
+        finally:
+            os.kill(other.pid, signal.SIGCONT)
+        eq(high.delivery().body, b"0")
 
 
 @check

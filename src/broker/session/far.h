@@ -101,6 +101,7 @@ struct far_ops {
     void (*settle)(struct broker_shard *here, const struct ledger_run *run,
                    enum queue_settle_how how);
     void (*lend)(struct broker_shard *here, struct consumer_ref consumer, uint32_t places);
+    void (*decline)(struct broker_shard *here, struct consumer_ref consumer);
     void (*recall)(struct broker_shard *here, struct consumer_ref consumer);
     /* Takes the message's reference. */
     void (*reply)(struct broker_shard *here, const struct reply_address *to,

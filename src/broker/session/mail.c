@@ -423,6 +423,8 @@ static void on_decline(struct broker_shard *broker, const struct credit_mail *ma
     struct consumer *consumer = consumer_find(&broker->queues, mail->consumer);
     if (consumer)
         consumer_decline(consumer);
+    else if (far_is_here(broker))
+        broker->far->ops->decline(broker, mail->consumer);
 }
 
 static void mail_places(struct broker_shard *from, const struct consumer_owner *owner,

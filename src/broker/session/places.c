@@ -2,6 +2,7 @@
 /* Free places of a session go to who waits longest, here or on another shard. */
 #include "broker/session/places.h"
 
+#include "base/mem.h"
 #include "broker/session/mail.h"
 #include "broker/session/subscriptions.h"
 #include "core/queue/model/consumer.h"
@@ -12,6 +13,15 @@
 #define SIZED_WINDOW_MIN 2U
 /* A sender with credit adds 1,024 messages in a turn. With REMOTE_WINDOW a receiver on another shard took a quarter of them. */
 #define CREDIT_WINDOW 4096U
+/* Lower priorities wait so long for an answer of another node, which may be frozen or cut off. */
+#define PATIENCE_MS 1000U
+
+/* The timer runs while a session has awaited consumers, and starts again when one gets its answer.
+ * Owner: the session. Freed by: end_patience. */
+struct places_patience {
+    struct timer timer;
+    struct session *session;
+};
 
 static bool is_full(const struct places *places)
 {
@@ -38,6 +48,30 @@ void places_look(struct session *session)
         return;
     if (!list_is_linked(&places->changed))
         list_push_back(&session->broker->sharing, &places->changed);
+}
+
+static void end_patience(struct session *session)
+{
+    if (!session->places.patience)
+        return;
+    timer_stop(&session->broker->shard->timers, &session->places.patience->timer);
+    mem_free(session->places.patience);
+    session->places.patience = NULL;
+}
+
+static void stop_awaiting(struct subscription *subscription)
+{
+    struct session *session = subscription->session;
+    struct places *places = &session->places;
+    struct shard *shard = session->broker->shard;
+
+    if (LIKELY(!list_is_linked(&subscription->awaited)))
+        return;
+    list_remove(&subscription->awaited);
+    if (list_is_empty(&places->awaited))
+        end_patience(session);
+    else if (places->patience)
+        timer_start(&shard->timers, &places->patience->timer, shard->now_ms + PATIENCE_MS);
 }
 
 /* ---- lending to other shards ---- */
@@ -97,7 +131,7 @@ static void lend(struct subscription *subscription)
         count = (uint32_t)MIN((uint64_t)count, places->limit - places->taken - places->lent);
     subscription->lent += count;
     places->lent += count;
-    list_remove(&subscription->awaited);
+    stop_awaiting(subscription);
     mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count);
 }
 
@@ -118,6 +152,7 @@ void places_relay(struct subscription *subscription, uint32_t count)
         return;
     subscription->lent += count;
     session->places.lent += count;
+    stop_awaiting(subscription);
     mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count);
 }
 
@@ -212,7 +247,7 @@ static void let_in(struct subscription *first)
         struct subscription *peer = CONTAINER_OF(link, struct subscription, peers);
         if (list_is_linked(&peer->waiting) && peer->local) {
             list_remove(&peer->waiting);
-            list_remove(&peer->awaited);
+            stop_awaiting(peer);
             consumer_let_in(peer->local, 0);
         }
         link = link->next;
@@ -265,9 +300,9 @@ static void share(struct session *session)
 
 /* ---- awaited consumers ---- */
 
-static void decline(struct subscription *subscription)
+void places_decline(struct subscription *subscription)
 {
-    list_remove(&subscription->awaited);
+    stop_awaiting(subscription);
     if (subscription->local)
         consumer_decline(subscription->local);
     else if (is_remote(subscription))
@@ -275,32 +310,47 @@ static void decline(struct subscription *subscription)
                      subscription->consumer);
 }
 
-/* Does a shard of this node answer a recall soon? Then the session is looked at again. */
-static bool expects_places(const struct session *session)
+static void on_patience_over(struct timer *timer)
 {
+    struct session *session = CONTAINER_OF(timer, struct places_patience, timer)->session;
+
+    LIST_FOR_EACH_SAFE (link, &session->places.awaited)
+        places_decline(CONTAINER_OF(link, struct subscription, awaited));
+}
+
+static void begin_patience(struct session *session)
+{
+    struct shard *shard = session->broker->shard;
+    struct places_patience *patience = mem_alloc(sizeof *patience);
+
+    patience->session = session;
+    timer_init(&patience->timer, on_patience_over);
+    timer_start(&shard->timers, &patience->timer, shard->now_ms + PATIENCE_MS);
+    session->places.patience = patience;
+}
+
+/* Does the subscription wait for the answer to a recall, or for the node that lends its places? */
+static bool expects_places(const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
     const struct places *places = &session->places;
 
-    if (places->recalls == 0 || places->taken >= places->limit ||
-        (session->gate & ~(unsigned)GATE_SESSION_LIMIT) != 0)
-        return false;
-    LIST_FOR_EACH (link, &session->subscriptions) {
-        const struct subscription *one = CONTAINER_OF(link, struct subscription, link);
-        if (one->is_recalled && !is_on_other_node(one))
-            return true;
-    }
-    return false;
+    if (session->gate & GATE_RELAYING)
+        return true;
+    return list_is_linked(&subscription->waiting) && places->recalls > 0 && places->taken < places->limit &&
+           (session->gate & ~(unsigned)GATE_SESSION_LIMIT) == 0;
 }
 
 /* The places are shared out, and these have got none. */
 static void answer_awaited(struct session *session)
 {
-    bool may_wait = expects_places(session);
-
     LIST_FOR_EACH_SAFE (link, &session->places.awaited) {
         struct subscription *subscription = CONTAINER_OF(link, struct subscription, awaited);
-        if (!may_wait || !list_is_linked(&subscription->waiting))
-            decline(subscription);
+        if (!expects_places(subscription))
+            places_decline(subscription);
     }
+    if (!list_is_empty(&session->places.awaited) && !session->places.patience)
+        begin_patience(session);
 }
 
 /* ---- the turn, and asking ---- */
@@ -331,14 +381,14 @@ static void note_awaited(struct subscription *subscription)
 void places_ask(struct subscription *subscription, bool is_awaited)
 {
     struct places *places = &subscription->session->places;
-    bool is_relayed = subscription->session->events->asked != NULL;
 
-    if (UNLIKELY(is_awaited) && (is_relayed || subscription->credit == 0 ||
-                                 (places->limit > 0 && places->taken >= places->limit))) {
-        decline(subscription);
+    if (UNLIKELY(is_awaited) && (subscription->credit == 0 || (places->limit > 0 && places->taken >= places->limit))) {
+        places_decline(subscription);
         is_awaited = false;
     }
-    if (UNLIKELY(is_relayed)) {
+    if (UNLIKELY(subscription->session->events->asked != NULL)) {
+        if (is_awaited)
+            note_awaited(subscription);
         subscription->session->events->asked(subscription);
         return;
     }
@@ -428,7 +478,7 @@ void places_leave(struct subscription *subscription)
     struct places *places = &subscription->session->places;
 
     list_remove(&subscription->waiting);
-    list_remove(&subscription->awaited);
+    stop_awaiting(subscription);
     list_remove(&subscription->to_lend);
     subscriptions_leave_peers(subscription);
     if (subscription->consumer.generation == 0)

@@ -15,7 +15,7 @@
  *
  * So a consumer without a place may still have room, and consumer priorities must not depend on where places are. Its queue
  * awaits it: lower priorities get nothing until the session lends a place, or declines. The session answers at once, or when
- * a recall on this node has come back. It never waits for a client or for another node.
+ * a recall has come back. It never waits for a client, and only for a second for another node.
  *
  * Thread: the session's shard. */
 
@@ -52,6 +52,8 @@ void places_leave(struct subscription *subscription);
 
 /* A message was there for the subscription, and no place. `is_awaited`: consumer.is_awaited. */
 void places_ask(struct subscription *subscription, bool is_awaited);
+/* The subscription gets no place now, so its queue need not await it. */
+void places_decline(struct subscription *subscription);
 /* Its queue, on another shard, answers a recall: it did not need so many. */
 void places_returned(struct subscription *subscription, uint32_t count);
 

@@ -140,6 +140,7 @@ struct places {
     struct list
         to_lend; /* subscriptions on other shards that may need more; the others have enough */
     struct list changed; /* on broker->sharing */
+    struct places_patience *patience; /* bounds the wait of `awaited`; or NULL */
 };
 
 /* Where one publish goes, kept from the last one: valid as long as nothing that it was computed from

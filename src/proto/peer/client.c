@@ -146,7 +146,7 @@ static enum link_progress on_note(struct peer_client *client, enum peer_frame ty
     if (!consumer || consumer->client != client)
         return LINK_TAKEN; /* it was cancelled at the same time */
     if (type == PEER_ASK) {
-        mail_ask(links->here, &consumer->owner, false);
+        mail_ask(links->here, &consumer->owner, note.count != 0);
     } else if (type == PEER_RETURN) {
         mail_return(links->here, &consumer->owner, note.count);
     } else if (type == PEER_ACTIVITY) {

@@ -123,6 +123,12 @@ void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t 
     send_places(here, consumer, PEER_LEND, places);
 }
 
+/* Only a home that knows this frame awaits a consumer of another node. */
+void far_decline(struct broker_shard *here, struct consumer_ref consumer)
+{
+    send_places(here, consumer, PEER_DECLINE, 0);
+}
+
 void far_recall(struct broker_shard *here, struct consumer_ref consumer)
 {
     send_places(here, consumer, PEER_RECALL, 0);

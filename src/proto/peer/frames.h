@@ -27,7 +27,8 @@
  *       CONFIRM   <-  how: enum confirm_answer, number: of a PUBLISH_SAFELY, counted from 1
  *       LEND      ->  consumer, count: it may get so many more deliveries
  *       RECALL    ->  consumer: give back what it does not need
- *       ASK       <-  consumer: it needs a place
+ *       ASK       <-  consumer: it needs a place; count: 1 if lower priorities wait for LEND or DECLINE, since version 9
+ *       DECLINE   ->  consumer: it gets no place now; since version 9
  *       RETURN    <-  consumer, count: the answer to RECALL
  *       CANCELLED <-  consumer: its queue is gone
  *       ACTIVITY  <-  consumer, count: 1 if it is the single active one, 0 if it waits; since version 5
@@ -90,6 +91,7 @@ enum peer_frame {
     PEER_FULL_SHARE,
     PEER_DELIVER_NAMED,
     PEER_ABSENT,
+    PEER_DECLINE,
 };
 
 #define PEER_VERSION_LOWEST 1U

@@ -196,6 +196,7 @@ static const struct far_ops peer_ops = {
     .publish_numbered = far_publish_numbered,
     .settle = far_settle,
     .lend = far_lend,
+    .decline = far_decline,
     .recall = far_recall,
     .reply = far_reply,
     .ask = question_ask,

@@ -88,7 +88,9 @@ static void on_cancelled(struct subscription *subscription)
 
 static void on_asked(struct subscription *subscription)
 {
-    tell(subscription, PEER_ASK, 0);
+    if (list_is_linked(&subscription->awaited) && server_of(subscription->session)->wire.version < PEER_VERSION_0_12)
+        places_decline(subscription);
+    tell(subscription, PEER_ASK, list_is_linked(&subscription->awaited));
 }
 
 static void on_returned(struct subscription *subscription, uint32_t places)
@@ -264,7 +266,9 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         places_relay(consumer, note.count);
     if (type == PEER_RECALL && consumer)
         places_relay_recall(consumer);
-    return type == PEER_PLACE || type == PEER_SEEN || type == PEER_LEND || type == PEER_RECALL
+    if (type == PEER_DECLINE && consumer)
+        places_decline(consumer);
+    return type == PEER_PLACE || type == PEER_SEEN || type == PEER_LEND || type == PEER_RECALL || type == PEER_DECLINE
                ? LINK_TAKEN
                : LINK_BROKEN;
 }
