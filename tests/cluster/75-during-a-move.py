@@ -7,7 +7,7 @@ import itertools
 from cluster import Node
 from harness import check, eq, main, unique, until
 from management import Api
-from replicated import in_sync, mirror
+from replicated import QUORUM, empty, fill, in_sync, mirror, numbers
 from stream_client import OK, Server
 
 servers = [Server(broker=Node(letter, starts=False), shards=2) for letter in "abc"]
@@ -75,6 +75,57 @@ def a_stream_takes_publishers():
         client.ask("delete_publisher", b"\0")
 
     repeat_during_moves(publish)
+
+
+def move_round(name):
+    for node in b, c, a:
+        eq(begin_move(name, node).result() // 100, 2)
+
+
+@check
+def the_members_of_a_group_keep_their_turn_and_their_order():
+    writer = servers[0].client()
+    await_replicas(stream := writer.declare(writer.create()))
+    members = [server.client() for server in reversed(servers)]
+    for member in members:
+        member.join(stream)
+    for number, active in enumerate(members):
+        active.turn(True, number)
+        move_round(stream)
+        writer.publish([b"%d" % number])
+        eq(active.take(1), [b"%d" % number])
+        for member in members:
+            member.quiet(stream)
+        active.unsubscribe()
+
+
+@check
+def a_new_leader_waits_for_the_answer_of_a_member_whose_turn_ends():
+    first, second = servers[1].client(), servers[2].client()
+    name = servers[0].client().create_super_stream("01")
+    await_replicas(stream := f"{name}-1")
+    begin_move(stream, a).result()
+    first.join(stream, super_stream=name)
+    first.turn(True)
+    second.join(stream, super_stream=name)
+    move_round(stream)
+    second.quiet(stream)
+    first.turn(False)
+    second.turn(True)
+    first.quiet(stream)
+
+
+@check
+def only_messages_that_were_delivered_get_the_redelivered_flag():
+    a.declare(name := unique(), QUORUM)
+    await_replicas(name)
+    fill(a, name, numbers(0, 300))
+    with a.visit() as channel:  # The leader announces more deliveries than this consumer takes.
+        channel.rpc("basic.qos", prefetch_count=100)
+        channel.consume(name)
+        channel.deliveries(100)
+    move_round(name)
+    eq([delivery.redelivered for delivery in empty(b, name)], [True] * 100 + [False] * 200)
 
 
 def consumed_queue(*channels):

@@ -9,6 +9,7 @@
 #include "broker/remote/claim_request.h"
 #include "broker/remote/failover.h"
 #include "broker/remote/holdings.h"
+#include "broker/remote/replicas.h"
 #include "broker/session/far.h"
 #include "broker/session/deliver.h"
 #include "broker/session/places.h"
@@ -145,6 +146,20 @@ static void consume_far(struct consume *consume, struct broker_shard *here,
     far_ask(&consume->operation, here, &question, consuming_far);
 }
 
+/* A reader gets no standing, because it does not follow the leader. A member of a group does. */
+static void begin_in_stream(struct consume *consume, struct consumer *consumer, bool had_turn)
+{
+    const struct replica *replica = replica_of(consumer->queue);
+
+    stream_reader_begin(consumer, consume->subscription->arguments,
+                        node_compatibility(broker_of(consumer->queue->host->shard)->node));
+    if (!replica || !stream_reader_is_member(consumer))
+        return;
+    consume->standing.epoch = replica->epoch;
+    if (had_turn)
+        stream_reader_keep_turn(consumer);
+}
+
 /* On the queue's shard. */
 static void consume_add(struct operation *operation, struct broker_shard *here)
 {
@@ -156,6 +171,7 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     struct consumer *consumer;
     struct queue_errand errand = consume_errand(consume);
     bool reads_copy = streams_read_copy(here, queue, consume->subscription->arguments);
+    bool had_turn = consume->queue.type == QUEUE_STREAM && consume->standing.is_active;
 
     if (claims_hold_consumer_back(here, queue, &consume->standing)) {
         errand.takes_any_leader = false;
@@ -172,6 +188,8 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
         settings.kept = &consume->standing;
     if (!queue || (queue->state != QUEUE_LIVE && !reads_copy)) {
         refuse_no_queue(&operation->refusal, consume->queue_name, vhost);
+    } else if (had_turn && !settings.kept) {
+        refuse(&operation->refusal, REFUSAL_RESOURCE_LOCKED, "another consumer of the group may be active by now");
     } else if (consumer_add(queue, &settings, &consumer) != 0) {
         refuse(&operation->refusal, REFUSAL_ACCESS_REFUSED,
                "queue '%.*s' in vhost '%.*s' in exclusive use", STR_ARG(consume->queue_name),
@@ -182,8 +200,7 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
                                                        .seniority = consumer->seniority,
                                                        .is_kept = settings.kept != NULL};
         if (queue->ref.type == QUEUE_STREAM)
-            stream_reader_begin(consumer, consume->subscription->arguments,
-                                node_compatibility(here->node));
+            begin_in_stream(consume, consumer, had_turn);
         if (is_local)
             consume->subscription->local = consumer;
     }
@@ -230,10 +247,26 @@ void consume_start(struct broker_shard *here, const struct consume *request)
 
 /* ---- the queue has another leader ---- */
 
+/* Returns the subscription's queue if that is on a planned move to a leader that has not seen this consumer, and takes claims. */
+static const struct replicated_queue *find_planned_move(const struct subscription *subscription)
+{
+    const struct session *session = subscription->session;
+    const struct replicated_queue *queue;
+
+    if (!holdings_may_claim(subscription) || session->broker->shard->stopping)
+        return NULL;
+    queue = view_find_replicated(broker_view(session->broker, session->vhost), subscription->queue.incarnation);
+    if (!queue || queue->group.is_moving)
+        return queue;
+    return queue->group.was_handed_over && queue->group.epoch > subscription->standing.epoch ? queue : NULL;
+}
+
+/* Only its client knows where a stream's reader goes on. After a failure, the active member of a group must stop reading at
+ * once, because its node may be cut off. */
 static bool wants_to_be_told(const struct subscription *subscription)
 {
     if (subscription->queue.type == QUEUE_STREAM)
-        return true; /* only its client knows where to go on */
+        return !find_planned_move(subscription);
     return subscription->queue.type == QUEUE_CLASSIC &&
            table_is_true(subscription->arguments, STR("x-cancel-on-ha-failover"));
 }
@@ -297,25 +330,14 @@ void consumer_lost(struct subscription *subscription)
 
 /* ---- cancel ---- */
 
-/* Returns the subscription's queue if that is an auto-delete queue on a planned move to a leader that has not seen this
- * consumer. Such a leader would wait for the consumer to return. Without claims it cannot tell whether others are on their way. */
+/* The next leader of an auto-delete queue would wait for this consumer to return. Without claims it cannot tell whether others
+ * are on their way. */
 static const struct queue_record *find_moving_auto_delete(const struct subscription *subscription)
 {
     const struct session *session = subscription->session;
-    const struct replicated_queue *queue;
-    const struct queue_record *record;
-    const struct vhost_view *view;
+    const struct replicated_queue *queue = find_planned_move(subscription);
+    const struct queue_record *record = queue ? view_find_queue(broker_view(session->broker, session->vhost), queue->name) : NULL;
 
-    if (!session->vhost || session->broker->shard->stopping)
-        return NULL;
-    view = broker_view(session->broker, session->vhost);
-    queue = view_find_replicated(view, subscription->queue.incarnation);
-    if (!queue || !holdings_may_claim(subscription))
-        return NULL;
-    if (!queue->group.is_moving &&
-        !(queue->group.was_handed_over && queue->group.epoch > subscription->standing.epoch))
-        return NULL;
-    record = view_find_queue(view, queue->name);
     return record && record->auto_delete ? record : NULL;
 }
 

@@ -4,6 +4,7 @@
 #include "core/image.h"
 #include "core/queue/model/copy_events.h"
 #include "core/stream/internal.h"
+#include "core/stream/reader.h"
 
 /* Owner: its stream. Freed by: its last member's leaving. */
 struct stream_group {
@@ -15,6 +16,7 @@ struct stream_group {
     struct stream_reader *chosen; /* who should be active */
     struct stream_reader *active; /* who was told so; or NULL */
     bool is_ending;               /* `active` was told that its turn ends */
+    bool is_inherited; /* only an earlier leader has told `active` anything */
 };
 
 static void choose(struct stream_group *group)
@@ -48,10 +50,25 @@ void stream_group_join(struct stream_reader *reader, struct str name, uint64_t p
 {
     struct stream_group *group = reader->group =
         find_or_make(reader->cursor.stream, name, partition);
+    struct list *at = &group->members;
 
-    list_push_back(&group->members, &reader->member);
+    /* Members reach a new leader in any order. */
+    while (at->prev != &group->members && CONTAINER_OF(at->prev, struct stream_reader, member)->consumer->seniority > reader->consumer->seniority)
+        at = at->prev;
+    list_insert_before(at, &reader->member);
     group->count++;
     choose(group);
+}
+
+bool stream_reader_is_member(const struct consumer *consumer)
+{
+    return consumer->reader->group != NULL;
+}
+
+void stream_reader_keep_turn(struct consumer *consumer)
+{
+    consumer->reader->group->active = consumer->reader;
+    consumer->reader->group->is_inherited = true;
 }
 
 void stream_group_leave(struct stream_reader *reader)
@@ -79,6 +96,7 @@ static void tell(struct stream_reader *reader, enum stream_turn turn)
     if (!queue_serves(queue) || !reader_is_ready(reader))
         return;
     reader->group->active = reader;
+    reader->group->is_inherited = false;
     reader->group->is_ending = turn == STREAM_TURN_ENDS;
     message =
         image_new(queue->host->shard, &queue->host->descriptors,
@@ -92,7 +110,7 @@ void stream_group_dispatch(struct stream_reader *reader)
 
     if (group->active && group->is_ending && group->active->consumer->unacked == 0)
         group->active = NULL;
-    if (!group->active && reader == group->chosen)
+    if (reader == group->chosen && (!group->active || (reader == group->active && group->is_inherited)))
         tell(reader, STREAM_TURN_BEGINS);
     else if (reader == group->active && reader != group->chosen && !group->is_ending)
         tell(reader, STREAM_TURN_ENDS);

@@ -17,6 +17,10 @@ bool stream_filter_is_valid(const struct table_value *value);
 /* Right after consumer_add. Arguments that are not valid have no effect. */
 void stream_reader_begin(struct consumer *consumer, struct str arguments,
                          const struct compatibility *level);
+/* Returns true if the consumer reads nothing, and waits for its turns in a group. */
+bool stream_reader_is_member(const struct consumer *consumer);
+/* This member had the turn under the last leader. It is told again whether that turn goes on or ends. */
+void stream_reader_keep_turn(struct consumer *consumer);
 /* 0 when it has read all that is committed; else about how many records are left. */
 uint64_t stream_reader_available(const struct consumer *consumer);
 /* The consumer leaves its stream. */

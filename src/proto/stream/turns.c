@@ -46,12 +46,35 @@ static void send_update(struct rsp_consumer *consumer)
                 shard->now_ms + conn->settings->answer_timeout_ms);
 }
 
+/* The member claims the turn from a new leader until its client has answered that it has stopped. */
+static void note_activity(struct rsp_consumer *consumer, bool is_active)
+{
+    if (consumer->turn.member)
+        consumer->turn.member->activity = is_active ? ACTIVITY_ACTIVE : ACTIVITY_WAITING;
+}
+
+/* A new leader has repeated what the client knows. If the client still owes its answer, that leader waits for it, too. */
+static void take_repetition(struct rsp_consumer *consumer, uint64_t tag)
+{
+    rsp_finish_delivery(consumer->conn, consumer->turn.tag);
+    consumer->turn.tag = tag;
+    if (consumer->turn.correlation == 0)
+        stop_waiting(consumer);
+}
+
 void rsp_take_turn(struct rsp_consumer *consumer, struct str body, uint64_t tag)
 {
+    bool is_mine = body.len == 1 && body.data[0] == STREAM_TURN_BEGINS;
+
+    if (is_mine == consumer->turn.is_mine) {
+        take_repetition(consumer, tag);
+        return;
+    }
     stop_waiting(consumer);
     rsp_reader_stop(consumer);
     consumer->turn.tag = tag;
-    consumer->turn.is_mine = body.len == 1 && body.data[0] == STREAM_TURN_BEGINS;
+    consumer->turn.is_mine = is_mine;
+    note_activity(consumer, true);
     send_update(consumer);
 }
 
@@ -63,6 +86,7 @@ void rsp_on_consumer_update(struct rsp_conn *conn, const struct rsp_request *req
         if (!consumer || consumer->turn.correlation != request->correlation)
             continue;
         stop_waiting(consumer);
+        note_activity(consumer, consumer->turn.is_mine);
         if (consumer->turn.is_mine)
             rsp_reader_start(consumer, request->start.from == RSP_FROM_NONE ? consumer->start
                                                                             : request->start);
