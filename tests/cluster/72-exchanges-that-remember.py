@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Durable deduplication and recent-history exchanges have one memory for the cluster, and route without a majority, too.
+# Deduplication and recent-history exchanges have one memory for the cluster, and route without a majority, too.
 # timeout: 240
 from backups import back_up, ctl, listing, restored
 from exchange_state import (
@@ -73,6 +73,17 @@ def a_binding_through_any_node_gets_the_history_of_all():
         last = [channel.get(queue) for _ in range(3)][-1]
     eq((last.exchange, last.routing_key, last.props), ("recent", "k", {"content_type": "text/plain"}))
     eq(last.body, b"x" * 300_000)
+
+
+@check
+def transient_exchanges_have_one_memory_too():
+    with a.visit() as channel:
+        channel.bind("on-a", channel.exchange("brief", "x-message-deduplication", arguments={"x-cache-size": 10}))
+        channel.exchange("latest", "x-recent-history")
+        for node in nodes:
+            publish(node, "brief", node.name, key("k"))
+            publish(node, "latest", node.name)
+        eq((taken(a, "on-a"), history(b, "latest")), ([a.name], [node.name for node in nodes]))
 
 
 @check
@@ -150,7 +161,7 @@ def the_memory_counts_for_max_bytes_and_ends_with_its_exchange_or_vhost():
     for node in nodes:
         until(lambda: usage(node, "exchanges") > 0, "the bytes of the memory")
     with b.visit() as channel:
-        for exchange in "once", "recent", "picky", "unused":
+        for exchange in "once", "recent", "picky", "unused", "brief", "latest":
             channel.rpc("exchange.delete", exchange=exchange)
     for node in nodes:
         until(lambda: usage(node, "exchanges") == 0, "the end of the memory")

@@ -34,14 +34,13 @@ def the_check_passes_and_warns_of_what_only_the_node_has():
     eq(unreplicated(a), {})
     with a.visit() as channel:
         channel.exchange("brief", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
-        channel.exchange("forgetful", "x-recent-history")
     publish(a, "brief", "waits", {"x-delay": HOUR_MS})
     Client(MQTT_PORT, 4).connect("lasting", clean=False).subscribe("topic", 1)
     a.declare("source")
     fill(a, "source", numbers(0, 1000))
     Api(a.http_port()).post("/queues/%2F/source/jobs", {"action": "delete", "rate": 1})
-    eq(unreplicated(a), {"delayed_exchanges": 1, "exchange_memories": 1, "mqtt_queues": 1, "jobs": 1})
-    eq(unreplicated(b), {"exchange_memories": 1})
+    eq(unreplicated(a), {"delayed_exchanges": 1, "mqtt_queues": 1, "jobs": 1})
+    eq(unreplicated(b), {})
     code, _, warnings = a.tool("await_online_quorum_plus_one", tool="rabbitmq-upgrade")
     eq(code, 0)
     assert f"Warning: if node {a.name} is stopped, 1 running job(s) would end unfinished" in warnings, warnings

@@ -22,7 +22,7 @@ struct recovery;
  *
  * A message of a transaction goes on outside of it, and the commit record waits for the same answer.
  *
- * In a cluster all nodes share the memory of a durable exchange (sharing.h). */
+ * In a cluster all nodes share the memory of an exchange (sharing.h). */
 
 /* Publish a message to the queues behind exchange `incarnation`, unless it had it before. Takes the message's
  * reference. Publish `seq` of this session (on any shard; 0: it has no confirms) is answered in time. */

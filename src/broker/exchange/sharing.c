@@ -246,7 +246,7 @@ bool sharing_begins(struct broker_shard *here, struct exchange_memory *memory,
 
     if (memory->sharing)
         return true;
-    if (!memory->is_durable || (!here->node->agreed && memory->unshared_version == view->version))
+    if (!here->node->agreed && memory->unshared_version == view->version)
         return false;
     if (!replicas_serve_exchanges(here->node) && !memory_queue_of(view, memory->incarnation)) {
         memory->unshared_version = view->version;

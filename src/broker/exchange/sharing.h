@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* In a cluster the memory of a durable exchange is shared: it is in a hidden quorum queue that all nodes publish records to. */
+/* In a cluster the memory of an exchange is shared: it is in a hidden quorum queue that all nodes publish records to. */
 #ifndef TOKKI_BROKER_SHARING_H
 #define TOKKI_BROKER_SHARING_H
 

@@ -5,7 +5,7 @@
 
 #include "core/catalog/catalog.h"
 
-/* A delayed exchange keeps its messages in one (exchange/delayed.h). In a cluster, durable deduplication and recent-history
+/* A delayed exchange keeps its messages in one (exchange/delayed.h). In a cluster, deduplication and recent-history
  * exchanges keep their memory in one (exchange/sharing.h). The name has the exchange's incarnation, so an exchange that is
  * declared anew has nothing of the old one. */
 

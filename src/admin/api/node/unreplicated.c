@@ -8,7 +8,7 @@
 #include "core/catalog/replicated.h"
 #include "proto/mqtt/conn/queues.h"
 
-enum state_kind { STATE_DELAYED, STATE_MEMORIES, STATE_MQTT, STATE_JOBS, STATE_KINDS };
+enum state_kind { STATE_DELAYED, STATE_MQTT, STATE_JOBS, STATE_KINDS };
 
 static const struct {
     const char *name;
@@ -16,9 +16,6 @@ static const struct {
 } kinds[STATE_KINDS] = {
     [STATE_DELAYED] = {"delayed_exchanges",
                        "transient delayed exchange(s) would lose their waiting messages"},
-    [STATE_MEMORIES] = {"exchange_memories",
-                        "transient deduplication or recent-history exchange(s) would forget what "
-                        "was published through this node"},
     [STATE_MQTT] = {"mqtt_queues", "unreplicated queue(s) of persistent MQTT sessions would be "
                                    "unavailable, so that their clients cannot connect"},
     [STATE_JOBS] = {"jobs", "running job(s) would end unfinished"},
@@ -37,7 +34,6 @@ static void count_exchanges(const struct node *node, const struct vhost_view *vi
         if (exchange->durable)
             continue;
         counts[STATE_DELAYED] += queue && queue_home(queue) == node->home;
-        counts[STATE_MEMORIES] += exchange->ops->has_memory;
     }
 }
 
