@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What a node publishes by itself waits for a full link to another node, as a client does.
+# What a node publishes by itself waits for a full link to another node, or for a leader, as a client does.
 # timeout: 120
 import os
 import signal
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from broker import rss_kib
 from harness import check, eq, main, memory_below, until
-from replicated import fill, stop_threads, three_nodes
+from replicated import QUORUM, fill, in_sync, shows, stop_threads, three_nodes
 
 a, b, c = three_nodes("--queue-memory=1MiB")
 COUNT, BODY = 600, bytes(250_000)
@@ -40,6 +40,23 @@ def all_dead_letters_cross_a_link_that_is_often_full():
         channel.send("basic.nack", delivery_tag=last, multiple=True, requeue=False)
         until(lambda: channel.count("target") >= COUNT, "all letters")
         eq(channel.rpc("queue.delete", queue="target").message_count, COUNT)
+
+
+@check
+def dead_letters_for_a_queue_without_a_leader_stay_on_the_disk():
+    b.declare("pair", {**QUORUM, "x-quorum-initial-group-size": 2})
+    until(lambda: len(in_sync(a, "pair")) == 2, "both replicas")
+    with a.visit() as channel:
+        channel.bind("pair", exchange := channel.exchange("pair", "fanout"))
+        last = hold_backlog(channel, "third", exchange)
+        Path(f"/proc/{a.pid}/clear_refs").write_text("5")
+        before = rss_kib(a.pid)
+        b.power_off()
+        shows(a, "pair", state="minority")
+        channel.send("basic.nack", delivery_tag=last, multiple=True, requeue=False)
+        b.start()
+        memory_below(peak_kib(a) - before, COUNT * len(BODY) // 1024 // 2, "the growth in KiB by dead letters")
+        until(lambda: channel.count("pair") >= COUNT, "all letters", 60)
 
 
 @check

@@ -12,6 +12,7 @@
 #include "broker/exchange/overdue.h"
 #include "broker/limits/meter.h"
 #include "broker/limits/share_growth.h"
+#include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
 #include "broker/session/session.h"
 #include "broker/state/drops.h"
@@ -63,6 +64,7 @@ struct dead_letters {
     uint32_t capacity;   /* power of two */
     struct list put_off; /* queues whose dead letters nobody takes now */
     struct timer again;
+    struct list leaderless; /* queues that wait while much is held for targets without a leader */
     struct rota costly;              /* their last letter has gone on */
     struct rota stuck;               /* their last letter could not */
     uint32_t copies_behind_memories; /* of the last route that was computed */
@@ -306,6 +308,7 @@ static struct dead_letters *letters_of(struct broker_shard *here)
     letters->session.is_confirming = true;
     letters->first = letters->session.confirms.next;
     list_init(&letters->put_off);
+    list_init(&letters->leaderless);
     timer_init(&letters->again, on_again);
     rota_init(&letters->costly, here->shard);
     rota_init(&letters->stuck, here->shard);
@@ -506,6 +509,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
                   has_cycle ? DROP_DEAD_LETTER_CYCLE : DROP_DEAD_LETTER_UNROUTABLE);
         queue_settle(queue, position, 1, QUEUE_SETTLE_DEAD, NULL);
     }
+    if (targets > 0 && !obstacle && UNLIKELY(letters->session.route->is_leaderless) && failover_holds_much(here))
+        dead_pause(queue, &letters->leaderless);
     if (UNLIKELY(steps > ROUTE_STEPS_PER_MS))
         pause_after(letters, queue, steps);
     mem_free(headers);
@@ -581,10 +586,20 @@ static void tell_shards(struct broker_shard *here)
         atomic_fetch_and(&here->node->shards_behind, ~bit);
 }
 
+/* The shard has a turn every few milliseconds while it holds publishes, so no timer is needed. */
+static void resume_after_failover(struct broker_shard *here)
+{
+    struct dead_letters *letters = service_of(here)->letters;
+
+    if (letters && UNLIKELY(!list_is_empty(&letters->leaderless)) && !failover_holds_much(here))
+        dead_resume(&letters->leaderless);
+}
+
 void dead_letters_send(struct broker_shard *here)
 {
     uint64_t until_ns;
 
+    resume_after_failover(here);
     tell_shards(here);
     if (LIKELY(!dead_letters_are_due(here)))
         return;

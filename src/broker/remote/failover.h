@@ -63,6 +63,8 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
 void failover_release(struct broker_shard *here);
 /* The same, and refuse those that have waited too long. */
 void failover_release_all(struct broker_shard *here);
+/* Must those who publish to a leaderless queue wait? The shard has another turn after that ends. */
+bool failover_holds_much(const struct broker_shard *here);
 /* Does the session publish to a replicated queue, and is too much held or kept already? */
 bool failover_is_behind(const struct session *session);
 /* The same for a queue that no route names. The first function is a quick test whether any queue can be behind. */

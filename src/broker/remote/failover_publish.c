@@ -66,6 +66,8 @@ static bool let_go(struct broker_shard *here, const struct vhost *vhost,
 
 static void pass(struct broker_shard *here, struct held_vhost *held, const struct vhost_view *view)
 {
+    if (failover_holds_much(here))
+        failover_poll(here);
     held->version = view->version;
     for (uint32_t left = held->publishes.count; left > 0; left--) {
         struct held_publish publish = *RING_AT(&held->publishes, struct held_publish, 0);
@@ -161,22 +163,27 @@ void failover_hold(struct broker_shard *here, uint64_t queue, struct message *me
     *RING_PUSH(&held->publishes, struct held_publish) = publish;
 }
 
+bool failover_holds_much(const struct broker_shard *here)
+{
+    return failover_of(here)->held_bytes > HELD_BYTES_MAX;
+}
+
 bool failover_is_behind(const struct session *session)
 {
     const struct route_cache *route = session->route;
 
     return route &&
-           ((route->is_leaderless && failover_of(session->broker)->held_bytes > HELD_BYTES_MAX) ||
+           ((route->is_leaderless && failover_holds_much(session->broker)) ||
             (route->replicated_in && senders_are_behind(session)));
 }
 
 bool failover_keeps_much(const struct broker_shard *here)
 {
-    return failover_of(here)->held_bytes > HELD_BYTES_MAX || senders_keep_much(here);
+    return failover_holds_much(here) || senders_keep_much(here);
 }
 
 bool failover_queue_is_behind(const struct broker_shard *here, const struct queue_ref *queue)
 {
-    return (queue->slot == LEADERLESS_SLOT && failover_of(here)->held_bytes > HELD_BYTES_MAX) ||
+    return (queue->slot == LEADERLESS_SLOT && failover_holds_much(here)) ||
            (senders_keep_much(here) && sender_is_behind(here, queue->incarnation));
 }
