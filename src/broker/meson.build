@@ -54,6 +54,7 @@ sources += files(
   'exchange/sharing.c',
   'exchange/sharing_requests.c',
   'limits/ack_timeout.c',
+  'limits/far_names.c',
   'limits/alarm.c',
   'limits/departed.c',
   'limits/entry.c',

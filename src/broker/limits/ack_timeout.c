@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/session/session.h"
 #include "core/catalog/replicated.h"
+#include "broker/limits/far_names.h"
 #include "broker/limits/lease.h"
 #include "broker/state/service.h"
 #include "core/table.h"
@@ -42,6 +43,18 @@ static bool returns_messages(const struct session *session)
     return node_compatibility(session->broker->node)->timeout_returns_messages;
 }
 
+/* Owner: the broker_shard. Thread: its shard. */
+struct ack_timer {
+    struct timer timer;
+    struct broker_shard *here;
+    struct far_names far_names;
+};
+
+static struct far_names *far_names_of(const struct broker_shard *here)
+{
+    return &((struct ack_timer *)here->services[SERVICE_ACK_TIMEOUT])->far_names;
+}
+
 /* ---- timeouts of queues ---- */
 
 /* A replicated queue's own timeout is known to its copy on this node, whichever node leads. */
@@ -54,11 +67,10 @@ static struct queue_ref find_local_copy(const struct session *session, struct qu
 }
 
 /* A plain queue of another node has no object here, so the catalog tells. */
-static uint64_t find_far_timeout(const struct subscription *subscription)
+static uint64_t find_far_timeout(struct broker_shard *here, const struct vhost *vhost, struct queue_ref queue)
 {
-    struct broker_shard *here = subscription->session->broker;
-    const struct vhost_view *view = broker_view(here, subscription->session->vhost);
-    const struct queue_record *record = view_find_queue(view, subscription->queue_name);
+    const struct vhost_view *view = broker_view(here, vhost);
+    const struct queue_record *record = far_names_find(far_names_of(here), view, queue.incarnation);
     uint64_t timeout_ms;
 
     if (!record)
@@ -76,12 +88,7 @@ static uint64_t find_own_timeout(const struct session *session, struct queue_ref
 
     if (queue.shard != node_link_shard(node))
         return shared_numbers_get(&node->brokers[queue.shard]->queues.table->ack_limits, queue);
-    LIST_FOR_EACH (link, &session->subscriptions) {
-        const struct subscription *subscription = CONTAINER_OF(link, struct subscription, link);
-        if (subscription->queue.incarnation == queue.incarnation)
-            return find_far_timeout(subscription);
-    }
-    return SHARED_NUMBER_NONE;
+    return find_far_timeout(session->broker, session->vhost, queue);
 }
 
 /* As in RabbitMQ the queue of the oldest delivery counts, and its own timeout before the node's. */
@@ -451,12 +458,6 @@ static uint64_t shortest_timeout(const struct node *node)
     return shortest > 0 ? shortest : (uint64_t)LOOK_MS_MAX * ACK_NOTES / LOOKS_MIN;
 }
 
-/* Owner: the broker_shard. Thread: its shard. */
-struct ack_timer {
-    struct timer timer;
-    struct broker_shard *here;
-};
-
 static void look_within(struct broker_shard *here, uint64_t wait_ms)
 {
     struct ack_timer *self = here->services[SERVICE_ACK_TIMEOUT];
@@ -500,6 +501,19 @@ void ack_timeout_init(struct broker_shard *here)
     timer_init(&self->timer, on_timer);
 }
 
+void ack_timeout_free(struct broker_shard *here)
+{
+    far_names_fini(far_names_of(here));
+}
+
+void ack_timeout_watch_queue(struct broker_shard *here, const struct vhost *vhost, struct str name, struct queue_ref queue)
+{
+    if (queue.shard != node_link_shard(here->node))
+        return;
+    far_names_note(far_names_of(here), here->node->catalog, vhost->name, name, queue.incarnation);
+    look_in_time(here, find_far_timeout(here, vhost, queue));
+}
+
 void ack_timeout_watch(struct session *session)
 {
     look_in_time(session->broker, NO_TIMEOUT);
@@ -509,7 +523,7 @@ void ack_timeout_watch_consumer(const struct subscription *subscription)
 {
     const struct session *session = subscription->session;
 
-    if (session->vhost && subscription->queue.shard == node_link_shard(session->broker->node))
-        (void)find_far_timeout(subscription);
+    if (session->vhost)
+        ack_timeout_watch_queue(session->broker, session->vhost, subscription->queue_name, subscription->queue);
     look_in_time(session->broker, add_consumer_timeout(subscription));
 }

@@ -196,6 +196,7 @@ static const struct service services[] = {
     {.session_attached = trace_follow, .session_ending = trace_session_end},
     {.session_ending = lease_session_end},
     {.init = ack_timeout_init,
+     .free = ack_timeout_free,
      .session_attached = ack_timeout_watch,
      .session_ending = ack_timeout_session_end},
     {.node_init = quotas_init, .node_free = quotas_free, .session_attached = throttle_follow},

@@ -429,6 +429,8 @@ static void get_finish(struct operation *operation, struct broker_shard *here)
 
     if (get->found && here->shard->id != get->queue.shard)
         message_import(&here->queues.descriptors, &get->message);
+    if (get->found && !get->no_ack)
+        ack_timeout_watch_queue(here, get->vhost, get->queue_name, get->queue);
     operation_return(operation, here);
 }
 
