@@ -37,7 +37,8 @@
  *     SPAN        command copy id:64 first sequence:64 position:64
  *                 A copy of a replicated queue begins a span (core/queue/index/spans.h); its term is the command's epoch
  *     COPY_ROUNDS incarnation:64 epoch:32 round:64 epoch:32 round:64
- *                 The round that a copy has reached, and its commit point (core/queue/replica/copy_history.h). In checkpoints, too
+ *                 The round that a copy has reached, and its commit point (core/queue/replica/copy_history.h). In checkpoints, too.
+ *                 The commit point (0, 1) says that --recover has dropped data of the copy's node
  *     COPY_GAPS   incarnation:64 (epoch:32 round:64 next epoch:32 unwitnessed:8 lanes:16 end:64 ...) ...
  *                 All gaps in the history of that copy. In checkpoints, too
  *     RECEIPT     command position:64 receipt

@@ -92,6 +92,21 @@ def the_consumer_timeout_of_a_plain_queue_holds_on_other_nodes():
 
 
 @check
+def it_holds_after_a_get_and_after_a_cancel():
+    for queue in "got", "cancelled":
+        b.declare(queue, {"x-consumer-timeout": 200} if queue == "got" else {})
+        fill(b, queue, [b"x"])
+    getter, consumer = c.connect().channel(), c.connect().channel()
+    getter.get("got", no_ack=False)
+    consumer.consume("cancelled", "tag")
+    consumer.deliveries(1)
+    consumer.rpc("basic.cancel", consumer_tag="tag")
+    b.ctl("set_policy", "cancelled", "^cancelled$", '{"consumer-timeout": 200}')
+    for channel in getter, consumer:
+        assert "200 ms" in channel.wait("channel.close").reply_text
+
+
+@check
 def length_limits():
     shows(b, "ha.short", messages=3)
     fill(b, "ha.short", [b"5"])

@@ -75,7 +75,7 @@ static void say_packet(const struct sim_node *node, uint32_t from, const struct 
                                                   [NOTE_UNWITNESSED] = "UNWITNESSED",
                                                   [NOTE_ASK_CLAIMS] = "ASK_CLAIMS",
                                                   [NOTE_CLAIMED] = "CLAIMED",
-[NOTE_UNDELIVERED] = "UNDELIVERED"};
+                                                  [NOTE_UNDELIVERED] = "UNDELIVERED"};
     const struct replica_note *note = &packet->note;
 
     if (kinds[note->kind])

@@ -167,6 +167,9 @@ static const struct scenario scenarios[] = {
      "1, "
      "requeue 1; heal 3"},
     /* The same, and it comes while a third leader takes claims. */
+    {RULE(PURGEWAIT), "(f) a restore would skip",
+     "quorum 012; backup 0, send 0; hold 0 1, purge 0; mute 2, block 0 1, kill 0; wait 8000; "
+     "resumes 1"},
     {RULE(CLAIMSTALE), "(h) a claim gets a message that a later",
      "quorum 012; publish 0; subscribe 3; deafen 3, hand-over 0 1; wait 13000; consume 1; cancel "
      "1, "
@@ -261,6 +264,10 @@ static const struct scenario scenarios[] = {
     /* The leader is back before the agreement has heard that a claim is to win. */
     {"late-claim", .script = "always 01; block 0 1; publish 0; deafen 0, block 1 0; ignore 1; wait "
                              "6000; free 1 0, heal 1; wait 6000"},
+    /* A mirror that was sent only the receipt of a restored message leads. */
+    {"unsynced-restore",
+     .script =
+         "always 0 manual; backup 0, send 0; add 0 1; wait 1000; kill 0; wait 12000; resumes 1"},
     /* A damaged copy starts before the whole one. */
     {"damage", .script = "synced 01; publish 0; damage 1; kill 01, heal 1; wait 3000"},
     /* More than a window waits for a slow member and for one that catches up from the disk. */

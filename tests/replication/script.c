@@ -13,6 +13,7 @@
 #define FOUNDING_MS 3000U
 /* With bodies of any size, more than the window of a feed. */
 #define FLOOD 2000U
+#define RESTORER ((struct sender_id){SOURCE_RESTORE, 1})
 
 static bool is(const char *word, const char *other)
 {
@@ -153,6 +154,15 @@ static bool act_as_operator(struct sim_copy *copy, const char *verb, uint32_t ot
     return true;
 }
 
+static void check_restore_skips_nothing(const struct sim_copy *copy)
+{
+    CHECK(copy->node->sim, copy_leads(copy), "(d) another node leads");
+    CHECK(copy->node->sim,
+          queue_count(copy->queue).ready > 0 ||
+              receipts_look_up(&queue_lane(copy->queue, 0)->receipts, RESTORER, 1) == NUMBER_NEW,
+          "(f) a restore would skip a message that is gone");
+}
+
 static bool act_as_client(struct sim_copy *copy, const char *verb)
 {
     if (is(verb, "publish"))
@@ -161,6 +171,10 @@ static bool act_as_client(struct sim_copy *copy, const char *verb)
         sender_publish(copy, &copy->of->senders[0], is(verb, "lose"));
     else if (is(verb, "resend"))
         sender_send_again(copy, &copy->of->senders[0]);
+    else if (is(verb, "backup"))
+        copy->of->senders[0].id = RESTORER;
+    else if (is(verb, "resumes"))
+        check_restore_skips_nothing(copy);
     else if (is(verb, "flood"))
         for (uint32_t i = 0; i < FLOOD; i++)
             client_publish(copy, 0);

@@ -65,8 +65,8 @@ struct dead_letters {
     struct list put_off; /* queues whose dead letters nobody takes now */
     struct timer again;
     struct list leaderless; /* queues that wait while much is held for targets without a leader */
-    struct rota costly;              /* their last letter has gone on */
-    struct rota stuck;               /* their last letter could not */
+    struct rota costly;     /* their last letter has gone on */
+    struct rota stuck;      /* their last letter could not */
     uint32_t copies_behind_memories; /* of the last route that was computed */
     struct overdues overdues;
 };
@@ -509,7 +509,8 @@ void dead_letter_publish(struct queue *queue, struct message *message, uint64_t 
                   has_cycle ? DROP_DEAD_LETTER_CYCLE : DROP_DEAD_LETTER_UNROUTABLE);
         queue_settle(queue, position, 1, QUEUE_SETTLE_DEAD, NULL);
     }
-    if (targets > 0 && !obstacle && UNLIKELY(letters->session.route->is_leaderless) && failover_holds_much(here))
+    if (targets > 0 && !obstacle && UNLIKELY(letters->session.route->is_leaderless) &&
+        failover_holds_much(here))
         dead_pause(queue, &letters->leaderless);
     if (UNLIKELY(steps > ROUTE_STEPS_PER_MS))
         pause_after(letters, queue, steps);

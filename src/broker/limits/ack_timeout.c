@@ -67,7 +67,8 @@ static struct queue_ref find_local_copy(const struct session *session, struct qu
 }
 
 /* A plain queue of another node has no object here, so the catalog tells. */
-static uint64_t find_far_timeout(struct broker_shard *here, const struct vhost *vhost, struct queue_ref queue)
+static uint64_t find_far_timeout(struct broker_shard *here, const struct vhost *vhost,
+                                 struct queue_ref queue)
 {
     const struct vhost_view *view = broker_view(here, vhost);
     const struct queue_record *record = far_names_find(far_names_of(here), view, queue.incarnation);
@@ -506,7 +507,8 @@ void ack_timeout_free(struct broker_shard *here)
     far_names_fini(far_names_of(here));
 }
 
-void ack_timeout_watch_queue(struct broker_shard *here, const struct vhost *vhost, struct str name, struct queue_ref queue)
+void ack_timeout_watch_queue(struct broker_shard *here, const struct vhost *vhost, struct str name,
+                             struct queue_ref queue)
 {
     if (queue.shard != node_link_shard(here->node))
         return;
@@ -524,6 +526,7 @@ void ack_timeout_watch_consumer(const struct subscription *subscription)
     const struct session *session = subscription->session;
 
     if (session->vhost)
-        ack_timeout_watch_queue(session->broker, session->vhost, subscription->queue_name, subscription->queue);
+        ack_timeout_watch_queue(session->broker, session->vhost, subscription->queue_name,
+                                subscription->queue);
     look_in_time(session->broker, add_consumer_timeout(subscription));
 }

@@ -18,7 +18,8 @@ void ack_timeout_free(struct broker_shard *here);
 /* The shard has a session: look after it. Thread: the shard's. */
 void ack_timeout_watch(struct session *session);
 /* A session of this shard takes deliveries from the queue, which may be on another node. */
-void ack_timeout_watch_queue(struct broker_shard *here, const struct vhost *vhost, struct str name, struct queue_ref queue);
+void ack_timeout_watch_queue(struct broker_shard *here, const struct vhost *vhost, struct str name,
+                             struct queue_ref queue);
 /* It has joined its queue. Either may have a timeout of its own. */
 void ack_timeout_watch_consumer(const struct subscription *subscription);
 /* The timeout that holds for this consumer; 0: there is none. Thread: its session's. */

@@ -13,7 +13,8 @@ struct far_name {
     char bytes[];
 };
 
-static const struct queue_record *find_record(const struct far_name *name, const struct vhost_view *view, uint64_t incarnation)
+static const struct queue_record *find_record(const struct far_name *name,
+                                              const struct vhost_view *view, uint64_t incarnation)
 {
     const struct queue_record *record = view_find_queue(view, name->queue);
 
@@ -31,7 +32,8 @@ static bool keep_if_declared(void *catalog, struct id_slot slot)
     return false;
 }
 
-void far_names_note(struct far_names *names, struct catalog *catalog, struct str vhost, struct str queue, uint64_t incarnation)
+void far_names_note(struct far_names *names, struct catalog *catalog, struct str vhost,
+                    struct str queue, uint64_t incarnation)
 {
     struct far_name *name;
 
@@ -47,7 +49,8 @@ void far_names_note(struct far_names *names, struct catalog *catalog, struct str
     id_map_add(&names->by_incarnation, incarnation, name);
 }
 
-const struct queue_record *far_names_find(const struct far_names *names, const struct vhost_view *view, uint64_t incarnation)
+const struct queue_record *far_names_find(const struct far_names *names,
+                                          const struct vhost_view *view, uint64_t incarnation)
 {
     const struct far_name *name = id_map_find(&names->by_incarnation, incarnation);
 

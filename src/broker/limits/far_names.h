@@ -12,9 +12,11 @@ struct far_names {
     uint32_t sweep_at; /* with so many names, those of deleted queues are freed */
 };
 
-void far_names_note(struct far_names *names, struct catalog *catalog, struct str vhost, struct str queue, uint64_t incarnation);
+void far_names_note(struct far_names *names, struct catalog *catalog, struct str vhost,
+                    struct str queue, uint64_t incarnation);
 /* Returns NULL if the queue was never noted, or is gone from this view of its vhost. */
-const struct queue_record *far_names_find(const struct far_names *names, const struct vhost_view *view, uint64_t incarnation);
+const struct queue_record *far_names_find(const struct far_names *names,
+                                          const struct vhost_view *view, uint64_t incarnation);
 void far_names_fini(struct far_names *names);
 
 #endif

@@ -189,7 +189,8 @@ static void consume_add(struct operation *operation, struct broker_shard *here)
     if (!queue || (queue->state != QUEUE_LIVE && !reads_copy)) {
         refuse_no_queue(&operation->refusal, consume->queue_name, vhost);
     } else if (had_turn && !settings.kept) {
-        refuse(&operation->refusal, REFUSAL_RESOURCE_LOCKED, "another consumer of the group may be active by now");
+        refuse(&operation->refusal, REFUSAL_RESOURCE_LOCKED,
+               "another consumer of the group may be active by now");
     } else if (consumer_add(queue, &settings, &consumer) != 0) {
         refuse(&operation->refusal, REFUSAL_ACCESS_REFUSED,
                "queue '%.*s' in vhost '%.*s' in exclusive use", STR_ARG(consume->queue_name),
@@ -255,10 +256,12 @@ static const struct replicated_queue *find_planned_move(const struct subscriptio
 
     if (!holdings_may_claim(subscription) || session->broker->shard->stopping)
         return NULL;
-    queue = view_find_replicated(broker_view(session->broker, session->vhost), subscription->queue.incarnation);
+    queue = view_find_replicated(broker_view(session->broker, session->vhost),
+                                 subscription->queue.incarnation);
     if (!queue || queue->group.is_moving)
         return queue;
-    return queue->group.was_handed_over && queue->group.epoch > subscription->standing.epoch ? queue : NULL;
+    return queue->group.was_handed_over && queue->group.epoch > subscription->standing.epoch ? queue
+                                                                                             : NULL;
 }
 
 /* Only its client knows where a stream's reader goes on. After a failure, the active member of a group must stop reading at
@@ -336,7 +339,8 @@ static const struct queue_record *find_moving_auto_delete(const struct subscript
 {
     const struct session *session = subscription->session;
     const struct replicated_queue *queue = find_planned_move(subscription);
-    const struct queue_record *record = queue ? view_find_queue(broker_view(session->broker, session->vhost), queue->name) : NULL;
+    const struct queue_record *record =
+        queue ? view_find_queue(broker_view(session->broker, session->vhost), queue->name) : NULL;
 
     return record && record->auto_delete ? record : NULL;
 }

@@ -55,7 +55,7 @@ struct queue_purge {
 
     uint32_t message_count; /* result: messages dropped */
 
-    struct queue_ref queue; /* on the way */
+    struct queue_ref queue;  /* on the way */
     uint32_t prepared_epoch; /* of the last leader that has prepared it */
 };
 

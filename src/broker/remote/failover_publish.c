@@ -172,9 +172,8 @@ bool failover_is_behind(const struct session *session)
 {
     const struct route_cache *route = session->route;
 
-    return route &&
-           ((route->is_leaderless && failover_holds_much(session->broker)) ||
-            (route->replicated_in && senders_are_behind(session)));
+    return route && ((route->is_leaderless && failover_holds_much(session->broker)) ||
+                     (route->replicated_in && senders_are_behind(session)));
 }
 
 bool failover_keeps_much(const struct broker_shard *here)

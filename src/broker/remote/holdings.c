@@ -277,7 +277,8 @@ bool holdings_may_claim(const struct subscription *subscription)
 {
     const struct session *session = subscription->session;
 
-    return session->vhost && (subscription->queue.type != QUEUE_STREAM || subscription->standing.epoch != 0) &&
+    return session->vhost &&
+           (subscription->queue.type != QUEUE_STREAM || subscription->standing.epoch != 0) &&
            !peers_have_older(session->broker->node, PEER_VERSION_0_12);
 }
 

@@ -251,7 +251,8 @@ void replicas_init(struct broker_shard *here, rescue_queue_declare_fn declare_re
                                            .run = node->run,
                                            .chance = token_generate(),
                                            .was_damaged = node->log && log_recovers(node->log),
-.has_lost_data = node->log && log_recovers(node->log) && log_has_dropped(node->log)};
+                                           .has_lost_data = node->log && log_recovers(node->log) &&
+                                                            log_has_dropped(node->log)};
     replica_host_init(&replicas->host);
     list_init(&replicas->transactions);
     replicas->senders = senders_new(here);

@@ -337,8 +337,8 @@ static bool expects_places(const struct subscription *subscription)
 
     if (session->gate & GATE_RELAYING)
         return true;
-    return list_is_linked(&subscription->waiting) && places->recalls > 0 && places->taken < places->limit &&
-           (session->gate & ~(unsigned)GATE_SESSION_LIMIT) == 0;
+    return list_is_linked(&subscription->waiting) && places->recalls > 0 &&
+           places->taken < places->limit && (session->gate & ~(unsigned)GATE_SESSION_LIMIT) == 0;
 }
 
 /* The places are shared out, and these have got none. */
@@ -382,7 +382,8 @@ void places_ask(struct subscription *subscription, bool is_awaited)
 {
     struct places *places = &subscription->session->places;
 
-    if (UNLIKELY(is_awaited) && (subscription->credit == 0 || (places->limit > 0 && places->taken >= places->limit))) {
+    if (UNLIKELY(is_awaited) &&
+        (subscription->credit == 0 || (places->limit > 0 && places->taken >= places->limit))) {
         places_decline(subscription);
         is_awaited = false;
     }

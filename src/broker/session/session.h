@@ -139,7 +139,7 @@ struct places {
         awaited; /* of these, the ones whose queue delivers to no lower priority meanwhile */
     struct list
         to_lend; /* subscriptions on other shards that may need more; the others have enough */
-    struct list changed; /* on broker->sharing */
+    struct list changed;              /* on broker->sharing */
     struct places_patience *patience; /* bounds the wait of `awaited`; or NULL */
 };
 

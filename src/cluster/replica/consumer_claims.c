@@ -20,8 +20,8 @@ void consumer_claims_begin(struct leader *leader)
 {
     struct replica *replica = leader->replica;
 
-    replica->copy.awaits_claims =
-        (!stream_of(replica->queue) || replica->group.was_handed_over) && replica->host->events->has_consumer_claims(replica->host);
+    replica->copy.awaits_claims = (!stream_of(replica->queue) || replica->group.was_handed_over) &&
+                                  replica->host->events->has_consumer_claims(replica->host);
 }
 
 static bool has_answered(const struct leader *leader, uint32_t node)

@@ -24,7 +24,9 @@ void undelivered_send(struct feed *successor)
         uint64_t position = 0;
 
         for (; runs < RUNS_MAX && lane_copy_next_undelivered(lane, &position, &run); runs++)
-            feed_send(successor, (struct replica_note){.kind = NOTE_UNDELIVERED, .lane = i, .first = run.first, .end = run.end});
+            feed_send(successor,
+                      (struct replica_note){
+                          .kind = NOTE_UNDELIVERED, .lane = i, .first = run.first, .end = run.end});
     }
 }
 
@@ -50,7 +52,8 @@ void undelivered_apply(struct replica *replica)
         const struct replica_note *note = RING_AT(notes, struct replica_note, i);
         struct lane *lane = queue_lane(replica->queue, note->lane);
 
-        lane_copy_unflag(lane, lane_copy_position(lane, note->first), lane_copy_position(lane, note->end));
+        lane_copy_unflag(lane, lane_copy_position(lane, note->first),
+                         lane_copy_position(lane, note->end));
     }
     undelivered_forget(replica);
 }

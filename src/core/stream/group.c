@@ -16,7 +16,7 @@ struct stream_group {
     struct stream_reader *chosen; /* who should be active */
     struct stream_reader *active; /* who was told so; or NULL */
     bool is_ending;               /* `active` was told that its turn ends */
-    bool is_inherited; /* only an earlier leader has told `active` anything */
+    bool is_inherited;            /* only an earlier leader has told `active` anything */
 };
 
 static void choose(struct stream_group *group)
@@ -53,7 +53,9 @@ void stream_group_join(struct stream_reader *reader, struct str name, uint64_t p
     struct list *at = &group->members;
 
     /* Members reach a new leader in any order. */
-    while (at->prev != &group->members && CONTAINER_OF(at->prev, struct stream_reader, member)->consumer->seniority > reader->consumer->seniority)
+    while (at->prev != &group->members &&
+           CONTAINER_OF(at->prev, struct stream_reader, member)->consumer->seniority >
+               reader->consumer->seniority)
         at = at->prev;
     list_insert_before(at, &reader->member);
     group->count++;
@@ -110,7 +112,8 @@ void stream_group_dispatch(struct stream_reader *reader)
 
     if (group->active && group->is_ending && group->active->consumer->unacked == 0)
         group->active = NULL;
-    if (reader == group->chosen && (!group->active || (reader == group->active && group->is_inherited)))
+    if (reader == group->chosen &&
+        (!group->active || (reader == group->active && group->is_inherited)))
         tell(reader, STREAM_TURN_BEGINS);
     else if (reader == group->active && reader != group->chosen && !group->is_ending)
         tell(reader, STREAM_TURN_ENDS);

@@ -88,7 +88,8 @@ static void on_cancelled(struct subscription *subscription)
 
 static void on_asked(struct subscription *subscription)
 {
-    if (list_is_linked(&subscription->awaited) && server_of(subscription->session)->wire.version < PEER_VERSION_0_12)
+    if (list_is_linked(&subscription->awaited) &&
+        server_of(subscription->session)->wire.version < PEER_VERSION_0_12)
         places_decline(subscription);
     tell(subscription, PEER_ASK, list_is_linked(&subscription->awaited));
 }
@@ -268,7 +269,8 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
         places_relay_recall(consumer);
     if (type == PEER_DECLINE && consumer)
         places_decline(consumer);
-    return type == PEER_PLACE || type == PEER_SEEN || type == PEER_LEND || type == PEER_RECALL || type == PEER_DECLINE
+    return type == PEER_PLACE || type == PEER_SEEN || type == PEER_LEND || type == PEER_RECALL ||
+                   type == PEER_DECLINE
                ? LINK_TAKEN
                : LINK_BROKEN;
 }

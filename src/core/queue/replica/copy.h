@@ -79,7 +79,8 @@ struct sequence_run {
 /* Find the first run of live messages at or after `*position`, and move `*position` behind it. False: there is none. */
 bool lane_copy_next_run(const struct lane *lane, uint64_t *position, struct sequence_run *out);
 /* The same for messages below the mark that were never delivered. The run may cover sequences without a message. */
-bool lane_copy_next_undelivered(const struct lane *lane, uint64_t *position, struct sequence_run *out);
+bool lane_copy_next_undelivered(const struct lane *lane, uint64_t *position,
+                                struct sequence_run *out);
 /* Returns the position of the newest message in memory that expires, or that waits for its first delivery; the tail if there is none. */
 uint64_t lane_copy_newest_timed(const struct lane *lane);
 /* Returns how long the message at `position` still lives, or waits if it never expires. For a message in a page it may be

@@ -170,7 +170,8 @@ static uint64_t flag_some(struct lane *lane, uint64_t position, uint64_t end, bo
         return position + 1;
     }
     range = bits_from(position, end);
-    page->redelivered = is_redelivered ? bits_or(&page->redelivered, &range) : bits_without(&page->redelivered, &range);
+    page->redelivered = is_redelivered ? bits_or(&page->redelivered, &range)
+                                       : bits_without(&page->redelivered, &range);
     return chunk_end(position);
 }
 

@@ -32,7 +32,7 @@ struct history_gap {
 struct copy_history {
     struct round_id reached;   /* the copy has everything up to this round */
     struct round_id committed; /* the commit point, as far as the copy has heard of it */
-    bool is_damaged; /* --recover has dropped data, and the copy has had no round since */
+    bool is_damaged;           /* --recover has dropped data, and the copy has had no round since */
     uint32_t gap_count;
     struct history_gap gaps[COPY_GAPS_MAX]; /* the oldest is first */
 };

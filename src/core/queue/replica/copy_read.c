@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a copy has, for comparing it with another one. */
+#include "core/queue/lane/ready.h"
 #include "core/queue/lane/retired.h"
 #include "core/queue/replica/copy.h"
 
@@ -77,11 +78,13 @@ static struct entry_bits delivered_in(const struct lane *lane, uint64_t position
         delivered = bits_or(&delivered, &page->redelivered);
         return bits_and(&delivered, &page->live);
     }
-    for (uint64_t p = position; p < MIN(chunk_end(position), lane->entries.tail); p = entries_next_live(&lane->entries, p + 1)) {
+    for (uint64_t p = position; p < MIN(chunk_end(position), lane->entries.tail);
+         p = entries_next_live(&lane->entries, p + 1)) {
         const struct message *message = entries_at(&lane->entries, p);
         uint32_t i = (uint32_t)(p % ENTRIES_PER_CHUNK);
 
-        if ((message->flags & MESSAGE_REDELIVERED) || (message->state != MESSAGE_READY && !bits_has(&held, i)))
+        if ((message->flags & MESSAGE_REDELIVERED) ||
+            (message->state != MESSAGE_READY && !bits_has(&held, i)))
             bits_set(&delivered, i);
     }
     return delivered;
@@ -95,10 +98,12 @@ static uint64_t find_next(const struct lane *lane, uint64_t from, uint64_t end, 
     while (p < end) {
         const struct entry_bits delivered = delivered_in(lane, p);
         const struct entry_bits rest = bits_from(p, end);
-        const struct entry_bits wanted = was_delivered ? bits_and(&rest, &delivered) : bits_without(&rest, &delivered);
+        const struct entry_bits wanted =
+            was_delivered ? bits_and(&rest, &delivered) : bits_without(&rest, &delivered);
         uint64_t base = p - p % ENTRIES_PER_CHUNK;
 
-        for (uint32_t i = bits_next(&wanted, 0); i < ENTRIES_PER_CHUNK; i = bits_next(&wanted, i + 1))
+        for (uint32_t i = bits_next(&wanted, 0); i < ENTRIES_PER_CHUNK;
+             i = bits_next(&wanted, i + 1))
             if (entries_next_live(&lane->entries, base + i) == base + i)
                 return base + i;
         p = entries_next_live(&lane->entries, chunk_end(p));
@@ -106,7 +111,8 @@ static uint64_t find_next(const struct lane *lane, uint64_t from, uint64_t end, 
     return end;
 }
 
-bool lane_copy_next_undelivered(const struct lane *lane, uint64_t *position, struct sequence_run *out)
+bool lane_copy_next_undelivered(const struct lane *lane, uint64_t *position,
+                                struct sequence_run *out)
 {
     uint64_t end = MIN(lane->marked, lane->entries.tail);
     uint64_t first = find_next(lane, lane_next_current(lane, *position), end, false);
@@ -114,6 +120,7 @@ bool lane_copy_next_undelivered(const struct lane *lane, uint64_t *position, str
     if (first == end)
         return false;
     *position = find_next(lane, first, end, true);
-    *out = (struct sequence_run){spans_sequence_of(&lane->spans, first), spans_sequence_of(&lane->spans, *position)};
+    *out = (struct sequence_run){spans_sequence_of(&lane->spans, first),
+                                 spans_sequence_of(&lane->spans, *position)};
     return true;
 }
