@@ -30,8 +30,12 @@ static void follow_group(struct broker_shard *here, const struct vhost_view *vie
     struct replica_policy policy = replicas_policy(here, view, queue);
     struct replica *replica = replica_of(queue);
 
-    if (!replica)
+    if (!replica) {
+        /* The host was made before recovery read the message store. */
+        replicas_host(here)->has_lost_data =
+            replicas_host(here)->was_damaged && log_has_dropped(here->node->log);
         replica = replica_open(replicas_host(here), queue, &policy, group);
+    }
     if (group->revision > replica->group.revision)
         replica->place = atomic_load(&here->node->catalog_place);
     replica_set_policy(replica, &policy);
@@ -250,9 +254,7 @@ void replicas_init(struct broker_shard *here, rescue_queue_declare_fn declare_re
                                            .node = node->home,
                                            .run = node->run,
                                            .chance = token_generate(),
-                                           .was_damaged = node->log && log_recovers(node->log),
-                                           .has_lost_data = node->log && log_recovers(node->log) &&
-                                                            log_has_dropped(node->log)};
+                                           .was_damaged = node->log && log_recovers(node->log)};
     replica_host_init(&replicas->host);
     list_init(&replicas->transactions);
     replicas->senders = senders_new(here);

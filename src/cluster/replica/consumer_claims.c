@@ -96,6 +96,10 @@ void consumer_claims_look(struct leader *leader)
         replica_look_in(replica, LOOK_MS);
         return;
     }
+    if (is_over && is_compared(leader) && awaits_any_node(leader))
+        log_warn_rarely("a node has not told a queue's new leader in time what its consumers hold, "
+                        "so those messages are redelivered; check the network and the nodes' load",
+                        QUEUE_FORMAT, QUEUE_ARG(replica));
     replica->copy.awaits_claims = false;
     replica->delivered_epoch = replica->epoch;
     leader->claims.end_round = replica->round + 1;
