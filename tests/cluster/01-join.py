@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Nodes become one cluster by the commands of every guide, with RabbitMQ's words, refusals and exit codes.
 import json
+import os
+import subprocess
 
 from cluster import Node
 from harness import *
@@ -45,6 +47,13 @@ def two_nodes():
     eq([node.status()["cluster_name"] for node in (a, b)], [a.name] * 2)
     b.ctl("add_user", "anna", "secret")
     assert "anna" in a.ctl("list_users")
+
+
+@check
+def the_first_nodes_etcd_has_the_priority_of_its_broker():
+    """A request has started it, and other requests run at a lower priority."""
+    pids = subprocess.check_output(["pgrep", "-P", str(a.pid), "etcd"]).split()
+    eq([os.getpriority(os.PRIO_PROCESS, int(pid)) for pid in pids], [os.getpriority(os.PRIO_PROCESS, a.pid)])
 
 
 @check

@@ -468,9 +468,16 @@ static enum MHD_Result send_answer(const struct http_port *port, struct arrival 
 /* ---- requests ---- */
 
 /* Messages come first: where there are fewer cores than work, a long list takes its time, not theirs. It is the thread's own
- * priority. */
-static void step_back(void)
+ * priority, and cannot be raised again. The requests of a joining node share a connection, whose thread keeps its priority:
+ * the first admission starts etcd and the cluster's threads, which inherit it. */
+static void step_back(const char *address)
 {
+    static const char *const of_joining[] = {"/api/cluster/roll", "/api/node/cookie-hash",
+                                             "/api/cluster/admit"};
+
+    for (size_t i = 0; i < ARRAY_LEN(of_joining); i++)
+        if (strcmp(address, of_joining[i]) == 0)
+            return;
     if (getpriority(PRIO_PROCESS, 0) < PRIORITY)
         (void)setpriority(PRIO_PROCESS, 0, PRIORITY);
 }
@@ -484,7 +491,7 @@ static void *on_address(void *context, const char *address, struct MHD_Connectio
     size_t bytes;
     size_t len;
 
-    step_back();
+    step_back(address);
     if (prefix && strncmp(address, prefix, strlen(prefix)) == 0 && address[strlen(prefix)] == '/')
         address += strlen(prefix);
     else
