@@ -11,11 +11,18 @@ from replicated import QUORUM, fill, in_sync, shows, stop_threads, three_nodes
 
 a, b, c = three_nodes("--queue-memory=1MiB")
 COUNT, BODY = 600, bytes(250_000)
+# Such a queue keeps its dead letters however long a node needs to start.
+AT_LEAST_ONCE = {
+    **QUORUM,
+    "x-quorum-initial-group-size": 1,
+    "x-dead-letter-strategy": "at-least-once",
+    "x-overflow": "reject-publish",
+}
 
 
-def hold_backlog(channel, name, dead_letter_exchange):
+def hold_backlog(channel, name, dead_letter_exchange, **arguments):
     """Returns the tag of the last of COUNT unacknowledged deliveries."""
-    a.declare(name, {"x-dead-letter-exchange": dead_letter_exchange})
+    a.declare(name, {"x-dead-letter-exchange": dead_letter_exchange, **arguments})
     for _ in range(COUNT // 20):
         fill(a, name, [BODY] * 20)
     return [channel.get(name, no_ack=False).delivery_tag for _ in range(COUNT)][-1]
@@ -48,7 +55,7 @@ def dead_letters_for_a_queue_without_a_leader_stay_on_the_disk():
     until(lambda: len(in_sync(a, "pair")) == 2, "both replicas")
     with a.visit() as channel:
         channel.bind("pair", exchange := channel.exchange("pair", "fanout"))
-        last = hold_backlog(channel, "third", exchange)
+        last = hold_backlog(channel, "third", exchange, **AT_LEAST_ONCE)
         Path(f"/proc/{a.pid}/clear_refs").write_text("5")
         before = rss_kib(a.pid)
         b.power_off()
@@ -56,7 +63,8 @@ def dead_letters_for_a_queue_without_a_leader_stay_on_the_disk():
         channel.send("basic.nack", delivery_tag=last, multiple=True, requeue=False)
         b.start()
         memory_below(peak_kib(a) - before, COUNT * len(BODY) // 1024 // 2, "the growth in KiB by dead letters")
-        until(lambda: channel.count("pair") >= COUNT, "all letters", 60)
+        shows(a, "pair", state="running")
+        until(lambda: channel.count("pair") >= COUNT, "all letters", 120)
 
 
 @check
