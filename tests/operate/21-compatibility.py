@@ -37,7 +37,7 @@ def setting(key):
 
 @check
 def another_value_stops_the_start():
-    assert_refused("'tokkimq.compatibility' must be 3.13, 4.2 or 4.3, not '4.0'", "tokkimq.compatibility = 4.0")
+    assert_refused("'tokkimq.compatibility' must be 3.13 or 4.2 or 4.3, not '4.0'", "tokkimq.compatibility = 4.0")
 
 
 @check
