@@ -97,10 +97,12 @@ def program(random, level, length):
         (1, lambda: [Step("detach", pick(["s1", "r1", "r2"])), Step("list_counts")]),
         (4 * is_native, lambda: [Step("request", *pick(REQUESTS))]),
         (0.5, lambda: [Step("reconnect", pick(PERMISSIONS)), Step("list_counts")]),
-        (0.5, lambda: [Step("policy", pick([*POLICIES, {"max-length": 2, "overflow": "reject-publish"}]))]),
+        (0.5, lambda: [Step("policy", pick(POLICIES))]),
         (0.3, lambda: [Step("limit", *pick(LIMITS))]),
         (1, lambda: [Step(pick(LISTINGS))]),
     ]
+    if random.random() < 0.15:  # RabbitMQ drops messages if a longer queue gets this policy.
+        yield Step("policy", {"max-length": 2, "overflow": "reject-publish"})
     yield from [Step("declare", kind), *sender(["/amq/queue/a"]), *receiver(["/amq/queue/a"])]
     restart_at = random.randrange(8 * length)
     for at in range(length):

@@ -192,4 +192,6 @@ class Player(BasePlayer):
         """Both brokers get what RabbitMQ, which plays first, has delivered. So a known difference does not spread."""
         if self.side.name == "RabbitMQ":
             shared["content"] = self.last.get((protocol, source))
+        if "x-amqp-1.0-" in repr(shared["content"]):
+            return None  # Only the plugin of 3.13 adds these headers.
         return shared["content"] and self.publish(protocol, key, shared["content"], is_repeated=True)
