@@ -34,6 +34,8 @@ async function readOverview(page, a, b, c) {
   }, "the findings", 3 * patience);
   await page.goto(`${a.url}/#/`);
   await page.getByText(`No answer from ${c.name}.`).waitFor();
+  await page.getByText(wanted[0]).waitFor();
+  if (await page.locator(".attn .rest").count()) await page.locator(".attn .rest").click();
   await page.getByText(wanted[3]).waitFor();
   assert.deepEqual((await page.locator(".attn strong").allInnerTexts()).filter((title) => wanted.includes(title)), wanted);
   await picture(page, "attention");
