@@ -142,7 +142,8 @@ class Device(wire.Client):
             packet.props["expiry"] = round(packet.props["expiry"] / 3600)
         if "user" in packet.props:
             packet.props["user"] = dict(packet.props["user"])
-        return f"qos{packet.qos}", seen
+        # The copies from a session's two queues come in any order.
+        return f"qos{packet.qos}" + " with id" * ("ids" in packet.props and not packet.retain), seen
 
     def poll(self):
         self.ask(wire.packet(wire.PINGREQ), wire.PINGRESP)
