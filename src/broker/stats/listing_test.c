@@ -122,12 +122,13 @@ static struct consumer *consume(struct broker_shard *here, uint64_t number)
 
 static void add_client(struct broker_shard *here, void *arg)
 {
+    static const struct session_events no_events;
     struct client *client = arg;
 
     client->connection = (struct connection){.events = &client_events};
     client->broker = here;
     connection_init(&client->connection);
-    session_open(&client->session, here, &client->connection, NULL, NULL, NULL);
+    session_open(&client->session, here, &client->connection, NULL, NULL, &no_events);
     client->consumer = client->queue != 0 ? consume(here, client->queue) : NULL;
     broker_add_connection(here, &client->connection);
 }
