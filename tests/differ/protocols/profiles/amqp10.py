@@ -56,6 +56,7 @@ KNOWN = [
     Known(r"/answer: 'refused with .* \| 'refused with", "the plugin names other conditions", "3.13"),
     Known(r"amqp:internal-error' \| 'rejected'", "the plugin crashes when a queue is full", "3.13"),
     Known(r"/quorum again/\d+/header/delivery_count: ", "a release is no failed delivery", "3.13"),
+    Known(r"^sender/.*} \| 'refused with amqp:unauth", "the plugin refuses only the first message", "3.13", ends=True),
     Known(r"^list_events/answer/(channel|connection)", "the plugin has a connection for each session", "3.13"),
     Known(r"/answer: 'refused with .*'address': '(/queue/)?b'", "the queue exists already", ends=True),
     Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
