@@ -177,6 +177,21 @@ def each_protocol_keeps_its_fields_there_and_back():
 
 
 @check
+def a_message_that_the_other_broker_routes_keeps_its_fields():
+    here, there = sites()
+    here.ch.bind(here.queue("late"), "amq.direct", "k")
+    there.ch.bind(there.ch.queue(exclusive=True), "amq.direct", "k")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    connection = amqp10(here)
+    connection.create_sender("/exchanges/amq.direct/k").send(Message("value", subject="created"))
+    got = connection.create_receiver("/queues/late").receive()
+    eq((got.body, got.subject), ("value", "created"))
+    here.status(FORWARDING + ".in", forwarded=1)
+    connection.close()
+
+
+@check
 def only_administrators_migrate():
     here, there = sites()
     here.api.put("/users/maker", {"password": "p", "tags": "policymaker"})

@@ -4,10 +4,11 @@
 
 #include "base/mem.h"
 #include "core/amqp10/convert_internal.h"
-#include "core/amqp10/plugin_headers.h"
 
-/* This is room for three lengths and the descriptor of a data section. */
+/* This is room for the name x-death, its tag and its length. */
 #define FRAMING_BYTES 32U
+/* All headers must fit in one frame. */
+#define SAVED_BYTES_MAX 32768U
 
 /* ---- types ---- */
 
@@ -61,28 +62,29 @@ bool amqp10_fields_need_protocol(const struct amqp10_sections *sections)
 
 /* ---- RabbitMQ 3 ---- */
 
-void *amqp10_fields_restore(struct content_props *props, size_t body_bytes)
+static void put_section(struct writer *headers, struct str name, struct str section)
 {
-    const struct plugin_sections sections = plugin_sections_find(props);
-    size_t len =
-        sections.annotations.len + sections.properties.len + sections.application_properties.len;
-    size_t room = len + sections.footer.len + FRAMING_BYTES;
-    struct writer bare;
-    struct writer origin;
+    if (section.len > 0 && !table_find(writer_text(headers), name, &(struct table_value){0}))
+        table_put_longstr(headers, name, section);
+}
 
-    /* Without valid properties the conversion writes them, which an origin would prevent. */
-    if (sections.properties.len == 0 || props->origin.len > 0)
-        return NULL;
-    bare = writer_of(mem_alloc(2 * room), room);
-    origin = writer_of(bare.end, room);
-    writer_str(&bare, sections.properties);
-    writer_str(&bare, sections.application_properties);
-    if (!str_equals(props->type, AMQP10_TYPE_ENCODED)) {
-        amqp10_put_descriptor(&bare, AMQP10_DATA);
-        amqp10_put_length(&bare, AMQP10_BINARY, body_bytes);
-    }
-    origin_write(&origin,
-                 &(struct origin){sections.annotations, writer_text(&bare), sections.footer});
-    props->origin = writer_text(&origin);
-    return bare.start;
+bool amqp10_fields_save(const struct content_props *props, struct writer *headers)
+{
+    struct amqp10_sections sections = {0};
+    struct origin origin;
+
+    if (props->origin.len == 0 || props->origin.len + props->headers.len > SAVED_BYTES_MAX)
+        return false;
+    origin = origin_read(props->origin);
+    amqp10_sections_parse_head(origin.before_body, &sections);
+    sections.annotations = origin.annotations;
+    sections.footer = origin.footer;
+    sections.is_body_encoded = false; /* The property `type` says that. */
+    if (!amqp10_fields_need_protocol(&sections))
+        return false;
+    put_section(headers, STR("x-amqp-1.0-message-annotations"), sections.annotations);
+    put_section(headers, STR("x-amqp-1.0-properties"), sections.properties);
+    put_section(headers, STR("x-amqp-1.0-app-properties"), sections.application_properties);
+    put_section(headers, STR("x-amqp-1.0-footer"), sections.footer);
+    return true;
 }

@@ -9,8 +9,8 @@
 /* Returns true if the message has a field or a type that AMQP 0-9-1 lacks. */
 bool amqp10_fields_need_protocol(const struct amqp10_sections *sections);
 
-/* RabbitMQ 3 keeps a message's sections in headers. This makes them the origin of `props`, and
- * returns its heap memory. It returns NULL if there are no such headers. */
-void *amqp10_fields_restore(struct content_props *props, size_t body_bytes);
+/* If the origin has fields that AMQP 0-9-1 lacks, this adds the headers in which RabbitMQ 3 keeps
+ * them (core/amqp10/plugin_headers.h), and returns true. */
+bool amqp10_fields_save(const struct content_props *props, struct writer *headers);
 
 #endif

@@ -2,7 +2,6 @@
 /* Most messages pass unchanged. The exceptions concern reply addresses and user ids. */
 #include "links/run/migrated_message.h"
 
-#include "base/mem.h"
 #include "base/text.h"
 #include "broker/session/deliver.h"
 #include "links/endpoint/amqp10_fields.h"
@@ -116,12 +115,17 @@ static void remove_headers(struct adaptation *self, struct str names)
     self->has_changed = true;
 }
 
+/* Saved annotations would replace the offset, by which consumers find their place in the copy. */
+static bool is_stream_message(const struct content_props *props)
+{
+    return table_find(props->headers, STR("x-stream-offset"), &(struct table_value){0});
+}
+
 void migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
                               struct str unwanted_headers)
 {
     struct adaptation self = {.bridge = bridge, .props = &bridge->rewrite.props};
     bool is_outgoing = bridge->mover.source->is_local;
-    void *origin = NULL;
 
     if (!bridge_begin_rewrite(bridge, parcel, parcel->message.properties.len))
         return;
@@ -130,13 +134,12 @@ void migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint
             &self, forwarding_find(bridge->host, bridge->plan.vhost));
     if (is_outgoing && (self.props->flags & CONTENT_HAS_USER_ID))
         adapt_user_id(&self);
-    if (!is_outgoing)
-        origin = amqp10_fields_restore(self.props, parcel->message.body.len);
     if (unwanted_headers.len > 0)
         remove_headers(&self, unwanted_headers);
-    if (self.has_changed || origin)
+    if (is_outgoing && bridge->amqp10_definition.len == 0 && !is_stream_message(self.props))
+        self.has_changed |= amqp10_fields_save(self.props, &bridge->rewrite.headers);
+    if (self.has_changed)
         parcel->message.properties = rewrite_finish(&bridge->rewrite);
-    mem_free(origin);
     parcel->keeps_deaths = true;
     mover_forward(&bridge->mover, parcel, tag);
 }

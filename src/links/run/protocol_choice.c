@@ -70,7 +70,8 @@ bool protocol_choice_accepts(struct protocol_choice *choice, const struct parcel
         choice->wants_amqp10 = kind != KIND_PLAIN;
         return false;
     }
-    choice->converted += is_wrong;
+    /* A message that leaves this broker over AMQP 0-9-1 takes its sections along in headers. */
+    choice->converted += is_wrong && (choice->wants_amqp10 || !choice->is_source_local);
     choice->run_length++;
     return true;
 }

@@ -8,6 +8,7 @@ import time
 import paho.mqtt.client as mqtt
 import pika
 import proton
+from proton.reactor import AtLeastOnce
 from proton.utils import BlockingConnection
 
 PACE_S = 0.1
@@ -196,7 +197,7 @@ class Amqp10Service(Application):
 
     def session(self, endpoint):
         def send():
-            fields = {"id": proton.ulong(self.sent), "subject": "invoice"}
+            fields = {"group_id": "g", "group_sequence": self.sent, "subject": "invoice"}
             link.send(proton.Message(b"%d" % self.sent, inferred=True, durable=True, **fields))
             self.count_sent()
 
@@ -205,14 +206,16 @@ class Amqp10Service(Application):
                 message = link.receive(PACE_S)
                 self.got[int(message.body)] += 1
                 link.accept()
-                if (message.id, message.subject) != (int(message.body), "invoice"):
+                if (message.group_sequence, message.subject) != (int(message.body), "invoice"):
                     self.errors.append(f"fields are lost: {message}")
 
         url, address = f"amqp://guest:guest@127.0.0.1:{endpoint.amqp_port}", endpoint.queue_prefix + "invoices"
         with contextlib.closing(BlockingConnection(url, allowed_mechs="PLAIN", allow_insecure_mechs=True)) as peer:
-            link = peer.create_receiver(address, credit=10) if self.sender else peer.create_sender(address)
+            if self.sender:
+                link = peer.create_receiver(address, credit=10)
+            else:
+                link = peer.create_sender(address, options=AtLeastOnce())
             yield receive if self.sender else send
-            link.close()
 
 
 def applications():

@@ -54,10 +54,10 @@ class Accounts:
 
     def check(self, step, more=3):
         self.await_all(more)
+        eq({each.name: each.errors[:3] for each in self.applications if each.errors}, {}, step)
         for receiver in self.receivers:
             twice = [n for n, count in dict(receiver.got).items() if count > 1 and n not in self.excused[receiver]]
             eq(twice, [], f"duplicates at {receiver.name} after: {step}")
-        eq({each.name: each.errors[:3] for each in self.applications if each.errors}, {}, step)
         print("ok -", step, flush=True)
 
     def crash(self, node):
@@ -90,7 +90,8 @@ def finish(node, command, apis):
 
 def show_warnings(nodes):
     for node in nodes:
-        lines = [line for line in node.log().decode(errors="replace").splitlines() if "has failed" in line]
+        log = node.log().decode(errors="replace")
+        lines = [line for line in log.splitlines() if "Shovel" in line and "has failed" in line]
         print(*lines[-10:], sep="\n")
 
 
