@@ -87,6 +87,7 @@ KNOWN = [
     r"^GET /(nodes|overview|health/checks/\w+-listener)\S* \S*\.(applications|auth_mechanisms|config_files|log_files"
     r"|contexts|enabled_plugins|exchange_types|ports|protocols)(: other rows|\[\]\.description)",
     r"^GET /extensions : other (rows|order)",
+    r"^GET /deprecated-features\S* : other order",
     r"^GET /global-parameters \[\]\.value: other value \| in \[internal_cluster_id\] ",
     r"\.ets_tables_memory\.",
     # The brokers take their samples at different times, and keep the counts of deleted objects for different times.
