@@ -132,7 +132,9 @@ struct log_settings contents_log_settings(uint64_t segment_bytes)
         .segment_bytes = segment_bytes, .checkpoint_bytes = UINT64_MAX, .streams = 1};
 }
 
-static int open_contents(struct disk *disk, bool recovers, struct contents **out,
+enum leniency { STRICT, RECOVERS, SALVAGES_LAST_WRITE };
+
+static int open_contents(struct disk *disk, enum leniency leniency, struct contents **out,
                          struct backup_failure *failure)
 {
     struct log_settings settings = contents_log_settings(READING_SEGMENT_BYTES);
@@ -141,7 +143,8 @@ static int open_contents(struct disk *disk, bool recovers, struct contents **out
     int rc;
 
     recovery_init(&contents->recovery);
-    contents->recovery.recovers = settings.recovers = recovers;
+    contents->recovery.recovers = settings.recovers = leniency != STRICT;
+    settings.salvages_last_write = leniency == SALVAGES_LAST_WRITE;
     settings.is_read_only = true;
     rc = log_open(disk, &settings, &contents->log, &error);
     if (rc == 0)
@@ -161,12 +164,18 @@ static int open_contents(struct disk *disk, bool recovers, struct contents **out
 
 int contents_open(struct disk *disk, struct contents **out, struct backup_failure *failure)
 {
-    return open_contents(disk, false, out, failure);
+    return open_contents(disk, STRICT, out, failure);
 }
 
 int contents_recover(struct disk *disk, struct contents **out, struct backup_failure *failure)
 {
-    return open_contents(disk, true, out, failure);
+    return open_contents(disk, RECOVERS, out, failure);
+}
+
+int contents_salvage_last_write(struct disk *disk, struct contents **out,
+                                struct backup_failure *failure)
+{
+    return open_contents(disk, SALVAGES_LAST_WRITE, out, failure);
 }
 
 void contents_free(struct contents *contents)

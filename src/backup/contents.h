@@ -35,6 +35,13 @@ static inline const char *stored_queue_kind(const struct stored_queue *queue)
     return queue->exchange.data ? "exchange" : "queue";
 }
 
+/* What an exchange remembers is no message that could be published again, and neither is what a deleted exchange had delayed. */
+static inline bool stored_queue_has_messages(const struct stored_queue *queue)
+{
+    return !queue_name_is_memory(queue->name) &&
+           (!queue_name_is_hidden(queue->name) || queue->exchange.data);
+}
+
 /* Its kind, name and vhost, as a JSON string, which is the caller's. */
 json_t *stored_queue_title(const struct stored_queue *queue);
 
@@ -61,6 +68,9 @@ MUST_CHECK int contents_open(struct disk *disk, struct contents **out,
 /* The same, but it goes on after damage, as --recover does. */
 MUST_CHECK int contents_recover(struct disk *disk, struct contents **out,
                                 struct backup_failure *failure);
+/* As contents_recover, and an incomplete last write is taken for a damaged one. */
+MUST_CHECK int contents_salvage_last_write(struct disk *disk, struct contents **out,
+                                           struct backup_failure *failure);
 /* NULL is fine. */
 void contents_free(struct contents *contents);
 

@@ -12,6 +12,8 @@ sources += files(
   'manifest.c',
   'plan.c',
   'reading.c',
+  'rescue.c',
+  'rescue_file.c',
   'restore.c',
   'take.c',
   'view.c',

@@ -5,7 +5,7 @@
 
 #include "core/recovery/recovery.h"
 
-/* Sets `dropped` in the queues' models. The records may be garbage, and then they add models of queues that never were. So
+/* Sets `dropped` in the queues' models, and tells the log of a write whose header is missing. Every queue gets a model, so
  * this is called when the models have become queues, and before log_start. */
 void recovery_count_dropped(struct recovery *recovery, struct log *log);
 

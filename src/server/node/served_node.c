@@ -2,6 +2,7 @@
 /* The order in which a node comes to life. */
 #include "server/node/served_node.h"
 
+#include "backup/rescue.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -155,6 +156,7 @@ static int load(struct node *node, const struct settings *settings, const struct
     int rc = node_recover_checked(node, &seat->check, &error);
 
     if (rc == 0) {
+        rescue_last_write(node->log, settings->data_dir);
         node_log_events(node, &events);
         log_set_events(node->log, &events);
         rc = log_start(node->log, &error);

@@ -82,7 +82,7 @@ static void free_listing(struct listing *listing)
 
 static void remove_quietly(struct log *log, const char *name)
 {
-    int rc = disk_unlink(log->disk, name);
+    int rc = log->settings.is_read_only ? 0 : disk_unlink(log->disk, name);
     if (rc != 0 && rc != -ENOENT)
         log_warn("cannot remove a left-over file. Check the disk", "file=%s error='%s'", name,
                  err_text(rc));
@@ -410,7 +410,7 @@ static int look_around(struct log *log, struct log_error *error)
 
 static int open_directory(struct log *log, struct log_error *error)
 {
-    int rc = disk_lock(log->disk, LOCK_FILE);
+    int rc = log->settings.is_read_only ? 0 : disk_lock(log->disk, LOCK_FILE);
 
     if (rc == ERR_IN_USE)
         return log_error_set(error, rc, LOCK_FILE, 0, "another broker uses this data directory");

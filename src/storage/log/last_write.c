@@ -64,14 +64,39 @@ uint32_t last_write_without_header(const uint8_t *at, size_t left, uint32_t seed
     return count_whole(at, left - BATCH_HEADER_BYTES, seed);
 }
 
+uint32_t last_write_extent(const uint8_t *at, size_t left)
+{
+    size_t end = MIN(left, (size_t)BATCH_BYTES + FORMAT_BLOCK) / FORMAT_BLOCK * FORMAT_BLOCK;
+
+    while (end > 0 && are_zeros(at + end - FORMAT_BLOCK, FORMAT_BLOCK))
+        end -= FORMAT_BLOCK;
+    return (uint32_t)end;
+}
+
 /* ---- a batch that is dropped ---- */
+
+uint32_t last_write_bytes(const struct log *log)
+{
+    return MAX(log->dropped_bytes, log->suspect_bytes);
+}
+
+bool last_write_is_dropped(const struct log *log)
+{
+    return log->dropped_bytes > 0;
+}
+
+void last_write_note_found(struct log *log)
+{
+    log->dropped_bytes = last_write_bytes(log);
+}
 
 static int load_dropped(struct log *log)
 {
     int rc = segment_reader_open(&log->reader, log, log->position.segment);
 
-    return rc != 0 ? rc
-                   : segment_reader_load(&log->reader, log->position.offset + log->dropped_bytes);
+    return rc != 0
+               ? rc
+               : segment_reader_load(&log->reader, log->position.offset + last_write_bytes(log));
 }
 
 static bool admit_all(void *context, const struct record_header *header, const uint8_t *payload,
@@ -87,15 +112,15 @@ static bool admit_all(void *context, const struct record_header *header, const u
 void last_write_walk(struct log *log, log_replay_fn fn, void *context)
 {
     const struct salvage_rules rules = {log->salvage.inspect, admit_all, NULL};
+    uint32_t bytes = last_write_bytes(log);
     uint64_t lost_bytes = 0;
     int rc = 0;
 
-    if (log->dropped_bytes == 0 || !rules.inspect || load_dropped(log) != 0)
+    if (bytes == 0 || !rules.inspect || load_dropped(log) != 0)
         return;
-    for (uint32_t offset = BATCH_HEADER_BYTES;
-         rc == 0 && offset + PART_HEADER_BYTES < log->dropped_bytes;) {
+    for (uint32_t offset = BATCH_HEADER_BYTES; rc == 0 && offset + PART_HEADER_BYTES < bytes;) {
         const uint8_t *at = log->reader.data + log->position.offset + offset;
-        struct damaged_part part = salvage_examine(&rules, at, log->dropped_bytes - offset,
+        struct damaged_part part = salvage_examine(&rules, at, bytes - offset,
                                                    segment_find(log, log->position.segment)->seed,
                                                    atomic_load(&log->next_part));
 
@@ -123,6 +148,16 @@ static int copy_to_file(struct log *log)
     return rc;
 }
 
+/* If this write fails, a later start only reports the same batch again. */
+static void wipe(struct log *log)
+{
+    uint32_t bytes = format_round_up(log->dropped_bytes, FORMAT_BLOCK);
+    uint8_t *at = log->reader.data + log->position.offset;
+
+    memset(at, 0, bytes);
+    (void)!disk_write(log->file, at, bytes, log->position.offset);
+}
+
 void last_write_keep(struct log *log)
 {
     char name[DISK_NAME_MAX];
@@ -131,6 +166,8 @@ void last_write_keep(struct log *log)
     if (log->dropped_bytes == 0)
         return;
     rc = copy_to_file(log);
+    if (rc == 0)
+        wipe(log);
     segment_name(log->position.segment, name);
     log_warn(
         "the last write of the message store is incomplete, and was dropped. After a crash or "

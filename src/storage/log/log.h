@@ -63,7 +63,9 @@ struct log_settings {
     bool is_threaded;  /* false: log_step does the work, for tests that must repeat */
     bool recovers;     /* go on after damage, with a report */
     bool is_read_only; /* nothing is mended on the disk, and there is no report */
-    uint64_t seed;     /* of salts; random */
+    /* With both of the above: the whole records of an incomplete last batch are replayed. */
+    bool salvages_last_write;
+    uint64_t seed; /* of salts; random */
     struct log_events events;
     log_mark_fn mark;      /* NULL: nothing is cleaned */
     uint64_t slack_bytes;  /* that may hold nothing live before the cleaner begins */

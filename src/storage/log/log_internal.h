@@ -223,6 +223,8 @@ struct log {
     struct found_copies copies;
     struct salvage_rules salvage;
     uint32_t dropped_bytes; /* of an incomplete last batch, which begins at `position` */
+    /* Without the header of such a batch, its remains may lie in so many bytes from there. */
+    uint32_t suspect_bytes;
     bool has_dropped;
     bool has_lost_end;
     bool has_gap;            /* the replay has passed over something that is lost ... */

@@ -313,6 +313,12 @@ static int pass_last_write(struct replay *replay, bool *done)
     } else if (!header_at(replay, offset, &batch)) {
         batch.bytes = last_write_without_header(at, left, replay->segment->seed, &replay->at);
         is_damaged = batch.bytes > 0;
+        replay->log->suspect_bytes = is_damaged ? 0 : last_write_extent(at, left);
+    }
+    if (!is_damaged && replay->log->settings.salvages_last_write) {
+        *done = true;
+        return walk_parts(replay, offset + BATCH_HEADER_BYTES,
+                          offset + last_write_bytes(replay->log));
     }
     *done = !is_damaged;
     replay->log->has_lost_end |= !is_damaged && was_durable;

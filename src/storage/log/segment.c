@@ -377,12 +377,14 @@ int segment_open_last(struct log *log)
     log->current = segment_find(log, log->position.segment);
     BUG_ON(!log->current, "the segment that is written to is unknown");
     segment_name(log->position.segment, name);
-    last_write_keep(log);
     newest_note_checkpoint(log, log->checkpoint);
     rc = newest_note_segment(log, log->position.segment);
     if (rc == 0)
         rc = disk_open(log->disk, name, DISK_DIRECT, &log->file);
-    return rc == 0 ? rewrite_last_batch(log) : rc;
+    if (rc != 0)
+        return rc;
+    last_write_keep(log);
+    return rewrite_last_batch(log);
 }
 
 /* The file that becomes the next segment. */

@@ -4,6 +4,7 @@
 
 #include "admin/json/json.h"
 #include "admin/json/json_print.h"
+#include "backup/rescue_file.h"
 #include "backup/restore.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -432,6 +433,10 @@ int restore_backup(struct invocation *invocation, const struct command *command)
     int code;
     int rc;
 
+    if (rescue_file_is_at(invocation->arguments[0]))
+        return is_online
+                   ? restore_rescued(invocation, command)
+                   : refuse_usage(invocation, command, "a file of rescued messages needs --queue.");
     if (!is_online && invocation->has_vhost)
         return refuse_usage(invocation, command, "a virtual host can be chosen only with --queue.");
     if (!is_online && far_node_refuses(invocation))

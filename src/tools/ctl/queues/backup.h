@@ -17,5 +17,7 @@ int backup_complain(int rc, const struct backup_failure *failure);
 /* backup_queues.c: `restore --queue`, from `only` or with NULL from all parts. Returns the exit code. */
 int restore_queues(struct invocation *invocation, const struct command *command,
                    struct backup *backup, const struct backup_part *only);
+/* The same from a rescue file (backup/rescue.h). */
+int restore_rescued(struct invocation *invocation, const struct command *command);
 
 #endif

@@ -7,7 +7,7 @@
 #include "admin/json/json.h"
 #include "admin/json/json_base64.h"
 #include "auth/user/pattern.h"
-#include "backup/reading.h"
+#include "backup/rescue_file.h"
 #include "base/array.h"
 #include "base/err.h"
 #include "base/escape.h"
@@ -30,7 +30,8 @@
 #define RETRY_US 250000U
 
 struct chosen_queue {
-    struct contents *contents;
+    struct contents *contents;           /* The messages are either in a backup ... */
+    const struct rescued_queue *rescued; /* ... or in a rescue file. */
     const struct stored_queue *stored;
     bool is_missing; /* on the node */
 };
@@ -162,9 +163,7 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
         if (!is_in_chosen_vhost(transfer, queue->vhost) ||
             !backup_holds(backup, &backup->parts[part], queue->incarnation))
             continue;
-        /* What an exchange remembers is no message that could be published again. */
-        if (queue_name_is_memory(queue->name) ||
-            (queue_name_is_hidden(queue->name) && !queue->exchange.data))
+        if (!stored_queue_has_messages(queue))
             continue;
         if (!pattern_matches(&transfer->pattern, stored_queue_name(queue))) {
             if (queue->exchange.data)
@@ -174,7 +173,8 @@ static int choose_in(struct transfer *transfer, const struct backup *backup, siz
         rc = findings_read_queue(&transfer->findings, examined, queue, &transfer->failure);
         transfer->has_real_queue |= !queue->exchange.data;
         ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
-        transfer->queues[transfer->count++] = (struct chosen_queue){contents, queue, false};
+        transfer->queues[transfer->count++] =
+            (struct chosen_queue){.contents = contents, .stored = queue};
     }
     return rc;
 }
@@ -232,15 +232,15 @@ static int check_queue(struct transfer *transfer, struct chosen_queue *chosen)
     chosen->is_missing = status == 404;
     if (chosen->is_missing)
         return check_can_be_declared(transfer, queue);
-    if (status == 200 && is_stream != (queue->tape != NULL))
+    if (status == 200 && is_stream != (queue->type == QUEUE_STREAM))
         return backup_fail(&transfer->failure, ERR_STOPPED,
                            "it is a stream in the %s, and not in the %s",
                            is_stream ? "broker" : "backup", is_stream ? "backup" : "broker");
     return status == 200 ? 0 : ERR_STOPPED;
 }
 
-static int check_all(struct transfer *transfer, const struct backup *backup,
-                     const struct backup_part *only)
+static int choose_in_backup(struct transfer *transfer, const struct backup *backup,
+                            const struct backup_part *only)
 {
     int rc = 0;
 
@@ -255,6 +255,30 @@ static int check_all(struct transfer *transfer, const struct backup *backup,
                            "no queue of the backup matches; verify-backup lists them");
     if (rc == 0)
         warn_of_memories(transfer, transfer->queues[0].contents);
+    return rc;
+}
+
+static int choose_in_file(struct transfer *transfer, const struct rescue_file *file)
+{
+    for (size_t i = 0; i < file->count; i++) {
+        const struct stored_queue *queue = &file->queues[i].stored;
+
+        if (!is_in_chosen_vhost(transfer, queue->vhost) ||
+            !pattern_matches(&transfer->pattern, stored_queue_name(queue)))
+            continue;
+        ARRAY_RESERVE(transfer->queues, transfer->capacity, transfer->count + 1, 16);
+        transfer->queues[transfer->count++] =
+            (struct chosen_queue){.rescued = &file->queues[i], .stored = queue};
+    }
+    return transfer->count > 0
+               ? 0
+               : backup_fail(&transfer->failure, ERR_NOT_FOUND, "no queue in the file matches");
+}
+
+static int check_destinations(struct transfer *transfer)
+{
+    int rc = 0;
+
     for (size_t i = 0; i < transfer->count && rc == 0; i++) {
         struct chosen_queue *chosen = &transfer->queues[i];
 
@@ -309,8 +333,8 @@ static uint64_t send_batch(struct sending *sending, const json_t *body)
 
     for (uint32_t tries = 1;; tries++) {
         json_t *answer = post(sending, body);
-        uint64_t taken =
-            json_count(answer, "count") * (sending->queue->tape ? sending->waiting : 1);
+        uint64_t taken = json_count(answer, "count") *
+                         (sending->queue->type == QUEUE_STREAM ? sending->waiting : 1);
         bool is_repeatable = json_is_true(json_object_get(answer, "is_repeatable"));
         bool may_repeat = is_repeatable && failure->text[0] == '\0';
 
@@ -329,7 +353,7 @@ static uint64_t send_batch(struct sending *sending, const json_t *body)
 static int flush(struct sending *sending)
 {
     struct transfer *transfer = sending->transfer;
-    bool is_stream = sending->queue->tape != NULL;
+    bool is_stream = sending->queue->type == QUEUE_STREAM;
     json_t *body;
     uint64_t taken;
 
@@ -434,7 +458,9 @@ static int send_queue(struct transfer *transfer, const struct chosen_queue *chos
     struct sending sending = {.transfer = transfer, .queue = queue, .messages = json_array()};
     int rc = chosen->is_missing ? declare(transfer, queue) : 0;
 
-    if (rc == 0 && queue->tape)
+    if (rc == 0 && chosen->rescued)
+        rc = rescued_queue_walk(chosen->rescued, add_message, add_chunk, &sending);
+    else if (rc == 0 && queue->tape)
         rc = read_chunks(chosen->contents, queue, add_chunk, &sending, &transfer->failure);
     else if (rc == 0)
         rc = read_messages(chosen->contents, queue, add_message, &sending, &transfer->failure);
@@ -479,40 +505,80 @@ static int send_all(struct transfer *transfer)
     return rc;
 }
 
+static int read_pattern(struct transfer *transfer)
+{
+    const char *text = invocation_option(transfer->invocation, "queue");
+    char reason[200];
+    int rc = pattern_init(&transfer->pattern, str_from_c(text), reason, sizeof reason);
+
+    return rc == 0 ? 0
+                   : backup_fail(&transfer->failure, rc, "--queue is no regular expression: %s",
+                                 reason);
+}
+
+/* `rc` is the result of choosing the queues. */
+static int restore_chosen(struct transfer *transfer, uint32_t source, int rc)
+{
+    if (rc == 0)
+        rc = check_destinations(transfer);
+    if (rc != 0)
+        return backup_fail_within(&transfer->failure, rc, "nothing was restored");
+    rc = restore_run_begin(&transfer->run, transfer->invocation, source, &transfer->failure);
+    return rc == 0 ? send_all(transfer) : rc;
+}
+
+/* Returns the exit code. */
+static int end_transfer(struct transfer *transfer, int rc)
+{
+    for (struct str rest = lines_end(&transfer->warnings); rest.len > 0 && rc == 0;) {
+        struct str line = lines_take(&rest);
+
+        escape_print_line(stderr, "Warning: %.*s", STR_ARG(line));
+    }
+    lines_fini(&transfer->warnings);
+    restore_run_fini(&transfer->run);
+    mem_free(transfer->queues);
+    pattern_fini(&transfer->pattern);
+    return rc == 0 ? EXIT_SUCCESS : backup_complain(rc, &transfer->failure);
+}
+
 int restore_queues(struct invocation *invocation, const struct command *command,
                    struct backup *backup, const struct backup_part *only)
 {
     struct transfer transfer = {.invocation = invocation};
-    char reason[200];
     int code = begin_command(invocation, command);
     int rc;
 
     if (code != EXIT_SUCCESS)
         return code;
+    if ((rc = read_pattern(&transfer)) != 0)
+        return end_transfer(&transfer, rc);
     transfer.parts = mem_alloc_zero(backup->count * sizeof *transfer.parts);
     findings_begin(&transfer.findings, backup);
-    rc = pattern_init(&transfer.pattern, str_from_c(invocation_option(invocation, "queue")), reason,
-                      sizeof reason);
-    if (rc != 0)
-        (void)backup_fail(&transfer.failure, rc, "--queue is no regular expression: %s", reason);
-    if (rc == 0 && (rc = check_all(&transfer, backup, only)) != 0)
-        (void)backup_fail_within(&transfer.failure, rc, "nothing was restored");
+    rc = choose_in_backup(&transfer, backup, only);
     findings_print(&transfer.findings);
-    if (rc == 0)
-        rc = restore_run_begin(&transfer.run, invocation, backup, &transfer.failure);
-    if (rc == 0)
-        rc = send_all(&transfer);
-    for (struct str rest = lines_end(&transfer.warnings); rest.len > 0 && rc == 0;) {
-        struct str line = lines_take(&rest);
-
-        escape_print_line(stderr, "Warning: %.*s", STR_ARG(line));
-    }
-    lines_fini(&transfer.warnings);
-    restore_run_fini(&transfer.run);
+    rc = restore_chosen(&transfer, restore_run_source(backup), rc);
     for (size_t i = 0; i < backup->count; i++)
         examined_fini(&transfer.parts[i]);
     mem_free(transfer.parts);
-    mem_free(transfer.queues);
-    pattern_fini(&transfer.pattern);
-    return rc == 0 ? EXIT_SUCCESS : backup_complain(rc, &transfer.failure);
+    return end_transfer(&transfer, rc);
+}
+
+int restore_rescued(struct invocation *invocation, const struct command *command)
+{
+    struct transfer transfer = {.invocation = invocation};
+    struct rescue_file file;
+    int code = begin_command(invocation, command);
+    int rc;
+
+    if (code != EXIT_SUCCESS)
+        return code;
+    if ((rc = read_pattern(&transfer)) != 0)
+        return end_transfer(&transfer, rc);
+    rc = rescue_file_open(invocation->arguments[0], &file, &transfer.failure);
+    if (rc == 0)
+        rc = choose_in_file(&transfer, &file);
+    rc = restore_chosen(&transfer, file.crc, rc);
+    rescue_file_close(&file);
+    return end_transfer(&transfer, rc);
 }

@@ -49,10 +49,8 @@ static uint32_t add_text(uint32_t key, const char *text)
     return text ? format_crc(key, text, strlen(text) + 1) : format_crc(key, "\xFF", 1);
 }
 
-/* All that decides which message gets which number, and when the run is finished. */
-static uint32_t key_of(const struct invocation *invocation, const struct backup *backup)
+uint32_t restore_run_source(const struct backup *backup)
 {
-    uint32_t key = UINT32_MAX;
     uint32_t of_parts = 0;
 
     for (size_t i = 0; i < backup->count; i++) {
@@ -61,22 +59,29 @@ static uint32_t key_of(const struct invocation *invocation, const struct backup 
 
         (void)snprintf(time, sizeof time, "%llu",
                        (unsigned long long)json_count(manifest->about, "time_ms"));
-        of_parts ^= add_text(add_text(key, manifest_text(manifest, "directory")), time);
+        of_parts ^= add_text(add_text(UINT32_MAX, manifest_text(manifest, "directory")), time);
     }
-    key = add_text(of_parts, invocation_option(invocation, "queue"));
+    return of_parts;
+}
+
+/* All that decides which message gets which number, and when the run is finished. */
+static uint32_t key_of(const struct invocation *invocation, uint32_t source)
+{
+    uint32_t key = add_text(source, invocation_option(invocation, "queue"));
+
     key = add_text(key, invocation_option(invocation, "from-node"));
     key = add_text(key, invocation_option(invocation, "recover") ? "" : NULL);
     return add_text(key, invocation->has_vhost ? invocation->vhost : NULL);
 }
 
-int restore_run_begin(struct restore_run *run, const struct invocation *invocation,
-                      const struct backup *backup, struct backup_failure *failure)
+int restore_run_begin(struct restore_run *run, const struct invocation *invocation, uint32_t source,
+                      struct backup_failure *failure)
 {
     json_t *found = NULL;
     uint64_t token = 0;
     long status;
 
-    *run = (struct restore_run){.invocation = invocation, .key = key_of(invocation, backup)};
+    *run = (struct restore_run){.invocation = invocation, .key = key_of(invocation, source)};
     (void)snprintf(run->name, sizeof run->name, "internal_restore_%08x", run->key);
     status = ask(run, "GET", NULL, &found, failure);
     if (status == 200 && json_count(json_object_get(found, "value"), "token") != 0)

@@ -19,9 +19,11 @@ struct restore_run {
     bool is_resumed;
 };
 
-/* Finds the interrupted run, or stores a new one. */
+/* Returns a number that tells this backup from others. */
+uint32_t restore_run_source(const struct backup *backup);
+/* Finds the interrupted run, or stores a new one. `source` names what is restored. */
 MUST_CHECK int restore_run_begin(struct restore_run *run, const struct invocation *invocation,
-                                 const struct backup *backup, struct backup_failure *failure);
+                                 uint32_t source, struct backup_failure *failure);
 /* Adds to the body of a request that its messages have the numbers from `first` on. */
 void restore_run_number(const struct restore_run *run, json_t *body, uint64_t first);
 
