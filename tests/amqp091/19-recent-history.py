@@ -139,6 +139,23 @@ def bound_while_others_publish(ch):
 
 
 @check
+def a_returned_message_is_remembered(ch):
+    exchange, front = declare(ch), ch.exchange(unique(), "fanout")
+    ch.rpc("exchange.bind", source=front, destination=exchange)
+    ch.rpc("confirm.select")
+    for body, to, headers in ("a", exchange, {}), ("b", front, {}), ("c", exchange, {"BCC": ["k"]}):
+        ch.publish(to, "", body, {"headers": headers}, mandatory=True)
+        eq(ch.wait("basic.return").body, body.encode())
+    ch.confirms(3)
+    queue = ch.queue()
+    ch.bind(queue, exchange)
+    ch.consume(queue, no_ack=True)
+    eq([delivery.body for delivery in ch.deliveries(3)], [b"a", b"b", b"c"])
+    for name in front, exchange:
+        ch.rpc("exchange.delete", exchange=name)
+
+
+@check
 def lengths_that_are_refused(ch):
     for value, shown in (0, "0"), (-1, "-1"), ("5", '<<"5">>'), (2.5, "2.5"), (True, "true"), (None, "undefined"):
         ch.refused(

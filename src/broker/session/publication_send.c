@@ -85,13 +85,13 @@ void publication_apply(const struct session *session, const struct publication *
 
 /* ---- sending ---- */
 
-static inline void send_to_queues(struct session *session, const struct publication *publication,
-                                  struct message *message)
+static inline void return_if_unroutable(struct session *session,
+                                        const struct publication *publication,
+                                        struct message *message)
 {
-    if (UNLIKELY(publication->mandatory) && session->route->count == 0 &&
+    if (UNLIKELY(publication->mandatory) && session->route->reaches_no_queue &&
         session->events->unroutable)
         session->events->unroutable(session, message);
-    session_publish(session, message);
 }
 
 static bool is_routed_again(const struct route_cache *route)
@@ -121,12 +121,14 @@ static void send_in_parts(struct session *session, const struct publication *pub
     for (uint32_t i = 0; i < reply_count; i++)
         session_reply(session, &replies[i], message);
     mem_free(replies);
+    if (reply_count == 0)
+        return_if_unroutable(session, publication, message);
     if (routes_again)
         session_publish_with(session, message, &unrouted);
     else if (reply_count > 0 && session->route->count == 0)
         session_publish_done(session, message);
     else
-        send_to_queues(session, publication, message);
+        session_publish(session, message);
 }
 
 void publication_send(struct session *session, const struct publication *publication,
@@ -137,5 +139,6 @@ void publication_send(struct session *session, const struct publication *publica
         return;
     }
     publication_apply(session, publication, message);
-    send_to_queues(session, publication, message);
+    return_if_unroutable(session, publication, message);
+    session_publish(session, message);
 }

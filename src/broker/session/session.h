@@ -151,6 +151,8 @@ struct route_cache {
     uint32_t serial;    /* another one with each new route: what was derived from one knows it */
     bool is_leaderless; /* one of its queues is (failover.h) */
     bool has_stream;    /* one of them is a stream */
+    /* It has no targets, or only exchanges that remember and have no queue behind them. */
+    bool reaches_no_queue;
     bool is_checked_by_version; /* exchanges behind exchanges: any commit may change it */
     const struct vhost *vhost;  /* of its targets; NULL if the session has none and named none */
     const struct vhost *replicated_in; /* NULL unless one of its queues is replicated (senders.h) */

@@ -55,7 +55,7 @@ void session_count_route(struct session *session)
     struct route_cache *cache = session->route;
 
     session->counts.published += cache->published;
-    session->counts.unrouted += cache->count == 0 ? cache->published : 0;
+    session->counts.unrouted += cache->reaches_no_queue ? cache->published : 0;
     cache->exchange_in += cache->published;
     cache->exchange_out += cache->published * cache->count;
     cache->published = 0;
@@ -92,6 +92,7 @@ static struct route_cache *prepare_cache(struct session *session,
     cache->is_leaderless = false;
     cache->replicated_in = NULL;
     cache->count = 0;
+    cache->reaches_no_queue = true;
     cache->exchange_len = (uint8_t)publication->exchange.len;
     cache->key_len = (uint8_t)publication->routing_key.len;
     if (publication->exchange.len)
@@ -111,6 +112,7 @@ static void set_targets(struct route_cache *cache, const struct queue_ref *targe
     if (count > 0)
         memcpy(cache->targets, targets, count * sizeof *targets);
     cache->count = count;
+    cache->reaches_no_queue = count == 0;
     cache->copies = 1;
     cache->kept_on[0] = cache->kept_on[1] = 0;
     cache->has_stream = false;
@@ -197,18 +199,15 @@ static int find_queues(const struct session *session, const struct vhost_view *v
     return rc;
 }
 
-/* A mandatory message comes back when nothing is behind an exchange that remembers. */
-static bool leads_nowhere(struct broker_shard *broker, const struct vhost_view *view,
-                          const struct exchange *exchange, const struct publication *publication)
+/* No queue is behind the exchanges that remember, so a mandatory message is returned. Recent histories keep it all the same.
+ * Its deduplication key must not count, because the publisher may send it again. */
+static COLD void keep_only_histories(struct broker_shard *broker, const struct vhost_view *view,
+                                     const struct exchange *exchange,
+                                     const struct publication *publication)
 {
-    bool is_routed;
-
-    if (!publication->mandatory)
-        return false;
-    broker->route.passes_memories = true;
-    is_routed = publication_route(broker, view, exchange, publication);
-    broker->route.passes_memories = false;
-    return is_routed && broker->route.count == 0;
+    broker->route.passes_deduplication = true;
+    (void)!publication_route(broker, view, exchange, publication);
+    broker->route.passes_deduplication = false;
 }
 
 #define SELECTOR_WORK 4U
@@ -231,6 +230,7 @@ static int compute(struct session *session, const struct publication *publicatio
     const struct vhost_view *view = broker_route_view(broker, session->vhost);
     const struct exchange *exchange;
     struct route_result *out = &broker->route;
+    bool reaches_no_queue;
 
     if (find_exchange(session, publication, view, &exchange, refusal) != 0 ||
         find_queues(session, view, exchange, publication, refusal) != 0)
@@ -238,7 +238,11 @@ static int compute(struct session *session, const struct publication *publicatio
     if (UNLIKELY(view->has_outbox))
         outbox_take_unroutable(view, publication, out);
     broker->work += work_of_bindings(exchange);
+    reaches_no_queue = UNLIKELY(out->memories != 0) && out->copies_behind_memories == 0;
+    if (reaches_no_queue && publication->mandatory)
+        keep_only_histories(broker, view, exchange, publication);
     set_targets(cache, out->queues, out->count);
+    cache->reaches_no_queue |= reaches_no_queue;
     if (UNLIKELY(view->replicated.count > 0))
         route_mind_failovers(broker, session->vhost, cache);
     cache->vhost = session->vhost;
@@ -253,8 +257,6 @@ static int compute(struct session *session, const struct publication *publicatio
     if (cache->incarnation != exchange->incarnation)
         route_leave_exchange(session); /* to one that had the same name */
     cache->incarnation = exchange->incarnation;
-    if (UNLIKELY(exchange->ops->has_memory) && leads_nowhere(broker, view, exchange, publication))
-        cache->count = 0;
     if (publication->exchange.len == 0)
         cache->generation = out->count > 0 ? out->queues[0].incarnation : 0;
     return 0;
@@ -296,7 +298,8 @@ int session_route(struct session *session, const struct publication *publication
             return ERR_REFUSED;
     }
     result->targets = cache->count + publication->has_replies;
-    result->is_unroutable = publication->mandatory && result->targets == 0;
+    result->is_unroutable =
+        publication->mandatory && cache->reaches_no_queue && !publication->has_replies;
     result->only_shard = cache->count == 1 && cache->targets[0].slot != DELAY_SLOT
                              ? cache->targets[0].shard
                              : UINT16_MAX;

@@ -35,7 +35,7 @@ void queue_read_counters(const struct queue *queue, struct counters *out)
 static uint64_t count_unrouted(const struct session *session)
 {
     const struct route_cache *route = session->route;
-    return session->counts.unrouted + (route && route->count == 0 ? route->published : 0);
+    return session->counts.unrouted + (route && route->reaches_no_queue ? route->published : 0);
 }
 
 void session_read_counters(const struct session *session, struct counters *out)

@@ -83,7 +83,8 @@ const struct exchange_ops federation_upstream_exchange_ops = {
 static void memory_route(const struct vhost_view *view, const struct exchange *exchange,
                          const struct route_input *input, struct route_result *out)
 {
-    if (out->passes_memories)
+    if (out->passes_memories ||
+        (out->passes_deduplication && exchange->type == EXCHANGE_DEDUPLICATION))
         fanout_route(view, exchange, input, out);
     else
         route_add_memory(out, exchange);

@@ -48,6 +48,7 @@ struct route_result {
     uint16_t shards; /* to which memories of exchanges are spread */
     bool
         passes_memories; /* the message comes from one: all exchanges that remember are fanouts now */
+    bool passes_deduplication; /* Only deduplication exchanges are treated as fanouts. */
 
     /* The caller's note: how many copies the memories of this answer will make of the message. */
     uint32_t copies_behind_memories;
