@@ -126,6 +126,8 @@ STEPS = [
     background("simulator-many", "test-full", simulate("release", 201, 2000), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),
     *(release_suite(suite, jobs) for suite, jobs in SUITES.items()),
+    Step("last-release", "test-full", "tools/test-last-release $BUILD/release/tokkimq", ("build-release",),
+         is_alone=False),
     wire("release", "cluster-long", "test-full", SUITES["cluster"]),
     upgrade_from_oldest(),
     Step("release-unit", "test", unit_tests("release"), ("build-release-tests",)),
