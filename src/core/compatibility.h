@@ -52,6 +52,8 @@ struct compatibility {
     bool classic_counts_failures;  /* for the delivery-count of AMQP 1.0 */
     bool timeout_returns_messages; /* the channel stays, and only quorum queues have a timeout */
     bool has_consumer_timeout[TIMED_PROTOCOLS];
+    /* An exchange that is not durable outlives a restart, with its bindings. */
+    bool keeps_transient_exchanges;
     struct quorum_rules quorum;
     bool stores_declarers; /* The user who declared a queue is stored, and told to other nodes. */
     /* These are the defaults of keys of the configuration. */

@@ -56,7 +56,8 @@ def not_durable_ones_go(node):
     names = [ch.exchange(unique(kind), kind, **flags) for kind in KINDS for flags in FLAGS]
     ch.exchange(unique(), durable=True)  # durable, so that the catalog has something to say
     ch = node.again()
-    eq([name for name in names if exchange_exists(ch, name)], [])
+    eq([name for name in names if exchange_exists(ch, name)], by_level([], names))
+    ch.rpc("exchange.delete", exchange=names[0])
     ch.exchange(names[0], "topic", durable=True)  # the name is free
 
 

@@ -295,7 +295,8 @@ static int replay(struct recover *recover)
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* Numbers of things that the cluster has are its own; what this node had before it came is forgotten. */
+/* Numbers of things that the cluster has are its own; what this node had before it came is forgotten.
+ * An exchange that the log has stays there, also at a lower compatibility level. A cluster has its transient exchanges in etcd. */
 static void restore_catalog(struct recover *recover)
 {
     struct node *node = recover->node;
@@ -303,11 +304,14 @@ static void restore_catalog(struct recover *recover)
     const struct catalog *agreed = node->agreed ? agreed_first(node->agreed) : NULL;
 
     catalog_set_replaying(node->catalog, true);
+    catalog_store_all_exchanges(node->catalog, !agreed);
     if (agreed)
         catalog_emit_all(agreed, apply_emitted, recover);
     else
         catalog_emit(recovery->catalog, apply_emitted, recover);
     catalog_set_replaying(node->catalog, false);
+    catalog_store_all_exchanges(node->catalog,
+                                !agreed && node_compatibility(node)->keeps_transient_exchanges);
     catalog_reserve_incarnations(
         node->catalog,
         agreed ? catalog_last_incarnation(agreed)

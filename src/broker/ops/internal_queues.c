@@ -24,7 +24,7 @@ static struct str write_arguments(const struct exchange *exchange, uint8_t *byte
 
     table_put_longstr(&w, STR("x-dead-letter-exchange"), exchange->name);
     table_put_i64(&w, STR("x-expires"), LOOK_MS);
-    if (exchange->durable)
+    if (exchange->is_stored)
         table_put_longstr(&w, STR("x-queue-type"), STR("quorum"));
     BUG_ON(w.failed, "arguments of a queue for delayed messages");
     return str_of(bytes, writer_len(&w));
@@ -40,7 +40,7 @@ void delayed_queue_declare(struct broker_shard *here, const struct operation *op
     declare.operation.by = (struct requester){0};
     declare.name = delayed_queue_name(exchange, name);
     declare.arguments = write_arguments(exchange, arguments);
-    declare.durable = exchange->durable;
+    declare.durable = exchange->is_stored;
     queue_declare_start(here, &declare);
 }
 

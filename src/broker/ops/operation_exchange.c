@@ -193,7 +193,7 @@ static void declare_look_up(struct operation *operation, struct broker_shard *he
         operation_return(operation, here);
         return;
     }
-    if (exchange && exchange->durable)
+    if (exchange && exchange->is_stored)
         operation_wait_for_catalog(operation, here);
     if (declare_check(declare, exchange) != 0 || exchange)
         operation_return(operation, here);

@@ -145,7 +145,7 @@ static struct binding *binding_new(const struct catalog *catalog, const struct e
     char *bytes = (char *)(binding + 1);
     char *key = bytes + IDENTITY_HEADER_BYTES;
     memcpy(bytes, identity.key.data, identity.key.len);
-    bool durable = ends->to_queue ? ends->to_queue->durable : ends->to_exchange->durable;
+    bool durable = ends->to_queue ? ends->to_queue->durable : ends->to_exchange->is_stored;
     *binding = (struct binding){
         .item = {identity.hash, str_of(bytes, identity.key.len)},
         .source = ends->source->name,
@@ -155,7 +155,7 @@ static struct binding *binding_new(const struct catalog *catalog, const struct e
         .target = target_of(ends),
         .source_mark = ends->source->mark,
         .kind = ends->kind,
-        .durable = durable && ends->source->durable,
+        .durable = durable && ends->source->is_stored,
         .stamp = catalog->edit.stamp,
     };
     return binding;

@@ -309,6 +309,10 @@ void catalog_set_journal(struct catalog *catalog, catalog_record_fn *journal, vo
  * writer. */
 void catalog_set_observer(struct catalog *catalog, catalog_record_fn *observer, void *context);
 
+/* Exchanges that are declared while this is on count as durable content for as long as they exist, whatever their flag says.
+ * Thread: the writer. */
+void catalog_store_all_exchanges(struct catalog *catalog, bool on);
+
 /* While on, commands are records: nothing is journaled, and no exchange goes by auto-delete (it may have
  * been held by a binding that is not durable; where it did go a record says so). Thread: the writer. */
 void catalog_set_replaying(struct catalog *catalog, bool on);

@@ -67,6 +67,7 @@ struct catalog {
     catalog_record_fn *observer; /* likewise */
     void *observer_context;
     bool replaying;
+    bool stores_all_exchanges;
 };
 
 /* The number of something new: `wanted`, or the next when that is 0. `following` more numbers right

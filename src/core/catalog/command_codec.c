@@ -97,6 +97,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
     case CATALOG_UNBIND:
         return 1;
     case CATALOG_EXCHANGE_DECLARE:
+        if (!command->exchange_declare.durable)
+            return 9;
         if (exchange_routes_as(command->exchange_declare.type,
                                command->exchange_declare.arguments) == EXCHANGE_JMS_TOPIC)
             return 8;

@@ -36,6 +36,7 @@ static struct exchange *exchange_add(struct catalog *catalog, struct vhost *vhos
         table_find_longstr(exchange->arguments, STR("alternate-exchange"), &exchange->alternate) &&
         exchange->alternate.len > 0;
     exchange->durable = command->durable;
+    exchange->is_stored = command->durable || catalog->stores_all_exchanges;
     exchange->auto_delete = command->auto_delete;
     exchange->internal = command->internal;
     exchange->type = command->type;

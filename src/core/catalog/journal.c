@@ -103,6 +103,11 @@ void catalog_set_journal(struct catalog *catalog, catalog_record_fn *journal, vo
     catalog->journal_context = context;
 }
 
+void catalog_store_all_exchanges(struct catalog *catalog, bool on)
+{
+    catalog->stores_all_exchanges = on;
+}
+
 void catalog_set_replaying(struct catalog *catalog, bool on)
 {
     catalog->replaying = on;
@@ -133,14 +138,14 @@ void journal_vhost_delete(const struct catalog *catalog, const struct vhost *vho
 void journal_exchange_declare(const struct catalog *catalog, const struct vhost *vhost,
                               const struct exchange *exchange)
 {
-    if (journal_is_on(catalog) && exchange->durable)
+    if (journal_is_on(catalog) && exchange->is_stored)
         journal_put(catalog, record_of_exchange(vhost, exchange));
 }
 
 void journal_exchange_delete(const struct catalog *catalog, const struct vhost *vhost,
                              const struct exchange *exchange)
 {
-    if (!journal_is_on(catalog) || !exchange->durable)
+    if (!journal_is_on(catalog) || !exchange->is_stored)
         return;
     struct catalog_command record = record_of(vhost, CATALOG_EXCHANGE_DELETE);
     record.exchange_delete.name = exchange->name;
@@ -332,7 +337,7 @@ static void emit_exchanges(const struct vhost *vhost, const struct sink *sink)
     const struct exchange *exchange;
     hamt_iter_init(&iter, &vhost->working->exchanges);
     while ((exchange = view_next_exchange(&iter)))
-        if ((exchange->durable || sink->takes_all) && !exchange->predeclared)
+        if ((exchange->is_stored || sink->takes_all) && !exchange->predeclared)
             emit_one(sink, record_of_exchange(vhost, exchange));
 }
 

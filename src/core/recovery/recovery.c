@@ -927,6 +927,7 @@ void recovery_init(struct recovery *recovery)
     recovery->reclaim = reclaim_new(1);
     recovery->catalog = catalog_new(recovery->reclaim, 1);
     catalog_set_replaying(recovery->catalog, true);
+    catalog_store_all_exchanges(recovery->catalog, true);
 }
 
 void recovery_free(struct recovery *recovery)

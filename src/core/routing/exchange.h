@@ -36,7 +36,7 @@ struct binding {
     struct destination target;
     uint32_t source_mark;
     enum destination_kind kind;
-    bool durable;      /* both ends are */
+    bool durable;      /* both ends outlive a restart */
     bool is_ephemeral; /* as in struct queue_record */
     uint64_t stamp;    /* the catalog's */
 };
@@ -71,6 +71,7 @@ struct exchange {
     bool has_alternate;
     bool has_exchange_destinations; /* a binding of it leads to an exchange */
     bool durable;
+    bool is_stored; /* It outlives a restart: it is durable, or see catalog_store_all_exchanges. */
     bool auto_delete;
     bool internal;
     bool predeclared; /* "" and amq.* that every vhost has: never deleted by a command */
