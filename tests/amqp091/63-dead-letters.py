@@ -132,6 +132,27 @@ def all_its_keys(ch):
 
 
 @check
+def bcc_keys_route_it_and_stay_hidden(ch):
+    first, second = (ch.exchange(unique("dlx"), "direct", auto_delete=True) for _ in range(2))
+    queue = ch.queue(arguments={"x-dead-letter-exchange": first})
+    middle = ch.queue(arguments={"x-dead-letter-exchange": second})
+    last, other = ch.queue(), ch.queue()
+    ch.bind(middle, first, "secret")
+    ch.bind(other, first, "other")
+    ch.bind(last, second, "secret")
+    for key in "other", "secret":
+        ch.publish("", queue, key, {"headers": {"BCC": [key]}})
+    for source in queue, queue, middle:
+        got = until(lambda: ch.get(source, no_ack=False))
+        assert "BCC" not in got.props.get("headers", {})
+        ch.send("basic.reject", delivery_tag=got.delivery_tag, requeue=False)
+    eq(wait_for(ch, other).body, b"other")
+    got = wait_for(ch, last)
+    eq(got.body, b"secret")
+    assert not TOKKI or "secret" not in str(got.props), got.props
+
+
+@check
 def history_grows(ch):
     """Rejected again and again on a way in a circle: the latest death stands first, and each is counted."""
     one, other = unique(), unique()

@@ -234,6 +234,11 @@ bool letter_form_fill(struct letter_form *form, const struct queue *queue,
     letter->props.headers = form->headers;
     letter->props.flags |= CONTENT_HAS_HEADERS;
     letter->props.flags &= (uint16_t)~CONTENT_HAS_EXPIRATION;
+    if (UNLIKELY(letter->props.hidden.len > 0)) {
+        mem_free(form->with_bcc);
+        form->with_bcc = publication_restore_bcc(letter, !effective->dead_letter_key.data);
+        is_new |= form->with_bcc != NULL;
+    }
     if (is_new) {
         find_targets(form, here, queue, view, letter);
         form->target_count = form->is_too_costly ? 0 : here->route.count + letter->has_replies;
@@ -246,5 +251,6 @@ bool letter_form_fill(struct letter_form *form, const struct queue *queue,
 void letter_form_fini(struct letter_form *form)
 {
     mem_free(form->bytes);
+    mem_free(form->with_bcc);
     *form = (struct letter_form){0};
 }

@@ -25,6 +25,7 @@ struct letter_form {
     uint32_t excess_bytes;   /* as in struct death */
     uint32_t old_own_deaths; /* image_own_deaths of the message */
     uint32_t own_deaths;     /* and of the letter */
+    uint8_t *with_bcc;       /* heap, or NULL: the result of publication_restore_bcc */
     uint8_t *bytes;          /* heap, with all strings below */
     struct str exchange;
     struct str key;   /* without data: the message's own */

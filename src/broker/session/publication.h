@@ -61,11 +61,15 @@ MUST_CHECK int publication_input(const struct publication *publication, struct r
 void publication_apply(const struct session *session, const struct publication *publication,
                        struct message *message);
 
-/* ... and without BCC. Other references to the message keep theirs. */
+/* ... and with BCC among the hidden headers, where only dead-lettering finds it. Other references to the message keep theirs. */
 void publication_hide_bcc(struct broker_shard *here, struct message *message);
 /* Removes the headers that MQTT would take for its private ones. */
 void publication_drop_mqtt_headers(struct broker_shard *here, struct publication *publication,
                                    struct message *message);
+
+/* Makes a hidden BCC a header again, or without `keeps_keys` removes it. The publication then borrows from the result, which
+ * the caller frees. Returns NULL if there is none. */
+uint8_t *publication_restore_bcc(struct publication *publication, bool keeps_keys);
 
 /* Every routed message goes to its targets by this function. They are the session's route (session_route,
  * session_set_route). It takes the reference of `message`, and one number of the session's confirms. */

@@ -3,37 +3,66 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "broker/session/deliver.h"
+#include "broker/state/hidden_headers.h"
 #include "core/image.h"
 #include "core/mqtt_names.h"
 #include "core/table.h"
 
 /* ---- what consumers get ---- */
 
-/* Copy the table without BCC, as RabbitMQ does before delivery. */
-static struct str without_bcc(struct str headers, struct writer *w)
+/* Appends a copy of `table` in which BCC has the value `bcc`, or is missing if that is NULL. Returns the copy. */
+static struct str with_bcc(struct writer *w, struct str table, const struct table_value *bcc)
 {
+    const uint8_t *start = w->pos;
     struct table_iter iter;
     struct table_value value;
     struct str name;
 
-    table_iter_init(&iter, headers);
+    table_iter_init(&iter, table);
     while (table_next(&iter, &name, &value))
         if (!str_equals(name, STR("BCC")))
             table_put(w, name, &value);
-    return str_of(w->start, writer_len(w));
+    if (bcc)
+        table_put(w, STR("BCC"), bcc);
+    return str_of(start, (size_t)(w->pos - start));
+}
+
+static struct writer writer_for_tables(const struct content_props *props)
+{
+    size_t bytes = props->headers.len + props->hidden.len;
+
+    return writer_of(mem_alloc(bytes + 1), bytes);
+}
+
+uint8_t *publication_restore_bcc(struct publication *publication, bool keeps_keys)
+{
+    struct content_props *props = &publication->props;
+    struct table_value bcc;
+    struct writer w;
+
+    if (!table_find(props->hidden, STR("BCC"), &bcc))
+        return NULL;
+    w = writer_for_tables(props);
+    props->headers = with_bcc(&w, props->headers, keeps_keys ? &bcc : NULL);
+    props->hidden = with_bcc(&w, props->hidden, NULL);
+    return w.start;
 }
 
 void publication_hide_bcc(struct broker_shard *here, struct message *message)
 {
     struct content_props props;
+    struct table_value bcc;
     struct writer w;
 
     message_separate(here->shard, &here->queues.descriptors, message);
     BUG_ON(content_props_parse(message_properties(message), &props) != 0,
            "a message on its way has broken properties");
-    w = writer_of(mem_alloc(props.headers.len + 1), props.headers.len);
-    props.headers = without_bcc(props.headers, &w);
-    image_replace_properties(here->shard, &here->queues.descriptors, message, &props, 0);
+    w = writer_for_tables(&props);
+    if (table_find(props.headers, STR("BCC"), &bcc) && hidden_headers_allow(here->node))
+        props.hidden = with_bcc(&w, props.hidden, &bcc);
+    props.headers = with_bcc(&w, props.headers, NULL);
+    image_replace_properties(here->shard, &here->queues.descriptors, message, &props,
+                             CONTENT_HIDDEN_OVERHEAD);
     mem_free(w.start);
 }
 
