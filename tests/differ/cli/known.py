@@ -24,6 +24,7 @@ KNOWN = [
     # RabbitMQ does not look whether the virtual host exists.
     rf"^delete_queue: exit 64 against 65 {NO_VHOST}",
     # An empty set of limits.
+    r"^list_vhost_limits --global: lacks (vhost\tlimits|.*\t\{\})$",
     r"^clear_vhost_limits: exit 69 against 0 \(Parameter does not exist\)$",
     r"^list_parameters: (lacks|adds) vhost-limits\tlimits\t(\[\]|\{\})$",
     # RabbitMQ 4.2 has given these up, and TokkiMQ's do what they did before.
