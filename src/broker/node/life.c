@@ -28,6 +28,7 @@
 #include "broker/state/port.h"
 #include "broker/state/usage.h"
 #include "cluster/replica/replica.h"
+#include "broker/state/hidden_headers.h"
 #include "core/catalog/stage_catalog.h"
 #include "core/queue/features/classic_type.h"
 #include "core/queue/paging/paging.h"
@@ -134,13 +135,7 @@ static uint64_t disconnected_timeout_ms(const struct queue_host *host)
 /* A shovel may store the delivery again, so the message store needs their format, too. */
 static bool allow_hidden_headers(const struct queue_host *host)
 {
-    const struct node *node = broker_of(host->shard)->node;
-
-    if (peers_have_older(node, PEER_VERSION_0_12))
-        return false;
-    if (node->log)
-        log_need_format(node->log, 9);
-    return true;
+    return hidden_headers_allow(broker_of(host->shard)->node);
 }
 
 static const struct queue_host_events host_events = {

@@ -4,9 +4,8 @@
 #define TOKKI_BROKER_HIDDEN_HEADERS_H
 
 #include "broker/state/peers.h"
+#include "core/content.h"
 #include "storage/log/log.h"
-
-#define HIDDEN_HEADERS_FORMAT 9U
 
 /* Returns false while the cluster has an older node. Otherwise it raises the format of the data directory. Thread: any. */
 static inline bool hidden_headers_allow(const struct node *node)
@@ -14,7 +13,7 @@ static inline bool hidden_headers_allow(const struct node *node)
     if (peers_have_older(node, PEER_VERSION_0_12))
         return false;
     if (node->log)
-        log_need_format(node->log, HIDDEN_HEADERS_FORMAT);
+        log_need_format(node->log, CONTENT_HIDDEN_FORMAT);
     return true;
 }
 

@@ -5,19 +5,17 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/state/peers.h"
+#include "broker/state/hidden_headers.h"
 #include "core/image.h"
 #include "proto/mqtt/store/repeats.h"
-#include "storage/log/log.h"
 
 /* Enough for most messages, which then need no allocation. */
 #define STACK_BYTES 4096U
 
 static void choose_form(const struct node *node, struct content_props *props)
 {
-    if (peers_have_older(node, PEER_VERSION_0_12))
+    if (!hidden_headers_allow(node))
         mqtt_map_for_older_nodes(props);
-    else if (node->log)
-        log_need_format(node->log, CONTENT_HIDDEN_FORMAT);
 }
 
 HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqtt_message *message,
