@@ -334,7 +334,8 @@ def delayed_and_at_once(cell):
     send()
     cell.gets()
     path = f"/exchanges/%2F/{later}?columns=messages_delayed"
-    until(lambda: "local" not in cell.traits or cell.api.get(path).get("messages_delayed") == len(cell.bodies), "the count")
+    until(lambda: "local" not in cell.traits or cell.api.get(path).get("messages_delayed") == len(cell.bodies),
+          "the count")
     eq(cell.ch.count(f"{cell.name}.late"), 0)
 
 

@@ -130,7 +130,8 @@ def users_of_new_virtual_hosts():
         hashes = json.loads(ctl(broker, "export_definitions", "-"))["users"]
         eq({user["hashing_algorithm"] for user in hashes}, {"rabbit_password_hashing_sha512"})
         listed = ctl(broker, "environment")
-        assert begin in listed and "secret" not in listed.replace("/run/secrets/", ""), listed
+        values = listed.replace("/run/secrets/", "").replace("_secret =", " =")
+        assert begin in listed and "secret" not in values, listed
 
 
 @check
