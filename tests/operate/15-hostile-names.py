@@ -102,6 +102,7 @@ def expressions():
 def every_expression_of_eval():
     values = {"$texts": f'[<<"{NAME}"/utf8>>]', "$text": f'"{NAME}"', "$atom": f"'{NAME}'", "$number": "100"}
     values["$block"] = f'begin "{NAME}" end'
+    values["$term"] = values["$texts"]
     # Those that take a name run first, so that the others can show it.
     patterns = sorted(expressions(), key=lambda pattern: "$" not in pattern)
     assert len(patterns) > 40, patterns

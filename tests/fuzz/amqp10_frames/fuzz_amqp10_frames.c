@@ -20,16 +20,11 @@ static void drop_output(void *context, struct str bytes)
 static void on_attach(struct peer *peer, const struct frame *frame)
 {
     uint32_t handle = frame_number(frame, ATTACH_HANDLE);
-    struct engine_answer answer = {.source.is_there = true};
-    struct fields source;
 
     if (handle >= HANDLES || peer->links[handle] ||
         !(peer->links[handle] = engine_attach(peer->engine, frame)))
         return;
-    fields_read(&frame->fields.at[ATTACH_SOURCE], &source);
-    answer.source.address = source.at[TERMINUS_ADDRESS].bytes;
-    answer.filter = source.at[SOURCE_FILTER].encoded;
-    engine_answer(peer->engine, peer->links[handle], &answer);
+    (void)engine_accept(peer->engine, peer->links[handle]);
 }
 
 /* The engine gets no transfers. Here one makes the broker detach first. */

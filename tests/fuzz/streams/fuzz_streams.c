@@ -8,7 +8,7 @@
 static void check_tables(const struct rsp_request *request)
 {
     struct str table = rsp_properties_table(request->properties);
-    struct str arguments = rsp_reader_arguments(request->start, table);
+    struct str arguments = rsp_reader_arguments(request->start, table, true);
     struct stream_arguments declared;
     struct refusal refusal;
 

@@ -71,7 +71,7 @@ static void add_half(struct listing *listing, const struct session *session,
     row->tag = listing_keep(listing, subscription->tag);
     row->arguments = listing_keep(listing, terms.arguments);
     row->no_ack = terms.no_ack;
-    row->in_group = terms.in_group;
+    row->in_group = (uint8_t)terms.in_group;
     row->lacks_credit = subscription->credit == 0;
     row->prefetch = terms.prefetch;
     row->timeout_ms = ack_timeout_of_consumer_ms(subscription);

@@ -184,7 +184,7 @@ struct queue_stats {
     uint64_t buried;             /* dead letters whose copy is safe */
     uint64_t disk_reads;         /* messages that were read back into memory */
     uint64_t disk_writes;
-    uint64_t lost_letters;       /* dead letters that no queue has taken */
+    uint64_t lost_letters; /* dead letters that no queue has taken */
 };
 
 struct queue_counts {
