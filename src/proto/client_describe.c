@@ -20,7 +20,7 @@ void client_describe(const struct connection *base, struct connection_descriptio
         .auth_mechanism = client->mechanism,
         .peer = &client->peer,
         .stream = &client->stream,
-        .channels = base->channel_count,
+        .channels = base->session_count,
     };
     if (client->state == CLIENT_OPEN)
         flow_describe(&client->flow, out);

@@ -17,7 +17,7 @@ struct channel_row {
     struct str client;
     struct session_description about;
     bool is_confirming;
-    bool is_listed; /* else only the link from one of its consumers finds it */
+    bool is_listed; /* else only requests for its connection or its name find it */
     uint64_t consumers;
     uint64_t unacknowledged;
     uint64_t unconfirmed;
@@ -122,7 +122,7 @@ static json_t *describe_all(struct request *request, const struct connection_fil
     statistics_init(&statistics, &listing->ranges);
     for (size_t i = 0; i < listing->count; i++) {
         json_t *json;
-        if (number != 0 ? rows[i].about.number != number : !rows[i].is_listed)
+        if (number != 0 ? rows[i].about.number != number : !rows[i].is_listed && filter->id == 0)
             continue;
         json = describe(request, &rows[i]);
         statistics_clear(&statistics);
