@@ -92,7 +92,9 @@ static COLD void set_reply_address(const struct session *session,
     struct content_props props = publication->props;
     char address[REPLY_TO_MAX];
 
-    props.reply_to = reply_address_format(session->reply, address);
+    /* A client that left during an alarm has no consumer any more, so replies must lead nowhere. */
+    props.reply_to = session->reply ? reply_address_format(session->reply, address)
+                                    : STR(REPLY_TO_PREFIX "gone");
     image_replace_properties(broker->shard, &broker->queues.descriptors, message, &props,
                              sizeof address);
 }
