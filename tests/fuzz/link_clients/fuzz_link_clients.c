@@ -120,6 +120,7 @@ static struct end_site *the_site(void)
 
     BUG_ON(!set && shard_set_new(1, 0, &hooks, &set) != 0, "no shard");
     broker.shard = shard_current = set->shards[0];
+    list_init(&site.remote_connections);
     return &site;
 }
 

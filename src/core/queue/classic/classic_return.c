@@ -106,6 +106,7 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     struct queue_host *host = lane->host;
     struct content_props props;
     uint8_t *tables;
+    bool had_hidden;
     size_t room;
 
     lane_apply_annotations(lane, position, message);
@@ -114,6 +115,7 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
     message_separate(host->shard, &host->descriptors, message);
     if (content_props_parse(message_properties(message), &props) != 0)
         return;
+    had_hidden = props.hidden.len > 0;
     room = MAX(props.headers.len, props.hidden.len) + COUNT_HEADER_BYTES;
     tables = mem_alloc(2 * room);
     if (tells_returns(lane->queue)) {
@@ -121,7 +123,9 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
         props.flags |= CONTENT_HAS_HEADERS;
     }
     props.hidden = with_failures(writer_of(tables + room, room), props.hidden, lane, returns);
-    image_replace_properties(host->shard, &host->descriptors, message, &props, COUNT_HEADER_BYTES);
+    if (tells_returns(lane->queue) || props.hidden.len > 0 || had_hidden)
+        image_replace_properties(host->shard, &host->descriptors, message, &props,
+                                 COUNT_HEADER_BYTES);
     mem_free(tables);
 }
 
