@@ -5,6 +5,7 @@
 
 #include "admin/json/json_text.h"
 #include "base/mem.h"
+#include "base/resident.h"
 
 #define MIB (1ULL << 20)
 
@@ -92,6 +93,10 @@ void answer_claim_end(struct answer_claim *claim, struct request *request)
 
 void answer_claim_release(struct answer_claim *claim)
 {
+    /* Freed values stay in the heap of this connection's thread, where the next answer may not find them. Only an answer
+     * near the limit is worth a trim, which holds up other threads. */
+    if (claim->bytes > claim->limit / 2)
+        resident_trim();
     if (claim->budget)
         atomic_fetch_sub(&claim->budget->claimed_bytes, claim->bytes);
     claim->bytes = 0;

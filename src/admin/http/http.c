@@ -807,12 +807,12 @@ static void on_end(void *context, struct MHD_Connection *connection, void **stat
     for (size_t i = 0; i < arrival->request.header_count; i++)
         mem_free(arrival->request.headers[i].value);
     mem_free(arrival->request.headers);
-    answer_claim_release(&arrival->answer_claim);
     identity_fini(&arrival->request.caller.identity);
     json_decref(arrival->request.answer);
     mem_free(arrival->request.text);
     if (arrival->request.source)
         free_source(arrival->request.source);
+    answer_claim_release(&arrival->answer_claim);
     mem_free(arrival);
     *state = NULL;
 }
