@@ -2,6 +2,7 @@
 /* What the answers to all expressions share. */
 #include "tools/ctl/eval/evaluation.h"
 
+#include "base/escape.h"
 #include "tools/ctl/client/ask.h"
 
 #include <stdio.h>
@@ -19,7 +20,7 @@ int evaluation_ask(const struct evaluation *self, const char *method, const char
 
 int evaluation_print(const char *term)
 {
-    puts(term);
+    escape_print_line(stdout, "%s", term);
     return EXIT_SUCCESS;
 }
 
