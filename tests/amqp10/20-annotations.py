@@ -14,7 +14,8 @@ if not TOKKI:
 
 def fill(node, count):
     s = session_at(node)
-    s.sender(address := s.queue("quorum")).put(*[b"%d" % i for i in range(count)])
+    # Without a delivery limit, returned messages would go behind the others.
+    s.sender(address := s.queue("quorum", delivery_limit=100)).put(*[b"%d" % i for i in range(count)])
     s.peer.close()
     return address
 
