@@ -9,11 +9,13 @@
 #include "base/log.h"
 #include "core/recovery/queue_model.h"
 #include "storage/log/last_write.h"
+#include "storage/log/room.h"
 
 #include <errno.h>
 #include <limits.h>
 
 struct rescue {
+    struct log *log;
     struct contents *kept;     /* The node starts with this state. */
     struct contents *salvaged; /* This state has the last write, too. */
     const struct stored_queue *queue;
@@ -116,16 +118,20 @@ static int open_states(struct rescue *rescue, const char *data_dir)
 static int write_file(struct rescue *rescue, const char *data_dir, char path[PATH_MAX])
 {
     struct str content = rescue_writer_end(&rescue->writer);
+    int rc;
 
     if (snprintf(path, PATH_MAX, "%s/" RESCUE_FILE_PREFIX "%08x", data_dir,
                  load_u32(content.data + content.len - 4)) >= PATH_MAX)
         return -ENAMETOOLONG;
-    return file_replace(path, content, 0600);
+    do
+        rc = file_replace(path, content, 0600);
+    while (log_make_room(rescue->log, rc));
+    return rc;
 }
 
-void rescue_last_write(const struct log *log, const char *data_dir)
+void rescue_last_write(struct log *log, const char *data_dir)
 {
-    struct rescue rescue = {0};
+    struct rescue rescue = {.log = log};
     char path[PATH_MAX];
     int rc;
 

@@ -9,6 +9,6 @@
 #include "storage/log/log.h"
 
 /* `log` is the message store in `data_dir`, after its replay and before log_start. Logs the outcome; a failure does not stop the start. */
-void rescue_last_write(const struct log *log, const char *data_dir);
+void rescue_last_write(struct log *log, const char *data_dir);
 
 #endif

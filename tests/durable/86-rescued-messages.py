@@ -4,9 +4,11 @@ from pathlib import Path
 
 import streams
 from backups import ctl
+from broker import TokkiMQ
 from damage import flip, overwrite, remove_seal
 from durable import PERSISTENT, Node, bodies
 from harness import TOKKI, check, eq, main, skip
+from mount import Mount
 
 if not TOKKI:
     skip("damages TokkiMQ's own files")
@@ -78,6 +80,21 @@ def a_write_without_its_header_is_found_once():
         flip(kept, 3000)
         assert "is damaged" in ctl(node.broker.data, "restore", kept, "--queue", ".", code=65)
         eq(bodies(ch, "audit"), [])
+
+
+@check
+def a_full_disk_does_not_prevent_the_rescue():
+    with Mount("tmpfs", "size=256m") as mount:
+        broker = TokkiMQ(options=OPTIONS, starts=False)
+        broker.data = f"{mount.outside}/data"
+        broker.start()
+        with Node(own=broker) as node:
+            segment, _, sector = cut_power_after(node, [("", "audit", "whole")])
+            overwrite(segment, sector, bytes(SECTOR))
+            mount.fill(leave=0)
+            node.up()
+            (file,) = rescue_files(node)
+            assert b"whole" in Path(file).read_bytes()
 
 
 main()

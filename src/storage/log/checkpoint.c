@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "storage/log/checkpoint_copy.h"
 #include "storage/log/newest.h"
+#include "storage/log/room.h"
 
 #include "base/cursor.h"
 
@@ -366,7 +367,7 @@ static int write_somewhere(const struct log_checkpoint *checkpoint, uint64_t num
              (newest_lend_file(log, CHECKPOINT_NEW) ||
               reserve_lend_file(&log->reserve, CHECKPOINT_NEW)))
         rc = write_file(checkpoint, number, CHECKPOINT_NEW, false);
-    while (is_out_of_room(rc) && reserve_release(&log->reserve, 1))
+    while (log_make_room(log, rc))
         rc = write_file(checkpoint, number, CHECKPOINT_NEW, is_of_reserve);
     /* The file may be what fills the disk. */
     if (rc != 0 && !(is_of_reserve && reserve_offer_checkpoint(&log->reserve, CHECKPOINT_NEW)))

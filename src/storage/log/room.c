@@ -35,6 +35,12 @@ void log_keep_reserve(struct log *log, uint64_t volume_bytes, bool is_transient)
     reserve_plan(&log->reserve, log_volume_bytes(log) / RESERVE_PART, !is_transient);
 }
 
+/* The writer keeps one segment for the acknowledgements that free room. */
+bool log_make_room(struct log *log, int error)
+{
+    return is_out_of_room(error) && reserve_release(&log->reserve, 1);
+}
+
 uint64_t log_volume_bytes(const struct log *log)
 {
     return log->room.volume_bytes != 0 ? log->room.volume_bytes : UINT64_MAX;

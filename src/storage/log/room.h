@@ -15,6 +15,10 @@ uint64_t log_segment_bytes_for(uint64_t volume_bytes);
  * so it writes no checkpoint files. Call it between log_open and log_start. */
 void log_keep_reserve(struct log *log, uint64_t volume_bytes, bool is_transient);
 
+/* A file beside the log could not be written because of `error`. If that is a lack of room, this deletes a part of the
+ * reserve. Returns whether another try makes sense. Any thread. */
+bool log_make_room(struct log *log, int error);
+
 /* The size of the volume as log_keep_reserve got it; UINT64_MAX if it is unknown. Any thread. */
 uint64_t log_volume_bytes(const struct log *log);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes what a start reads besides the configuration. The first byte chooses the parser, which gets the rest. */
+#include "backup/rescue_file.h"
 #include "base/bug.h"
 #include "base/cgroup.h"
 #include "base/config/environment_file.h"
@@ -130,6 +131,25 @@ static void check_secret(struct str text)
     arena_fini(&arena);
 }
 
+/* A search cannot find a checksum, so the right one is added. */
+static void check_rescue_file(struct str text)
+{
+    uint8_t *bytes = mem_alloc(text.len + 4);
+    struct backup_failure failure = {0};
+    struct rescue_file file;
+    char path[PATH_MAX];
+
+    memcpy(bytes, text.data, text.len);
+    store_u32(bytes + text.len, format_crc(UINT32_MAX, bytes, text.len));
+    write_file("file", str_of(bytes, text.len + 4));
+    if (rescue_file_open(path_of("file", path), &file, &failure) == 0)
+        for (size_t i = 0; i < file.count; i++)
+            BUG_ON(rescued_queue_walk(&file.queues[i], NULL, NULL, NULL) != 0,
+                   "a file that was accepted cannot be read");
+    rescue_file_close(&file);
+    mem_free(bytes);
+}
+
 int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     static const char *const folders[] = {"proc", "proc/self", "a"};
@@ -146,8 +166,8 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const checks[])(struct str) = {check_environment_file, check_plugins_file,
-                                                 check_cgroup_files, check_erlang_arguments,
-                                                 check_secret};
+                                                 check_cgroup_files,     check_erlang_arguments,
+                                                 check_secret,           check_rescue_file};
 
     if (size > 0 && data[0] < ARRAY_LEN(checks))
         checks[data[0]](str_of(data + 1, size - 1));

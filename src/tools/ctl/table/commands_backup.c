@@ -34,7 +34,9 @@ static const struct command commands[] = {
      .has_csv = true,
      .help =
          "make a new data directory (--data-dir) of a backup; with --queue, add the messages of "
-         "the matching queues and delayed exchanges to the running broker instead; --recover takes "
+         "the matching queues and delayed exchanges to the running broker instead, also from a "
+         "file "
+         "rescued-messages-*; --recover takes "
          "what is whole of a damaged backup, and lists what is not"},
 };
 
