@@ -83,6 +83,16 @@ def a_write_without_its_header_is_found_once():
 
 
 @check
+def a_write_without_any_whole_record_is_reported():
+    with Node(OPTIONS) as node:
+        segment, batch, sector = cut_power_after(node, [])
+        overwrite(segment, batch, bytes(sector - batch))
+        overwrite(segment, sector + SECTOR, bytes(4 * SECTOR))
+        eq(bodies(node.up(), "orders"), ["old"])
+        assert b"the last write of the message store is incomplete" in node.broker.log()
+
+
+@check
 def a_full_disk_does_not_prevent_the_rescue():
     with Mount("tmpfs", "size=256m") as mount:
         broker = TokkiMQ(options=OPTIONS, starts=False)

@@ -73,6 +73,19 @@ uint32_t last_write_extent(const uint8_t *at, size_t left)
     return (uint32_t)end;
 }
 
+/* The old content of a file that is used again has batch headers, and goes on to nearly its end. */
+bool last_write_has_left(const uint8_t *at, size_t left, uint32_t extent)
+{
+    struct batch_header old;
+
+    if (extent == 0 || extent > left / 2)
+        return false;
+    for (uint32_t offset = 0; offset < extent; offset += FORMAT_BLOCK)
+        if (batch_header_read(at + offset, format_seed(batch_header_salt(at + offset)), &old) == 0)
+            return false;
+    return are_zeros(at + extent, left - extent);
+}
+
 /* ---- a batch that is dropped ---- */
 
 uint32_t last_write_bytes(const struct log *log)

@@ -22,6 +22,9 @@ uint32_t last_write_without_header(const uint8_t *at, size_t left, uint32_t seed
 /* No header of a batch is at `at`. Returns how many bytes could belong to a batch that has lost its header. */
 uint32_t last_write_extent(const uint8_t *at, size_t left);
 
+/* Returns whether those `extent` bytes are no old content of the file, so that a write has left them. */
+bool last_write_has_left(const uint8_t *at, size_t left, uint32_t extent);
+
 /* The functions below are for the time between the replay and log_start. */
 
 /* Returns the size of the batch that is dropped, or else of the stretch in which one without a header may lie. */

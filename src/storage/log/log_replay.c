@@ -314,6 +314,8 @@ static int pass_last_write(struct replay *replay, bool *done)
         batch.bytes = last_write_without_header(at, left, replay->segment->seed, &replay->at);
         is_damaged = batch.bytes > 0;
         replay->log->suspect_bytes = is_damaged ? 0 : last_write_extent(at, left);
+        if (!was_durable && last_write_has_left(at, left, replay->log->suspect_bytes))
+            last_write_note_found(replay->log);
     }
     if (!is_damaged && replay->log->settings.salvages_last_write) {
         *done = true;
