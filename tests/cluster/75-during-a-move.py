@@ -128,6 +128,42 @@ def only_messages_that_were_delivered_get_the_redelivered_flag():
     eq([delivery.redelivered for delivery in empty(b, name)], [True] * 100 + [False] * 200)
 
 
+def reject_during_moves(source, target, is_transactional):
+    """Both queues move at once, as in a drain. Returns how many messages were rejected."""
+    channel, count = c.connect().channel(), 0
+    channel.consume(source)
+    channel.deliveries(600)
+    if is_transactional:
+        channel.rpc("tx.select")
+    for node in b, c, a:
+        moves = [begin_move(name, node) for name in (target, source)]
+        for _ in range(200):
+            channel.send("basic.reject", delivery_tag=(count := count + 1), requeue=False)
+            if is_transactional:
+                channel.rpc("tx.commit")
+            if not concurrent.futures.wait(moves, timeout=0.002).not_done:
+                break
+        eq([move.result() // 100 for move in moves], [2, 2])
+    channel.quiet(source)
+    return count
+
+
+@check
+def each_rejected_message_is_dead_lettered_once():
+    safely = {**QUORUM, "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
+    for (prefix, arguments), is_transactional in itertools.product([("q", safely), ("ha", {})], [False, True]):
+        a.declare(target := unique(), QUORUM)
+        route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+        a.declare(source := unique(prefix), arguments | route)
+        await_replicas(source)
+        await_replicas(target)
+        fill(a, source, numbers(0, 600))
+        count = reject_during_moves(source, target, is_transactional)
+        with a.visit() as channel:
+            until(lambda: channel.count(target) >= count, "the dead letters")
+        eq(sorted(int(letter.body) for letter in empty(a, target)), list(range(count)), source)
+
+
 def consumed_queue(*channels):
     """An auto-delete queue that node a leads, with a consumer on each channel."""
     with a.visit() as channel:

@@ -6,8 +6,12 @@
  *                all nodes hold publishes      a last round commits
  *                back; nothing is delivered
  *
+ * Before DRAINING comes DEAD_LETTERS: those that are in flight get their confirms, so that the successor does not send them
+ * again. The queue still takes publishes then, or two queues that dead-letter to each other would wait for each other.
+ *
  * If the successor falls out of sync meanwhile, or an auto-delete queue loses its last consumer, the leader goes on as before. */
 #include "cluster/replica/replica_internal.h"
+#include "core/queue/lane/dead.h"
 
 /* When no publish has come for so long, none is on its way any more. */
 #define SILENCE_MS 50U
@@ -15,6 +19,8 @@
 #define ACKS_MS 500U
 /* So long all nodes may take to learn of the move. */
 #define DRAIN_MS 3000U
+/* Dead letters may have to wait for a move of their target. */
+#define DEAD_LETTERS_MS (DRAIN_MS + 1000U)
 #define STEP_MS 10U
 /* A copy that still cannot read some messages when the lead comes back keeps it for so long, and then for longer each time. */
 #define UNREADABLE_PAUSE_MS 2000U
@@ -30,6 +36,12 @@ static bool can_lead(const struct leader *leader, uint32_t node)
 static bool keeps_consumers(struct replica_host *host)
 {
     return !host->is_leaving && host->events->has_consumer_claims(host);
+}
+
+static bool has_settled_dead_letters(const struct leader *leader)
+{
+    return !dead_letters_are_in_flight(leader->replica->queue) ||
+           host_now(leader->replica->host) >= leader->handover_ms + DEAD_LETTERS_MS;
 }
 
 static bool is_drained(struct leader *leader)
@@ -89,6 +101,10 @@ void handover_look(struct leader *leader)
     if (!can_lead(leader, leader->successor) || leader->is_stuck || must_delete_queue(replica)) {
         leader->handover = HANDOVER_NONE;
         leader->must_plan = true;
+        dead_release(replica->queue);
+    } else if (leader->handover == HANDOVER_DEAD_LETTERS && has_settled_dead_letters(leader)) {
+        leader->handover = HANDOVER_DRAINING;
+        leader->must_plan = true;
     } else if (leader->handover == HANDOVER_DRAINING && is_drained(leader)) {
         leader->handover = HANDOVER_CLOSED;
         undelivered_send(members_feed(leader, leader->successor));
@@ -110,7 +126,8 @@ enum replica_answer replica_hand_over(struct replica *replica, uint32_t node)
         return REPLICA_IS_LEADER;
     if (!can_lead(leader, node))
         return group_find(&replica->group, node) ? REPLICA_NOT_IN_SYNC : REPLICA_NO_MEMBER;
-    leader->handover = HANDOVER_DRAINING;
+    dead_hold(replica->queue);
+    leader->handover = HANDOVER_DEAD_LETTERS;
     leader->handover_ms = host_now(replica->host);
     leader->successor = node;
     leader->must_plan = true;

@@ -6,6 +6,7 @@
  * a part of the log. */
 #include "base/mem.h"
 #include "cluster/replica/replica_internal.h"
+#include "core/queue/lane/dead.h"
 
 /* So long a new queue waits for copies that it can do without. */
 #define NEW_COPIES_MS 2000U
@@ -450,6 +451,7 @@ void leader_end(struct leader *leader)
     struct replica *replica = leader->replica;
 
     leader_free(leader);
+    dead_release(replica->queue);
     if (replica->queue->state != QUEUE_DELETING)
         queue_copy_follow(replica->queue);
     replica_mark_dirty(replica);

@@ -206,7 +206,7 @@ void members_look(struct leader *leader)
     if (leader->must_plan)
         change_list(leader, &next);
     next.is_ending = leader->wants_end;
-    next.is_moving = leader->handover != HANDOVER_NONE;
+    next.is_moving = leader->handover >= HANDOVER_DRAINING;
     if (next.revision == 0 || !group_equals(&next, &replica->group))
         replica_propose(replica, &next);
 }

@@ -122,7 +122,7 @@ static COLD void hand_over_annotated(struct lane *lane, struct message *message,
     message_unref(host->shard, &host->descriptors, &copy);
 }
 
-/* The first dead message of the queue. False: it is being read. */
+/* The first dead message of the queue. False: it is being read, or is held for the next leader. */
 static bool hand_over_first(struct dead_queue *dead)
 {
     struct queue *queue = dead->queue;
@@ -140,6 +140,8 @@ static bool hand_over_first(struct dead_queue *dead)
         lane_settle_dead_of_copy(lane, position, 1);
         return true;
     }
+    if (UNLIKELY(queue->copy != NULL) && queue->copy->holds_dead_letters)
+        return false;
     if (is_out && request(dead, lane, &run))
         return false;
     /* Before the event, which may add dead messages. */

@@ -97,6 +97,7 @@ static COLD void mark_dead(struct lane *lane, uint64_t first, uint64_t count,
 static bool must_stay_dead(const struct lane *lane, enum queue_death reason)
 {
     return lane->queue->settings.effective.dead_letter_strategy == DEAD_LETTERS_AT_LEAST_ONCE ||
+           (lane->queue->copy && lane->queue->copy->holds_dead_letters) ||
            (reason == DEATH_DELIVERY_LIMIT &&
             atomic_load_explicit(&lane->host->shard->stop_requested, memory_order_relaxed));
 }
@@ -163,6 +164,30 @@ void dead_loaded(struct queue *queue)
 
     if (dead && dead->runs.count > 0 && !list_is_linked(&dead->link))
         list_push_back(&queue->host->dead, &dead->link);
+}
+
+/* ---- a planned move of the leader ---- */
+
+void dead_hold(struct queue *queue)
+{
+    queue->copy->holds_dead_letters = true;
+    for (uint32_t i = 0; queue->dead && i < queue->dead->runs.count; i++) {
+        const struct dead_run *run = run_at(queue->dead, i);
+
+        mark_dead(queue_lane(queue, (uint32_t)(run->first >> LANE_SHIFT)), run->first & LANE_REST,
+                  run->count, run->reason);
+    }
+}
+
+void dead_release(struct queue *queue)
+{
+    queue->copy->holds_dead_letters = false;
+    dead_loaded(queue);
+}
+
+bool dead_letters_are_in_flight(const struct queue *queue)
+{
+    return queue->dead && queue_count(queue).dead > queue->dead->waiting;
 }
 
 /* ---- waiting for a target ---- */

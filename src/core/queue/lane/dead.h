@@ -87,6 +87,13 @@ void dead_resume(struct list *until);
 /* Only the queue that has waited longest goes on. The list is not empty. */
 void dead_resume_first(struct list *until);
 
+/* The leader of a replicated queue begins a handover. It publishes no more dead letters, and marks dead messages so that
+ * its successor does. dead_release ends that. */
+void dead_hold(struct queue *queue);
+void dead_release(struct queue *queue);
+/* Returns whether a dead letter of the queue is published and not yet confirmed. */
+bool dead_letters_are_in_flight(const struct queue *queue);
+
 /* Something was read back from the disk for this queue. */
 void dead_loaded(struct queue *queue);
 

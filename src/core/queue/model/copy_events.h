@@ -35,6 +35,7 @@ struct queue_copy {
     bool missed_idle;   /* it was to be deleted meanwhile, as nobody used it */
     bool
         awaits_claims; /* it is a new leader, and consumers may still claim what they had (claim.h) */
+    bool holds_dead_letters; /* it is about to hand over the lead (dead_hold) */
     uint32_t last_seniority; /* the highest that a consumer has */
 };
 
