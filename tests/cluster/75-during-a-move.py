@@ -128,6 +128,27 @@ def only_messages_that_were_delivered_get_the_redelivered_flag():
     eq([delivery.redelivered for delivery in empty(b, name)], [True] * 100 + [False] * 200)
 
 
+@check
+def a_move_that_directly_follows_another_redelivers_nothing():
+    a.declare(name := unique(), QUORUM)
+    await_replicas(name)
+    fill(a, name, numbers(0, 30))
+    channels = [node.connect().channel() for node in nodes]
+    for channel in channels:
+        channel.rpc("basic.qos", prefetch_count=10)
+        channel.consume(name)
+        channel.deliveries(10)
+
+    def compete(node):
+        while sum(each.log().count(b"leads the queue now queue='%s'" % name.encode()) for each in nodes) < 12:
+            begin_move(name, node).result()
+
+    list(pool.map(compete, nodes))
+    for node, channel in zip(nodes, channels):
+        assert b"has not told a queue's new leader in time" not in node.log()
+        channel.quiet(name)
+
+
 def reject_during_moves(source, target, is_transactional):
     """Both queues move at once, as in a drain. Returns how many messages were rejected."""
     channel, count = c.connect().channel(), 0

@@ -256,6 +256,7 @@ static void forget_committed(struct sim_holder *holder)
         ring_pop(&holder->held);
 }
 
+/* As in the broker, nobody finds the leader of a queue that moves. */
 static void look(struct sim_copy *own)
 {
     struct sim_holder *holder = &own->holder;
@@ -269,11 +270,15 @@ static void look(struct sim_copy *own)
         holder->held.count = 0;
         holder->standing = (struct consumer_standing){0};
     }
+    CHECK(own->node->sim,
+          !(replica->leader && replica->copy.awaits_claims && replica->group.is_moving),
+          "(h) a queue moves while its consumers still have to claim: q%u", own->of->id);
     if (node_is(own->node, NODE_PAUSED))
         return;
     forget_committed(holder);
     if (holder->is_wanted && !holder->leader && reaches(own, leader) && copy_leads(leader) &&
-        leader->queue->copy && replica->group.revision > 0 && node_enter(leader->node))
+        leader->queue->copy && replica->group.revision > 0 && !replica->group.is_moving &&
+        node_enter(leader->node))
         attach(holder, leader);
     if (holder->asked_epoch > holder->answered_epoch &&
         (holder->standing.epoch == 0 || holder->standing.epoch >= holder->asked_epoch) &&

@@ -6,8 +6,9 @@
  *                all nodes hold publishes      a last round commits
  *                back; nothing is delivered
  *
- * Before DRAINING comes DEAD_LETTERS: those that are in flight get their confirms, so that the successor does not send them
- * again. The queue still takes publishes then, or two queues that dead-letter to each other would wait for each other.
+ * Before DRAINING comes PREPARING, in which other nodes still reach the queue. Consumers finish their claims after an earlier
+ * move. Dead letters in flight get their confirms, so that the successor does not send them again. Their target may be a queue
+ * that is preparing too, and whose dead letters come here.
  *
  * If the successor falls out of sync meanwhile, or an auto-delete queue loses its last consumer, the leader goes on as before. */
 #include "cluster/replica/replica_internal.h"
@@ -38,8 +39,10 @@ static bool keeps_consumers(struct replica_host *host)
     return !host->is_leaving && host->events->has_consumer_claims(host);
 }
 
-static bool has_settled_dead_letters(const struct leader *leader)
+static bool is_prepared(const struct leader *leader)
 {
+    if (leader->replica->copy.awaits_claims)
+        return false;
     return !dead_letters_are_in_flight(leader->replica->queue) ||
            host_now(leader->replica->host) >= leader->handover_ms + DEAD_LETTERS_MS;
 }
@@ -49,7 +52,7 @@ static bool is_drained(struct leader *leader)
     struct replica *replica = leader->replica;
     uint64_t now_ms = host_now(replica->host);
 
-    if (!replica->group.is_moving || replica->copy.awaits_claims)
+    if (!replica->group.is_moving)
         return false;
     if (!replica->host->events->is_known_everywhere(replica))
         leader->published_ms = now_ms;
@@ -102,7 +105,7 @@ void handover_look(struct leader *leader)
         leader->handover = HANDOVER_NONE;
         leader->must_plan = true;
         dead_release(replica->queue);
-    } else if (leader->handover == HANDOVER_DEAD_LETTERS && has_settled_dead_letters(leader)) {
+    } else if (leader->handover == HANDOVER_PREPARING && is_prepared(leader)) {
         leader->handover = HANDOVER_DRAINING;
         leader->must_plan = true;
     } else if (leader->handover == HANDOVER_DRAINING && is_drained(leader)) {
@@ -127,7 +130,7 @@ enum replica_answer replica_hand_over(struct replica *replica, uint32_t node)
     if (!can_lead(leader, node))
         return group_find(&replica->group, node) ? REPLICA_NOT_IN_SYNC : REPLICA_NO_MEMBER;
     dead_hold(replica->queue);
-    leader->handover = HANDOVER_DEAD_LETTERS;
+    leader->handover = HANDOVER_PREPARING;
     leader->handover_ms = host_now(replica->host);
     leader->successor = node;
     leader->must_plan = true;

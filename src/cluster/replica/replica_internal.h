@@ -129,7 +129,7 @@ struct leader_claims {
 };
 
 /* handover.c draws them. */
-enum handover_step { HANDOVER_NONE, HANDOVER_DEAD_LETTERS, HANDOVER_DRAINING, HANDOVER_CLOSED };
+enum handover_step { HANDOVER_NONE, HANDOVER_PREPARING, HANDOVER_DRAINING, HANDOVER_CLOSED };
 
 /* Owner: the replica, for one epoch. Freed by: leader_end. */
 struct leader {
