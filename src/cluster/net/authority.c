@@ -14,7 +14,6 @@
 #include <openssl/rand.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -31,14 +30,20 @@
 /* NULL: it cannot be made; so below. */
 static EVP_PKEY *make_key(const struct cookie *cookie)
 {
-    unsigned char seed[32];
+    struct authority_cache own = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+    struct authority_cache *cache = cookie->cache ? cookie->cache : &own;
     EVP_PKEY *key = NULL;
 
-    if (EVP_PBE_scrypt(cookie->text, strlen(cookie->text), (const unsigned char *)SALT,
-                       sizeof SALT - 1, SCRYPT_N, SCRYPT_R, SCRYPT_P, SCRYPT_MEMORY, seed,
-                       sizeof seed) == 1)
-        key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, sizeof seed);
-    OPENSSL_cleanse(seed, sizeof seed);
+    pthread_mutex_lock(&cache->mutex);
+    if (!cache->has_seed)
+        cache->has_seed =
+            EVP_PBE_scrypt(cookie->text, strlen(cookie->text), (const unsigned char *)SALT,
+                           sizeof SALT - 1, SCRYPT_N, SCRYPT_R, SCRYPT_P, SCRYPT_MEMORY,
+                           cache->seed, sizeof cache->seed) == 1;
+    if (cache->has_seed)
+        key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, cache->seed, sizeof cache->seed);
+    pthread_mutex_unlock(&cache->mutex);
+    OPENSSL_cleanse(own.seed, sizeof own.seed);
     return key;
 }
 
@@ -93,29 +98,12 @@ static bool equip_with(EVP_PKEY *key, struct ssl_ctx_st *ssl)
     return is_good;
 }
 
-bool authority_equip_cached(const struct cookie *cookie, struct authority_cache *cache,
-                            struct ssl_ctx_st *ssl)
-{
-    if (!atomic_load(&cache->key)) {
-        EVP_PKEY *key = make_key(cookie);
-        EVP_PKEY *none = NULL;
-        if (!atomic_compare_exchange_strong(&cache->key, &none, key))
-            EVP_PKEY_free(key); /* another thread was faster */
-    }
-    return equip_with(atomic_load(&cache->key), ssl);
-}
-
-void authority_cache_fini(struct authority_cache *cache)
-{
-    EVP_PKEY_free(atomic_load(&cache->key));
-}
-
 bool authority_equip(const struct cookie *cookie, struct ssl_ctx_st *ssl)
 {
-    struct authority_cache cache = {NULL};
-    bool is_good = authority_equip_cached(cookie, &cache, ssl);
+    EVP_PKEY *key = make_key(cookie);
+    bool is_good = equip_with(key, ssl);
 
-    authority_cache_fini(&cache);
+    EVP_PKEY_free(key);
     return is_good;
 }
 

@@ -5,6 +5,7 @@
 
 #include "cluster/net/cookie.h"
 
+#include <pthread.h>
 #include <stdbool.h>
 
 struct ssl_ctx_st;
@@ -14,15 +15,13 @@ struct ssl_ctx_st;
  * configuration forbids these ciphers (FIPS), or memory is short. */
 MUST_CHECK bool authority_equip(const struct cookie *cookie, struct ssl_ctx_st *ssl);
 
-/* The cookie's key, for a caller that equips a context for each connection. All 0: not made yet.
- * Owner: the caller. Thread: any. Freed by: authority_cache_fini. */
+/* A node has many uses for its cookie's key, and derives it only for the first.
+ * Owner: the cookie's owner, who initializes the mutex. Thread: any. */
 struct authority_cache {
-    struct evp_pkey_st *_Atomic key;
+    pthread_mutex_t mutex;
+    bool has_seed;
+    unsigned char seed[32];
 };
-
-MUST_CHECK bool authority_equip_cached(const struct cookie *cookie, struct authority_cache *cache,
-                                       struct ssl_ctx_st *ssl);
-void authority_cache_fini(struct authority_cache *cache);
 
 /* What authority_issue writes: PEM, mode 0600. */
 #define AUTHORITY_FILE "authority.pem"

@@ -182,6 +182,7 @@ void cookie_hash(const struct cookie *cookie, char hash[COOKIE_HASH_MAX])
 void cookie_derive(const struct cookie *cookie, uint64_t number, struct cookie *out)
 {
     /* The authority hashes the whole text. The very longest cookies lose their last letters here and stay long enough. */
+    out->cache = NULL;
     snprintf(out->text, sizeof out->text, "%016llx%.*s", (unsigned long long)number,
              (int)COOKIE_MAX - 16, cookie->text);
 }

@@ -15,6 +15,7 @@
 /* Owner: the caller, who overwrites it when it is not needed any more. */
 struct cookie {
     char text[COOKIE_MAX + 1];
+    struct authority_cache *cache; /* Copies share it. NULL: the key is derived for each use. */
 };
 
 /* Errors of both: ERR_NOT_FOUND, ERR_REFUSED (others may read the file, too), ERR_USAGE (too long, or nothing), -errno;

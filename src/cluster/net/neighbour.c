@@ -33,7 +33,6 @@
 struct neighbours {
     const struct cookie *cookie;
     struct http_client *http;
-    struct authority_cache authority;
 };
 
 enum manner { ASK_PATIENTLY, ASK_UNLESS_HUNG, ASK_AT_DOOR };
@@ -87,8 +86,7 @@ static bool equip(void *context, struct ssl_ctx_st *ssl)
 {
     struct neighbours *neighbours = context;
 
-    return authority_equip_cached(neighbours->cookie, &neighbours->authority, ssl) &&
-           tls_ask_for(ssl, DOOR_TOOLS);
+    return authority_equip(neighbours->cookie, ssl) && tls_ask_for(ssl, DOOR_TOOLS);
 }
 
 struct neighbours *neighbours_new(const struct cookie *cookie, char error[NEIGHBOUR_ERROR_MAX])
@@ -113,7 +111,6 @@ void neighbours_free(struct neighbours *neighbours)
     if (!neighbours)
         return;
     http_client_free(neighbours->http);
-    authority_cache_fini(&neighbours->authority);
     mem_free(neighbours);
 }
 

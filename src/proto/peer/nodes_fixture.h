@@ -29,7 +29,7 @@
 #define SHARDS 2
 #define TOLD_MAX 256U
 
-static const struct cookie cookie = {"a cookie that is long enough"};
+static const struct cookie cookie = {.text = "a cookie that is long enough"};
 static const char *const node_names[NODES] = {"rabbit@a", "rabbit@b"};
 
 /* A node, and who lets others in at its port. */

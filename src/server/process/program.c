@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "broker/node/status.h"
+#include "cluster/net/authority.h"
 #include "proto/peer/peers.h"
 #include "server/cluster/cluster_cleanup.h"
 #include "server/cluster/cluster_stamp.h"
@@ -55,6 +56,7 @@ struct program {
     struct str plugins_file;
     struct arena arena; /* holds it */
     struct cookie cookie;
+    struct authority_cache authority;
     struct cluster_life cluster;
     struct cluster_cleanup cleanup;
     _Atomic bool must_restart; /* the node cannot follow its cluster as it is */
@@ -568,6 +570,8 @@ int program_run(struct configuration *configuration, int detached, struct lines 
     program.plugins_file = enabled_plugins_find(&program.arena, settings);
     enabled_plugins_take_variable(program.plugins_file.data);
     enabled_plugins_report(program.plugins_file.data);
+    program.authority = (struct authority_cache){.mutex = PTHREAD_MUTEX_INITIALIZER};
+    program.cookie.cache = &program.authority;
     program.cluster = (struct cluster_life){.configuration = configuration,
                                             .cookie = &program.cookie,
                                             .lost = lose,

@@ -240,7 +240,7 @@ static void ask_here(const struct invocation *invocation, struct http_call *call
 static void ask_far(const struct invocation *invocation, struct http_call *call, const json_t *body,
                     bool must_be_new, struct answer *out)
 {
-    struct cookie cookie;
+    struct cookie cookie = {0};
 
     if (far_node_set_up(invocation, call->curl, &cookie, out->error, sizeof out->error))
         perform(call, body, must_be_new, invocation->reason, invocation->node, out);
