@@ -208,3 +208,10 @@ void end_then(struct end *end, end_replied *then)
 {
     add_request(end, NO_METHOD, NULL, then, REQUEST_MUST_WORK);
 }
+
+void end_flush_acks(struct end *end, end_replied *then)
+{
+    if (end->ops->flush_acks)
+        end->ops->flush_acks(end);
+    end_then(end, then);
+}

@@ -68,6 +68,8 @@ struct end_ops {
     void (*begin_publishing)(struct end *end);
     void (*publish)(struct end *end, const struct parcel *parcel);
     void (*settle)(struct end *end, uint64_t tag, bool multiple, enum queue_settle_how how);
+    /* Asks for something that the server answers only after it has read all acks. May be NULL. */
+    void (*flush_acks)(struct end *end);
     /* `is_paused` has changed. Deliveries that were read already may still come. */
     void (*pause)(struct end *end);
     /* Leave in good order and free the end, but not before this turn ends. */
@@ -142,6 +144,9 @@ void end_ensure(struct end *end, uint32_t method, const void *args, end_replied 
 void end_count(struct end *end, struct str queue, end_replied *then);
 /* Call `then` when the end is open and all earlier requests are done. */
 void end_then(struct end *end, end_replied *then);
+/* The same, but a source's server has also read all acks, which a close could lose. An end of AMQP 1.0 fails instead
+ * of calling `then`, because it detaches its link for this. */
+void end_flush_acks(struct end *end, end_replied *then);
 
 static inline void end_pause(struct end *end, bool is_paused)
 {

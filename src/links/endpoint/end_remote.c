@@ -280,6 +280,11 @@ static void remote_settle(struct end *end, uint64_t tag, bool multiple, enum que
                          &(struct amqp_basic_nack){tag, multiple, how == QUEUE_SETTLE_REQUEUE});
 }
 
+static void remote_flush_acks(struct end *end)
+{
+    end_ask(end, AMQP_BASIC_QOS, &(struct amqp_basic_qos){.prefetch_count = 1}, NULL);
+}
+
 static void remote_pause(struct end *end)
 {
     remote_channel_update_pause(channel_of(end));
@@ -297,6 +302,7 @@ struct end *end_open_remote(const struct end_owner *owner, const struct address 
         .request = remote_request,
         .publish = remote_publish,
         .settle = remote_settle,
+        .flush_acks = remote_flush_acks,
         .pause = remote_pause,
         .close = remote_close,
     };

@@ -17,6 +17,7 @@
 /* A bridge that ran so long begins with the shortest pause again. */
 #define STEADY_S 5U
 #define DRAIN_MS 5000U
+#define PATIENT_DRAIN_MS 60000U
 /* An end may take one connection_timeout each to connect, to log in and to answer. */
 #define SETUP_TIMEOUTS 3ULL
 
@@ -86,27 +87,30 @@ static void free_bridge(struct deferred *work, struct shard *shard)
 static void finish_stop(struct bridge *bridge)
 {
     enum bridge_stop why = bridge->stop;
+    /* AMQP 1.0 cannot delete anything, so the bridge connects once more to clean up. */
+    bool reopens =
+        why == BRIDGE_IS_DELETED && bridge->amqp10_definition.len > 0 && !bridge->host->is_stopping;
 
     if (bridge->plan.kind->stopping)
         bridge->plan.kind->stopping(bridge);
     mover_close(&bridge->mover);
-    if (why >= BRIDGE_LEAVES) {
+    if (why >= BRIDGE_LEAVES && !reopens) {
         tell(bridge, LOG_INFO, "has stopped", "");
         set_state(bridge, BRIDGE_GONE);
         shard_defer(bridge_broker(bridge)->shard, &bridge->end, free_bridge);
         return;
     }
     set_state(bridge, BRIDGE_WAITING);
-    bridge->stop = BRIDGE_STAYS;
+    bridge->stop = reopens ? why : BRIDGE_STAYS;
     bridge->failures = 0;
-    bridge->has_switched = why == BRIDGE_SWITCHES;
+    bridge->has_switched = why == BRIDGE_SWITCHES || reopens;
     if (why == BRIDGE_GIVES_UP)
         return;
     snprintf(bridge->error, sizeof bridge->error, "%s", why == BRIDGE_FINISHES ? "autodelete" : "");
     if (why == BRIDGE_FINISHES)
         bridge->plan.kind->finished(bridge);
     else
-        start_timer(bridge, why == BRIDGE_SWITCHES ? 1 : RETRY_FIRST_MS);
+        start_timer(bridge, bridge->has_switched ? 1 : RETRY_FIRST_MS);
 }
 
 static void on_cleaned_up(void *bridge, const struct end_reply *reply)
@@ -123,16 +127,31 @@ static void on_source_cleaned_up(void *context, const struct end_reply *reply)
     end_then(bridge->mover.destination, on_cleaned_up);
 }
 
-static void stop_if_drained(struct bridge *bridge)
+static void on_source_finished(void *context, const struct end_reply *reply)
 {
-    if (bridge->state != BRIDGE_DRAINING || mover_in_flight(&bridge->mover) > 0)
-        return;
+    struct bridge *bridge = context;
+
+    (void)reply;
     if (bridge->stop != BRIDGE_IS_DELETED || !bridge->plan.kind->clean_up) {
         finish_stop(bridge);
         return;
     }
     bridge->plan.kind->clean_up(bridge);
     end_then(bridge->mover.source, on_source_cleaned_up);
+}
+
+static void stop_if_drained(struct bridge *bridge)
+{
+    if (bridge->state != BRIDGE_DRAINING || bridge->has_drained ||
+        mover_in_flight(&bridge->mover) > 0)
+        return;
+    bridge->has_drained = true;
+    if (bridge->plan.kind->drains_patiently) {
+        mover_finish(&bridge->mover);
+        end_flush_acks(bridge->mover.source, on_source_finished);
+    } else {
+        on_source_finished(bridge, NULL);
+    }
 }
 
 void bridge_stop(struct bridge *bridge, enum bridge_stop why)
@@ -144,9 +163,25 @@ void bridge_stop(struct bridge *bridge, enum bridge_stop why)
             finish_stop(bridge);
     } else if (bridge->state == BRIDGE_RUNNING) {
         set_state(bridge, BRIDGE_DRAINING);
+        bridge->has_drained = false;
         start_timer(bridge, DRAIN_MS);
         stop_if_drained(bridge);
     }
+}
+
+/* Even a patient bridge gives up at last: a broker in an alarm may confirm only after the bridge has turned round. */
+static void check_drain(struct bridge *bridge)
+{
+    bool is_overdue = bridge_broker(bridge)->shard->now_ms >= bridge->since_ms + PATIENT_DRAIN_MS;
+
+    if (bridge->plan.kind->drains_patiently && !bridge->host->is_stopping && !is_overdue) {
+        start_timer(bridge, DRAIN_MS);
+        return;
+    }
+    if (mover_in_flight(&bridge->mover) > 0)
+        tell(bridge, LOG_WARN, "stops without its last confirms; expect duplicates at ",
+             bridge->destination_uri);
+    finish_stop(bridge);
 }
 
 /* ---- failing ---- */
@@ -457,7 +492,7 @@ static void on_timer(struct timer *timer)
     if (bridge->state == BRIDGE_RUNNING)
         bridge->plan.kind->tick(bridge);
     else if (bridge->state == BRIDGE_DRAINING)
-        finish_stop(bridge);
+        check_drain(bridge);
     else if (bridge->state == BRIDGE_OPENING)
         check_progress(bridge, bridge->mover.destination);
     else if (bridge->state == BRIDGE_PROBING)

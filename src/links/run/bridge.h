@@ -27,6 +27,8 @@ struct bridge_kind {
     const char *shared_title;    /* If set, its ends share connections of this name. */
     bool starts_reversed;
     bool
+        drains_patiently; /* It stops as a matter of routine, so a slow broker must cause no duplicate. */
+    bool
         drops_copies; /* After a failure it starts afresh, since its source has no delivery limit. */
     void (*check)(struct str definition, struct mistakes *mistakes);
     /* The source is new, and the destination is set up: ask the source for what is needed, and call bridge_run at last. */
@@ -111,6 +113,7 @@ struct bridge {
     uint64_t patience_ms;         /* with the end that is being set up ... */
     uint64_t answers;             /* ... and its count at the last look */
     bool has_switched;            /* Its last stop was BRIDGE_SWITCHES. */
+    bool has_drained;             /* While DRAINING, it only waits for its last requests. */
     bool is_reversed;             /* The definition's source is the destination. */
     struct str amqp10_definition; /* If the kind sets this, a remote end is opened with AMQP 1.0. */
     bool owns_source_queue;       /* its messages go when the source is closed */

@@ -19,7 +19,7 @@ extern const struct bridge_kind outbound_kind;
 /* All kinds of a migration begin with these members. */
 #define MIGRATION_KIND                                                                             \
     .title = "Shovel", .log = LOG_DEFAULT, .source_key = "src-uri", .destination_key = "dest-uri", \
-    .shared_title = "TokkiMQ migration", .check = shovel_check
+    .shared_title = "TokkiMQ migration", .drains_patiently = true, .check = shovel_check
 
 /* These queues are on the other broker. A proxy's name ends with the reply address that it stands for. */
 #define FORWARDING_TAP MIGRATION_NAME ".tap"

@@ -83,7 +83,7 @@ static void send_transfer(struct mover *mover, uint64_t number)
 static bool may_retry(const struct mover *mover)
 {
     return mover->unsent > 0 && mover->holds == 0 && mover_in_flight(mover) < mover->window &&
-           !mover->destination->is_full;
+           !mover->destination->is_full && !mover->is_finishing;
 }
 
 static void retry_in(struct mover *mover, uint32_t ms)
@@ -113,7 +113,7 @@ void mover_update_flow(struct mover *mover)
 {
     if (may_retry(mover) && !timer_is_running(&mover->retry))
         retry_in(mover, 0);
-    if (mover->has_source)
+    if (mover->has_source && !mover->is_finishing)
         end_pause(mover->source, mover->window == 0 || mover->destination->is_full ||
                                      mover->unsent > 0 || mover->pending_bytes > PENDING_BYTES_MAX);
 }
@@ -239,8 +239,15 @@ void mover_set_destination(struct mover *mover, struct end *destination)
     timer_init(&mover->retry, on_retry);
 }
 
+void mover_finish(struct mover *mover)
+{
+    mover->is_finishing = true;
+    end_pause(mover->source, false);
+}
+
 void mover_start(struct mover *mover)
 {
+    mover->is_finishing = false;
     mover->window = 1;
     mover->retry_from = 0;
     mover->rest_ms = 0;

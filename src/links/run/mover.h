@@ -16,6 +16,7 @@ struct mover {
     struct end *destination;
     bool has_source;
     bool has_destination;
+    bool is_finishing;
     enum ack_mode mode;
     uint64_t forwarded; /* over all connections */
 
@@ -45,6 +46,8 @@ void mover_close_ends(struct mover *mover);
 /* Close both ends and drop all copies. */
 void mover_close(struct mover *mover);
 
+/* Until mover_start, it retries nothing, and does not pause the source. Forward nothing meanwhile. */
+void mover_finish(struct mover *mover);
 /* The destination is set up. */
 void mover_start(struct mover *mover);
 void mover_forward(struct mover *mover, const struct parcel *parcel, uint64_t tag);
