@@ -19,7 +19,7 @@ def everything_moves():
     old.fill("order.new", numbers(3000), "x", user_id="guest", headers={"CC": [long_name]})
     old.fill(old.queue(long_name), ["long"])
     old.fill(old.queue("safe", x_queue_type="quorum"), numbers(20))
-    old.fill(old.ch.queue("passing", exclusive=False, auto_delete=True), ["stays"])
+    old.fill(old.ch.queue("passing", exclusive=False, durable=True, auto_delete=True), ["stays"])
     old.set("federation-upstream", "up", uri="amqp://127.0.0.1:1")
     old.ch.bind(old.queue("of-a-link", x_internal_purpose="federation"), "x")
     said = ctl(ours, *IMPORT)
@@ -27,7 +27,7 @@ def everything_moves():
     assert "auto-delete" in said and "--with-links" in said, said
     assert "needs compatibility level" in said or "needs 'tokkimq.compatibility = 4.2'" in said, said
     new = Site(ours, old.vhost)
-    assert "of-a-link" not in new.names("queues")
+    assert "of-a-link" not in new.names("queues") and "passing" in new.names("queues")
     new.api.as_user("anna", "sesame").get("/whoami")
     eq(
         [(m.exchange, m.routing_key, m.body.decode()) for m in new.take("orders", 3000)],

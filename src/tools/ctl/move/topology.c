@@ -18,13 +18,29 @@ static bool is_of_applications(void *context, json_t *object)
     return !survey_is_reserved(object, "name") && !object_argument(object, "x-internal-purpose");
 }
 
-/* A subscriber declares its temporary queue itself, often by a new name. */
+/* With --follow, a copy of an auto-delete queue would take the messages of its consumer at the source. That consumer
+ * declares the queue anyway, because it is gone after each disconnect. A queue without statistics may have one. */
+static bool is_declared_by_consumer(const struct move *move, const json_t *queue)
+{
+    const json_t *consumers = json_object_get(queue, "consumers");
+
+    return object_flag(queue, "auto_delete") &&
+           (!move->options.with_definitions ||
+            (move->options.follows && (!consumers || json_integer_value(consumers) > 0)));
+}
+
+struct queue_choice {
+    const struct move *move;
+    json_t *listed; /* an index (objects.h) of the source's queues */
+};
+
 static bool is_lasting_queue(void *context, json_t *queue)
 {
-    const struct move *move = context;
+    const struct queue_choice *choice = context;
+    const struct move *move = choice->move;
 
     return is_of_applications(NULL, queue) && !object_flag(queue, "exclusive") &&
-           !object_flag(queue, "auto_delete") &&
+           !is_declared_by_consumer(move, objects_find(choice->listed, queue, "name")) &&
            !(move->options.is_export && survey_mqtt_extension(queue));
 }
 
@@ -84,9 +100,11 @@ static void name_queue_types(struct move *move)
 
 void topology_prepare(struct move *move)
 {
+    struct queue_choice choice = {move, objects_index(move->survey.queues)};
     struct ends ends;
 
-    objects_filter(move_defined(move, "queues"), is_lasting_queue, move);
+    objects_filter(move_defined(move, "queues"), is_lasting_queue, &choice);
+    json_decref(choice.listed);
     objects_filter(move_defined(move, "exchanges"), is_of_applications, NULL);
     name_queue_types(move);
     if (move->options.is_export)
