@@ -8,6 +8,7 @@ from broker import free_port
 from harness import TOKKI, skip
 from links import Site, ctl, start_other, start_ours
 from mqtt_wire import Client
+from proton.utils import BlockingConnection
 from stomp_client import dial
 
 
@@ -63,6 +64,11 @@ def named(report, part, words):
 
 def mqtt(site, client_id=None, **options):
     return Client(site.broker.mqtt_port).connect(client_id, login=(f"{site.vhost}:guest", "guest"), **options)
+
+
+def amqp10(site):
+    url = f"amqp://guest:guest@127.0.0.1:{site.broker.port}"
+    return BlockingConnection(url, virtual_host=f"vhost:{site.vhost}", allowed_mechs="PLAIN", allow_insecure_mechs=True)
 
 
 def streams(site):

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # The shovels of a migration serve clients of both brokers once, over few connections, and keep what a message has.
+import os
+import time
 import uuid
 
 from harness import TARGET, check, eq, main, skip, until
-from links import Site, keys, numbers, start_other, start_ours
+from links import Cable, Site, keys, numbers, start_other, start_ours
+from moving import amqp10
 from proton import Message, symbol, ulong
-from proton.utils import BlockingConnection
 
 ours, other = start_ours(), start_other()
 FORWARDING, TAP, OUTBOX = "tokkimq.migration", "tokkimq.migration.tap", "amq.migration.outbox"
@@ -138,11 +140,6 @@ def retry_counts_go_on():
     eq(here.ch.get("q").props["headers"]["x-death"][0]["count"], 2)
 
 
-def amqp10(site):
-    url = f"amqp://guest:guest@127.0.0.1:{site.broker.port}"
-    return BlockingConnection(url, virtual_host=f"vhost:{site.vhost}", allowed_mechs="PLAIN", allow_insecure_mechs=True)
-
-
 @check
 def each_protocol_keeps_its_fields_there_and_back():
     if TARGET == "rabbitmq3":
@@ -189,6 +186,58 @@ def a_message_that_the_other_broker_routes_keeps_its_fields():
     eq((got.body, got.subject), ("value", "created"))
     here.status(FORWARDING + ".in", forwarded=1)
     connection.close()
+
+
+@check
+def conversions_are_counted():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    here, there = sites()
+    for site in here, there:
+        site.queue("q", x_queue_type="quorum", x_delivery_limit=1)
+    connection = amqp10(there)
+    sender = connection.create_sender("/queues/q")
+    sender.send(Message("a value shows its protocol"))
+    sender.send(Message(b"data does not", inferred=True, subject="lost"))
+    connection.close()
+    move(there, here, "q")
+    here.status("q", forwarded=2, converted=1, unchecked=1)
+
+
+@check
+def a_shovel_that_is_deleted_over_amqp10_leaves_nothing():
+    if TARGET == "rabbitmq3":
+        skip("needs the addresses of RabbitMQ 4")
+    here, there = sites()
+    there.queue("q", x_max_length=1, x_overflow="reject-publish")
+    connection = amqp10(here)
+    sender = connection.create_sender("/queues/" + here.queue("q"))
+    for body in "fits", "waits":
+        sender.send(Message(body))
+    connection.close()
+    move(here, there, "q")
+    here.status("q", forwarded=1, blocked_status="flow")
+    here.delete_shovel("q")
+    eq([name for name in there.names("exchanges") if "migration" in name], [])
+
+
+@check
+def a_slow_broker_causes_no_duplicate():
+    if "TOKKI_LONG_WAITS" not in os.environ:
+        skip("outwaits the patience of an ordinary shovel; set TOKKI_LONG_WAITS")
+    here, there = sites()
+    cable = Cable(other.port)
+    here.queue("q"), there.queue("q")
+    move(here, there, "q", dest_uri=there.uri_at(cable.port))
+    here.status("q", state="running")
+    cable.flows.clear()
+    here.fill("q", ["once"])
+    here.status("q", pending=1)
+    move(here, there, "q")
+    time.sleep(6)
+    cable.flows.set()
+    here.fill("q", ["next"])
+    eq(there.bodies("q", 2), ["once", "next"])
 
 
 @check

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # timeout: 180
 # Nothing changes in silence when a vhost moves in or back: retained messages, offsets, late queues, and the account.
+import gzip
 import os
 from concurrent.futures import ThreadPoolExecutor, wait
 
 from broker import free_port
 from certificates import Authority
-from harness import check, eq, main, skip, until
+from harness import TARGET, TOKKI, check, eq, main, skip, until
 from links import Site, ctl, numbers
-from moving import Move, mqtt, start_remote, start_with_plugins, streams
+from moving import Move, mqtt, named, start_remote, start_with_plugins, streams
 from mqtt_wire import RETAINED_NEVER
+from proton import Message, ulong
+from stream_client import pack, sub_batch
 
 ours, remote = start_with_plugins(), start_remote()
 
@@ -69,6 +72,82 @@ def a_vhost_moves_in():
 def a_vhost_moves_back():
     moves_whole("export-to")
     assert "1 shovels deleted" in ctl(ours, "export-to", "--stop")
+
+
+def read_stream(site, count, **options):
+    client, messages = streams(site), []
+    client.subscribe("events", **options)
+    while len(messages) < count:
+        for sections in client.chunk().messages:
+            messages.append(Message())
+            messages[-1].decode(sections)
+    return messages
+
+
+def stream_keeps_its_fields(command):
+    def publish(colour, *messages):
+        common = {"body": colour.encode(), "inferred": True, "properties": {"colour": colour}}
+        encoded = [Message(**common, **fields).encode() for fields in messages]
+        client.send_entries([pack("I", len(sections)) + sections for sections in encoded], filter_value=colour)
+        client.confirms(len(messages))
+
+    move = Move(command, ours, remote)
+    client = streams(move.old)
+    client.declare(client.create("events"))
+    publish("red", {}, {"subject": "first", "id": ulong(7)})
+    move.run("--follow", "--filter-by", "region,colour")
+    read_stream(move.new, 2)
+    assert "--filter-by" not in move.run("--follow", "--no-definitions"), "a later run keeps the option"
+    publish("blue", {"subject": "later"})
+    eq([message.body for message in read_stream(move.new, 1, **{"filter.0": "blue"})], [b"blue"])
+    copied = read_stream(move.new, 3)
+    eq([message.body for message in copied], [b"red", b"red", b"blue"])
+    if (TARGET, command) != ("rabbitmq3", "import-from"):
+        eq([(message.subject, message.id) for message in copied], [(None, None), ("first", 7), ("later", None)])
+    eq([message.annotations["x-stream-offset"] for message in copied], [0, 1, 2])
+    ctl(ours, command, "--stop")
+
+
+@check
+def a_stream_moves_in_with_fields_and_filter_values():
+    stream_keeps_its_fields("import-from")
+
+
+@check
+def a_stream_moves_back_with_fields_and_filter_values():
+    stream_keeps_its_fields("export-to")
+
+
+@check
+def compressed_batches_are_in_the_account():
+    if TOKKI:
+        skip("only RabbitMQ skips them")
+    move = Move("import-from", ours, remote)
+    client = streams(move.old)
+    client.declare(client.create("events"))
+    client.send_entries([sub_batch([b"a", b"b"], 1, gzip.compress)])
+    client.confirms(1)
+    client.publish([b"c"])
+    said = move.run()
+    assert "1 messages copied, 2 left; they are in compressed batches" in said, said
+    ctl(ours, "import-from", "--stop")
+
+
+@check
+def an_auto_delete_queue_is_imported_unless_its_consumer_is_followed():
+    move = Move("import-from", ours, remote)
+    old, new = move.old, move.new
+    for name in "idle", "read":
+        old.ch.bind(old.ch.queue(name, exclusive=False, durable=True, auto_delete=True), "amq.direct", name)
+    old.ch.consume("read", no_ack=True)
+    until(lambda: {row.get("consumers") for row in old.api.get(f"/queues/{old.vhost}")} == {0, 1})
+    move.run("--follow")
+    new.fill("idle", ["waits"], "amq.direct")
+    new.fill("read", ["crosses"], "amq.direct")
+    eq((new.ch.count("idle"), old.ch.delivery().body), (1, b"crosses"))
+    ctl(ours, "import-from", "--stop")
+    move.run("--no-messages")
+    eq(named(move.report(), "clients", "auto-delete"), ["read"])
 
 
 @check
@@ -150,6 +229,7 @@ def a_bad_list_of_topics_stops_the_move_before_it_begins():
     move = Move("import-from", ours, remote)
     move.old.queue("q")
     assert "line 2" in move.run("--retained", topics_file("good\n" + "long" * 64), code=65)
+    assert "no spaces" in move.run("--filter-by", "a, b", code=64)
     assert "cannot read" in move.run("--retained", ours.directory, code=65)
     eq(move.new.names("queues"), [])
 

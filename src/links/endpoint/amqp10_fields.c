@@ -2,11 +2,8 @@
 /* Brokers do not say in which protocol a message was published, so its fields must tell. */
 #include "links/endpoint/amqp10_fields.h"
 
-#include "base/mem.h"
 #include "core/amqp10/convert_internal.h"
 
-/* This is room for the name x-death, its tag and its length. */
-#define FRAMING_BYTES 32U
 /* All headers must fit in one frame. */
 #define SAVED_BYTES_MAX 32768U
 
@@ -36,7 +33,9 @@ static bool map_has_own_type(struct str section)
     struct amqp10_value key;
 
     while (amqp10_next_pair(&items, &key, &value))
-        if (has_own_type(&value) && !str_equals(amqp10_text(&key), ANNOTATION_RECEIVED_TIME))
+        if (has_own_type(&value) && !str_equals(amqp10_text(&key), ANNOTATION_RECEIVED_TIME) &&
+            !str_equals(amqp10_text(&key), ANNOTATION_EXACT) &&
+            !str_equals(amqp10_text(&key), STR("x-stream-offset")))
             return true;
     return false;
 }
@@ -60,6 +59,28 @@ bool amqp10_fields_need_protocol(const struct amqp10_sections *sections)
            map_has_own_type(sections->application_properties);
 }
 
+static struct amqp10_sections sections_of_origin(const struct content_props *props)
+{
+    const struct origin origin = origin_read(props->origin);
+    struct amqp10_sections sections = {0};
+
+    amqp10_sections_parse_head(origin.before_body, &sections);
+    sections.annotations = origin.annotations;
+    sections.footer = origin.footer;
+    sections.is_body_encoded = false; /* The property `type` says that. */
+    return sections;
+}
+
+bool amqp10_fields_are_in_origin(const struct content_props *props)
+{
+    struct amqp10_sections sections;
+
+    if (props->origin.len == 0)
+        return false;
+    sections = sections_of_origin(props);
+    return amqp10_fields_need_protocol(&sections);
+}
+
 /* ---- RabbitMQ 3 ---- */
 
 static void put_section(struct writer *headers, struct str name, struct str section)
@@ -70,19 +91,13 @@ static void put_section(struct writer *headers, struct str name, struct str sect
 
 bool amqp10_fields_save(const struct content_props *props, struct writer *headers)
 {
-    struct amqp10_sections sections = {0};
-    struct origin origin;
+    const struct amqp10_sections sections = sections_of_origin(props);
 
-    if (props->origin.len == 0 || props->origin.len + props->headers.len > SAVED_BYTES_MAX)
+    if (props->origin.len + props->headers.len > SAVED_BYTES_MAX)
         return false;
-    origin = origin_read(props->origin);
-    amqp10_sections_parse_head(origin.before_body, &sections);
-    sections.annotations = origin.annotations;
-    sections.footer = origin.footer;
-    sections.is_body_encoded = false; /* The property `type` says that. */
-    if (!amqp10_fields_need_protocol(&sections))
-        return false;
-    put_section(headers, STR("x-amqp-1.0-message-annotations"), sections.annotations);
+    /* Saved annotations would replace the offset, by which consumers find their place in a stream's copy. */
+    if (!table_find(props->headers, STR("x-stream-offset"), &(struct table_value){0}))
+        put_section(headers, STR("x-amqp-1.0-message-annotations"), sections.annotations);
     put_section(headers, STR("x-amqp-1.0-properties"), sections.properties);
     put_section(headers, STR("x-amqp-1.0-app-properties"), sections.application_properties);
     put_section(headers, STR("x-amqp-1.0-footer"), sections.footer);

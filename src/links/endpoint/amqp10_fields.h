@@ -9,8 +9,11 @@
 /* Returns true if the message has a field or a type that AMQP 0-9-1 lacks. */
 bool amqp10_fields_need_protocol(const struct amqp10_sections *sections);
 
-/* If the origin has fields that AMQP 0-9-1 lacks, this adds the headers in which RabbitMQ 3 keeps
- * them (core/amqp10/plugin_headers.h), and returns true. */
+/* The same for the origin of a queued message. */
+bool amqp10_fields_are_in_origin(const struct content_props *props);
+
+/* Adds the headers in which RabbitMQ 3 keeps the sections of the origin (core/amqp10/plugin_headers.h).
+ * Returns false if they are too large. */
 bool amqp10_fields_save(const struct content_props *props, struct writer *headers);
 
 #endif

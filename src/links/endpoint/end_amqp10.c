@@ -73,11 +73,39 @@ static void on_closed(struct amqp10_client *client)
 
 /* ---- what the owner asks for ---- */
 
+static void set_stream_offset(pn_link_t *link, struct str arguments)
+{
+    const struct str name = STR("rabbitmq:stream-offset-spec");
+    pn_data_t *filters = pn_terminus_filter(pn_link_source(link));
+    struct table_value offset;
+
+    if (!table_find(arguments, STR("x-stream-offset"), &offset) ||
+        (offset.tag != 'S' && !table_tag_is_integer(offset.tag)))
+        return;
+    pn_data_put_map(filters);
+    pn_data_enter(filters);
+    pn_data_put_symbol(filters, pn_bytes(name.len, name.data));
+    pn_data_put_described(filters);
+    pn_data_enter(filters);
+    pn_data_put_symbol(filters, pn_bytes(name.len, name.data));
+    if (offset.tag == 'S')
+        pn_data_put_string(filters, pn_bytes(offset.bytes.len, offset.bytes.data));
+    else
+        pn_data_put_long(filters, offset.integer);
+    pn_data_rewind(filters);
+}
+
 static void request(struct end *end, uint32_t method, const union amqp_args *args)
 {
     struct amqp10_end *self = amqp10_end_of(end);
 
+    if (method == AMQP_BASIC_CANCEL) {
+        pn_link_close(self->link);
+        amqp10_client_wake(&self->client);
+        return;
+    }
     if (method == AMQP_BASIC_CONSUME) {
+        set_stream_offset(self->link, args->basic_consume.arguments);
         pn_link_open(self->link);
         amqp10_client_wake(&self->client);
         return;
@@ -88,6 +116,11 @@ static void request(struct end *end, uint32_t method, const union amqp_args *arg
     else if (method != AMQP_CONFIRM_SELECT)
         end_fail(end, "AMQP 1.0 has no %s", amqp_method_find(method)->name);
     end_answer(end, &(struct end_reply){0});
+}
+
+static void flush_acks(struct end *end)
+{
+    end_ask(end, AMQP_BASIC_CANCEL, &(struct amqp_basic_cancel){.consumer_tag = STR("")}, NULL);
 }
 
 static void pause_source(struct end *end)
@@ -130,6 +163,7 @@ struct end *end_open_amqp10(const struct end_owner *owner, const struct address 
         .request = request,
         .publish = amqp10_end_publish,
         .settle = amqp10_end_settle,
+        .flush_acks = flush_acks,
         .pause = pause_source,
         .close = close_end,
     };

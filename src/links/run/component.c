@@ -78,6 +78,7 @@ static const struct definition_key migration_keys[] = {
     KEY("management", TABLE),
     KEY("trust-user-id", FLAG),
     KEY("detect-amqp10", FLAG),
+    KEY("filter-properties", NAME),
     NUMBER("reconnect-delay", 1, INT32_MAX),
     WORD("src-protocol", "amqp091 local"),
     KEY("src-queue", NAME),

@@ -10,6 +10,9 @@
 #define COMPONENT_UPSTREAM "federation-upstream"
 #define COMPONENT_UPSTREAM_SET "federation-upstream-set"
 
+/* A queue with a lower delivery limit cannot afford the deliveries that a change of protocol costs. */
+#define MIGRATION_SWITCH_DELIVERY_LIMIT 10U
+
 /* The author of a link is the user who wrote its parameter, unless that was an administrator. A link belongs to its vhost and
  * outlives its author, except where the author's permissions are its only credentials (bridge.c).
  *

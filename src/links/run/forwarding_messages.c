@@ -12,6 +12,10 @@
     "x-death x-first-death-queue x-first-death-reason x-first-death-exchange "                     \
     "x-last-death-queue x-last-death-reason x-last-death-exchange"
 
+static const struct migration_changes usual_changes = {.unwanted_headers = STR("x-delivery-count")};
+static const struct migration_changes reply_changes = {.unwanted_headers =
+                                                           STR(DEATH_HEADERS " x-delivery-count")};
+
 struct inbound {
     struct bridge bridge;
     struct intake_router router;
@@ -126,10 +130,8 @@ static void forward_inbound(struct bridge *bridge, struct parcel *parcel, uint64
         return;
     collect_subscribers(self, forwarding);
     parcel->router = &self->router;
-    migrated_message_forward(bridge, parcel, tag,
-                             readdress_reply(&parcel->message)
-                                 ? STR(DEATH_HEADERS " x-delivery-count")
-                                 : STR("x-delivery-count"));
+    (void)migrated_message_forward(
+        bridge, parcel, tag, readdress_reply(&parcel->message) ? &reply_changes : &usual_changes);
 }
 
 static void prepare_inbound(struct bridge *bridge)
@@ -175,7 +177,7 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
         mover_discard(&bridge->mover, tag);
         return;
     }
-    migrated_message_forward(bridge, parcel, tag, STR("x-delivery-count"));
+    (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);
 }
 
 static void prepare_outbound(struct bridge *bridge)

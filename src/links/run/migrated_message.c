@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Most messages pass unchanged. The exceptions concern reply addresses and user ids. */
+/* Most messages pass unchanged. The exceptions concern reply addresses, user ids and filter values. */
 #include "links/run/migrated_message.h"
 
 #include "base/text.h"
@@ -115,31 +115,64 @@ static void remove_headers(struct adaptation *self, struct str names)
     self->has_changed = true;
 }
 
-/* Saved annotations would replace the offset, by which consumers find their place in the copy. */
-static bool is_stream_message(const struct content_props *props)
+/* No broker delivers the filter value that a client of the stream protocol gave. But the message has that value
+ * somewhere, because its consumers must filter too. */
+static void restore_filter_value(struct adaptation *self, struct str names)
 {
-    return table_find(props->headers, STR("x-stream-offset"), &(struct table_value){0});
+    const struct str header = STR("x-stream-filter-value");
+    struct table_value value;
+    struct table_iter iter;
+    struct str name;
+
+    if (table_find(self->props->headers, header, &value))
+        return;
+    table_iter_init(&iter, self->props->headers);
+    while (table_next(&iter, &name, &value)) {
+        if (value.tag == 'S' && str_has_word(names, name)) {
+            table_put(&self->bridge->rewrite.headers, header, &value);
+            self->has_changed = true;
+            return;
+        }
+    }
 }
 
-void migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
-                              struct str unwanted_headers)
+/* Returns false if the message loses fields of AMQP 1.0. */
+static bool adapt_outgoing_fields(struct adaptation *self)
+{
+    bool has_fields = amqp10_fields_are_in_origin(self->props);
+
+    if (self->props->flags & CONTENT_HAS_USER_ID)
+        adapt_user_id(self);
+    if (!has_fields)
+        return true;
+    if (self->props->origin.len == 0)
+        return false;
+    if (self->bridge->amqp10_definition.len > 0)
+        return true;
+    self->has_changed = true;
+    return amqp10_fields_save(self->props, &self->bridge->rewrite.headers);
+}
+
+bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
+                              const struct migration_changes *changes)
 {
     struct adaptation self = {.bridge = bridge, .props = &bridge->rewrite.props};
     bool is_outgoing = bridge->mover.source->is_local;
+    bool is_whole;
 
     if (!bridge_begin_rewrite(bridge, parcel, parcel->message.properties.len))
-        return;
+        return true;
     if (self.props->reply_to.len > 0 && str_is_utf8(self.props->reply_to))
         (is_outgoing ? adapt_outgoing_request : adapt_incoming_request)(
             &self, forwarding_find(bridge->host, bridge->plan.vhost));
-    if (is_outgoing && (self.props->flags & CONTENT_HAS_USER_ID))
-        adapt_user_id(&self);
-    if (unwanted_headers.len > 0)
-        remove_headers(&self, unwanted_headers);
-    if (is_outgoing && bridge->amqp10_definition.len == 0 && !is_stream_message(self.props))
-        self.has_changed |= amqp10_fields_save(self.props, &bridge->rewrite.headers);
+    if (changes->unwanted_headers.len > 0)
+        remove_headers(&self, changes->unwanted_headers);
+    if (changes->filter_properties.len > 0)
+        restore_filter_value(&self, changes->filter_properties);
+    is_whole = !is_outgoing || adapt_outgoing_fields(&self);
     if (self.has_changed)
         parcel->message.properties = rewrite_finish(&bridge->rewrite);
     parcel->keeps_deaths = true;
     mover_forward(&bridge->mover, parcel, tag);
+    return is_whole;
 }

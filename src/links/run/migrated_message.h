@@ -8,10 +8,16 @@
 /* Two TokkiMQs have direct reply-to addresses of one form. This suffix marks those of the other one. */
 #define REMOTE_REPLY_SUFFIX ".remote"
 
-/* Adapts a delivery, and passes it to the bridge's mover. `unwanted_headers` names headers that the
- * migration itself has caused, with spaces between them. */
-void migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
-                              struct str unwanted_headers);
+/* Each is a list of names with spaces between them. */
+struct migration_changes {
+    struct str unwanted_headers;  /* The migration itself has caused them. */
+    struct str filter_properties; /* One of them has the stream filter value of a message. */
+};
+
+/* Adapts a delivery, and passes it to the bridge's mover. Returns false if the message has lost fields of
+ * AMQP 1.0 by this. */
+bool migrated_message_forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag,
+                              const struct migration_changes *changes);
 
 /* Returns a reply address without REMOTE_REPLY_SUFFIX. */
 struct str migrated_message_remote_address(struct str address);

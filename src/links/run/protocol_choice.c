@@ -13,6 +13,9 @@ static bool needs_care(const struct protocol_choice *choice)
 {
     if (!choice->may_switch)
         return false;
+    if (choice->is_stream) /* AMQP 0-9-1 then only waits for the next message. */
+        return !choice->wants_amqp10 &&
+               (choice->has_seen_amqp10 || (choice->may_probe && !choice->is_head_plain));
     return choice->has_seen_amqp10 ? choice->run_length < LONG_RUN
                                    : choice->run_length == 0 && !choice->is_head_plain;
 }
@@ -20,6 +23,7 @@ static bool needs_care(const struct protocol_choice *choice)
 bool protocol_choice_begin(struct protocol_choice *choice)
 {
     choice->is_careful = needs_care(choice);
+    choice->is_sampling = choice->is_stream && choice->wants_amqp10 && !choice->has_seen_amqp10;
     return choice->is_careful;
 }
 
@@ -29,13 +33,13 @@ static enum message_kind kind_of(const struct protocol_choice *choice, const str
 
     if (choice->is_source_local || choice->wants_amqp10)
         return parcel->needs_amqp10 ? KIND_AMQP10 : KIND_PLAIN;
-    if (choice->is_head_plain || content_props_parse(parcel->message.properties, &props) != 0 ||
+    if ((choice->is_head_plain && !choice->is_stream) ||
+        content_props_parse(parcel->message.properties, &props) != 0 ||
         table_find(props.headers, STR("x-amqp-1.0-properties"), &(struct table_value){0}))
         return KIND_PLAIN;
     if (str_equals(props.type, AMQP10_TYPE_ENCODED))
         return KIND_AMQP10;
-    return choice->is_careful && (choice->may_probe || choice->has_seen_amqp10) ? KIND_UNKNOWN
-                                                                                : KIND_PLAIN;
+    return KIND_UNKNOWN;
 }
 
 static void note_kind(struct protocol_choice *choice, bool is_amqp10)
@@ -53,11 +57,15 @@ static bool return_would_reorder(const struct protocol_choice *choice, const str
            !choice->has_seen_amqp10 && !choice->expects_amqp10;
 }
 
-bool protocol_choice_accepts(struct protocol_choice *choice, const struct parcel *parcel)
+static bool accepts_from_queue(struct protocol_choice *choice, const struct parcel *parcel,
+                               enum message_kind kind)
 {
-    enum message_kind kind = kind_of(choice, parcel);
-    bool is_wrong = (kind != KIND_PLAIN) != choice->wants_amqp10;
+    bool is_wrong;
 
+    if (kind == KIND_UNKNOWN &&
+        !(choice->is_careful && (choice->may_probe || choice->has_seen_amqp10)))
+        kind = KIND_PLAIN;
+    is_wrong = (kind != KIND_PLAIN) != choice->wants_amqp10;
     if (kind != KIND_UNKNOWN)
         note_kind(choice, kind == KIND_AMQP10);
     if (return_would_reorder(choice, parcel))
@@ -70,8 +78,47 @@ bool protocol_choice_accepts(struct protocol_choice *choice, const struct parcel
         choice->wants_amqp10 = kind != KIND_PLAIN;
         return false;
     }
-    /* A message that leaves this broker over AMQP 0-9-1 takes its sections along in headers. */
-    choice->converted += is_wrong && (choice->wants_amqp10 || !choice->is_source_local);
     choice->run_length++;
+    return true;
+}
+
+bool protocol_choice_samples(struct protocol_choice *choice, const struct parcel *parcel)
+{
+    if (!choice->is_sampling)
+        return false;
+    choice->has_seen_amqp10 |= parcel->needs_amqp10;
+    choice->is_head_plain = !choice->has_seen_amqp10;
+    return true;
+}
+
+static bool accepts_from_stream(struct protocol_choice *choice, enum message_kind kind)
+{
+    if (choice->wants_amqp10 || !choice->may_switch)
+        return true;
+    choice->has_seen_amqp10 |= kind == KIND_AMQP10;
+    choice->wants_amqp10 = needs_care(choice);
+    return !choice->wants_amqp10;
+}
+
+/* A stream stores all messages as AMQP 1.0. A message that leaves this broker over AMQP 0-9-1 takes its
+ * sections along in headers. */
+static void count(struct protocol_choice *choice, enum message_kind kind)
+{
+    if (choice->wants_amqp10) {
+        choice->converted += kind == KIND_PLAIN && !choice->is_stream;
+    } else if (choice->hides_amqp10) {
+        choice->converted += kind == KIND_AMQP10;
+        choice->unchecked += kind == KIND_UNKNOWN;
+    }
+}
+
+bool protocol_choice_accepts(struct protocol_choice *choice, const struct parcel *parcel)
+{
+    enum message_kind kind = kind_of(choice, parcel);
+
+    if (!(choice->is_stream ? accepts_from_stream(choice, kind)
+                            : accepts_from_queue(choice, parcel, kind)))
+        return false;
+    count(choice, kind);
     return true;
 }

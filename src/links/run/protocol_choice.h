@@ -10,27 +10,38 @@
  *
  * A quorum queue counts each such delivery, and RabbitMQ's may reorder returned messages. So the
  * shovel is careful at first: it takes one message at a time until the queue has shown a long run of
- * one kind. After that, it changes the protocol only for a classic queue. */
+ * one kind. After that, it changes the protocol only for a classic queue.
+ *
+ * A remote stream can be read twice for free. Its first messages are sampled over AMQP 1.0, and if one
+ * of them needs that protocol, the whole stream moves in it. */
 struct protocol_choice {
     /* The owner sets these before each connection. */
     bool may_switch;
     bool may_probe;      /* It may read a message over AMQP 1.0 just to learn its kind. */
     bool expects_amqp10; /* The fields of a redelivered message matter more than its place. */
     bool is_classic;
+    bool is_stream;
+    bool hides_amqp10; /* Over AMQP 0-9-1, the source does not show what a message has lost. */
     bool is_source_local;
 
     bool wants_amqp10;
     bool is_careful;
+    bool is_sampling;
     bool has_returned_head; /* The next delivery was returned for a switch. */
     bool is_head_plain;     /* AMQP 1.0 has shown that the next delivery does not need it. */
     bool has_seen_amqp10;
     bool is_run_amqp10;
     uint64_t run_length;
     uint64_t converted; /* messages that are known to have moved in the wrong protocol */
+    uint64_t unchecked; /* messages that may have, because their kind was hidden */
 };
 
 /* Call this for each new consumer. Returns true if its prefetch must be 1. */
 bool protocol_choice_begin(struct protocol_choice *choice);
+
+/* Returns true if the delivery is only a sample of a stream, and must be ignored. */
+MUST_CHECK bool protocol_choice_samples(struct protocol_choice *choice,
+                                        const struct parcel *parcel);
 
 /* Returns false if the delivery must go back, and be read again as `wants_amqp10` says. */
 MUST_CHECK bool protocol_choice_accepts(struct protocol_choice *choice,

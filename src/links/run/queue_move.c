@@ -26,8 +26,6 @@
 /* Each queue needs a whole connection for AMQP 1.0, so the queues of a shard take turns. */
 #define AMQP10_MOVES_MAX 2U
 #define AMQP10_TURN_MS 5000U
-/* A queue with a lower delivery limit cannot afford the deliveries that a change of protocol costs. */
-#define SWITCH_DELIVERY_LIMIT 10U
 
 enum course { COURSE_FORWARD, COURSE_BACK, COURSE_REST };
 
@@ -36,6 +34,7 @@ struct queue_move {
     struct stream_offset offset;
     struct protocol_choice choice;
     struct str queue;
+    struct str filter_properties;
     bool is_followed;
     bool is_consuming;
     bool awaits_turn;
@@ -96,7 +95,8 @@ static bool is_turn_over(const struct queue_move *self)
     if (now_ms(self) > (self->active_ms >= bridge->since_ms ? self->active_ms + COUNT_MS
                                                             : bridge->since_ms + AMQP10_TURN_MS))
         return bridge->mover.pending == 0;
-    return self->is_followed && now_ms(self) > bridge->since_ms + AMQP10_TURN_MS;
+    return (self->is_followed || self->choice.is_stream) &&
+           now_ms(self) > bridge->since_ms + AMQP10_TURN_MS;
 }
 
 static void end_turn(struct queue_move *self)
@@ -121,22 +121,26 @@ static struct str write_amqp10_definition(struct queue_move *self)
     return writer_text(&w);
 }
 
-/* An MQTT message converts better to AMQP 0-9-1, and a stream must be read by offsets. */
+/* An MQTT message converts better to AMQP 0-9-1. */
 static void prepare_choice(struct queue_move *self)
 {
     struct protocol_choice *choice = &self->choice;
     struct queue_effective effective = {0};
     const struct queue_record *queue = find_queue(self, &effective);
+    bool stores_amqp10 = remote_end(&self->bridge.mover)->stores_amqp10;
 
     choice->is_source_local = self->bridge.mover.source->is_local;
     choice->expects_amqp10 = definition_flag(self->bridge.plan.definition, "detect-amqp10");
     choice->is_classic = queue && queue->ref.type == QUEUE_CLASSIC;
-    choice->may_switch = queue && queue->ref.type != QUEUE_STREAM &&
-                         remote_end(&self->bridge.mover)->stores_amqp10 &&
-                         effective.delivery_limit >= SWITCH_DELIVERY_LIMIT &&
-                         effective.ttl_ms > 0 &&
-                         !str_starts_with(self->queue, STR("mqtt-subscription-")) &&
-                         write_amqp10_definition(self).len > 0;
+    choice->is_stream = definition_bytes(self->bridge.plan.definition, "src-consumer-args").len > 0;
+    choice->hides_amqp10 = !choice->is_source_local && (stores_amqp10 || choice->is_stream);
+    choice->may_switch = queue && stores_amqp10 && write_amqp10_definition(self).len > 0;
+    if (choice->is_stream)
+        choice->may_switch &= !choice->is_source_local;
+    else
+        choice->may_switch &= effective.delivery_limit >= MIGRATION_SWITCH_DELIVERY_LIMIT &&
+                              effective.ttl_ms > 0 &&
+                              !str_starts_with(self->queue, STR("mqtt-subscription-"));
     choice->wants_amqp10 &= choice->may_switch;
 }
 
@@ -150,6 +154,8 @@ static void set_address(const struct queue_move *self, struct parcel *parcel)
     struct content_props props;
 
     parcel->is_mandatory = true;
+    if (self->choice.is_stream && message->exchange.len + message->routing_key.len == 0)
+        message->routing_key = self->queue;
     if (!self->choice.is_source_local)
         parcel->queue = self->queue;
     else if (message->exchange.len > 0 || !str_equals(message->routing_key, self->queue) ||
@@ -161,15 +167,26 @@ static void set_address(const struct queue_move *self, struct parcel *parcel)
 static void forward(struct bridge *bridge, struct parcel *parcel, uint64_t tag)
 {
     struct queue_move *self = move_of(bridge);
-    bool was_returned = self->choice.has_returned_head;
+    const struct stream_mark previous = self->offset.delivered;
+    const struct migration_changes changes = {
+        .unwanted_headers = self->choice.has_returned_head ? STR("x-delivery-count") : STR(""),
+        .filter_properties = self->filter_properties};
 
     self->length = self->length == 0 ? -1 : self->length;
-    if (!protocol_choice_accepts(&self->choice, parcel)) {
-        bridge_stop(bridge, BRIDGE_SWITCHES);
-    } else if (stream_offset_note(&self->offset, bridge, parcel, tag)) {
+    if (protocol_choice_samples(&self->choice, parcel)) {
+        self->active_ms = now_ms(self);
+        if (self->choice.has_seen_amqp10 || tag == BRIDGE_PREFETCH)
+            bridge_stop(bridge, BRIDGE_SWITCHES);
+        return;
+    }
+    if (!stream_offset_note(&self->offset, bridge, parcel, tag))
+        return;
+    if (protocol_choice_accepts(&self->choice, parcel)) {
         set_address(self, parcel);
-        migrated_message_forward(bridge, parcel, tag,
-                                 was_returned ? STR("x-delivery-count") : STR(""));
+        self->choice.converted += !migrated_message_forward(bridge, parcel, tag, &changes);
+    } else {
+        self->offset.delivered = previous;
+        bridge_stop(bridge, BRIDGE_SWITCHES);
     }
 }
 
@@ -235,7 +252,8 @@ static void steer(struct queue_move *self)
         prepare_choice(self);
     else if (bridge->state != BRIDGE_RUNNING)
         return;
-    self->awaits_turn = !rests && self->choice.wants_amqp10 && self->length > 0;
+    self->awaits_turn =
+        !rests && self->choice.wants_amqp10 && (self->length > 0 || self->choice.is_stream);
     if ((self->course == COURSE_BACK) != bridge->is_reversed || (rests && self->is_consuming))
         bridge_stop(bridge, BRIDGE_SWITCHES);
     else if (!rests && !self->is_consuming && !self->choice.wants_amqp10)
@@ -303,6 +321,7 @@ static void read_definition(struct queue_move *self, struct str definition)
     struct table_value detects;
 
     self->queue = definition_bytes(definition, "src-queue");
+    self->filter_properties = definition_text(definition, "filter-properties", STR(""));
     self->is_followed = definition_says(definition, "migration", "followed-queue");
     self->choice.may_probe =
         !definition_find(definition, "detect-amqp10", &detects) || detects.boolean;
@@ -339,6 +358,8 @@ static void prepare(struct bridge *bridge)
     self->awaits_turn = false;
     if (has_turn(self))
         consume(self, bridge_run);
+    else if (bridge->stop == BRIDGE_IS_DELETED)
+        end_then(bridge->mover.source, bridge_run);
     else
         end_count(bridge->mover.source, self->queue, on_source_counted);
 }
@@ -361,6 +382,7 @@ static void reverse(struct queue_move *self)
     self->linger_ends_ms = 0;
     self->choice = (struct protocol_choice){.may_probe = self->choice.may_probe,
                                             .converted = self->choice.converted,
+                                            .unchecked = self->choice.unchecked,
                                             .has_seen_amqp10 = self->choice.has_seen_amqp10};
 }
 
@@ -371,7 +393,11 @@ static void on_stopping(struct bridge *bridge)
 
     stream_offset_stop(&self->offset, bridge);
     self->linger_ends_ms =
-        self->is_consuming && bridge->stop == BRIDGE_SWITCHES ? now_ms(self) + LINGER_MS : 0;
+        self->is_consuming && bridge->stop == BRIDGE_SWITCHES && !self->choice.is_stream
+            ? now_ms(self) + LINGER_MS
+            : 0;
+    if (has_turn(self) && self->choice.is_stream)
+        self->choice.wants_amqp10 = false;
     end_turn(self);
     if ((self->course == COURSE_BACK) != bridge->is_reversed) {
         reverse(self);
@@ -406,6 +432,8 @@ static void describe(const struct bridge *bridge, struct writer *row)
     shovel_describe(bridge, row);
     table_put_bool(row, STR("reversed"), bridge->is_reversed);
     table_put_i64(row, STR("converted"), (int64_t)self->choice.converted);
+    table_put_i64(row, STR("unchecked"), (int64_t)self->choice.unchecked);
+    table_put_bool(row, STR("switching"), self->awaits_turn || self->choice.is_sampling);
     if (bridge->state == BRIDGE_RUNNING && self->length >= 0 && !self->offset.arguments.data)
         table_put_i64(row, STR("src_messages"), self->length);
 }

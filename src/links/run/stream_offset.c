@@ -167,9 +167,18 @@ static int64_t first_wanted(const struct stream_offset *offset)
 }
 
 /* It takes only what no broker changes on the way, not even after an upgrade. It fits a number of JSON. */
-static int64_t fingerprint_of(struct str body, const struct content_props *props)
+static int64_t fingerprint_of(const struct bridge *bridge, struct str body,
+                              const struct content_props *props)
 {
-    return (int64_t)(str_hash(body, str_hash(props->message_id, props->timestamp)) >> 11);
+    int64_t hash = (int64_t)(str_hash(body, str_hash(props->message_id, props->timestamp)) >> 11);
+
+    return bridge->amqp10_definition.len > 0 ? -hash - 1 : hash;
+}
+
+/* The sign tells the protocol of a fingerprint. The same message may look different in the other one. */
+static bool is_other_message(int64_t fingerprint, int64_t other)
+{
+    return (fingerprint < 0) == (other < 0) && fingerprint != other;
 }
 
 /* Asked for an offset beyond its end, a stream may deliver the next message that arrives. If the first one has a higher
@@ -178,7 +187,8 @@ static bool is_other_stream(const struct stream_offset *offset, struct stream_ma
 {
     return !offset->is_same_stream && first.offset >= 0 &&
            (first.offset < first_wanted(offset) ||
-            (first.offset == offset->mark.offset && first.fingerprint != offset->mark.fingerprint));
+            (first.offset == offset->mark.offset &&
+             is_other_message(first.fingerprint, offset->mark.fingerprint)));
 }
 
 /* ---- following the messages ---- */
@@ -216,7 +226,7 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     if (content_props_parse(parcel->message.properties, &props) == 0 &&
         table_find_integer(props.headers, OFFSET, &mark.offset)) {
         mark.offset = MIN(mark.offset, INT64_MAX - 1);
-        mark.fingerprint = fingerprint_of(parcel->message.body, &props);
+        mark.fingerprint = fingerprint_of(bridge, parcel->message.body, &props);
     }
     if (is_first && is_other_stream(offset, mark)) {
         begin_anew(offset, bridge);
@@ -226,6 +236,7 @@ bool stream_offset_note(struct stream_offset *offset, struct bridge *bridge, str
     parcel->mark = offset->delivered = mark;
     if (!is_first || offset->is_same_stream || mark.offset < 0 || mark.offset >= offset->next)
         return true;
+    offset->delivered = offset->mark;
     mover_discard(&bridge->mover, tag);
     return false;
 }
@@ -262,7 +273,8 @@ void stream_offset_stop(struct stream_offset *offset, struct bridge *bridge)
     bool is_over = bridge->stop == BRIDGE_IS_DELETED || bridge->stop == BRIDGE_FINISHES;
 
     advance(offset, bridge);
-    if ((bridge->plan.vhost && catalog_view(bridge->plan.vhost)->deleted) ||
+    if (bridge->stop == BRIDGE_SWITCHES ||
+        (bridge->plan.vhost && catalog_view(bridge->plan.vhost)->deleted) ||
         !(offset->arguments.data || (is_over && find_stored(bridge))))
         return;
     offset->stored = offset->next = is_over ? -1 : offset->next;

@@ -31,7 +31,7 @@ struct own_option {
     bool has_value;
     const char *value; /* "" when it has none; NULL: it is not there */
 };
-#define OWN_OPTIONS_MAX 8U
+#define OWN_OPTIONS_MAX 12U
 
 /* Strings are those of argv, but for secrets. */
 struct invocation {

@@ -152,7 +152,7 @@ static void print_queue(const struct queue_account *each, const struct move *mov
     char followed[64];
 
     snprintf(followed, sizeof followed, "it is followed until: %s --stop", move->options.command);
-    if (each->outcome == OUTCOME_FOLLOWED)
+    if (each->outcome == OUTCOME_FOLLOWED && !why)
         why = followed;
     else if (each->outcome == OUTCOME_OPEN && !why)
         why = "the command has ended before this queue was done";
@@ -165,17 +165,28 @@ static void print_queue(const struct queue_account *each, const struct move *mov
     if (each->converted > 0)
         printf("  At least %lld of them were converted between AMQP 1.0 and AMQP 0-9-1\n",
                each->converted);
+    if (each->unchecked > 0 &&
+        (is_stream || each->converted > 0 || move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH))
+        printf(
+            "  %lld of them were read over AMQP 0-9-1, without any fields that only AMQP 1.0 has\n",
+            each->unchecked);
 }
 
 bool account_close(const struct account *account, const struct move *move)
 {
+    long long unchecked = 0;
     bool is_whole = true;
 
     for (size_t i = 0; i < account->count; i++) {
         if (!move->options.follows || is_unfinished(&account->queues[i]))
             print_queue(&account->queues[i], move);
         is_whole &= !is_unfinished(&account->queues[i]);
+        unchecked += account->queues[i].unchecked;
     }
+    if (unchecked > 0 && !move->options.follows)
+        printf("In all, %lld messages were read over AMQP 0-9-1. If clients of AMQP 1.0 have "
+               "published some, those may have lost fields\n",
+               unchecked);
     account_print_totals(account, move);
     return is_whole;
 }

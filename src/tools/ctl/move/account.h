@@ -20,6 +20,7 @@ struct queue_account {
     long long moved;
     long long left;
     long long converted; /* messages that have moved in another protocol than their own */
+    long long unchecked; /* messages that may have */
     const char *why;     /* It is NULL, or lasts as long as the move. */
 };
 

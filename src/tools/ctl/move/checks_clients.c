@@ -25,7 +25,7 @@ static void check_listener(struct move *move, const json_t *connection)
         !side_speaks(target, "https/"))
         report_warn(&move->report, PART_LACKING, NULL,
                     "Clients use TLS, but the new broker has no listener for it");
-    if (survey_is_amqp10(connection) && !side_is_tokkimq(target) && !side_is_at_least(target, 4, 0))
+    if (survey_is_amqp10(connection) && !side_stores_amqp10(target))
         report_warn(&move->report, PART_LACKING, connection,
                     "RabbitMQ 3 serves AMQP 1.0 only with rabbitmq_amqp1_0, and lacks addresses "
                     "such as /queues/NAME");
@@ -57,8 +57,11 @@ static void check_connection(struct move *move, const json_t *connection)
     if (survey_is_amqp10(connection))
         report_warn(&move->report, PART_CLIENTS, connection,
                     "A client of AMQP 1.0 cannot send to a temporary queue of the other broker, so "
-                    "move a caller together with its server. Messages that are forwarded to a "
-                    "subscriber keep only the fields that AMQP 0-9-1 has");
+                    "move a caller together with its server.");
+    if (survey_is_amqp10(connection) && side_stores_amqp10(move_remote_side(move)))
+        report_warn(&move->report, PART_CHANGES, connection,
+                    "A message that is published at RabbitMQ reaches a temporary queue of TokkiMQ "
+                    "without the fields that only AMQP 1.0 has");
 }
 
 static bool is_temporary(const json_t *queue)
@@ -104,6 +107,18 @@ static void check_subscribers(struct move *move, const json_t *queues)
     json_decref(bound);
 }
 
+/* A consumer of AMQP 1.0 has no tag that would mark it as the move's own, so its connection must tell. */
+static bool is_of_application(const struct move *move, const json_t *consumer)
+{
+    const char *tag = json_string_in(consumer, "consumer_tag");
+    const json_t *channel = json_object_get(consumer, "channel_details");
+
+    if (strcmp(tag, "0") != 0 && !strstr(tag, "TokkiMQ migration"))
+        return true;
+    return !move->survey.connections || objects_first(move->survey.connections, "name",
+                                                      json_string_in(channel, "connection_name"));
+}
+
 static void check_consumers(struct move *move, const json_t *queues)
 {
     bool is_last_step =
@@ -113,7 +128,7 @@ static void check_consumers(struct move *move, const json_t *queues)
     FOR_EACH_OBJECT (consumer, move->survey.consumers) {
         json_t *queue = objects_find(queues, json_object_get(consumer, "queue"), "name");
         if (!queue || objects_find(seen, queue, "name") || survey_why_it_stays(move, queue) ||
-            object_says(queue, "type", "stream"))
+            object_says(queue, "type", "stream") || !is_of_application(move, consumer))
             continue;
         objects_put(seen, queue);
         if (object_flag(consumer, "exclusive") ||
@@ -129,14 +144,29 @@ static void check_consumers(struct move *move, const json_t *queues)
     json_decref(seen);
 }
 
+/* An earlier run without --follow has imported such a queue. Forwarding leaves out a queue that both brokers have. */
+static void check_idle_copy(struct move *move, const json_t *queue)
+{
+    const json_t *copy = objects_find(move->survey.target_queues, queue, "name");
+
+    if ((move->options.follows || move->options.is_dry_run) && object_flag(queue, "auto_delete") &&
+        object_number(queue, "consumers") > 0 && copy && object_number(copy, "consumers") == 0)
+        report_warn(&move->report, PART_CLIENTS, queue,
+                    "The consumers of these auto-delete queues miss what is published at the new "
+                    "broker. Delete the queues there, or move their consumers first");
+}
+
 void move_check_clients(struct move *move)
 {
     json_t *queues = objects_index(move->survey.queues);
 
     report_note(&move->report, PART_UNSEEN, NULL,
-                "Clients that are not connected now, and the configuration files, are not checked");
+                "Clients that are not connected now, the configuration files, and whether the "
+                "nodes reach the URI's port, are not checked");
     FOR_EACH_OBJECT (connection, move->survey.connections)
         check_connection(move, connection);
+    FOR_EACH_OBJECT (queue, move->survey.queues)
+        check_idle_copy(move, queue);
     check_subscribers(move, queues);
     check_consumers(move, queues);
     json_decref(queues);

@@ -2,6 +2,7 @@
 /* Reports what will move, what will change on the way, and what stays behind. */
 #include "tools/ctl/move/checks.h"
 
+#include "links/run/component.h"
 #include "tools/ctl/move/offsets.h"
 #include "tools/ctl/move/shovels.h"
 #include "tools/ctl/move/survey.h"
@@ -63,6 +64,27 @@ static void check_exchange(struct move *move, const json_t *exchange)
                     "let its queues run empty before its publishers move");
 }
 
+static void check_stream_entries(struct move *move, const json_t *stream)
+{
+    struct move_report *report = &move->report;
+
+    report_note(report, PART_STAYS, stream,
+                "The publishing ids of stream publishers are not copied");
+    report_warn(report, PART_STAYS, stream, "If stream publishers compress sub-entry batches, %s",
+                side_is_tokkimq(&move->source)
+                    ? "each batch is copied as one message"
+                    : "those messages are not copied. The last step counts them");
+    if (shovels_filter_properties(move, stream)[0])
+        report_note(report, PART_MOVES, stream,
+                    "Filter values, from the properties of --filter-by");
+    else
+        report_warn(report, PART_CHANGES, stream,
+                    "If stream publishers give filter values, name the property that has them with "
+                    "--filter-by. Otherwise %s",
+                    move->options.is_export ? "filtering consumers miss the copied messages"
+                                            : "the copied messages match every filter");
+}
+
 static void check_stream(struct move *move, const json_t *stream)
 {
     struct move_report *report = &move->report;
@@ -76,11 +98,6 @@ static void check_stream(struct move *move, const json_t *stream)
         report_note(report, PART_UNSEEN, stream,
                     "The old broker does not tell the size of its streams. Add their files to the "
                     "disk that is needed");
-    if (side_speaks(&move->source, "stream") ||
-        move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH)
-        report_warn(report, PART_CHANGES, stream,
-                    "Streams are copied over AMQP 0-9-1, so their messages lose the fields that "
-                    "only AMQP 1.0 has, such as subject");
     if (!side_speaks(&move->source, "stream"))
         return;
     offsets = offsets_read(move, stream);
@@ -91,13 +108,7 @@ static void check_stream(struct move *move, const json_t *stream)
                     move->source.error);
     else if (json_object_size(offsets) > 0)
         report_note(report, PART_MOVES, stream, "The stored offsets of these streams");
-    report_note(
-        report, PART_STAYS, stream,
-        "Publishing ids and compressed sub-entry batches of the stream protocol are not copied");
-    if (move->options.is_export)
-        report_warn(report, PART_CHANGES, stream,
-                    "Filter values that were given over the stream protocol cannot be read. "
-                    "Filtering consumers need match-unfiltered for the copied messages");
+    check_stream_entries(move, stream);
     json_decref(offsets);
 }
 
@@ -131,6 +142,39 @@ static void check_changes(struct move *move, const json_t *queue)
             "These queues are not running at the old broker, so their messages cannot be read");
 }
 
+/* Says which messages of AMQP 1.0 the queue's shovel will convert (links/run/protocol_choice.h), or returns NULL. */
+static const char *converted_messages(const struct move *move, const json_t *queue)
+{
+    const json_t *limit = survey_queue_rule(queue, "delivery-limit");
+    const json_t *ttl = survey_queue_rule(queue, "message-ttl");
+    bool is_stream = object_says(queue, "type", "stream");
+
+    if (move->options.is_export)
+        return "if they lose their user_id, or have over 16 KiB of properties";
+    if (!side_stores_amqp10(&move->source))
+        return is_stream ? "in the streams of RabbitMQ 3" : NULL;
+    if (is_stream)
+        return "in a stream whose first messages have none of them";
+    if ((limit && (uint64_t)json_integer_value(limit) < MIGRATION_SWITCH_DELIVERY_LIMIT) ||
+        (ttl && json_integer_value(ttl) == 0))
+        return "in a queue with a low delivery limit or a TTL of 0";
+    return "in a queue where they wait behind messages that have none of them";
+}
+
+/* A conversion needs attention only where clients are likely to use such fields. */
+static void check_conversion(struct move *move, const json_t *queue)
+{
+    const char *which = converted_messages(move, queue);
+    bool is_likely = move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH ||
+                     (!move->options.is_export && object_says(queue, "type", "stream") &&
+                      side_speaks(&move->source, "stream"));
+
+    if (which)
+        (is_likely ? report_warn : report_note)(
+            &move->report, PART_CHANGES, queue,
+            "Messages may lose the fields that only AMQP 1.0 has, such as subject, %s", which);
+}
+
 static void check_queue(struct move *move, const json_t *queue, struct move_totals *totals)
 {
     const char *why = survey_why_it_stays(move, queue);
@@ -156,6 +200,7 @@ static void check_queue(struct move *move, const json_t *queue, struct move_tota
         report_note(&move->report, PART_UNSEEN, queue,
                     "The old broker has no statistics of these queues, so the totals lack them");
     check_changes(move, queue);
+    check_conversion(move, queue);
     if (object_says(queue, "type", "stream"))
         check_stream(move, queue);
 }
@@ -200,9 +245,7 @@ struct move_totals move_check_messages(struct move *move)
     FOR_EACH_OBJECT (queue, move->survey.queues)
         check_queue(move, queue, &totals);
     check_retained(move);
-    if (move->survey.amqp10_search == AMQP10_SEARCH_NONE &&
-        (side_is_at_least(&move->source, 4, 0) || side_has_plugin(&move->source, "amqp1_0") ||
-         side_is_tokkimq(&move->source)))
+    if (move->survey.amqp10_search == AMQP10_SEARCH_NONE && side_stores_amqp10(&move->source))
         report_warn(
             &move->report, PART_CHANGES, NULL,
             "Many queues have messages and no client of AMQP 1.0 is connected, so all messages "

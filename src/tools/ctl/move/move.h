@@ -11,6 +11,7 @@ struct move_options {
     const char *uri;     /* of the remote broker */
     const char *vhost;   /* NULL means all. */
     const char *retained_file;
+    const char *filter_by; /* names of properties, with commas between them; may be NULL */
     bool is_export;
     bool is_dry_run;
     bool follows;

@@ -3,6 +3,7 @@
 #include "tools/ctl/move/move_command.h"
 
 #include "tools/ctl/client/ask.h"
+#include "tools/ctl/move/batches.h"
 #include "tools/ctl/move/checks.h"
 #include "tools/ctl/move/offsets.h"
 #include "tools/ctl/move/retained.h"
@@ -29,6 +30,7 @@ static struct move_options read_options(const struct invocation *invocation,
         .uri = invocation->count > 0 ? invocation->arguments[0] : NULL,
         .vhost = invocation->has_vhost ? invocation->vhost : NULL,
         .retained_file = invocation_option(invocation, "retained"),
+        .filter_by = invocation_option(invocation, "filter-by"),
         .is_export = strcmp(command->name, MOVE_EXPORT) == 0,
         .is_dry_run = invocation_option(invocation, "dry-run") != NULL,
         .follows = invocation_option(invocation, "follow") != NULL,
@@ -44,6 +46,12 @@ static int refuse(const char *why)
     return EXIT_USAGE;
 }
 
+static bool is_list_of_names(struct str text)
+{
+    return text.len > 0 && text.len <= UINT8_MAX && str_is_utf8(text) &&
+           !memchr(text.data, ' ', text.len);
+}
+
 static int open_remote(struct move *move, const char *management)
 {
     struct side *remote = move_remote_side(move);
@@ -56,6 +64,9 @@ static int open_remote(struct move *move, const char *management)
         return refuse(why);
     if (address_is_local(&move->address) || strcmp(move->address.uri.vhost, "/") != 0)
         return refuse("the URI needs a host and no virtual host; -p chooses one");
+    if (move->options.filter_by && !is_list_of_names(str_from_c(move->options.filter_by)))
+        return refuse("--filter-by takes property names with commas between them: no spaces, and "
+                      "255 bytes at most");
     if (!side_open_remote(remote, management, &move->address))
         return EXIT_USAGE;
     return side_describe(remote) ? EXIT_SUCCESS : side_complain(remote, "read the overview of");
@@ -204,6 +215,8 @@ static int move_messages(struct move *move, struct invocation *invocation)
         code = follows ? transfer_run(move, &account) : drain(move, &account);
     if (code == EXIT_SUCCESS)
         code = move_offsets(move, &account);
+    if (!follows)
+        batches_count(move, &account);
     if (!account_close(&account, move))
         code = first_error(code, EXIT_UNAVAILABLE);
     account_fini(&account);

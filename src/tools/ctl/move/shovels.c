@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define FOLLOWED "followed-queue"
+#define FILTER_PROPERTIES "filter-properties"
 
 static bool is_of_command(const json_t *parameter, const char *command)
 {
@@ -22,9 +23,11 @@ json_t *shovels_find(struct move *move, const char *command)
 
     FOR_EACH_OBJECT (parameter, all) {
         const json_t *value = json_object_get(parameter, "value");
-        json_t *queue = json_pack("{s:s, s:s, s:b}", "vhost", json_string_in(parameter, "vhost"),
-                                  "name", json_string_in(value, "src-queue"), "is_followed",
-                                  object_says(value, "migration", FOLLOWED));
+        json_t *queue =
+            json_pack("{s:s, s:s, s:b, s:s}", "vhost", json_string_in(parameter, "vhost"), "name",
+                      json_string_in(value, "src-queue"), "is_followed",
+                      object_says(value, "migration", FOLLOWED), FILTER_PROPERTIES,
+                      json_string_in(value, FILTER_PROPERTIES));
         if (is_of_command(parameter, command))
             objects_put(found, queue);
         json_decref(queue);
@@ -84,6 +87,26 @@ bool shovels_keep_user_id(const struct move *move)
     return false;
 }
 
+const char *shovels_filter_properties(const struct move *move, const json_t *stream)
+{
+    if (move->options.filter_by)
+        return move->options.filter_by;
+    return json_string_in(objects_find(move->survey.shovels, stream, "name"), FILTER_PROPERTIES);
+}
+
+static void add_stream_keys(const struct move *move, const json_t *stream, json_t *shovel)
+{
+    char names[UINT8_MAX + 1];
+
+    json_object_set_new(shovel, "src-consumer-args",
+                        json_pack("{s:s}", "x-stream-offset", "first"));
+    snprintf(names, sizeof names, "%s", shovels_filter_properties(move, stream));
+    for (char *comma = strchr(names, ','); comma; comma = strchr(comma, ','))
+        *comma = ' ';
+    if (names[0])
+        json_object_set_new(shovel, FILTER_PROPERTIES, json_string(names));
+}
+
 int shovels_start(struct move *move, const json_t *queue)
 {
     bool is_export = move->options.is_export;
@@ -108,8 +131,7 @@ int shovels_start(struct move *move, const json_t *queue)
         json_object_set_new(shovel, "detect-amqp10",
                             json_boolean(move->survey.amqp10_search == AMQP10_SEARCH_THOROUGH));
     if (is_stream)
-        json_object_set_new(shovel, "src-consumer-args",
-                            json_pack("{s:s}", "x-stream-offset", "first"));
+        add_stream_keys(move, queue, shovel);
     return set_shovel(move, queue, shovel);
 }
 

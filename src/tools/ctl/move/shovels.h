@@ -6,8 +6,10 @@
 
 #include "tools/ctl/move/move.h"
 
-/* Returns an index (objects.h) of the queues that have a shovel of this command. Each has "is_followed". The caller owns it. */
+/* Returns an index (objects.h) of the queues that have a shovel of this command. Each has "is_followed" and "filter-properties". The caller owns it. */
 json_t *shovels_find(struct move *move, const char *command);
+/* Returns the names of --filter-by, or else those that the stream's shovel has, or "". */
+const char *shovels_filter_properties(const struct move *move, const json_t *stream);
 /* The name lasts as long as the move. */
 const char *shovels_name(struct move *move, const json_t *queue);
 MUST_CHECK int shovels_start(struct move *move, const json_t *queue);

@@ -180,6 +180,11 @@ bool side_is_tokkimq(const struct side *side)
     return side->node || object_says(side->overview, "product_name", "TokkiMQ");
 }
 
+bool side_stores_amqp10(const struct side *side)
+{
+    return side_is_tokkimq(side) || side_is_at_least(side, 4, 0);
+}
+
 bool side_has_plugin(const struct side *side, const char *part)
 {
     FOR_EACH_OBJECT (node, side->nodes)

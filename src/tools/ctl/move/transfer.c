@@ -30,7 +30,9 @@ struct watch {
     bool
         awaits_predecessor; /* The shovel of --follow is ending, and the status is still its own. */
     unsigned calm_polls;
-    long long forwarded; /* at the last poll */
+    long long forwarded; /* These three are the shovel's counters at the last poll. */
+    long long converted;
+    long long unchecked;
     long long
         backlog; /* what account->moved will be when the messages of the start have moved; -1 if not known */
     uint64_t moved_ms;    /* when it last moved a message */
@@ -55,16 +57,28 @@ static const json_t *status_of(const struct transfer *transfer, const struct wat
         watch->shovel);
 }
 
-/* Returns how many messages have moved since the last poll. A shovel that has restarted counts from 0 again. */
+/* Returns how much a counter has grown since the last poll. A shovel that has restarted counts from 0 again. */
+static long long growth_of(const json_t *status, const char *key, long long *last)
+{
+    long long now = object_number(status, key);
+    long long more = now >= *last ? now - *last : now;
+
+    *last = now;
+    return more;
+}
+
+/* Returns how many messages have moved since the last poll. */
 static long long count_moved(struct transfer *transfer, struct watch *watch, const json_t *status)
 {
-    long long forwarded = object_number(status, "forwarded");
-    long long more = forwarded >= watch->forwarded ? forwarded - watch->forwarded : forwarded;
+    long long more;
 
-    if (!json_object_get(status, "forwarded") || object_flag(status, "reversed"))
+    if (!json_object_get(status, "forwarded"))
         return 0;
-    watch->forwarded = forwarded;
-    watch->account->converted = MAX(watch->account->converted, object_number(status, "converted"));
+    watch->account->converted += growth_of(status, "converted", &watch->converted);
+    watch->account->unchecked += growth_of(status, "unchecked", &watch->unchecked);
+    if (object_flag(status, "reversed"))
+        return 0;
+    more = growth_of(status, "forwarded", &watch->forwarded);
     watch->account->moved += more;
     if (more > 0)
         transfer->moved_ms = watch->moved_ms = clock_mono_ms();
@@ -134,7 +148,7 @@ static bool is_idle(const json_t *status)
 {
     return object_says(status, "state", "running") &&
            object_says(status, "blocked_status", "running") &&
-           object_number(status, "pending") == 0;
+           object_number(status, "pending") == 0 && !object_flag(status, "switching");
 }
 
 static bool is_overtime_over(struct watch *watch)
@@ -226,7 +240,7 @@ static void watch_one(struct transfer *transfer, struct watch *watch)
     if (watch->awaits_predecessor) {
         if (!status) {
             watch->awaits_predecessor = false;
-            watch->forwarded = 0;
+            watch->forwarded = watch->converted = watch->unchecked = 0;
             watch->moved_ms = clock_mono_ms();
             transfer->code = shovels_start(transfer->move, watch->account->queue);
         }

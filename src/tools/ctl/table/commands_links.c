@@ -48,9 +48,9 @@ static int delete_shovel(struct invocation *invocation, const struct command *co
 
 #define MOVE_USAGE                                                                                 \
     "<amqp URI> --management <URL> [-p <vhost>] [--dry-run] [--follow] [--no-messages] "           \
-    "[--no-definitions] [--with-links] [--retained <file>] | --stop"
+    "[--no-definitions] [--with-links] [--retained <file>] [--filter-by <names>] | --stop"
 #define MOVE_OPTIONS                                                                               \
-    "management= dry-run follow stop no-messages no-definitions with-links retained="
+    "management= dry-run follow stop no-messages no-definitions with-links retained= filter-by="
 
 static const struct command commands[] = {
     {.name = "shovel_status",
