@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Every kind of destination, and how messages cross to AMQP 0-9-1 and back.
+from codec import Tagged
 from harness import *
 from stomp_client import Server
 
@@ -139,6 +140,14 @@ def a_publisher_cannot_forge_headers_or_frames():
 
 
 @only("tokkimq")
+def a_byte_array_that_is_text_becomes_a_header():
+    client = server.client().subscribe(f"/topic/{(key := unique())}")
+    server.amqp().publish("amq.topic", key, b"", {"headers": {"a": Tagged("x", b"text"), "b": Tagged("x", b"\xff")}})
+    got = client.message()
+    eq((got.get("a"), got.get("b")), ("text", None))
+
+
+@only("tokkimq")
 def a_delayed_exchange_takes_its_first_message():
     name = server.amqp().exchange(unique(), "x-delayed-message", arguments={"x-delayed-type": "fanout"})
     client = server.client().subscribe(f"/exchange/{name}")
@@ -172,6 +181,18 @@ def a_stream_is_read_from_an_offset_and_with_a_filter():
     if TOKKI:
         writer.send("SUBSCRIBE", destination=stream, id=1, x_stream_offset="offset=x")
         writer.error("Invalid header", "x-stream-offset")
+
+
+@only("tokkimq")
+def a_refused_subscription_deletes_only_a_queue_that_it_has_created():
+    for kind, is_old in ("classic", False), ("quorum", False), ("classic", True):
+        name, client = unique(), server.client()
+        if is_old:
+            server.amqp().queue(name, exclusive=False, durable=True, arguments={"x-queue-type": kind})
+        terms = {"durable": "true", "auto_delete": "false", "x_queue_name": name, "x_queue_type": kind}
+        client.send("SUBSCRIBE", destination="/exchange/absent/a", id=1, **terms)
+        client.error("not_found", "no exchange")
+        eq(exists(name), is_old, kind)
 
 
 with Server() as server:

@@ -38,7 +38,7 @@ void stomp_operation_done(struct operation *operation, struct broker_shard *here
         progress->stage = progress->next_stage;
     } else if (operation->refusal.code == REFUSAL_LATER) {
         client_ask(&conn->client);
-    } else {
+    } else if (!progress->refusal) {
         progress->refusal = mem_alloc(sizeof *progress->refusal);
         *progress->refusal = operation->refusal;
     }
@@ -90,7 +90,8 @@ static enum stomp_result dispatch(struct stomp_conn *conn, const struct stomp_fr
     stomp_handler *handle = find_handler(frame->command);
 
     if (conn->progress.refusal)
-        return stomp_refuse(conn, conn->progress.refusal);
+        return conn->progress.has_new_queue ? stomp_delete_new_queue(conn)
+                                            : stomp_refuse(conn, conn->progress.refusal);
     if (conn->client.state == CLIENT_STARTING && handle != stomp_on_connect)
         return stomp_connect_implicitly(conn);
     if (frame->has_bad_escape && conn->version != STOMP_1_0)

@@ -37,7 +37,8 @@ struct stomp_progress {
     struct str queue;       /* heap, or without data: a name that later stages need */
     struct str receipt;     /* its header, for an ERROR; borrowed while the handler runs */
     struct stomp_consumer_options consumer; /* that it starts */
-    struct refusal *refusal;                /* heap: of its last operation; or NULL */
+    bool has_new_queue;                     /* it has created `queue` for a subscription */
+    struct refusal *refusal;                /* heap: its first one; or NULL */
 };
 
 /* What a handler has done with its frame. */
@@ -178,7 +179,9 @@ enum stomp_result stomp_declare_shared(struct stomp_conn *conn, const struct sto
 /* The queue of a subscription to a topic or exchange, and its binding. progress.queue names it. */
 enum stomp_result stomp_declare_bound(struct stomp_conn *conn, const struct stomp_frame *frame,
                                       const struct stomp_destination *destination);
-/* The queue behind a /temp-queue/; likewise. */
+/* Deletes the new queue of a refused subscription, which would otherwise fill up without a consumer. */
+enum stomp_result stomp_delete_new_queue(struct stomp_conn *conn);
+/* The queue behind a /temp-queue/. progress.queue names it. */
 enum stomp_result stomp_declare_temporary(struct stomp_conn *conn);
 
 /* ---- subscribe.c ---- */

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "broker/policy/argument_rules.h"
+#include "core/mqtt_names.h"
 #include "core/table.h"
 #include "proto/stomp/destination.h"
 
@@ -165,7 +166,7 @@ static bool is_reserved(struct str name)
     return name.len == 0 || memchr(name.data, '\0', name.len);
 }
 
-/* Only strings, integers and booleans have a form as a header. */
+/* Only texts, integers and booleans have a form as a header. A stream gives a binary of AMQP 1.0 as a byte array. */
 static void put_table(struct writer *w, struct str table)
 {
     struct table_iter iter;
@@ -175,9 +176,9 @@ static void put_table(struct writer *w, struct str table)
 
     table_iter_init(&iter, table);
     while (table_next(&iter, &name, &value)) {
-        if (is_reserved(name))
+        if (is_reserved(name) || (value.tag != 'S' && mqtt_names_private_header(name)))
             continue;
-        if (value.tag == 'S')
+        if (value.tag == 'S' || (value.tag == 'x' && str_is_utf8(value.bytes)))
             stomp_put_header(w, name, value.bytes);
         else if (value.tag == 't' || table_tag_is_integer(value.tag))
             stomp_put_header(w, name, str_of(text, table_value_text(&value, text, sizeof text)));

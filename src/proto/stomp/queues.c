@@ -37,6 +37,15 @@ bool stomp_is_durable(const struct stomp_frame *frame)
     return stomp_flag(frame, STR("durable"), false) || stomp_flag(frame, STR("persistent"), false);
 }
 
+static void on_declared(struct operation *operation, struct broker_shard *here)
+{
+    struct stomp_conn *conn = STOMP_OF((struct client *)operation->context, client);
+    const struct queue_declare *request = CONTAINER_OF(operation, struct queue_declare, operation);
+
+    conn->progress.has_new_queue = request->was_created && conn->progress.queue.data;
+    stomp_operation_done(operation, here);
+}
+
 /* `request` has the defaults, which the frame's headers change. */
 static enum stomp_result declare(struct stomp_conn *conn, const struct stomp_frame *frame,
                                  struct queue_declare request)
@@ -55,6 +64,7 @@ static enum stomp_result declare(struct stomp_conn *conn, const struct stomp_fra
     request.exclusive = stomp_flag(frame, STR("exclusive"), request.exclusive);
     request.auto_delete = stomp_flag(frame, STR("auto-delete"), request.auto_delete);
     request.operation = stomp_operation(conn, STAGE_DECLARED);
+    request.operation.done = on_declared;
     queue_declare_start(conn->client.broker, &request);
     return FRAME_AGAIN;
 }
@@ -169,6 +179,21 @@ enum stomp_result stomp_declare_bound(struct stomp_conn *conn, const struct stom
         return declare_for_subscription(conn, frame, destination);
     request.operation = stomp_operation(conn, STAGE_BOUND);
     bind_start(conn->client.broker, &request);
+    return FRAME_AGAIN;
+}
+
+enum stomp_result stomp_delete_new_queue(struct stomp_conn *conn)
+{
+    const struct queue_record *queue = view_find_queue(
+        broker_view(conn->client.broker, conn->session.vhost), conn->progress.queue);
+    /* Another client may have subscribed meanwhile, but a quorum queue refuses that condition. */
+    struct queue_delete request = {.vhost = conn->session.vhost,
+                                   .name = conn->progress.queue,
+                                   .if_unused = !queue || queue->ref.type != QUEUE_QUORUM};
+
+    conn->progress.has_new_queue = false;
+    request.operation = stomp_operation(conn, STAGE_COMPLETE);
+    queue_delete_start(conn->client.broker, &request);
     return FRAME_AGAIN;
 }
 

@@ -72,8 +72,11 @@ static enum stomp_result start_consumer(struct stomp_conn *conn, struct consume 
     struct session *session = &conn->session;
     struct refusal refusal;
 
-    if (check_consumer(session, request, &refusal) != 0)
-        return stomp_refuse(conn, &refusal);
+    if (check_consumer(session, request, &refusal) != 0) {
+        conn->progress.refusal = mem_alloc(sizeof refusal);
+        *conn->progress.refusal = refusal;
+        return FRAME_AGAIN;
+    }
     if (str_equals(request->queue_name, STR(REPLY_TO_NAME)) && request->no_ack && !session->reply) {
         attach_consumer(conn, session_subscribe_to_replies(session, request->tag));
         return FRAME_DONE;
