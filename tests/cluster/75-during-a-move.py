@@ -102,7 +102,7 @@ def the_members_of_a_group_keep_their_turn_and_their_order():
 @check
 def a_new_leader_waits_for_the_answer_of_a_member_whose_turn_ends():
     first, second = servers[1].client(), servers[2].client()
-    name = servers[0].client().create_super_stream("01")
+    name = servers[0].client().create_super_stream("01", queue_leader_locator="client-local")
     await_replicas(stream := f"{name}-1")
     begin_move(stream, a).result()
     first.join(stream, super_stream=name)

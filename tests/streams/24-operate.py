@@ -143,7 +143,8 @@ def tracking_survives_a_kill():
 @check
 def super_streams():
     server.streams("add_super_stream", "invoices", "--max-age", "P1DT10M", "--max-length-bytes", "20gb")
-    eq(api.get("/queues/%2F/invoices-2")["arguments"], {"x-queue-type": "stream", "x-max-age": "87000s", "x-max-length-bytes": 2 * 10**10})
+    defaults = {"x-queue-type": "stream", "x-queue-leader-locator": "balanced"}
+    eq(api.get("/queues/%2F/invoices-2")["arguments"], defaults | {"x-max-age": "87000s", "x-max-length-bytes": 2 * 10**10})
     assert "already an exchange" in server.streams("add_super_stream", "invoices", code=69)
     server.streams("add_super_stream", "wrong", "--max-age", "P1X", code=64)
     server.streams("add_super_stream", "regions", "--binding-keys", "eu, asia")

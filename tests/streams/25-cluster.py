@@ -55,11 +55,19 @@ def tools_move_replicas_and_leaders():
     placed(client, stream, b, c)
     until(lambda: roles(a, stream) == {"b": "writer", "c": "replica"})
     client.ask("delete", stream)
-    for partition in client.partitions(client.create_super_stream("012", "spread")):
+    for partition in client.partitions(client.create_super_stream("012", "spread", queue_leader_locator="client-local")):
         placed(client, partition, a, b, c)
     rows = json.loads(tool(a.broker, "queues", "rebalance", "stream", "--formatter", "json"))
     eq([row["Number of streams"] for row in rows], [1, 1, 1])
     client.ask("delete_super_stream", "spread")
+
+
+@check
+def the_leaders_of_a_super_stream_are_spread():
+    client = a.client()
+    partitions = client.partitions(name := client.create_super_stream("012"))
+    until(lambda: len({client.metadata(partition)[1] for partition in partitions} - {None}) == 3)
+    client.ask("delete_super_stream", name)
 
 
 @check

@@ -5,6 +5,8 @@
 #include "base/text.h"
 #include "core/table.h"
 
+#define LOCATOR "x-queue-leader-locator"
+
 static const struct option {
     const char *argument;
     bool is_number;
@@ -16,7 +18,7 @@ static const struct option {
     {"x-stream-filter-size-bytes", true, 0},
     {"x-stream-initial-offset", true, 0},
     {"x-initial-cluster-size", true, 1},
-    {"x-queue-leader-locator", false, 0},
+    {LOCATOR, false, 0},
 };
 
 /* AMQP drops line breaks from names, so its clients could not use a stream that has one. */
@@ -63,4 +65,17 @@ int stream_arguments_make(struct str options, struct stream_arguments *out, stru
     }
     out->table = writer_text(&w);
     return 0;
+}
+
+void stream_arguments_balance(struct stream_arguments *arguments)
+{
+    size_t used = arguments->table.len;
+    struct writer w = writer_of(arguments->room + used, sizeof arguments->room - used);
+    struct table_value given;
+
+    if (table_find(arguments->table, STR(LOCATOR), &given))
+        return;
+    table_put_longstr(&w, STR(LOCATOR), STR("balanced"));
+    if (!w.failed) /* Only an invalid value is long enough to fill the room. */
+        arguments->table.len += writer_len(&w);
 }

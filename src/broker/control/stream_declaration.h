@@ -32,4 +32,7 @@ struct stream_arguments {
 MUST_CHECK int stream_arguments_make(struct str options, struct stream_arguments *out,
                                      struct refusal *refusal);
 
+/* The leaders of a super stream's partitions are spread over the nodes, unless the arguments name a locator. */
+void stream_arguments_balance(struct stream_arguments *arguments);
+
 #endif

@@ -125,6 +125,7 @@ void rsp_on_create_super_stream(struct rsp_conn *conn, const struct rsp_request 
         rsp_answer(conn, RSP_PRECONDITION_FAILED);
         return;
     }
+    stream_arguments_balance(&arguments);
     change.arguments = arguments.table;
     change.partitions = read_partitions(request);
     change.operation = client_operation(&conn->client, on_super_stream_created);

@@ -76,6 +76,7 @@ static void create(struct request *request, struct str partitions, struct str op
         object_refuse(request, ERR_REFUSED, &refusal);
         return;
     }
+    stream_arguments_balance(&arguments);
     change.arguments = arguments.table;
     if (make(request, &change))
         request_end(request, 0);
