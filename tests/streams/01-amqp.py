@@ -40,6 +40,13 @@ def next_is_the_default_and_the_end_of_all_offsets(ch):
 
 
 @check
+def an_offset_behind_the_end_skips_nothing(ch):
+    subscribe(ch, name := filled(ch), 5)
+    append(ch, name, [b"4", b"5"])
+    eq(receive(ch, 1)[0][0], by_target(5, 4))
+
+
+@check
 def properties_and_names_come_back(ch):
     name = declare(ch, unique())
     ch.bind(name, "amq.topic", name + ".*")

@@ -85,6 +85,13 @@ def a_classic_queue_is_no_stream():
 
 
 @check
+def a_taken_publisher_id_is_named_before_a_missing_stream():
+    c = server.client()
+    c.declare(c.create())
+    c.ask("declare_publisher", pack("B", 0), "", unique(), code=PRECONDITION)
+
+
+@check
 def deletion_ends_publishers_and_consumers():
     c, publisher, consumer = server.client(), server.client(), server.client()
     stream = c.declare(publisher.declare(c.create()))
@@ -106,6 +113,9 @@ def super_streams():
     eq(c.partitions(name), [f"{name}-{key}" for key in "zam"])
     eq((c.partitions(name, "a"), c.partitions(name, "other")), ([f"{name}-a"], []))
     eq(server.api().get(f"/exchanges/%2F/{name}")["arguments"], {"x-super-stream": True})
+    local = c.create_super_stream("a", queue_leader_locator="client-local")
+    for one, locator in (name, "balanced"), (local, "client-local"):
+        eq(server.api().get(f"/queues/%2F/{one}-a")["arguments"]["x-queue-leader-locator"], locator)
     c.create_super_stream("b", name, STREAM_EXISTS)
     c.ask("delete_super_stream", name)
     c.ask("delete_super_stream", name, code=NO_STREAM)

@@ -40,6 +40,15 @@ def entries_have_only_public_annotations():
 
 
 @check
+def the_header_x_basic_type_is_an_annotation_unless_there_is_a_type():
+    client, ch = server.client(), server.amqp()
+    client.subscribe(stream := client.create())
+    for props in {}, {"type": "property"}:
+        ch.publish("", stream, b"", props | {"headers": {"x-basic-type": "header"}})
+        eq(annotations_of(client.chunk().messages[0])["x-basic-type"], props.get("type", "header"))
+
+
+@check
 def an_annotation_of_a_stream_client_sets_no_properties():
     client = server.client()
     sent = amqp10_codec.message(b"a", annotations={"x-opt-basic-properties": b"\x80\0\3a/b"}, application={"n": 1})
@@ -47,6 +56,21 @@ def an_annotation_of_a_stream_client_sets_no_properties():
     client.send_entries([pack("I", len(sent)) + sent])
     eq(client.chunk().messages, [sent])
     eq(reader_of(stream).delivery().props, {"headers": {"n": 1, "x-stream-offset": 0}})
+
+
+@check
+def an_entry_that_imitates_the_broker_sets_no_properties():
+    client, public = server.client(), {"x-exchange": "", "x-routing-key": "key"}
+    private = {"x-opt-basic-properties": b"\x80\0\3a/b", "x-mqtt-retain": True}
+    sent = amqp10_codec.message(b"a", annotations=public | private, application={"n": 1})
+    size = pack("I", int.from_bytes(sent[4:8], "big") - 3)  # The broker gives its first key a length of one byte.
+    sent = sent[:4] + size + sent[8:].replace(b"\xb3\0\0\0", b"\xa3", 1)
+    entry, ch = pack("I", len(sent)) + sent, reader_of(stream := client.declare(client.create()))
+    client.send_entries([entry, pack("BHII", 0x80, 1, len(entry), len(entry)) + entry])
+    client.send_entries([entry], 0, 7, "red")
+    eq([got.props for got in ch.deliveries(3)], [{"headers": {"n": 1, "x-stream-offset": at}} for at in range(3)])
+    client.subscribe(stream)
+    eq(annotations_of(client.chunk().messages[0]), public)
 
 
 @check

@@ -164,6 +164,12 @@ static bool is_hidden(struct str name, const struct table_value *field)
            amqp10_is_private_annotation(name, field->tag == 'S' && str_is_utf8(field->bytes));
 }
 
+/* Without the property, a header may have the name of its annotation. */
+static bool stands_for_type(const struct content_props *props, struct str name)
+{
+    return !(props->flags & CONTENT_HAS_TYPE) && str_equals(name, ANNOTATION_TYPE);
+}
+
 /* The response topic has no address if the message came through the default exchange. */
 static bool is_in_properties(const struct amqp10_outgoing *outgoing,
                              const struct content_props *props, struct str name,
@@ -182,7 +188,8 @@ static uint32_t put_headers(struct writer *w, const struct amqp10_outgoing *outg
 
     unique_headers_init(&iter, props->headers);
     while (unique_headers_next(&iter, &name, &field)) {
-        if (!is_annotation_header(name) || is_hidden(name, &field) || !str_is_utf8(name) ||
+        if (!is_annotation_header(name) ||
+            (is_hidden(name, &field) && !stands_for_type(props, name)) || !str_is_utf8(name) ||
             (has_original && !changes_on_the_way(name)) ||
             is_in_properties(outgoing, props, name, &field) ||
             (has_time && str_equals(name, ANNOTATION_RECEIVED_TIME)))

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "core/amqp10/data_sections.h"
 #include "core/amqp10/private.h"
+#include "core/mqtt_names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,18 +59,23 @@ static unsigned set_text(struct str *property, const struct amqp10_value *value,
     return flag;
 }
 
+static bool is_written_by_broker(const struct conversion *c)
+{
+    return c->is_stored && !c->incoming.is_of_batch &&
+           amqp10_annotations_are_ours(c->sections->annotations);
+}
+
 /* A binary becomes a long string, as in RabbitMQ. In an entry that the broker has written it may have been a byte array. */
 static void convert_binary(const struct conversion *c, struct amqp10_value *value)
 {
-    if (value->type == AMQP10_BINARY &&
-        !(c->is_stored && amqp10_annotations_are_ours(c->sections->annotations)))
+    if (value->type == AMQP10_BINARY && !is_written_by_broker(c))
         value->type = AMQP10_STRING;
 }
 
 static void read_stored_annotation(struct conversion *c, struct str name, struct str bytes)
 {
     if (str_equals(name, ANNOTATION_EXACT))
-        c->exact = amqp10_annotations_are_ours(c->sections->annotations) ? bytes : STR("");
+        c->exact = is_written_by_broker(c) ? bytes : STR("");
     else if (bytes.len <= UINT8_MAX && str_equals(name, ANNOTATION_EXCHANGE))
         c->incoming.exchange = bytes;
     else if (bytes.len <= UINT8_MAX)
@@ -78,7 +84,7 @@ static void read_stored_annotation(struct conversion *c, struct str name, struct
 
 static void read_annotation(struct conversion *c, struct str name, struct amqp10_value *value)
 {
-    if (!c->is_stored && amqp10_is_private_annotation(name, amqp10_is_text(value)))
+    if (amqp10_is_private_annotation(name, amqp10_is_text(value)))
         return;
     convert_binary(c, value);
     /* Queues want it in ms, and a timestamp in a table has seconds. */
@@ -243,7 +249,7 @@ static bool read_exact(struct conversion *c)
     c->headers.pos = c->headers.start;
     table_iter_init(&iter, props.headers);
     while (table_next(&iter, &name, &field))
-        if (!is_replaced(c, name))
+        if (!is_replaced(c, name) && (field.tag == 'S' || !mqtt_names_private_header(name)))
             table_put(&c->headers, name, &field);
     return true;
 }

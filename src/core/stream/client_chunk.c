@@ -3,7 +3,6 @@
 #include "core/stream/client_chunk.h"
 
 #include "base/bug.h"
-#include "core/amqp10/private.h"
 #include "core/table.h"
 
 static bool has_private_annotations(struct str entries)
@@ -13,29 +12,24 @@ static bool has_private_annotations(struct str entries)
     while (cursor_left(&in) > 0 && !in.failed) {
         struct chunk_entry entry = chunk_entry_read(&in);
 
-        if (amqp10_may_have_annotations(entry.bytes) && !entry.is_batch &&
-            amqp10_find_private_annotations(entry.bytes).len > 0)
+        if (client_entry_has_private_annotations(&entry))
             return true;
     }
     return false;
 }
 
-static void write_public_entries(struct writer *w, struct str entries)
+void client_entry_copy(struct writer *w, struct cursor *in)
 {
-    struct cursor in = cursor_of_str(entries);
+    const uint8_t *start = in->pos;
+    struct chunk_entry entry = chunk_entry_read(in);
 
-    while (cursor_left(&in) > 0 && !in.failed) {
-        const uint8_t *start = in.pos;
-        struct chunk_entry entry = chunk_entry_read(&in);
-
-        if (entry.is_batch || in.failed) {
-            writer_bytes(w, start, (size_t)(in.pos - start));
-            continue;
-        }
-        size_t size_mark = table_begin(w);
-        amqp10_write_public(w, entry.bytes);
-        table_end(w, size_mark);
+    if (entry.is_batch || in->failed) {
+        writer_bytes(w, start, (size_t)(in->pos - start));
+        return;
     }
+    size_t size_mark = table_begin(w);
+    amqp10_write_public(w, entry.bytes);
+    table_end(w, size_mark);
 }
 
 void client_chunk_write(struct writer *w, const uint8_t *chunk, const struct chunk_header *header)
@@ -48,7 +42,9 @@ void client_chunk_write(struct writer *w, const uint8_t *chunk, const struct chu
         writer_str(w, entries);
         return;
     }
-    write_public_entries(w, entries);
+    struct cursor in = cursor_of_str(entries);
+    while (cursor_left(&in) > 0 && !in.failed)
+        client_entry_copy(w, &in);
     BUG_ON(w->failed, "a chunk for a client outgrew its %zu stored bytes", entries.len);
     chunk_update_client_header(copy, (uint32_t)(w->pos - copy) - CHUNK_HEADER_BYTES);
 }

@@ -153,8 +153,10 @@ static struct message message_of_bytes(const struct queue *queue, const struct c
 static struct message message_of_entry(const struct queue *queue, const struct chunk_entry *entry,
                                        uint64_t offset, bool joins_data)
 {
-    struct amqp10_incoming incoming = {
-        .exchange = STR(""), .routing_key = queue->name, .joins_data = joins_data};
+    struct amqp10_incoming incoming = {.exchange = STR(""),
+                                       .routing_key = queue->name,
+                                       .joins_data = joins_data,
+                                       .is_of_batch = entry->plain_bytes > 0};
     uint8_t table[64];
     struct writer headers = writer_of(table, sizeof table);
     struct message message;
@@ -177,7 +179,8 @@ static void deliver_entry(struct stream_reader *reader, const struct chunk_entry
     reader_deliver(reader, &message, offset);
 }
 
-/* The next record of a plain batch. If its publisher has miscounted, all that is left. */
+/* The next record of a plain batch. If its publisher has miscounted, all that is left. Unlike a single entry, a record
+ * has `plain_bytes`. */
 static struct chunk_entry unpack(struct chunk_place *within, struct chunk_entry batch)
 {
     struct str rest =
@@ -190,7 +193,7 @@ static struct chunk_entry unpack(struct chunk_place *within, struct chunk_entry 
                                     .records = (uint16_t)(batch.records - within->records),
                                     .bytes = rest};
     within->batch_at += (uint32_t)(rest.len - cursor_left(&in));
-    return (struct chunk_entry){.records = 1, .bytes = record};
+    return (struct chunk_entry){.records = 1, .plain_bytes = (uint32_t)record.len, .bytes = record};
 }
 
 /* Move `within` behind the next record of a chunk. False: the entry is malformed. */

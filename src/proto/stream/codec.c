@@ -2,7 +2,7 @@
 /* One table lists the fields of each command. */
 #include "proto/stream/codec.h"
 
-#include "storage/stream/chunk.h"
+#include "core/stream/client_chunk.h"
 
 #define ENTRY_MIN_BYTES (RSP_ID_BYTES + 4U)
 #define VERSION_BYTES 6U
@@ -180,9 +180,26 @@ HOT bool rsp_batch_read(const struct rsp_request *publish, uint8_t *ids,
         entry = chunk_entry_read(&in);
         facts.records += entry.records;
         facts.plain_bytes_max = MAX(facts.plain_bytes_max, entry.plain_bytes);
+        if (UNLIKELY(client_entry_has_private_annotations(&entry)))
+            facts.has_private_annotations = true;
     }
     *out = facts;
     return cursor_is_done(&in);
+}
+
+COLD void rsp_batch_write_public(struct writer *w, const struct rsp_request *publish)
+{
+    struct cursor in = cursor_of_str(publish->batch.bytes);
+
+    for (uint32_t i = 0; i < publish->batch.count; i++) {
+        const uint8_t *start = in.pos;
+
+        (void)cursor_u64(&in);
+        if (publish->version >= 2)
+            (void)rsp_string(&in);
+        writer_bytes(w, start, (size_t)(in.pos - start));
+        client_entry_copy(w, &in);
+    }
 }
 
 struct str rsp_property(struct rsp_list properties, struct str name)

@@ -125,12 +125,17 @@ uint16_t rsp_version_max(enum rsp_key key);
 struct rsp_batch_facts {
     uint64_t records;         /* messages, those in sub-entry batches included */
     uint32_t plain_bytes_max; /* what the largest sub-entry batch claims to unpack to */
+    bool
+        has_private_annotations; /* an entry imitates those of the broker (core/amqp10/private.h) */
 };
 
 #define RSP_ID_BYTES 8U
 
 /* Check the entries of a Publish, and copy their publishing ids to `ids`, which has room for batch.count. */
 bool rsp_batch_read(const struct rsp_request *publish, uint8_t *ids, struct rsp_batch_facts *out);
+
+/* Copies the checked entries of a Publish without their private annotations. `w` needs room for batch.bytes. */
+void rsp_batch_write_public(struct writer *w, const struct rsp_request *publish);
 
 /* The first property of this name; without data when there is none. */
 struct str rsp_property(struct rsp_list properties, struct str name);

@@ -31,7 +31,8 @@ void rsp_on_declare_publisher(struct rsp_conn *conn, const struct rsp_request *r
     struct rsp_publisher publisher = {.first_seq = conn->session.confirms.next};
     enum rsp_code code = rsp_find_led(conn, PERMISSION_WRITE, request->stream, &publisher.leader);
 
-    if (code == RSP_OK && (request->name.len > RSP_REFERENCE_MAX || is_taken(conn, request)))
+    if ((code == RSP_OK || code == RSP_NO_STREAM) &&
+        (request->name.len > RSP_REFERENCE_MAX || is_taken(conn, request)))
         code = RSP_PRECONDITION_FAILED;
     if (code == RSP_OK) {
         publisher.facts.stream = str_dup(request->stream);
@@ -132,6 +133,19 @@ static void publish_batch(struct rsp_conn *conn, const struct rsp_request *reque
         conn->client.broker->work += CONN_WORK_MAX; /* ends the parse */
 }
 
+/* Readers trust the private annotations of a stored entry, so a client must not store any. */
+static COLD void publish_public_part(struct rsp_conn *conn, const struct rsp_request *request,
+                                     const struct rsp_batch *batch)
+{
+    struct writer w = writer_of(mem_alloc(request->batch.bytes.len), request->batch.bytes.len);
+    struct rsp_request cleaned = *request;
+
+    rsp_batch_write_public(&w, request);
+    cleaned.batch.bytes = writer_text(&w);
+    publish_batch(conn, &cleaned, batch);
+    mem_free(w.start);
+}
+
 HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request)
 {
     struct rsp_batch batch = {.entries = request->batch.count, .publisher = request->id};
@@ -149,7 +163,10 @@ HOT void rsp_on_publish(struct rsp_conn *conn, const struct rsp_request *request
         rsp_refuse_batch(conn, &batch, RSP_PRECONDITION_FAILED);
     } else {
         batch.records = facts.records;
-        publish_batch(conn, request, &batch);
+        if (UNLIKELY(facts.has_private_annotations))
+            publish_public_part(conn, request, &batch);
+        else
+            publish_batch(conn, request, &batch);
         return;
     }
     mem_free(batch.ids);
