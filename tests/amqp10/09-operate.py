@@ -59,6 +59,20 @@ def the_log_names_the_container_and_its_errors():
 
 
 @check
+def a_refused_dynamic_sender_creates_no_queue():
+    with Server(plugins="rabbitmq_management,rabbitmq_event_exchange") as server:
+        ch = server.amqp()
+        ch.bind(events := ch.queue("events"), "amq.rabbitmq.event", "queue.created")
+        ch.consume(events, no_ack=True)
+        server.ctl("set_permissions", "guest", ".*", "^$", ".*")
+        Sender(s := session_at(server.broker), None, target=Fields("target", dynamic=True))
+        s.fails("detach", "unauthorized-access", "write access")
+        ch.queue("next")
+        while (name := ch.delivery().props["headers"]["name"]) != "next":
+            eq(name, events)
+
+
+@check
 def an_alarm_takes_credit_back_and_consumers_go_on():
     with Server() as server:
         s = session_at(server.broker)

@@ -89,6 +89,14 @@ static enum handled declare_own(struct amqp10_link *link)
 
 /* ---- targets ---- */
 
+static int check_write_permission(const struct amqp10_link *link, struct refusal *refusal)
+{
+    const struct session *core = &link->session->core;
+
+    return check_permission(session_requester(core), core->vhost, PERMISSION_WRITE, "exchange",
+                            link->address.exchange, refusal);
+}
+
 /* Each publish is checked again. */
 static int check_target(const struct amqp10_link *link, struct refusal *refusal)
 {
@@ -96,8 +104,7 @@ static int check_target(const struct amqp10_link *link, struct refusal *refusal)
     const struct session *core = &link->session->core;
     const struct exchange *exchange = view_find_exchange(view_of(link), address->exchange);
     struct requester by = session_requester(core);
-    int rc =
-        check_permission(by, core->vhost, PERMISSION_WRITE, "exchange", address->exchange, refusal);
+    int rc = check_write_permission(link, refusal);
 
     if (rc != 0)
         return rc;
@@ -275,6 +282,10 @@ static enum handled prepare_fixed(struct amqp10_link *link, const struct frame *
         terminus->at[TERMINUS_DYNAMIC].number || (link->is_outgoing && !link->address.is_queue);
     struct progress *progress = progress_of(link);
 
+    /* A sender that is refused must not create a queue first. */
+    if (needs_own && !link->is_outgoing && progress->stage < STAGE_DECLARED &&
+        check_write_permission(link, &progress->refusal) != 0)
+        return DONE;
     if (needs_own && declare_own(link) == AGAIN)
         return AGAIN;
     if (link->address.declares &&
