@@ -325,6 +325,7 @@ static const struct command commands[] = {
      .path = "/api/exchanges/$p",
      .columns = "name type",
      .more_columns = "name type durable auto_delete internal arguments policy messages_delayed",
+     .only_warns_of_unknown = true,
      .help = "list exchanges"},
     {.name = "purge_delayed",
      .usage = "[-p <vhost>] <exchange>",
@@ -342,6 +343,7 @@ static const struct command commands[] = {
      .path = "/api/bindings/$p",
      .columns = BINDING_COLUMNS,
      .more_columns = BINDING_COLUMNS " messages_per_second",
+     .only_warns_of_unknown = true,
      .help = "list bindings"},
 
     {.name = "explain_route",

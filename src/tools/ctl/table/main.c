@@ -65,13 +65,10 @@ static void print_rows(const struct invocation *invocation, const struct command
         rows_print(answer->body, columns, invocation, has_header);
 }
 
-/* RabbitMQ 3 refuses to list the queues of an unknown vhost. */
-static bool is_tolerated(const struct invocation *invocation, const struct command *command,
-                         const struct answer *answer)
+static bool is_tolerated(const struct command *command, const struct answer *answer)
 {
     return command->only_warns_of_unknown &&
-           str_starts_with(str_from_c(json_string_in(answer->body, "error")), STR("no_such_")) &&
-           (!command->columns || node_rabbitmq_version(invocation, true)[0] != '3');
+           str_starts_with(str_from_c(json_string_in(answer->body, "error")), STR("no_such_"));
 }
 
 /* RabbitMQ does not look for the vhost or user, and clean-up scripts rely on that. The warning still shows a typo. */
@@ -108,7 +105,7 @@ static int send_command(struct invocation *invocation, const struct command *com
     invocation->counted = json_integer_value(json_object_get(answer.body, "count"));
     if (answer.status == 404 && command->may_be_gone)
         code = EXIT_SUCCESS;
-    else if (is_tolerated(invocation, command, &answer))
+    else if (is_tolerated(command, &answer))
         print_for_unknown(invocation, command, columns, &answer);
     else if (command->may_exist && strcmp(json_string_in(answer.body, "error"), "exists") == 0)
         print_unchanged(invocation, command);
