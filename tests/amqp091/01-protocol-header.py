@@ -47,12 +47,6 @@ def wrong_versions_get_our_header():
         eq(refused(b"AMQP" + version), HEADER if version in (b"\0\0\x09\x02", b"\0\0\x0a\0") else OFFERED, version)
 
 
-@only("rabbitmq3")
-def amqp_1_0_without_its_plugin_gets_our_header():
-    for version in b"\0\x01\0\0", b"\x03\x01\0\0":
-        eq(refused(b"AMQP" + version), HEADER, version)
-
-
 @check
 def other_protocols_get_our_header():
     for raw in b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03", b"XXXXXXXX":

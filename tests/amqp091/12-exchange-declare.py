@@ -88,38 +88,27 @@ def unknown_arguments_are_not_compared(ch):
 def unknown_type(ch):
     for kind in "nonsense", "directly", "x-" + unique():
         name = unique()
-        if not OLD_RABBITMQ:
-            ch.refused(
-                406,
-                f"PRECONDITION_FAILED - unknown exchange type '{kind}'",
-                "exchange.declare",
-                exchange=name,
-                type=kind,
-            )
-        else:
-            connect().channel().kills(
-                503, f"COMMAND_INVALID - unknown exchange type '{kind}'", "exchange.declare", exchange=name, type=kind
-            )
+        ch.refused(
+            406,
+            f"PRECONDITION_FAILED - unknown exchange type '{kind}'",
+            "exchange.declare",
+            exchange=name,
+            type=kind,
+        )
 
 
 @check
 def empty_type(ch):
     text = re.compile(" - (unknown|invalid) exchange type ''$")
-    if not OLD_RABBITMQ:
-        ch.refused(406, text, "exchange.declare", exchange=unique())
-    else:
-        ch.kills(503, text, "exchange.declare", exchange=unique())
+    ch.refused(406, text, "exchange.declare", exchange=unique())
 
 
 @check
 def unknown_type_on_an_existing_name(ch):
     name = ch.exchange(unique())
-    if not OLD_RABBITMQ:
-        ch.refused(
-            406, "PRECONDITION_FAILED - unknown exchange type 'nope'", "exchange.declare", exchange=name, type="nope"
-        )
-    else:
-        ch.kills(503, "COMMAND_INVALID - unknown exchange type 'nope'", "exchange.declare", exchange=name, type="nope")
+    ch.refused(
+        406, "PRECONDITION_FAILED - unknown exchange type 'nope'", "exchange.declare", exchange=name, type="nope"
+    )
 
 
 @check

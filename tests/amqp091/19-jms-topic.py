@@ -1,10 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The exchange x-jms-topic routes by the selectors that RabbitMQ's JMS client puts into its bindings.
 from codec import Tagged
-from harness import TARGET, check, eq, main, only, skip, unique
-
-if TARGET == "rabbitmq3":
-    skip("needs the plugin rabbitmq_jms_topic_exchange")
+from harness import check, eq, main, only, unique
 
 MESSAGES = {
     "a": {"color": "red", "size": 3, "price": Tagged("d", 2.5), "new": True},

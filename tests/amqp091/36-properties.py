@@ -147,11 +147,7 @@ def unreadable_properties(ch):
 def odd_delivery_modes_are_transient(ch):
     for mode in 0, 3, 255:
         ch.publish("", "x", "x", {"delivery_mode": mode}, mandatory=True)
-        if not OLD_RABBITMQ:
-            eq(ch.wait("basic.return").props, {"delivery_mode": mode})
-        else:
-            text = f"PRECONDITION_FAILED - invalid message: {{delivery_mode_unknown,{mode}}}"
-            ch.closed(406, text, "basic.publish")
+        eq(ch.wait("basic.return").props, {"delivery_mode": mode})
 
 
 main()

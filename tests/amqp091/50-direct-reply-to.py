@@ -186,7 +186,7 @@ def mandatory_answers_are_not_returned(ch, other):
     reply_to = asked(ch, other, queue)
     other.publish("", reply_to, "a", mandatory=True)
     eq(ch.delivery().body, b"a")
-    if OLD_RABBITMQ:
+    if TARGET == "rabbitmq3":
         eq(other.wait("basic.return").body, b"a")
     else:
         other.quiet()

@@ -28,8 +28,7 @@ def plain(deaths):
 
 def first_death(queue, reason, exchange=""):
     headers = {"x-first-death-queue": queue, "x-first-death-reason": reason, "x-first-death-exchange": exchange}
-    if not OLD_RABBITMQ:
-        headers |= {"x-last-death-queue": queue, "x-last-death-reason": reason, "x-last-death-exchange": exchange}
+    headers |= {"x-last-death-queue": queue, "x-last-death-reason": reason, "x-last-death-exchange": exchange}
     return headers
 
 
@@ -117,7 +116,7 @@ def another_key(ch):
     got = wait_for(ch, dead)
     eq(got.routing_key, "other")
     eq(plain(got.props["headers"]["x-death"])[0]["routing-keys"], [queue, "copy"])
-    eq("CC" in got.props["headers"], not OLD_RABBITMQ)
+    assert "CC" in got.props["headers"], got.props
 
 
 @check

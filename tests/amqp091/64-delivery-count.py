@@ -13,10 +13,6 @@ def count_of(message):
     return message.props.get("headers", {}).get("x-delivery-count")
 
 
-# What a message says that is got for the first time; 3.13 leaves the header out.
-NEVER = 0 if TARGET == "rabbitmq3" else None
-
-
 def again(ch, count):
     """The next delivery is the same message, which came back so often."""
     got = ch.delivery()
@@ -63,9 +59,9 @@ def the_end_of_a_channel_or_connection_counts(ch, other):
 def got_messages_count(ch):
     queue = declare(ch)
     ch.publish("", queue, "x")
-    for count in NEVER, 1, 2:
+    for count in None, 1, 2:
         got = until(lambda: ch.get(queue, no_ack=False))
-        eq((count_of(got), got.redelivered), (count, count != NEVER))
+        eq((count_of(got), got.redelivered), (count, count is not None))
         ch.send("basic.reject", delivery_tag=got.delivery_tag, requeue=True)
     got = until(lambda: ch.get(queue))
     eq(count_of(got), 3)
@@ -101,7 +97,7 @@ def other_queues_do_not_see_it(ch):
         eq((again.body, again.props["headers"]), (b"x" * size, {"a": 1, "x-delivery-count": 1}))
         for queue in classic, second:
             got = until(lambda: ch.get(queue))
-            eq((got.body, count_of(got)), (b"x" * size, NEVER if queue == second else None))
+            eq((got.body, count_of(got)), (b"x" * size, None))
     for queue in queues:
         ch.rpc("queue.delete", queue=queue)
 

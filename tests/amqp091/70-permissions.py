@@ -5,9 +5,7 @@ from harness import *
 
 
 def refused(what, name, user, how="configure"):
-    """RabbitMQ names the permission from 3.13 on."""
-    prefix = "" if OLD_RABBITMQ else f"{how} "
-    return f"ACCESS_REFUSED - {prefix}access to {what} '{name}' in vhost '/' refused for user '{user}'"
+    return f"ACCESS_REFUSED - {how} access to {what} '{name}' in vhost '/' refused for user '{user}'"
 
 
 @check
@@ -118,20 +116,19 @@ def an_impersonator_may_set_any_user_id():
 def topics_have_permissions_of_their_own():
     user = new_user(".*", ".*", ".*")
     admin.permit_topic("/", user, "amq.topic", "^{username}\\.", "^b")
-    how = lambda word: "" if OLD_RABBITMQ else f"{word} "
-    text = "ACCESS_REFUSED - {}access to topic '{}' in exchange 'amq.topic' in vhost '/' refused for user '{}'"
+    text = "ACCESS_REFUSED - {} access to topic '{}' in exchange 'amq.topic' in vhost '/' refused for user '{}'"
     ch = log_in(user).channel()
     queue = ch.rpc("queue.declare", exclusive=True).queue
     for method in "queue.bind", "queue.unbind":
         ch.refused(
-            403, text.format(how("read"), "a.x", user), method, queue=queue, exchange="amq.topic", routing_key="a.x"
+            403, text.format("read", "a.x", user), method, queue=queue, exchange="amq.topic", routing_key="a.x"
         )
     ch.rpc("queue.bind", queue=queue, exchange="amq.topic", routing_key="b.x")
     ch.rpc("confirm.select")
     ch.publish("amq.topic", f"{user}.x")
     ch.wait("basic.ack")
     ch.publish("amq.topic", "other.x")
-    ch.closed(403, text.format(how("write"), "other.x", user), "basic.publish")
+    ch.closed(403, text.format("write", "other.x", user), "basic.publish")
 
 
 main()

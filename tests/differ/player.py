@@ -18,10 +18,9 @@ SETTLING = ("basic.ack", "basic.nack", "basic.reject")
 
 
 def without_chance(raw_props):
-    """The properties of a dead letter without times, without the order of headers and earlier deaths, and without
-    x-last-death-*, which RabbitMQ 3.10 does not have."""
+    """The properties of a dead letter without times, and without the order of headers and earlier deaths."""
     props = codec.decode_properties(raw_props, typed=True)
-    headers = {name: value for name, value in props.pop("headers").items() if not name.startswith("x-last-death-")}
+    headers = props.pop("headers")
     deaths = headers.get("x-death")
     if deaths and deaths.tag == "A":
         for death in deaths.value:
@@ -36,8 +35,10 @@ def is_level_4_2():
 
 
 def without_encoding(raw_props):
-    """RabbitMQ 4 encodes the properties of a message anew, with sorted headers."""
+    """RabbitMQ 4 encodes the properties of a message anew, with sorted headers and a plain number as the expiration."""
     props = codec.decode_properties(raw_props, typed=True)
+    if "expiration" in props:
+        props["expiration"] = int(props["expiration"])
     return sorted(props.pop("headers", {}).items()), sorted(props.items())
 
 

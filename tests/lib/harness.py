@@ -18,8 +18,6 @@ from wire import HOST, PATIENCE, PORT, THREE_NODES, Channel, Closed, Connection,
 
 TARGET = os.environ.get("TOKKI_TARGET", "tokkimq")  # tokkimq, rabbitmq3, rabbitmq4
 TOKKI = TARGET == "tokkimq"
-# Debian's RabbitMQ 3.10. Where it differs from later ones, tests/differ/differences.md has a row under "Only against older versions".
-OLD_RABBITMQ = TARGET == "rabbitmq3"
 # The target behaves like this release of RabbitMQ.
 LEVEL = "4.2" if TARGET == "rabbitmq4" else os.environ.get("TOKKI_TEST_LEVEL", "3.13")
 # The smallest frame_max that the target takes.

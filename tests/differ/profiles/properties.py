@@ -1,16 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Properties of messages: every one, good and bad, as it comes back by get and return."""
 import codec
-from player import is_level_4_2
 from profiles.common import VALUES, Profile
 from steps import Call
 
 TEXTS = ["", "x", "text/plain", "ü€", "y" * 255, "0"]
 KEYS = ["a", "b", "x-foo", "x-death", "k" * 40, "", "ü", "CC ", "timestamp_in_ms"]
 EXPIRATIONS = ["100000", "3600000", "4294967295", "4294967296", "86400000"]
-ODD_EXPIRATIONS = ["", "x", "-1", " 5", "1.5", "99999999999999"]
-if not is_level_4_2():  # RabbitMQ 4 delivers these as 100000 (docs/differences.md).
-    ODD_EXPIRATIONS += ["0100000", "+100000"]
+ODD_EXPIRATIONS = ["", "x", "-1", " 5", "1.5", "99999999999999", "0100000", "+100000"]
 
 
 class Properties(Profile):
@@ -41,7 +38,7 @@ class Properties(Profile):
         if name == "expiration":
             return self.one_of(EXPIRATIONS if self.maybe(0.8) else ODD_EXPIRATIONS)
         if name == "delivery_mode":
-            return self.one_of([1, 2])  # others differ (docs/differences.md)
+            return self.one_of([1, 2, 1, 2, 0, 3, 255])
         if kind == "T":
             return self.table()
         return self.one_of({"s": TEXTS, "o": [0, 1, 2, 3, 9, 255], "L": [0, 1, 2**63, 2**64 - 1, 1700000000]}[kind])

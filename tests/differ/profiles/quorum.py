@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Quorum queues: priorities, drop-head, delivery limits and dead letters."""
-from player import is_level_4_2
 from profiles.common import QueueProfile
 from steps import Call, OneWrite
 
@@ -20,11 +19,8 @@ class Quorum(QueueProfile):
         ]
 
     def rules(self):
-        """3.10 exceeds a consumer's prefetch after a message has reached the delivery limit, and reverses the dead
-        letters that one publish pushes out."""
-        rules = {"x-queue-type": "quorum", "x-delivery-limit": self.one_of([0, 1, 2, 20]) if is_level_4_2() else 100}
-        by_bytes = {"x-max-length-bytes": 12} if is_level_4_2() else {}
-        return rules | self.one_of([{}, {"x-max-length": 2}, {"x-max-length": 5}, by_bytes])
+        rules = {"x-queue-type": "quorum", "x-delivery-limit": self.one_of([0, 1, 2, 20])}
+        return rules | self.one_of([{}, {"x-max-length": 2}, {"x-max-length": 5}, {"x-max-length-bytes": 12}])
 
     def quorum_queue(self):
         return self.one_of(["q0~", "q0~", "q1~"])
@@ -44,8 +40,8 @@ class Quorum(QueueProfile):
 
     def get(self):
         """RabbitMQ counts an unacknowledged get as a consumer. These have a channel of their own, on which nothing is
-        settled. 3.10 gives each get from a quorum queue an x-delivery-count."""
-        return Call("basic.get", channel=3, queue=self.queue() if is_level_4_2() else "q2~", no_ack=True)
+        settled."""
+        return Call("basic.get", channel=3, queue=self.queue(), no_ack=True)
 
     def settle(self, method, **args):
         self.reference.unsettled.pop((0, 3), None)

@@ -31,10 +31,11 @@ class ReplyTo(Profile):
         return self.call("basic.get", queue="q0~", no_ack=True)
 
     def answer(self):
-        """Never mandatory: such answers are returned too (docs/differences.md)."""
+        """RabbitMQ 3.13 returns a mandatory answer even though it delivers it (../differences.md)."""
         key = self.one_of([*(Seen("reply-to", i) for i in range(3)), NAME, NAME + ".foo"])
         props = {"delivery_mode": 2} if self.maybe(0.3) else {}
-        return self.publish_call(routing_key=key, exchange="" if self.maybe(0.85) else "amq.direct", props=props)
+        exchange, mandatory = "" if self.maybe(0.85) else "amq.direct", is_level_4_2() and self.maybe(0.3)
+        return self.publish_call(routing_key=key, exchange=exchange, mandatory=mandatory, props=props)
 
     def cancel(self):
         return self.call("basic.cancel", consumer_tag=Seen("consumer", self.random.randrange(3)))
