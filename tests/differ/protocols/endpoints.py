@@ -142,7 +142,10 @@ class Stomp:
             self.unread[got["subscription"]].append(got)
         got = self.unread[source].pop(0)
         headers = {name: value for name, value in got.items() if name not in self.OF_DELIVERY}
-        return (got.body, headers), headers | {"body": got.body, "destination": got["destination"]}
+        again = dict(headers)
+        if again.get("reply-to", "").startswith(("/queues/", "/exchanges/")):
+            del again["reply-to"]  # RabbitMQ's STOMP crashes on an address of AMQP 1.0.
+        return (got.body, again), headers | {"body": got.body, "destination": got["destination"]}
 
 
 ENDPOINTS = {"amqp091": Amqp091, "amqp10": Amqp10, "stream": Stream, "mqtt": Mqtt, "stomp": Stomp}

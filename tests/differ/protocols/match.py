@@ -3,6 +3,7 @@
 import re
 import secrets
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from program import RESTART
 
@@ -38,26 +39,27 @@ class Difference:
 
 
 class Match:
-    """One program on both brokers. `done` has the steps played, and `difference` what the last of them showed."""
+    """One program on both brokers. `done` has the steps played, and `difference` what the last of them showed.
+    `excused` has an example of each known difference that was seen."""
 
     def __init__(self, sides, profile, steps, verbose=False):
         name = f"p{secrets.token_hex(4)}"
         self.players = [profile.Player(side, name) for side in sides]
         self.known, self.level, self.verbose = profile.KNOWN, sides[0].level, verbose
-        self.left, self.done, self.difference = list(steps), [], None
+        self.left, self.done, self.difference, self.excused = list(steps), [], None, {}
 
     def advance(self):
-        """Plays up to the next restart or to the end. Returns whether steps are left."""
+        """Plays up to the next restart or to the end."""
         while self.left:
             self.done.append(self.left.pop(0))
             self.compare(self.done[-1])
             if self.left and self.left[0] is RESTART:
                 for player in self.players:
                     player.drop_clients()
-                return True
+                return self
         for player in self.players:
             player.end()
-        return False
+        return self
 
     @staticmethod
     def observe(player, step, seen):
@@ -82,6 +84,7 @@ class Match:
             if ends or all(excuses) or any("failure" in so_far for so_far in seen):
                 break
             time.sleep(0.002 * 2**look)
+        self.excused |= {excuse: line for line, excuse in zip(lines, excuses) if excuse}
         if self.verbose:
             print(f"{step!r}\n      {seen[0]}", *lines, sep="\n    ~ ", flush=True)
         if not ends and not all(excuses):
@@ -90,15 +93,12 @@ class Match:
             self.left = []
 
 
-def play_batch(sides, profile, programs, verbose=False):
+def play_batch(sides, profile, programs, jobs=1, verbose=False):
     """Returns a finished Match for each program. The programs share their restarts."""
-    matches, waiting = [], []
-    for steps in programs:
-        matches.append(Match(sides, profile, steps, verbose))
-        if matches[-1].advance():
-            waiting.append(matches[-1])
-    while waiting:
-        for side in sides:
-            side.restart()
-        waiting = [match for match in waiting if match.advance()]
+    with ThreadPoolExecutor(jobs) as pool:
+        matches = list(pool.map(lambda steps: Match(sides, profile, steps, verbose).advance(), programs))
+        while waiting := [match for match in matches if match.left]:
+            for side in sides:
+                side.restart()
+            list(pool.map(Match.advance, waiting))
     return matches

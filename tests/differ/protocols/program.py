@@ -57,6 +57,9 @@ class BasePlayer:
     def drop_clients(self):
         """Closes all sockets, before a restart and at the end."""
 
+    def compares_event(self, key, headers):
+        return True
+
     # ---- helpers
 
     def amqp(self):
@@ -102,5 +105,11 @@ class BasePlayer:
         return {f"{r['source']} {r['routing_key']} {self.stable(r['destination'])}": r["arguments"] for r in rows}
 
     def list_events(self):
-        """How often each kind of event has happened."""
-        return collections.Counter(key for key, _ in self.side.events_of(self.vhost))
+        """How often each kind of event has happened. A binding counts once, because RabbitMQ repeats the event for a
+        bind without effect."""
+        seen = {}
+        for number, (key, headers) in enumerate(self.side.events_of(self.vhost)):
+            binding = tuple(map(headers.get, ("source_name", "routing_key", "destination_name")))
+            if self.compares_event(key, headers):
+                seen[key, binding if key.startswith("binding.") else number] = key
+        return collections.Counter(seen.values())

@@ -2,6 +2,7 @@
 """The two brokers, with all protocols and the event exchange."""
 import collections
 import os
+import threading
 
 import broker
 from configured import Configured
@@ -18,12 +19,12 @@ class Side:
 
     def __init__(self, name, level, node, ports):
         self.name, self.level, self.node, self.ports = name, level, node, ports
+        self.watcher_lock, self.events = threading.Lock(), collections.defaultdict(list)
         self.attach()
 
     def attach(self):
         self.ports |= {"AMQP": self.node.port, "HTTP": self.node.http_port()}
         self.api = Api(self.ports["HTTP"])
-        self.events = collections.defaultdict(list)
         self.watcher = connect(port=self.node.port).channel()
         self.event_queue = self.watcher.queue()
         for subject in "queue", "binding", "consumer", "connection", "channel":
@@ -32,13 +33,18 @@ class Side:
 
     def events_of(self, vhost):
         """The routing key and headers of each event in the vhost since the broker started."""
-        self.watcher.count(self.event_queue)
-        for event in self.watcher.c.methods:
-            self.events[event.props["headers"].get("vhost")].append((event.routing_key, event.props["headers"]))
-        self.watcher.c.methods.clear()
-        return self.events[vhost]
+        with self.watcher_lock:
+            self.watcher.count(self.event_queue)
+            for event in self.watcher.c.methods:
+                self.events[event.props["headers"].get("vhost")].append((event.routing_key, event.props["headers"]))
+            self.watcher.c.methods.clear()
+            return self.events[vhost]
 
     def restart(self):
+        """Only the events of bindings are kept, which tell a later bind without effect from a new one."""
+        self.events_of(None)
+        for events in self.events.values():
+            events[:] = [event for event in events if event[0] == "binding.created"]
         self.watcher.c.close()
         complaints = self.node.halt()
         assert not complaints, f"{self.name}: {complaints}"

@@ -24,7 +24,7 @@ TERMS = {
     "capabilities": [symbol_array("queue")],
 }
 DYNAMIC = {"address": None, "dynamic": True, "capabilities": symbol_array("temporary-queue")}
-FILTERS = [filters(offset_spec=where) for where in ("first", "first", "next", Typed("ulong", 1), Typed("timestamp", 0))]
+FILTERS = [filters(offset_spec=where) for where in ("first", "first", "next", Typed("timestamp", 0))]
 EXPRESSIONS = [
     {},
     symbols({"sql-filter": Described("amqp:sql-filter", "n % 2 = 0")}),
@@ -54,13 +54,15 @@ LISTINGS = ["list_queues", "list_bindings", "list_events"]
 KNOWN = [
     Known(r"/(annotations/x-[\w-]+|max_size): absent", "the plugin tells less", "3.13"),
     Known(r"/answer: 'refused with .* \| 'refused with", "the plugin names other conditions", "3.13"),
-    Known(r"amqp:internal-error' \| 'rejected'", "the plugin crashes when a queue is full", "3.13"),
+    Known(r"amqp:internal-error' \| 'rejected", "the plugin crashes when a queue is full", "3.13"),
     Known(r"/quorum again/\d+/header/delivery_count: ", "a release is no failed delivery", "3.13"),
     Known(r"^sender/.*} \| 'refused with amqp:unauth", "the plugin refuses only the first message", "3.13", ends=True),
     Known(r"^list_events/answer/(channel|connection)", "the plugin has a connection for each session", "3.13"),
     Known(r"/answer: 'refused with .*'address': '(/queue/)?b'", "the queue exists already", ends=True),
     Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
-    Known(r"/consumer.deleted: ", "RabbitMQ sends no event for the consumers of a connection that ends"),
+    Known(r"'accepted beside a quorum queue' \| 'rejected", "RabbitMQ exceeds max-length by one", ends=True),
+    Known(r"amqp:not-found' \| 'refused with amqp:unauthorized", "without the permission, names stay private"),
+    Known(r"/consumer.deleted: .* \| \d", "RabbitMQ sends no event for consumers whose connection ends"),
     Known(r"/(b/0|amq.dyn-\*/\d|body)/arguments/x-queue-type: absent", "a link's queue names its type, too"),
     Known(r"(/amq.dyn-\*/\d|/c/0|/body)/durable: True \| False", "an exclusive queue is never listed as durable"),
     Known(r"^receiver/answer/(target|source/distribution_mode): absent", "the answer says more"),
@@ -71,6 +73,9 @@ KNOWN = [
 def program(random, level, length):
     numbers, pick, is_native = itertools.count(), random.choice, level != "3.13"
     kind = pick(["classic", "classic", "quorum"] + ["stream"] * is_native)
+    # RabbitMQ skips messages up to an offset that lies behind the end, so only a stream with an entry gets a number.
+    is_filled = kind == "stream" and random.random() < 0.6
+    starts = FILTERS + [filters(offset_spec=Typed("ulong", 1))] * 2 * is_filled
 
     def terminus(addresses):
         is_dynamic = is_native and random.random() < 0.05
@@ -82,7 +87,7 @@ def program(random, level, length):
     def receiver(addresses=SOURCES[level]):
         source = terminus(addresses)
         if kind == "stream" and str(source["address"]).endswith("/a"):
-            source["filter"] = pick(FILTERS) | pick(EXPRESSIONS)
+            source["filter"] = pick(starts) | pick(EXPRESSIONS)
         return [Step("receiver", pick(["r1", "r2"]), source, pick([UNSETTLED, UNSETTLED, MIXED, SETTLED]))]
 
     def send():
@@ -104,7 +109,7 @@ def program(random, level, length):
     ]
     if random.random() < 0.15:  # RabbitMQ drops messages if a longer queue gets this policy.
         yield Step("policy", {"max-length": 2, "overflow": "reject-publish"})
-    yield from [Step("declare", kind), *sender(["/amq/queue/a"]), *receiver(["/amq/queue/a"])]
+    yield from [Step("declare", kind), *send() * is_filled, *sender(["/amq/queue/a"]), *receiver(["/amq/queue/a"])]
     restart_at = random.randrange(8 * length)
     for at in range(length):
         if at == restart_at:
@@ -209,7 +214,7 @@ class Player(BasePlayer):
         outcome = self.link_of(Sender, place).outcome(encoded, part=frame_bytes)
         if outcome.kind != "accepted":  # The link may end, too.
             self.disconnect()
-        return outcome.kind
+        return f"{outcome.kind} beside a {self.kind} queue"
 
     @refusable
     def drain(self, place, credit):

@@ -78,16 +78,18 @@ KNOWN = [
     # TokkiMQ keeps more of a message.
     Known(r"by stream to \w+/headers/(nested|x-death): absent", "a stream keeps tables and arrays"),
     Known(r"by stream to amqp091/headers/[\w-]+: \W*S:.* \| .x:", "a stream keeps byte arrays"),
-    Known(r"by stream to stomp/[\w-]+: '(ab|\ufffd)' \| absent", "a stream keeps byte arrays, which STOMP leaves out"),
+    Known(r"by stream to stomp/[\w-]+: '\ufffd' \| absent", "a header of STOMP must be text"),
     Known(r"mqtt by stream to (amqp091|stomp)/(headers/)?(x-)?(correlation|reply)", "a queue gives the same"),
     Known(r"mqtt by .*/(expiration|header/ttl): absent|to mqtt/expiry: False", "the expiry is converted"),
     Known(r"to mqtt/user/(x-(first|last)-death-\w+|x-message-id): absent", "MQTT gets these headers, too"),
     Known(r"amqp10 by queue to mqtt/user/[\w-]+: absent \| \['ab'\]", "a binary that is text reaches MQTT"),
     Known(r"to mqtt/content_type: .* \| 'message/vnd", "MQTT is told that a body is encoded"),
-    Known(r"to stomp/(plain|x-own): absent \| '(5|5.0|1.5|true|1700000000)'", "STOMP gets all numbers"),
+    Known(r"to stomp/(plain|x-own): absent \| '(5|5.0|1.5|true|1700000000|ab)'", "STOMP gets more types"),
     Known(r"repeated (dead )?\w+ .*/(x-)?(reply.to|correlation)[\w-]*: ", "a request of MQTT stays one"),
     Known(r"repeated .* to mqtt/response_topic: absent", "a reply address of AMQP 1.0 counts in every protocol"),
     Known(r"repeated .*/annotations/x-(death|opt-deaths): ", "x-death always becomes x-opt-deaths"),
+    Known(r"repeated .* by stream .*/x-(basic-type|exchange|routing-key): absent", "a stream keeps such a header"),
+    Known(r"repeated (dead )?mqtt by stream .*/type: '[\w.-]+' \| absent", "the header x-basic-type stays a header"),
     # RabbitMQ's conversions leave traces.
     Known(r"dead .*/(expiration|header/ttl): .* \| absent", "a dead letter has no TTL in any protocol"),
     Known(r"mqtt by .*/(timestamp|created): .* \| .*\d", "a message with an expiry has the time of its arrival"),
@@ -119,7 +121,9 @@ def usable(level, choices):
 
 def random_sections(random, level, protocol):
     chosen = {name: fields for name, each in SECTIONS.items() if (fields := some(random, usable(level, each), 0.3))}
-    if (level, protocol) == ("3.13", "amqp10"):  # The plugin crashes on an id that is no short text.
+    if (level, protocol) == ("3.13", "amqp10"):  # The plugin crashes on an id that is no short text, and on null.
+        if chosen.get("application", {}).get("plain", "") is None:
+            chosen["application"]["plain"] = ""
         chosen["properties"] = chosen.get("properties", {}) | {"id": "id", "correlation_id": None}
     return message(**chosen) + random.choice(ENCODED_BODIES) + message(**some(random, {"footer": [{"x-f": 1}]}, 0.1))
 

@@ -30,7 +30,7 @@ KNOWN = [
     Known(r"^subscribe/.*/payload: b'\\x00' \| b'\\x80'", "RabbitMQ's SUBACK for MQTT 3.1 cannot say no."),
     Known(r"^connect/old c\d qos", "A will races with the end of its own connection."),
     Known(r"^subscribe/c\d socket: .* \| absent", "A SUBSCRIBE beyond max-queues keeps the connection.", ends=True),
-    Known(r"list_events/answer/binding\.", "RabbitMQ binds again for a repeated SUBSCRIBE."),
+    Known(r"list_events/answer/binding\.deleted: \d", "RabbitMQ binds anew when only Retain Handling changes."),
     Known(r"^subscribe/.*/props/ids: absent", "A retained message has the subscription's identifier."),
     Known(r"/props/(has_shared|qos_max): \d \| absent", "TokkiMQ has shared subscriptions and QoS 2."),
     Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
@@ -40,8 +40,8 @@ KNOWN = [
     Known(r"/arguments/x-expires: \d+ \| absent", "The expiry is stored with the session."),
     Known(r"/arguments/x-queue-type: absent \| 'classic'", "All classic queues name their type.", level="4.2"),
     Known(r"qos0/0/(type: 'rabbit_mqtt_qos0_queue'|arguments/x-max-length: absent)", "QoS 0 has a real queue."),
-    Known(r"list_events/answer/consumer\.", "That queue has a consumer."),
-    Known(r"/durable: True \| False", "An exclusive queue is listed as transient."),
+    Known(r"list_events/answer/consumer\.deleted: .* \| \d", "RabbitMQ sends no event when the connection ends."),
+    Known(r"/mqtt-subscription-\w+/0/durable: True \| False", "An exclusive queue is listed as transient."),
     Known(r"/(x-binding-key|retain-handling): .* \| absent", "Routing needs neither."),
     Known(r"-opts: \{'no-local': False, 'qos': \d, 'retain-as-published': False", "Default options are not stored."),
     Known(r"/props/expiry: absent \| 1", "MQTT learns the expiration of an AMQP message."),
@@ -84,7 +84,9 @@ def program(random, level, length):
         flags = random.choice([0, 0, wire.NO_LOCAL, wire.AS_PUBLISHED, wire.RETAINED_NEVER])
         if "." in (chosen := topic_filter()):  # RabbitMQ ignores the options of a filter in AMQP's notation.
             return by_client("subscribe", chosen, 1, 0)
-        return by_client("subscribe", chosen, random.randrange(2), flags, **some(random, {"ids": [[7]]}, 0.2))
+        # If another filter matches, RabbitMQ also names the subscription that No Local has excluded.
+        props = {} if flags == wire.NO_LOCAL else some(random, {"ids": [[7]]}, 0.25)
+        return by_client("subscribe", chosen, random.randrange(2), flags, **props)
 
     def service_publishes():
         props = some(random, PROPERTIES, 0.3)
@@ -156,6 +158,10 @@ class Device(wire.Client):
 
 
 class Player(ObservedPlayer):
+    def compares_event(self, key, headers):
+        """RabbitMQ's queue type for QoS 0 has no consumer."""
+        return not (key.startswith("consumer.") and headers["queue"].endswith("qos0"))
+
     def connect(self, name, version, **options):
         if name in self.clients:
             self.clients[f"old {name}"] = self.clients[name]

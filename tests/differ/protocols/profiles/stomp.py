@@ -51,15 +51,19 @@ SPELLINGS = {
 
 KNOWN = [
     Known(r"^service_\w+/answer: 'basic.nack'", "RabbitMQ refuses a message while a queue deletes itself."),
-    Known(r"list_events/answer/binding\.created", "RabbitMQ repeats the event for a durable subscription."),
     Known(r"list_events/answer/channel\.", "RabbitMQ opens another channel to clean up after a refusal."),
-    Known(r" end: \['silent'\] \| absent", "RabbitMQ crashes when a queue goes away under a SEND.", ends=True),
+    Known(r"^send/c\d end: \['silent'\] \| absent", "RabbitMQ crashes if a queue ends under a SEND.", ends=True),
+    Known(r"^(connect|subscribe)/c\d end: \['silent'\] \| absent", "RabbitMQ crashes at max-channels.", ends=True),
+    Known(r"^command/answer: 'RECEIPT' \| None", "RabbitMQ confirms a COMMIT, and then refuses it."),
+    Known(r"^\w+/c\d RECEIPT: .* \| absent", "RabbitMQ also sends the receipt of a refused frame."),
+    Known(r"(?i)ERROR/\d/\w+: .resource_locked.* \| .precondition_failed", "Both refuse durable:false."),
     Known(r"ERROR/\d/receipt-id: absent", "An ERROR names the frame that caused it."),
     Known(r"ERROR/\d/(message|body): 'Processing error'", "TokkiMQ names the header that is wrong."),
+    Known(r"^settle/.*/redelivered: 'false' \| 'true'", "RabbitMQ omits the flag if a restart dropped messages."),
     Known(r"/persistent: '1' \| absent", "RabbitMQ writes the delivery mode of a transient message."),
-    Known(r"/flag: absent \| 'true'", "Boolean headers reach subscribers."),
+    Known(r"/(flag|bytes): absent \| '(true|ab)'", "Booleans and byte arrays reach subscribers."),
     Known(r"/destination: '/topic/%C3%BC' \| '/topic/ü'", "The destination can be used again as it is."),
-    Known(r"list_events/answer/consumer\.", "RabbitMQ also has events for consumers that failed, and lacks some ends."),
+    Known(r"list_events/answer/consumer\.deleted: .* \| \d", "RabbitMQ lacks the event for some ends of consumers."),
 ]
 
 
@@ -91,9 +95,7 @@ def program(random, level, length):
             headers |= {"durable": "true", "auto_delete": "false"}
         if "durable" in headers:
             headers["exclusive"] = "false"  # Otherwise RabbitMQ drops a durable subscription to an exchange.
-        if "absent" in str(target := destination()):
-            headers = {}  # After the refusal TokkiMQ keeps a queue that is not exclusive, and RabbitMQ deletes it.
-        return by_client("subscribe", target, random.choice("123456"), **headers)
+        return by_client("subscribe", destination(), random.choice("123456"), **headers)
 
     def service_publishes():
         target = random.choice([("amq.topic", "a.b"), ("amq.topic", "a.b/c d"), ("", "a"), ("amq.fanout", "")])
@@ -125,7 +127,7 @@ class Peer(Client):
     def __init__(self, port, stable):
         super().__init__(dial(port))
         self.stable, self.is_closed, self.subscriptions, self.unsettled = stable, False, {}, []
-        self.has_transaction = False
+        self.has_transaction, self.is_refused, self.orphans = False, False, set()
 
     def within_transaction(self, headers):
         """Drops the header `transaction` if none is open. RabbitMQ would refuse the frame, but declare its queue."""
@@ -163,7 +165,8 @@ class Peer(Client):
         while b"\0" in self.input:
             self.frames.append(self.read())
         arrived, self.frames = self.frames, []
-        if self.is_closed and all(got.command != "ERROR" for got in arrived):
+        self.is_refused |= any(got.command == "ERROR" and got["message"].islower() for got in arrived)
+        if self.is_closed and not self.is_refused and all(got.command != "ERROR" for got in arrived):
             return [("end", "silent")]
         # RabbitMQ also sends the receipt of a frame that it refuses.
         return [self.describe(got) for got in arrived if got.command != "RECEIPT" or not self.is_closed]
@@ -174,6 +177,12 @@ class Peer(Client):
 
 
 class Player(ObservedPlayer):
+    def compares_event(self, key, headers):
+        """RabbitMQ starts a consumer before it binds, so a subscription to a missing exchange has events."""
+        if not key.startswith("consumer.") or not headers["queue"].startswith("stomp-subscription-"):
+            return True
+        return any(other.get("destination_name") == headers["queue"] for _, other in self.side.events[self.vhost])
+
     def connect(self, name, version):
         if name not in self.clients:
             client = self.clients[name] = Peer(self.side.ports["STOMP"], self.stable)
@@ -213,10 +222,14 @@ class Player(ObservedPlayer):
         if client and number not in client.subscriptions:
             if self.command(name, "SUBSCRIBE", destination=destination, id=number, **headers) == "RECEIPT":
                 client.subscriptions[number] = headers.get("ack", "auto")
+                if headers.get("auto_delete") == "false" and headers.get("durable") != "true":
+                    client.orphans.add(number)
 
     def unsubscribe(self, name, **headers):
         if client := self.clients.get(name):
             number = min(client.subscriptions, default="absent")
+            if number in client.orphans:  # RabbitMQ cannot delete a queue with a random name, and abandons it.
+                headers.pop("durable", None)
             client.subscriptions.pop(number, None)
             client.unsettled = [got for got in client.unsettled if got["subscription"] != number]
             self.command(name, "UNSUBSCRIBE", id=number, **headers)
