@@ -92,6 +92,7 @@ sources += files(
   'http/login_token.c',
   'http/metrics_rules.c',
   'http/open_ports.c',
+  'http/request_head.c',
   'http/silence_watch.c',
   'http/statistics_switch.c',
   'http/tls_door.c',

@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a request says before its body: arguments, headers, the client's address and its credentials. */
+#include "admin/http/request_head.h"
+
+#include "admin/http/http.h"
+#include "admin/http/local_socket.h"
+#include "admin/http/login_token.h"
+#include "base/clock.h"
+
+#include <microhttpd.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <stdlib.h>
+
+/* ---- arguments and headers ---- */
+
+const char *request_argument(const struct request *request, const char *name)
+{
+    return MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+struct argument_search {
+    const char *name;
+    const char **values;
+    size_t count;
+    size_t max;
+};
+
+static enum MHD_Result take_argument(void *context, enum MHD_ValueKind kind, const char *name,
+                                     const char *value)
+{
+    struct argument_search *search = context;
+
+    (void)kind;
+    if (strcmp(name, search->name) == 0 && value && search->count < search->max)
+        search->values[search->count++] = value;
+    return MHD_YES;
+}
+
+size_t request_arguments(const struct request *request, const char *name, const char **values,
+                         size_t max)
+{
+    struct argument_search search = {name, values, 0, max};
+
+    (void)MHD_get_connection_values(request->connection, MHD_GET_ARGUMENT_KIND, take_argument,
+                                    &search);
+    return search.count;
+}
+
+const char *request_header(const struct request *request, const char *name)
+{
+    return MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, name);
+}
+
+bool request_has_flag(const struct request *request, const char *name)
+{
+    const char *value = request_argument(request, name);
+    return value && strcmp(value, "true") == 0;
+}
+
+/* 0: there is none. */
+static uint64_t read_number(const struct request *request, const char *name)
+{
+    const char *value = request_argument(request, name);
+    return value ? strtoull(value, NULL, 10) : 0;
+}
+
+void request_read_head(struct request *request)
+{
+    const char *condition = request_header(request, "If-None-Match");
+    const char *reason = request_header(request, "X-Reason");
+
+    if (!reason) /* Another node passes on no headers. */
+        reason = request_argument(request, "x-reason");
+    request->must_be_new = condition && strcmp(condition, "*") == 0;
+    request->if_unused = request_has_flag(request, "if-unused");
+    request->if_empty = request_has_flag(request, "if-empty");
+    request->skips_unchanged = request_has_flag(request, "skip-if-unchanged");
+    request->columns = columns_of(request_argument(request, "columns"));
+    request->wants_values = request_has_flag(request, "values");
+    request->sort = request_argument(request, "sort");
+    request->limit = read_number(request, "limit");
+    request->timeout_ms = (uint32_t)MIN(read_number(request, "timeout"), UINT32_MAX);
+    request->reason = str_from_c(reason ? reason : "");
+}
+
+/* ---- the client ---- */
+
+/* Connections with TLS come from their door by a socket pair. */
+bool http_connection_has_tls(struct MHD_Connection *connection)
+{
+    int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    int domain = AF_UNSPEC;
+    socklen_t len = sizeof domain;
+
+    return getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &len) == 0 && domain == AF_UNIX;
+}
+
+void http_connection_peer(struct MHD_Connection *connection, struct sockaddr_storage *out)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    const struct sockaddr *address = info->client_addr;
+
+    *out = (struct sockaddr_storage){0};
+    if (address && address->sa_family == AF_INET)
+        memcpy(out, address, sizeof(struct sockaddr_in));
+    else if (address && address->sa_family == AF_INET6)
+        memcpy(out, address, sizeof(struct sockaddr_in6));
+}
+
+void http_peer(const struct request *request, struct sockaddr_storage *out)
+{
+    http_connection_peer(request->connection, out);
+}
+
+struct str http_peer_account(const struct request *request, char room[HTTP_ACCOUNT_MAX])
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    struct sockaddr_storage peer;
+
+    http_peer(request, &peer);
+    if (peer.ss_family != AF_UNSPEC)
+        return STR("");
+    return local_socket_account(info->connect_fd, room, HTTP_ACCOUNT_MAX);
+}
+
+bool http_has_tls(const struct request *request)
+{
+    return http_connection_has_tls(request->connection);
+}
+
+const char *http_cookie(const struct request *request, const char *name)
+{
+    return MHD_lookup_connection_value(request->connection, MHD_COOKIE_KIND, name);
+}
+
+bool http_peer_has_left(const struct request *request, uint64_t since_ns)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    bool has_waited = clock_mono_ns() - since_ns >= 1000000000U;
+    struct pollfd peer = {.fd = info->connect_fd, .events = has_waited ? POLLRDHUP : 0};
+
+    return poll(&peer, 1, 0) != 0;
+}
+
+/* ---- credentials ---- */
+
+/* "Authorization: Bearer TOKEN": the token is the password, and says who it is. */
+static bool take_token(const struct request *request, char **name, char **password)
+{
+    const char *header = request_header(request, "Authorization");
+
+    if (!header || strncasecmp(header, "Bearer ", 7) != 0)
+        return false;
+    /* http_forget frees by MHD_free, which is free(). */
+    if (login_token_open(request->policy, header + 7, name, password))
+        return true;
+    *name = strdup("");
+    *password = strdup(header + 7);
+    if (*name && *password)
+        return true;
+    http_forget(*name);
+    http_forget(*password);
+    return false;
+}
+
+bool http_credentials(const struct request *request, char **name, char **password)
+{
+    *password = NULL;
+    if (take_token(request, name, password))
+        return true;
+    *name = MHD_basic_auth_get_username_password(request->connection, password);
+    if (*name && *password)
+        return true;
+    http_forget(*name);
+    http_forget(*password);
+    return false;
+}
+
+void http_forget(char *secret)
+{
+    if (secret)
+        explicit_bzero(secret, strlen(secret));
+    MHD_free(secret);
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the HTTP server reads of a request's head. Handlers use the functions in request.h and http.h. */
+#ifndef TOKKI_ADMIN_REQUEST_HEAD_H
+#define TOKKI_ADMIN_REQUEST_HEAD_H
+
+#include "admin/request/request.h"
+
+#include <sys/socket.h>
+
+struct MHD_Connection;
+
+/* Fills the members of the request that come from arguments and headers which all routes share. */
+void request_read_head(struct request *request);
+
+/* The family is AF_UNSPEC for a tool on the local socket. */
+void http_connection_peer(struct MHD_Connection *connection, struct sockaddr_storage *out);
+bool http_connection_has_tls(struct MHD_Connection *connection);
+
+#endif
