@@ -5,6 +5,7 @@
 import itertools
 import json
 import os
+import re
 import threading
 import time
 from collections import Counter
@@ -52,7 +53,7 @@ for node in nodes:
     if node is not a:
         node.join(a)
 api = Api(c.http_port())
-steps, connections, troubles = [], [], set()
+steps, connections, troubles, kinds_seen = [], [], set(), set()
 
 
 def objects_of(entries, forecasts=False):
@@ -77,6 +78,7 @@ def keep_going_until(read, wanted):
 
 def await_findings(wanted):
     keep_going_until(lambda: set(objects_of(api.get("/findings"))) ^ wanted, set())
+    kinds_seen.update(kind for kind, *_ in wanted)
 
 
 def announced(event):
@@ -99,6 +101,22 @@ def queue(name, messages=0, is_fed=False, **arguments):
     return channel
 
 
+def work(channel, name, seconds, method="basic.ack", **arguments):
+    """A consumer takes one message at a time. `seconds` has the durations of its jobs, and the last one repeats."""
+    durations = itertools.chain(seconds, itertools.repeat(seconds[-1]))
+    channel.rpc("basic.qos", prefetch_count=1)
+    channel.consume(name)
+    due = time.monotonic() + next(durations)
+
+    def step():
+        nonlocal due
+        if time.monotonic() >= due:
+            channel.send(method, delivery_tag=channel.delivery().delivery_tag, **arguments)
+            due = time.monotonic() + next(durations)
+
+    steps.append(step)
+
+
 def cause_healthy_traffic():
     queue("parked")
     queue("delaying", is_fed=True, message_ttl=20000, dead_letter_exchange="", dead_letter_routing_key="parked")
@@ -108,6 +126,40 @@ def cause_healthy_traffic():
     steps.append(lambda: burst.get("burst"))
     api.put("/policies/%2F/quiet", {"pattern": "^quiet", "definition": {"alert-silence": "queue_without_consumers"}})
     queue("quiet", 1)
+    work(queue("long-jobs", 100), "long-jobs", [24, 50])
+
+
+def cause_excused_drops():
+    """These must not be reported later, when their policies are removed."""
+    kept = {"dead-letter-exchange": "", "dead-letter-routing-key": "parked"}
+    api.put("/policies/%2F/kept", {"pattern": "^kept", "definition": kept})
+    api.put("/policies/%2F/muted", {"pattern": "^muted|^amq.topic", "definition": {"alert-silence": "all"}})
+    queue("kept", 5, max_length=0)
+    queue("muted", 5, max_length=0).publish("amq.topic", "nobody")
+
+
+def cause_backlogs():
+    queue("unacked", is_fed=True).consume("unacked")
+    queue("hoarded", 5).consume("hoarded")
+    work(queue("slow", 5, is_fed=True), "slow", [3])
+    queue("limited", is_fed=True, rate_limit=1, rate_period=5000).consume("limited", no_ack=True)
+    queue("paused", is_fed=True)
+    queue("halted", 1)
+    for name in "paused", "halted":
+        api.put(f"/queues/%2F/{name}/pause/delivery")
+    worker = queue("deserted")
+    worker.consume("deserted")
+    worker.close()
+    queue("postponing", is_fed=True, message_ttl=0, dead_letter_exchange="", dead_letter_routing_key="deserted")
+    return {
+        ("queue_growing", "no_acks", "unacked"),
+        ("queue_growing", "slow_consumers", "slow"),
+        ("queue_growing", "rate_limit", "limited"),
+        ("queue_growing", "delivery_paused", "paused"),
+        ("queue_growing", "no_consumers", "deserted"),
+        ("queue_stuck", "all_unacknowledged", "hoarded"),
+        ("queue_stuck", "delivery_paused", "halted"),
+    }
 
 
 def cause_troubles_of_queues():
@@ -116,14 +168,14 @@ def cause_troubles_of_queues():
     queue("full", is_fed=True, max_length=0)
     queue("expiring", is_fed=True, message_ttl=0)
     queue("nowhere", is_fed=True, message_ttl=0, dead_letter_exchange="missing")
-    hung, looping = queue("hung", 20), queue("looping", 1)
+    queue("refusing", is_fed=True, max_length=0, overflow="reject-publish")
+    hung = queue("hung", 20)
     hung.rpc("basic.qos", prefetch_count=2)
     hung.consume("hung")
-    looping.consume("looping")
-    steps.append(lambda: looping.send("basic.reject", delivery_tag=looping.delivery().delivery_tag, requeue=True))
+    work(queue("looping", 1), "looping", [4], "basic.reject", requeue=True)
+    work(queue("rejected", is_fed=True), "rejected", [0], "basic.reject", requeue=False)
     poison = queue("poison", is_fed=True, queue_type="quorum", delivery_limit=0)
-    poison.consume("poison")
-    steps.append(lambda: poison.send("basic.reject", delivery_tag=poison.delivery().delivery_tag, requeue=True))
+    work(poison, "poison", [0], "basic.reject", requeue=True)
     thresholds = {"alert-length": 3, "alert-message-age": 10000, "alert-min-consumers": 1}
     api.put("/operator-policies/%2F/alerts", {"pattern": "^left", "definition": thresholds})
     return {
@@ -133,6 +185,8 @@ def cause_troubles_of_queues():
         ("queue_dropping", "ttl", "expiring"),
         ("queue_dropping", "no_dead_letter_target", "nowhere"),
         ("queue_dropping", "delivery_limit", "poison"),
+        ("queue_dropping", "reject_publish", "refusing"),
+        ("queue_dropping", "rejected", "rejected"),
         ("queue_stuck", "no_progress", "hung"),
         ("queue_requeue_loop", None, "looping"),
         *(("queue_threshold", cause, "left") for cause in ("length", "age", "consumers")),
@@ -143,6 +197,8 @@ def cause_other_troubles():
     leaking, numbers = client(), itertools.count(2)
     steps.extend([leaking.queue, lambda: leaking.c.channel(next(numbers))] * 2)
     steps.extend([lambda: leaking.publish("amq.direct", "nobody"), lambda: a.connect().end()] * 2)
+    returning = client()
+    steps.append(lambda: returning.publish("amq.headers", mandatory=True))
     api.put("/vhosts/small")
     api.put("/queues/small/one", {"durable": True})
     client(vhost="small")
@@ -154,6 +210,7 @@ def cause_other_troubles():
         ("channel_leak", None, "client"),
         ("queue_leak", "exclusive", "client"),
         ("unroutable", "dropped", "amq.direct"),
+        ("unroutable", "returned", "amq.headers"),
         ("connection_churn", None, "guest"),
         ("vhost_limit", "max_queues", "small"),
         ("vhost_limit", "max_connections", "small"),
@@ -167,13 +224,16 @@ def troubles_are_found_and_healthy_traffic_is_not():
     # A node that joins slowly is found to be down.
     keep_going_until(lambda: {kind for kind, *_ in announced("began") - announced("ended")}, {"certificate"})
     alerts[:] = [alert for alert in alerts if alert["finding"]["kind"] == "certificate"][:1]
+    troubles.update(cause_other_troubles(), cause_troubles_of_queues(), cause_backlogs())
     cause_healthy_traffic()
-    troubles.update(cause_troubles_of_queues(), cause_other_troubles())
+    cause_excused_drops()
     await_findings(troubles)
+    api.delete("/policies/%2F/kept")
+    api.delete("/policies/%2F/muted")
     keep_going_until(lambda: announced("began"), Counter(troubles))
     assert any("hung is stuck. Its consumers finish nothing. Ready: 18" in alert["text"] for alert in alerts), alerts
     assert metrics.read(port=a.http_port("metrics"))["tokkimq_queue_oldest_message_age_seconds"] >= 20
-    assert b"t0ken" not in a.log() and "t0ken" not in a.ctl("environment") + str(api.get("/config/effective"))
+    assert b"t0ken" not in a.log() and "t0ken" not in a.ctl("environment") + str(api.send("GET", "/config/effective")[2])
 
 
 @check
@@ -184,7 +244,9 @@ def they_end_when_they_are_mended():
     api.delete("/parameters/shovel/%2F/broken")
     api.delete("/vhost-limits/small/max-queues")
     authority.sign("node", days=90)
-    for name in "growing", "left", "hung", "looping", "burst":
+    for name in "paused", "halted":
+        api.delete(f"/queues/%2F/{name}/pause/delivery")
+    for name in "growing left hung looping burst long-jobs unacked hoarded slow limited paused halted deserted".split():
         client().consume(name, no_ack=True)
     await_findings(set())
     keep_going_until(lambda: announced("ended"), Counter(troubles))
@@ -199,10 +261,23 @@ def an_alarm_is_foreseen():
     a.ctl("set_disk_free_limit", str(max(api.get(f"/nodes/{a.name}")["disk_free"] - (4 << 30), 1000000)))
     steps.append(lambda: filling.publish("", "filling", bytes(1 << 20)))
     keep_going_until(lambda: ("alarm_forecast", "disk", a.name) in objects_of(api.get("/findings"), True), True)
+    kinds_seen.add("alarm_forecast")
     steps.clear()
     a.ctl("set_disk_free_limit", "1000000")
     a.ctl("delete_queue", "filling")
     keep_going_until(lambda: ("alarm_forecast", "disk", a.name) in objects_of(api.get("/findings"), True), False)
+
+
+@check
+def alarms_are_found():
+    a.ctl("set_disk_free_limit", str(1 << 50))
+    b.ctl("set_vm_memory_high_watermark", "absolute", "1000000")
+    alarms = {("alarm", "disk", a.name), ("alarm", "memory", b.name)}
+    await_findings(alarms)
+    a.ctl("set_disk_free_limit", "1000000")
+    b.ctl("set_vm_memory_high_watermark", "0.6")
+    await_findings(set())
+    keep_going_until(lambda: alarms - set(announced("ended")), set())
 
 
 @check
@@ -220,9 +295,16 @@ def another_node_announces_when_the_first_one_dies():
     keep_going_until(lambda: announced("began"), Counter(down))
     b.power_off()
     until(lambda: api.get("/findings")[0]["kind"] == "no_majority", "the missing majority", PATIENCE)
+    kinds_seen.add("no_majority")
     a.start(wait=False)
     b.start()
     await_findings(set())
+
+
+@check
+def every_kind_was_seen():
+    series = " ".join(metrics.read(port=c.http_port("metrics")))
+    eq(kinds_seen, set(re.findall(r'tokkimq_findings{kind="(\w+)"', series)))
 
 
 main()

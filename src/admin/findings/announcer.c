@@ -10,6 +10,8 @@
 
 /* A node that has started needs this long to find again what it had found before. */
 #define WARM_UP_S 75U
+/* A node that misses an answer may only be slow, and still announce. The next one waits so many rounds to take over. */
+#define TAKEOVER_ROUNDS 2U
 #define OBJECTS_LISTED 100U
 #define EVENT_BYTES 8192U
 
@@ -18,6 +20,7 @@ struct announcer {
     uint64_t version;        /* It rises with each round in which a node has had the duty. */
     json_t *announced;       /* rows by their ids */
     json_t *outbox;          /* messages that the webhook has not accepted yet */
+    uint32_t rounds_to_wait;
 };
 
 struct announcer *announcer_new(const char *url, const struct tls_client_options *tls,
@@ -85,7 +88,10 @@ static bool follow_peers(struct announcer *announcer, const struct node *node, j
         copy_if_newer(announcer, state);
         has_duty &= !has_precedence(announcer, node, name, state);
     }
-    return has_duty;
+    if (has_duty && announcer->rounds_to_wait == 0)
+        return true;
+    announcer->rounds_to_wait = has_duty ? announcer->rounds_to_wait - 1 : TAKEOVER_ROUNDS;
+    return false;
 }
 
 /* ---- announcing ---- */

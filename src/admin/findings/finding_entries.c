@@ -102,13 +102,18 @@ static int compare_rows(const void *a, const void *b)
                       : strcmp(json_string_in(one->row, "id"), json_string_in(two->row, "id"));
 }
 
+static json_t *describe_last_seen(uint64_t seen_s)
+{
+    return seen_s == FINDING_SEEN_NOW ? NULL : row_time(seen_s);
+}
+
 static json_t *describe_object(const json_t *row)
 {
-    return json_pack("{s:O*, s:O*, s:O*, s:O*, s:o, s:O*}", "id", json_object_get(row, "id"),
-                     "vhost", json_object_get(row, "vhost"), "name", json_object_get(row, "name"),
-                     "node", json_object_get(row, "node"), "since",
-                     row_time(json_count(row, "since")), "evidence",
-                     json_object_get(row, "evidence"));
+    return json_pack(
+        "{s:O*, s:O*, s:O*, s:O*, s:o, s:o*, s:O*}", "id", json_object_get(row, "id"), "vhost",
+        json_object_get(row, "vhost"), "name", json_object_get(row, "name"), "node",
+        json_object_get(row, "node"), "since", row_time(json_count(row, "since")), "last_seen",
+        describe_last_seen(finding_last_seen(row)), "evidence", json_object_get(row, "evidence"));
 }
 
 static json_t *describe_many(const struct sorted_row *rows, size_t count, uint64_t limit)
@@ -116,16 +121,18 @@ static json_t *describe_many(const struct sorted_row *rows, size_t count, uint64
     json_t *vhost = json_object_get(rows->row, "vhost");
     json_t *objects = json_array();
     uint64_t since_s = UINT64_MAX;
+    uint64_t seen_s = 0;
 
     for (size_t i = 0; i < count; i++) {
         since_s = MIN(since_s, json_count(rows[i].row, "since"));
+        seen_s = MAX(seen_s, finding_last_seen(rows[i].row));
         if (!json_equal(vhost, json_object_get(rows[i].row, "vhost")))
             vhost = NULL;
         if (i < limit)
             json_array_append_new(objects, describe_object(rows[i].row));
     }
-    return json_pack("{s:O*, s:o, s:o}", "vhost", vhost, "since", row_time(since_s), "objects",
-                     objects);
+    return json_pack("{s:O*, s:o, s:o*, s:o}", "vhost", vhost, "since", row_time(since_s),
+                     "last_seen", describe_last_seen(seen_s), "objects", objects);
 }
 
 /* Takes `members`. */

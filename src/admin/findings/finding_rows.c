@@ -15,6 +15,11 @@ const struct finding_rule *finding_rule_of_row(const json_t *row)
     return finding_rule_find(json_string_in(row, "kind"), json_string_in(row, "cause"));
 }
 
+uint64_t finding_last_seen(const json_t *row)
+{
+    return json_object_get(row, "last_seen") ? json_count(row, "last_seen") : FINDING_SEEN_NOW;
+}
+
 /* The id is the same on each node, so a finding keeps it when its queue moves. */
 static const char *write_id(const struct symptom *symptom, struct str node, char id[ID_MAX])
 {
@@ -63,11 +68,12 @@ static json_t *describe(const struct finding *finding, const char *id, struct st
     const struct finding_rule *rule = symptom->rule;
 
     return json_pack(
-        "{s:s, s:s, s:s*, s:o*, s:o, s:o*, s:I, s:o}", "id", id, "kind", rule->kind, "cause",
+        "{s:s, s:s, s:s*, s:o*, s:o, s:o*, s:I, s:o*, s:o}", "id", id, "kind", rule->kind, "cause",
         rule->cause, "vhost", symptom->vhost.data ? json_of_text(symptom->vhost) : NULL, "name",
         json_of_text(symptom->name), "node", rule->is_seen_by_all ? NULL : json_of_text(node),
-        "since", (json_int_t)finding->since_s + date_offset_s, "evidence",
-        describe_evidence(finding));
+        "since", (json_int_t)finding->since_s + date_offset_s, "last_seen",
+        finding->has_streak ? NULL : json_integer((json_int_t)finding->seen_s + date_offset_s),
+        "evidence", describe_evidence(finding));
 }
 
 static bool is_chosen(const struct row_choice *choice, const struct symptom *symptom)
@@ -112,6 +118,8 @@ json_t *finding_rows_of(const struct tracker *tracker, const struct row_choice *
         if (row && json_array_size(group) >= choice->limit) {
             json_object_set_new(row, "unlisted",
                                 json_integer((json_int_t)json_count(row, "unlisted") + 1));
+            if (finding->has_streak)
+                json_object_del(row, "last_seen");
         } else if (group) {
             row = describe(finding, write_id(&finding->symptom, node, id), node, date_offset_s);
             json_array_append(group, row);
@@ -125,6 +133,8 @@ json_t *finding_rows_of(const struct tracker *tracker, const struct row_choice *
 /* The result must not depend on which node merges. */
 static bool comes_first(const json_t *row, const json_t *other)
 {
+    if (finding_last_seen(row) != finding_last_seen(other))
+        return finding_last_seen(row) > finding_last_seen(other);
     if (json_count(row, "since") != json_count(other, "since"))
         return json_count(row, "since") < json_count(other, "since");
     return strcmp(json_string_in(row, "node"), json_string_in(other, "node")) < 0;
@@ -154,6 +164,10 @@ void finding_rows_merge(json_t *rows, json_t *more)
             continue;
         add_up(kept, kept == row ? known : row, "total");
         add_up(kept, kept == row ? known : row, "rate");
+        if (known)
+            json_object_set_new(kept, "since",
+                                json_integer((json_int_t)MIN(json_count(known, "since"),
+                                                             json_count(row, "since"))));
         json_object_set(rows, id, kept);
     }
 }

@@ -24,6 +24,10 @@ void finding_rows_merge(json_t *rows, json_t *more);
 
 const struct finding_rule *finding_rule_of_row(const json_t *row);
 
+/* A finding outlasts its symptom, so that it does not flap. Meanwhile its row says when the symptom was last seen. */
+#define FINDING_SEEN_NOW UINT64_MAX
+uint64_t finding_last_seen(const json_t *row);
+
 /* Returns the entries for these rows, the worst first. Many rows of one cause become one entry, which lists at most `limit` of them. */
 json_t *finding_entries(json_t *rows, uint64_t limit, bool with_templates);
 

@@ -101,6 +101,20 @@ const struct finding_rule finding_rules[FINDING_TYPES] = {
         .title_of_many = "{count} queues drop messages that have expired",
         .detail = "Messages lost: {total}, lately {rate}/s.",
         .advice = "Add consumers, raise the TTL, or set a dead letter exchange."},
+    [FINDING_DROPS_REFUSED] = {
+        .kind = "queue_dropping", .cause = "reject_publish", .object = ABOUT_QUEUE,
+        .trigger = ON_EVENTS, .end_s = 30,
+        .title = "{name} is full and refuses messages",
+        .title_of_many = "{count} queues are full and refuse messages",
+        .detail = "Messages refused: {total}, lately {rate}/s. Only publishers that use confirms are told.",
+        .advice = "Add consumers, or raise the limit."},
+    [FINDING_DROPS_REJECTED] = {
+        .kind = "queue_dropping", .cause = "rejected", .object = ABOUT_QUEUE,
+        .trigger = ON_EVENTS, .begin_s = 10, .end_s = 30,
+        .title = "{name} drops messages that consumers reject",
+        .title_of_many = "{count} queues drop messages that consumers reject",
+        .detail = "Messages lost: {total}, lately {rate}/s.",
+        .advice = "Fix the consumer that fails, and set a dead letter exchange."},
     [FINDING_REPLICA_DOWN] = {
         .kind = "queue_degraded", .cause = "replica_down", .object = ABOUT_QUEUE,
         .begin_s = 5, .end_s = 10, .cause_may_change = true, .is_seen_by_all = true,

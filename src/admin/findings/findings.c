@@ -147,7 +147,8 @@ static size_t examine(struct request *request, struct symptom_memory *memory)
 {
     struct findings *findings = request->findings;
     uint64_t now_s = current_tick(request->node) * ROUND_S;
-    struct listing *symptoms = symptoms_of_traffic(request->node);
+    struct listing *symptoms =
+        symptoms_of_traffic(request->node, findings->tracker.round_s / ROUND_S);
     size_t count;
 
     if (!symptoms)

@@ -63,6 +63,64 @@ static void counters_count_while_they_rise(void **state)
     play(FINDING_CHURN, 10, "123455555", "...####..");
 }
 
+static json_t *only_entry(const struct tracker *tracker)
+{
+    json_t *rows = finding_rows_of(tracker, &(struct row_choice){.limit = 10}, STR("a"), 0);
+    json_t *entries = finding_entries(rows, 10, false);
+    json_t *entry = json_incref(json_array_get(entries, 0));
+
+    assert_int_equal(json_array_size(entries), 1);
+    json_decref(entries);
+    json_decref(rows);
+    return entry;
+}
+
+static void count_drops(struct tracker *tracker, struct symptom symptom)
+{
+    symptom.rule = &finding_rules[FINDING_DROPS_BY_TTL];
+    symptom.vhost = STR("/");
+    symptom.name = STR("orders");
+    tracker_report(tracker, &symptom);
+    tracker_end_round(tracker, tracker->round_s + ROUND_S);
+}
+
+static void old_and_excused_events_are_not_new(void **state)
+{
+    struct tracker tracker;
+    json_t *entry;
+
+    (void)state;
+    tracker_init(&tracker, START_S);
+    count_drops(&tracker, (struct symptom){.amount = 100, .is_excused = true});
+    count_drops(&tracker, (struct symptom){.amount = 100});
+    assert_true(list_is_empty(&tracker.active));
+    tracker_end_round(&tracker, tracker.round_s + ROUND_S);
+    count_drops(&tracker, (struct symptom){.amount = 103, .baseline = 100});
+    count_drops(&tracker, (struct symptom){.amount = 105, .baseline = 100});
+    entry = only_entry(&tracker);
+    assert_int_equal(json_count(json_object_get(entry, "evidence"), "total"), 5);
+    json_decref(entry);
+    tracker_fini(&tracker);
+}
+
+static void a_finding_says_when_its_symptom_has_gone(void **state)
+{
+    struct tracker tracker;
+    json_t *entry;
+
+    (void)state;
+    tracker_init(&tracker, START_S);
+    count_drops(&tracker, (struct symptom){.amount = 1});
+    entry = only_entry(&tracker);
+    assert_null(json_object_get(entry, "last_seen"));
+    json_decref(entry);
+    count_drops(&tracker, (struct symptom){.amount = 1});
+    entry = only_entry(&tracker);
+    assert_string_equal(json_string_in(entry, "last_seen"), json_string_in(entry, "since"));
+    json_decref(entry);
+    tracker_fini(&tracker);
+}
+
 static void a_pool_of_channels_is_no_leak(void **state)
 {
     (void)state;
@@ -146,6 +204,8 @@ int main(void)
         cmocka_unit_test(bursts_pass_and_gaps_end_nothing),
         cmocka_unit_test(a_finding_that_returns_ends_later),
         cmocka_unit_test(counters_count_while_they_rise),
+        cmocka_unit_test(old_and_excused_events_are_not_new),
+        cmocka_unit_test(a_finding_says_when_its_symptom_has_gone),
         cmocka_unit_test(a_pool_of_channels_is_no_leak),
         cmocka_unit_test(a_growing_queue_is_one_finding),
         cmocka_unit_test(many_of_one_cause_hide_no_other),

@@ -25,14 +25,15 @@ static inline void symptom_set_figures(struct symptom *symptom, uint64_t first, 
     symptom->figures[1] = (double)second;
 }
 
-/* symptoms_traffic.c: asks the shards about queues, exchanges and clients. NULL: they do not answer. */
-struct listing *symptoms_of_traffic(struct node *node);
+/* symptoms_traffic.c: asks the shards about queues, exchanges and clients. `last_tick` is that of the round before.
+ * NULL: the shards do not answer. */
+struct listing *symptoms_of_traffic(struct node *node, uint64_t last_tick);
 
 /* symptoms_node.c: adds those of the node, the cluster, replicas, vhosts and links. */
 void symptoms_add_of_node(struct request *request, struct symptom_memory *memory,
                           struct listing *symptoms);
 
-/* symptoms_excuses.c: removes those that a policy silences, and those of queues that park dead letters. */
+/* symptoms_excuses.c: excuses those that a policy silences, and those of queues that park dead letters. */
 void symptoms_excuse(const struct node *node, struct listing *symptoms);
 
 #endif

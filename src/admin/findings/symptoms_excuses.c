@@ -107,14 +107,16 @@ static bool gets_dead_letters(const json_t *routes, const struct vhost_view *vie
     return has_route(routes, ROUTE_FIXED_KEY, STR(""), queue->name);
 }
 
-/* A queue that is declared with a dead letter exchange of its own is a step in a cycle of retries, and needs consumers. */
+/* A queue that is declared with a dead letter exchange of its own is a step in a cycle of retries, and needs consumers.
+ * So does one that has lost its consumers and keeps growing, such as a work queue behind a delay queue. */
 static bool is_parking(struct excuses *excuses, const struct vhost_view *view,
                        const struct queue_record *queue, const struct symptom *symptom)
 {
     struct str own;
 
     return (symptom->rule == &finding_rules[FINDING_NO_CONSUMER] ||
-            symptom->rule == &finding_rules[FINDING_GROWS_NO_CONSUMERS]) &&
+            (symptom->rule == &finding_rules[FINDING_GROWS_NO_CONSUMERS] &&
+             !symptom->had_consumers)) &&
            !table_find_longstr(queue->arguments, STR("x-dead-letter-exchange"), &own) &&
            gets_dead_letters(routes_of(excuses, symptom->vhost, view), view, queue);
 }
@@ -159,9 +161,11 @@ void symptoms_excuse(const struct node *node, struct listing *symptoms)
     size_t kept = 0;
 
     reclaim_pin(node->reclaim, &pin);
-    for (size_t i = 0; i < symptoms->count; i++)
-        if (!is_excused(node, &excuses, &rows[i]))
+    for (size_t i = 0; i < symptoms->count; i++) {
+        rows[i].is_excused |= is_excused(node, &excuses, &rows[i]);
+        if (!rows[i].is_excused || rows[i].rule->trigger == ON_EVENTS)
             rows[kept++] = rows[i];
+    }
     reclaim_unpin(node->reclaim, &pin);
     symptoms->count = kept;
     policy_cache_fini(&excuses.policies);

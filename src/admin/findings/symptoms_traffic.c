@@ -3,6 +3,7 @@
 #include "admin/findings/symptoms.h"
 
 #include "admin/views/reasons.h"
+#include "base/mem.h"
 #include "broker/state/connection_name.h"
 #include "core/catalog/catalog.h"
 #include "core/queue/model/queue.h"
@@ -34,23 +35,41 @@ static struct symptom *add(struct listing *symptoms, enum finding_type type,
     return symptom_add(symptoms, type, queue->vhost, queue->name);
 }
 
-static void add_drops(struct listing *symptoms, const struct queue *queue)
+/* Only recent deaths are reported, so old ones cost nothing, and are not called lost when the dead letter exchange is
+ * removed. The sample of the last round's tick may have been taken after that round, so the one before is compared. */
+static void add_deaths(struct listing *symptoms, const struct queue *queue)
 {
-    const struct queue_stats *stats = &queue->stats;
-    const struct {
-        enum finding_type type;
-        uint64_t count;
-    } drops[] = {
-        {FINDING_DROPS_BY_LENGTH, stats->died[DEATH_MAXLEN]},
-        {FINDING_DROPS_BY_TTL, stats->died[DEATH_EXPIRED]},
-        {FINDING_DROPS_BY_DELIVERY_LIMIT, stats->died[DEATH_DELIVERY_LIMIT]},
+    static const enum finding_type types[] = {
+        [DEATH_REJECTED] = FINDING_DROPS_REJECTED,
+        [DEATH_EXPIRED] = FINDING_DROPS_BY_TTL,
+        [DEATH_MAXLEN] = FINDING_DROPS_BY_LENGTH,
+        [DEATH_DELIVERY_LIMIT] = FINDING_DROPS_BY_DELIVERY_LIMIT,
     };
+    const uint64_t *last_tick = symptoms->context;
 
-    for (size_t i = 0; i < ARRAY_LEN(drops); i++)
-        if (drops[i].count > 0 && !queue->settings.effective.dead_letter_exchange.data)
-            add(symptoms, drops[i].type, queue)->amount = drops[i].count;
-    if (stats->lost_letters > 0)
-        add(symptoms, FINDING_DROPS_DEAD_LETTERS, queue)->amount = stats->lost_letters;
+    for (uint32_t i = 0; i < ARRAY_LEN(types); i++) {
+        uint64_t before = history_value(queue->history, COUNTER_DEAD_REJECTED + i, *last_tick - 1);
+
+        if (queue->stats.died[i] > before) {
+            struct symptom *symptom = add(symptoms, types[i], queue);
+
+            symptom->amount = queue->stats.died[i];
+            symptom->baseline = before;
+        }
+    }
+}
+
+/* A counter without samples is reported in every round, and by a follower too, which may lead again. */
+static void add_counter(struct listing *symptoms, enum finding_type type, const struct queue *queue,
+                        uint64_t count)
+{
+    struct symptom *symptom;
+
+    if (count == 0)
+        return;
+    symptom = add(symptoms, type, queue);
+    symptom->amount = count;
+    symptom->is_excused = queue->state == QUEUE_FOLLOWING;
 }
 
 static void add_thresholds(struct listing *symptoms, const struct queue *queue, uint64_t messages)
@@ -80,9 +99,9 @@ static bool needs_no_consumer(const struct queue *queue)
 
 static bool is_looping(const struct queue *queue, const struct queue_trend *trend)
 {
-    return trend->redelivered >= LOOP_RATE_MIN &&
-           (trend->redelivered > 2 * trend->finished ||
-            (trend->keeps_up && queue_oldest_age_s(queue) >= LOOP_AGE_S));
+    return trend->redelivered > 2 * (trend->finished + trend->rejected) ||
+           (trend->redelivered >= LOOP_RATE_MIN && trend->keeps_up &&
+            queue_oldest_age_s(queue) >= LOOP_AGE_S);
 }
 
 /* One unacknowledged message for each consumer, with none waiting, may be a long job. */
@@ -93,6 +112,8 @@ static void add_standstill(struct listing *symptoms, const struct queue *queue,
     enum finding_type type = FINDING_STUCK;
 
     if (counts->ready == 0 && counts->unacked <= MAX(queue->consumer_count, 1U))
+        return;
+    if (counts->unacked > 0 && queue_keeps_its_pace(queue))
         return;
     if (counts->ready == 0)
         type = FINDING_STUCK_UNACKED;
@@ -121,6 +142,7 @@ static void add_flow(struct listing *symptoms, const struct queue *queue,
         symptom->figures[0] = trend.growth;
         symptom->figures[1] = trend.arriving;
         symptom->figures[2] = trend.finished;
+        symptom->had_consumers = trend.abandoned_s != 0;
     }
     if (is_looping(queue, &trend)) {
         symptom = add(symptoms, FINDING_REQUEUE_LOOP, queue);
@@ -137,10 +159,14 @@ static void look_at_queue(struct listing *symptoms, const struct queue *queue)
 
     if (queue->is_hidden || queue->ref.type == QUEUE_STREAM)
         return;
+    add_counter(symptoms, FINDING_DROPS_DEAD_LETTERS, queue, queue->stats.lost_letters);
+    add_counter(symptoms, FINDING_DROPS_REFUSED, queue, queue->stats.refused);
+    if (queue->state == QUEUE_FOLLOWING)
+        return;
     /* A queue gets its history with the first sample that finds messages or traffic. */
     counts = queue->history ? queue_count(queue) : (struct queue_counts){0};
-    if (queue->history)
-        add_drops(symptoms, queue);
+    if (queue->history && !queue->settings.effective.dead_letter_exchange.data)
+        add_deaths(symptoms, queue);
     add_thresholds(symptoms, queue, counts.ready + counts.unacked);
     if (queue->consumer_count == 0 && !queue->settings.exclusive &&
         str_starts_with(queue->name, STR("amq.gen-")))
@@ -212,13 +238,16 @@ static void look_at_tally(struct listing *symptoms, const struct broker_shard *h
             tally->outcomes.returned;
 }
 
-struct listing *symptoms_of_traffic(struct node *node)
+struct listing *symptoms_of_traffic(struct node *node, uint64_t last_tick)
 {
     static const struct collector collector = {.row_bytes = sizeof(struct symptom),
                                                .connection = look_at_connection,
                                                .queue = look_at_queue,
+                                               .takes_followers = true,
                                                .tally = look_at_tally};
+    uint64_t *context = mem_alloc(sizeof *context);
     struct listing *symptoms;
 
-    return listing_collect(node, &collector, NULL, SHARDS_MS, &symptoms) == 0 ? symptoms : NULL;
+    *context = last_tick;
+    return listing_collect(node, &collector, context, SHARDS_MS, &symptoms) == 0 ? symptoms : NULL;
 }

@@ -53,7 +53,7 @@ static struct finding *find(const struct tracker *tracker, const struct symptom 
 
 static struct finding *find_or_add(struct tracker *tracker, const struct symptom *symptom)
 {
-    uint64_t hash = str_hash(symptom->name, symptom->vhost.data ? str_hash(symptom->vhost, 0) : 0);
+    uint64_t hash = str_hash(symptom->name, symptom->vhost.len ? str_hash(symptom->vhost, 0) : 0);
     struct finding *finding = find(tracker, symptom, hash);
     char *text;
 
@@ -78,6 +78,9 @@ void tracker_report(struct tracker *tracker, const struct symptom *symptom)
     finding->is_reported = true;
     kept->rule = symptom->rule;
     kept->amount += symptom->amount;
+    kept->is_excused = symptom->is_excused;
+    if (finding->last_amount == 0)
+        finding->last_amount = symptom->baseline;
     memcpy(kept->figures, symptom->figures, sizeof kept->figures);
     if (symptom->note.data) {
         str_free(kept->note);
@@ -97,7 +100,7 @@ static bool take_symptom(struct finding *finding, uint64_t elapsed_s)
     if (rule->trigger == ON_SIGHT)
         return finding->is_reported;
     if (rule->trigger == ON_EVENTS) {
-        if (rise == 0 || rise < rule->least * elapsed_s)
+        if (finding->symptom.is_excused || rise == 0 || rise < rule->least * elapsed_s)
             return false;
         finding->total = rise + (finding->is_active || finding->has_streak ? finding->total : 0);
     } else {

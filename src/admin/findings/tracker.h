@@ -14,9 +14,12 @@ struct symptom {
     const struct finding_rule *rule;
     struct str vhost;
     struct str name;
-    struct str note; /* the user of a connection, or the error of a link */
-    uint64_t amount; /* a counter or level; several symptoms of one object add up */
+    struct str note;   /* the user of a connection, or the error of a link */
+    uint64_t amount;   /* a counter or level; several symptoms of one object add up */
+    uint64_t baseline; /* the counter's value before, if the last round did not report it */
     double figures[RULE_FIGURES];
+    bool is_excused; /* The tracker only follows the counter, so that old events never look new. */
+    bool had_consumers;
 };
 
 /* Owner: the tracker. */

@@ -13,6 +13,8 @@
 #define CONSUMERS_ASKED 64U
 /* The shards have taken their samples of a tick by then. */
 #define SETTLED_MS 1000U
+/* A history keeps every sample for this long. */
+#define PACE_TICKS 120U
 
 const uint32_t pace_seconds[PACE_SPANS] = {5, 60, 600};
 
@@ -115,6 +117,31 @@ uint64_t queue_oldest_age_s(const struct queue *queue)
         return 0;
     came_s = MAX(arrivals_oldest(queue, tick_of(here) + 1) * TICK_S, here->node->started_s);
     return now_s - MIN(now_s, came_s);
+}
+
+static uint64_t settled_at(const struct history *history, uint64_t tick)
+{
+    return history_value(history, COUNTER_ACK, tick) +
+           history_value(history, COUNTER_DEAD_REJECTED, tick);
+}
+
+bool queue_keeps_its_pace(const struct queue *queue)
+{
+    const struct history *history = queue->history;
+    uint64_t now = tick_of(CONTAINER_OF(queue->host, struct broker_shard, queues));
+    uint64_t settled = settled_at(history, now);
+    uint64_t last_ended = now;
+    uint64_t under_way;
+
+    if (settled_at(history, now - PACE_TICKS) == settled)
+        return false;
+    while (settled_at(history, last_ended - 1) == settled)
+        last_ended--;
+    /* The last job was long enough if it had begun by this tick. */
+    under_way = last_ended - 1 - (now - last_ended) / 2;
+    return under_way >= history_first_tick(history) &&
+           history_value(history, COUNTER_UNACKED, under_way) > 0 &&
+           settled_at(history, under_way) == settled_at(history, last_ended - 1);
 }
 
 /* ---- consumers ---- */

@@ -427,10 +427,13 @@ static struct enqueue_result refuse_message(struct lane *lane, const struct mess
 
     set_expiry(lane, &message);
     observe_refusal(lane, from, "refused");
-    if (lane->queue->settings.effective.overflow == OVERFLOW_REJECT_PUBLISH_DLX)
+    if (lane->queue->settings.effective.overflow == OVERFLOW_REJECT_PUBLISH_DLX &&
+        has_dead_letters(lane)) {
         (void)bury(lane, &message, DEATH_MAXLEN);
-    else
+    } else {
+        lane->queue->stats.refused++;
         message_unref(lane->host->shard, &lane->host->descriptors, &message);
+    }
     return (struct enqueue_result){.is_refused = true, .is_full = true};
 }
 

@@ -133,8 +133,6 @@ static void settle_entry(struct lane *lane, struct settling *settling, uint64_t 
         lane->queue->stats.buried++;
     } else if (settling->how == QUEUE_SETTLE_ACK) {
         lane->queue->stats.acked++;
-    } else {
-        lane->queue->stats.rejected++;
     }
     if (settling->how == QUEUE_SETTLE_REJECT) {
         lane_give_up(lane, &settling->gone, position, message, DEATH_REJECTED);
@@ -209,7 +207,6 @@ static uint64_t settle_in_page(struct lane *lane, struct settling *settling,
         lane->queue->stats.buried += bits_count(&bits);
         remove_from_page(lane, page, number, &bits, &settling->gone);
     } else if (settling->how == QUEUE_SETTLE_REJECT) {
-        lane->queue->stats.rejected += bits_count(&bits);
         lane_give_up_in_page(lane, page, number, &bits, &settling->gone, DEATH_REJECTED);
     } else {
         lane->queue->stats.acked += bits_count(&bits);

@@ -112,7 +112,7 @@ static void test_settle_in_pages(void **state)
     (void)settle_all(&p, &fake, 128, 128, QUEUE_SETTLE_ACK);
     assert_counts(&p, 0, 0, 0);
     assert_int_equal(p.f.queue->stats.acked, 196);
-    assert_int_equal(p.f.queue->stats.rejected, 60);
+    assert_int_equal(p.f.queue->stats.died[DEATH_REJECTED], 60);
     put(&p, 1, 10, 0);
     turn(&p);
     assert_log(&fake, 256, 256, false);

@@ -13,12 +13,14 @@
 static void print_finding(const json_t *finding)
 {
     const char *vhost = json_string_in(finding, "vhost");
+    const char *last_seen = json_string_in(finding, "last_seen");
 
     escape_print_line(stdout, "%s: %s", json_string_in(finding, "severity"),
                       json_string_in(finding, "text"));
     escape_print_line(stdout, "  %s", json_string_in(finding, "advice"));
-    escape_print_line(stdout, "  (%s%s%s, since %s)", json_string_in(finding, "kind"),
-                      vhost[0] ? ", vhost " : "", vhost, json_string_in(finding, "since"));
+    escape_print_line(stdout, "  (%s%s%s, since %s%s%s)", json_string_in(finding, "kind"),
+                      vhost[0] ? ", vhost " : "", vhost, json_string_in(finding, "since"),
+                      last_seen[0] ? ", last seen " : "", last_seen);
 }
 
 int show_findings(struct invocation *invocation, const struct command *command)
