@@ -112,6 +112,16 @@ def clients_of_other_nodes_have_all_fields():
 
 
 @check
+def an_exclusive_consumer_of_another_node_has_its_pid():
+    a.declare("alone")
+    channels[1].consume("alone", "only", exclusive=True)
+    (pid,) = re.findall(r"^alone\t(<.+>)$", c.ctl("list_consumers", "queue_name", "channel_pid"), re.M)
+    assert f"alone\t{pid}" in c.ctl("list_queues", "name", "exclusive_consumer_pid").splitlines()
+    channels[1].rpc("basic.cancel", consumer_tag="only")
+    channels[1].rpc("queue.delete", queue="alone")
+
+
+@check
 def counts_before_a_loss_are_of_all_nodes():
     with b.visit() as channel:
         channel.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "direct"})
@@ -178,6 +188,7 @@ def every_listing_command():
 @check
 def a_node_that_hangs_is_named():
     api, paths = apis[1], ["/overview", "/queues", "/queues/%2F/on-a", "/queues/%2F/on-c", "/consumers", "/nodes"]
+    paths.append(f"/nodes/{c.name}")
     stop_threads(c)
     try:
         # All requests begin before the link to the node times out.
@@ -185,12 +196,15 @@ def a_node_that_hangs_is_named():
             command = pool.submit(b.tool, "list_queues")
             preview = pool.submit(api.post, "/policies/%2F/preview", CAP)
             contents = pool.submit(api.get, "/vhosts/%2F/contents")
+            memory = pool.submit(api.get, f"/nodes/{c.name}/memory", 404)
             answers = dict(zip(paths, pool.map(lambda path: api.send("GET", path), paths)))
     finally:
         os.kill(c.pid, signal.SIGCONT)
     for path, (status, headers, _) in answers.items():
         assert status == 200 and c.name in headers["X-Missing-Nodes"], (path, status, headers.items())
     eq(["messages" in row for row in json.loads(answers["/queues"][2]) if row["name"] == "on-c"], [False])
+    eq(json.loads(answers[f"/nodes/{c.name}"][2])["running"], False)
+    eq(memory.result()["missing_nodes"], [c.name])
     eq((preview.result()["queue_count"], preview.result()["messages_dropped"]), (3, None))
     assert contents.result()["messages"] is None and c.name in contents.result()["missing_nodes"]
     assert c.name in command.result()[2], command.result()

@@ -22,6 +22,7 @@
 #include "admin/server/shared_answers.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "broker/state/peers.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -163,8 +164,30 @@ void admin_server_try_change(struct admin_server *server, void (*change)(void *c
 
 /* ---- from http.c ---- */
 
+static void refuse_absent_node(struct admin_server *server, struct request *request)
+{
+    enum node_state state;
+    const struct node *node = node_gate_enter(&server->gate, false, &state);
+    struct str name = request->names[0];
+    struct peer_facts facts;
+    struct reclaim_pin pin;
+
+    if (node) {
+        reclaim_pin(node->reclaim, &pin);
+        if (peer_find_named(node, name, &facts))
+            missing_nodes_add(request, name);
+        reclaim_unpin(node->reclaim, &pin);
+    }
+    node_gate_leave(&server->gate);
+    if (missing_nodes_have(request, name))
+        request_refuse(request, REQUEST_NOT_FOUND, "Node '%.*s' does not answer", STR_ARG(name));
+    else
+        request_refuse(request, REQUEST_NOT_FOUND, "There is no such node");
+}
+
 /* False: the request is refused, or another node has answered. */
-static bool is_for_this_node(const struct admin_operation *operation, struct request *request)
+static bool is_for_this_node(struct admin_server *server, const struct admin_operation *operation,
+                             struct request *request)
 {
     char name[256];
 
@@ -173,7 +196,7 @@ static bool is_for_this_node(const struct admin_operation *operation, struct req
         if (reach_node(operation, request, name))
             cut_remote_answer(request);
         else
-            request_refuse(request, REQUEST_NOT_FOUND, "There is no such node");
+            refuse_absent_node(server, request);
         return false;
     }
     for (size_t i = 1; i < REQUEST_NAMES_MAX; i++)
@@ -196,7 +219,7 @@ static void dispatch(struct admin_server *server, const struct admin_operation *
     request->findings = server->findings;
     if (!statistics_switch_apply(operation, request))
         return;
-    if (operation->is_of_node && !is_for_this_node(operation, request))
+    if (operation->is_of_node && !is_for_this_node(server, operation, request))
         return;
     /* The node that asks holds up changes there. Two that ask each other at the same time must not wait for one another. */
     if (operation->is_parallel || request->is_part || strcmp(operation->method, "GET") == 0)

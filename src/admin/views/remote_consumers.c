@@ -3,6 +3,7 @@
 #include "admin/views/remote_consumers.h"
 
 #include "admin/request/missing_nodes.h"
+#include "admin/request/row.h"
 #include "admin/views/copies.h"
 #include "base/clock.h"
 #include "core/queue/model/consumed.h"
@@ -69,8 +70,14 @@ static void take_state(struct listing *consumers, struct consumer_row *row, cons
     }
 }
 
-/* Returns the names of the nodes that have the queues of these consumers. */
-static json_t *list_homes(const struct node *node, const struct listing *consumers)
+static bool has_remote_queue(const struct consumer_row *row)
+{
+    return row->is_far;
+}
+
+/* Returns the names of the nodes that have the other half of the chosen consumers. */
+static json_t *list_homes(const struct node *node, const struct listing *consumers,
+                          bool (*is_chosen)(const struct consumer_row *row))
 {
     const struct consumer_row *rows = consumers->rows;
     json_t *names = json_array();
@@ -84,7 +91,7 @@ static json_t *list_homes(const struct node *node, const struct listing *consume
 
         while (at < count && homes[at] != rows[i].other_home)
             at++;
-        if (!rows[i].is_far || at < count)
+        if (!is_chosen(&rows[i]) || at < count)
             continue;
         homes[count++] = rows[i].other_home;
         json_array_append_new(names, json_of_text(home_name(node, rows[i].other_home)));
@@ -97,7 +104,7 @@ void remote_consumers_complete(const struct request *request, struct listing *co
                                uint64_t queue, bool wants_counts)
 {
     struct consumer_row *rows = consumers->rows;
-    json_t *homes = list_homes(request->node, consumers);
+    json_t *homes = list_homes(request->node, consumers, has_remote_queue);
     char path[sizeof CONSUMER_STATES_PATH + 80];
     char key[KEY_MAX];
     const char *name;
@@ -121,4 +128,50 @@ void remote_consumers_complete(const struct request *request, struct listing *co
     }
     json_decref(answers);
     json_decref(homes);
+}
+
+/* ---- exclusive consumers ---- */
+
+json_t *remote_exclusive_pids(const struct node *node, const struct listing *consumers)
+{
+    const struct consumer_row *rows = consumers->rows;
+    json_t *pids = json_object();
+    char pid[PID_TEXT_MAX];
+    char key[KEY_MAX];
+
+    for (size_t i = 0; i < consumers->count; i++)
+        if (rows[i].is_far && rows[i].is_exclusive)
+            json_object_set_new(
+                pids, key_of(&rows[i], key),
+                json_of_text(connection_pid(node, rows[i].connection, rows[i].channel, pid)));
+    return pids;
+}
+
+static bool is_exclusive_and_relayed(const struct consumer_row *row)
+{
+    return row->is_exclusive && row->is_relayed;
+}
+
+json_t *remote_exclusive_pids_read(const struct request *request, const struct listing *consumers)
+{
+    json_t *homes = list_homes(request->node, consumers, is_exclusive_and_relayed);
+    json_t *answers = nodes_read(request, homes, EXCLUSIVE_PIDS_PATH);
+    json_t *pids = json_object();
+    const char *name;
+    json_t *answer;
+
+    json_object_foreach(answers, name, answer)
+    {
+        json_object_update(pids, json_object_get(answer, "body"));
+    }
+    json_decref(answers);
+    json_decref(homes);
+    return pids;
+}
+
+json_t *remote_exclusive_pid(const json_t *pids, const struct consumer_row *row)
+{
+    char key[KEY_MAX];
+
+    return json_object_get(pids, key_of(row, key));
 }

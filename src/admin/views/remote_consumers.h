@@ -17,4 +17,15 @@ json_t *remote_consumer_states(const struct listing *consumers);
 void remote_consumers_complete(const struct request *request, struct listing *consumers,
                                uint64_t queue, bool wants_counts);
 
+/* Only the client's node knows the channel of an exclusive consumer. This route answers with their pids. */
+#define EXCLUSIVE_PIDS_PATH "/api/cluster/exclusive-consumers"
+
+/* On the client's node: returns the answer of that route. */
+json_t *remote_exclusive_pids(const struct node *node, const struct listing *consumers);
+
+/* On the queue's node: asks for the pids of the relayed exclusive consumers. The caller owns the result. */
+json_t *remote_exclusive_pids_read(const struct request *request, const struct listing *consumers);
+/* Returns one of these pids, or NULL if the client's node has not answered. */
+json_t *remote_exclusive_pid(const json_t *pids, const struct consumer_row *row);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 int task_show(const struct errand *errand)
 {
@@ -35,10 +36,23 @@ static bool has_text(const json_t *texts, const json_t *text)
     return false;
 }
 
-/* Sets "etcd_vote" to "online" or "missing", except on nodes that need no vote. */
-static void add_votes(const struct errand *errand, json_t *nodes)
+/* A node that hangs holds up both its status and its vote, so the voters are asked at the same time as the nodes. */
+struct vote_survey {
+    const struct errand *errand;
+    json_t *voters;
+};
+
+static void *survey_votes(void *context)
 {
-    json_t *voters = life_describe_voters(errand->life, errand->node, true);
+    struct vote_survey *survey = context;
+
+    survey->voters = life_describe_voters(survey->errand->life, survey->errand->node, true);
+    return NULL;
+}
+
+/* Sets "etcd_vote" to "online" or "missing", except on nodes that need no vote. */
+static void add_votes(const json_t *voters, json_t *nodes)
+{
     const json_t *member;
     json_t *node;
     size_t i;
@@ -57,7 +71,6 @@ static void add_votes(const struct errand *errand, json_t *nodes)
         if (has_text(json_object_get(voters, "missing"), name))
             json_object_set_new(node, "etcd_vote", json_string("missing"));
     }
-    json_decref(voters);
 }
 
 int task_status(const struct errand *errand)
@@ -68,12 +81,17 @@ int task_status(const struct errand *errand)
     struct roll roll;
     json_t *nodes;
     uint32_t count;
+    struct vote_survey survey = {.errand = errand};
+    pthread_t thread;
+    bool has_thread;
 
     cluster_life_follow(errand->life, errand->node);
     cluster_life_roll(errand->life, &roll);
     others = cluster_life_others(errand->life, &roll, &count);
     replies = mem_alloc_zero((count + 1) * sizeof *replies);
     nodes = roll_describe(&roll);
+    has_thread =
+        !roll.has_external_etcd && thread_start(&thread, "votes", survey_votes, &survey) == 0;
     if (count > 0)
         neighbours_read(errand->life->neighbours, others, count, &request, replies);
     for (uint32_t i = 0; i < count; i++) {
@@ -83,8 +101,12 @@ int task_status(const struct errand *errand)
         json_decref(replies[i].body);
     }
     life_add_warnings(errand->life, &roll, nodes);
-    if (!roll.has_external_etcd)
-        add_votes(errand, nodes);
+    if (has_thread)
+        pthread_join(thread, NULL);
+    else if (!roll.has_external_etcd)
+        (void)survey_votes(&survey);
+    add_votes(survey.voters, nodes);
+    json_decref(survey.voters);
     mem_free(replies);
     mem_free(others);
     roll_fini(&roll);

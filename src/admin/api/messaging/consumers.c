@@ -363,12 +363,22 @@ static void get_consumer_states(struct request *request)
     listing_free(listing);
 }
 
+static void get_exclusive_pids(struct request *request)
+{
+    struct listing *listing = consumers_list(request, &(struct connection_filter){0});
+
+    if (listing)
+        request_answer(request, remote_exclusive_pids(request->node, listing));
+    listing_free(listing);
+}
+
 /* ---- routes ---- */
 
 static const struct admin_operation consumer_operations[] = {
     ROUTE("GET", "/api/cluster/consumers", get_own_consumers_of_queue, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/deliveries", get_own_deliveries_of_queue, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/consumer-states", get_consumer_states, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/exclusive-consumers", get_exclusive_pids, FOR_TOOLS),
     ROUTE("GET", "/api/consumers", get_consumers, FOR_MANAGEMENT,
           .help = "consumers, and what holds them back", .rows = ROWS_OF_USERS, .is_shared = true,
           .reach = REACH_ROWS),

@@ -10,6 +10,7 @@
 #include "admin/views/queue_samples.h"
 #include "admin/views/queue_views.h"
 #include "admin/views/reasons.h"
+#include "admin/views/remote_consumers.h"
 #include "admin/request/row.h"
 #include "admin/views/stream_copies.h"
 #include "base/err.h"
@@ -109,6 +110,7 @@ static bool measure_row(struct listing *listing, const struct queue *queue)
 struct exclusive_consumers {
     struct listing *listing; /* or NULL */
     size_t count;
+    json_t *remote_pids; /* or NULL */
 };
 
 static int compare_queues(const void *a, const void *b)
@@ -139,6 +141,8 @@ static bool find_exclusive_consumers(struct request *request, const struct listi
     out->listing = consumers_list(request, &everywhere);
     if (!out->listing)
         return false;
+    if (request_wants(request, "exclusive_consumer_pid"))
+        out->remote_pids = remote_exclusive_pids_read(request, out->listing);
     consumers = out->listing->rows;
     for (i = 0; i < out->listing->count; i++)
         if (consumers[i].is_exclusive || (consumers[i].is_one_at_a_time && consumers[i].is_active))
@@ -154,6 +158,7 @@ static void describe_exclusive_consumer(const struct request *request, json_t *j
 {
     const struct consumer_row key = {.incarnation = row->incarnation};
     const struct consumer_row *consumer = NULL;
+    const json_t *remote_pid;
     char pid[PID_TEXT_MAX];
 
     if (consumers->count > 0)
@@ -165,10 +170,15 @@ static void describe_exclusive_consumer(const struct request *request, json_t *j
         consumer = NULL;
     row_add_text(request, json, "exclusive_consumer_tag",
                  consumer ? consumer->tag : str_of(NULL, 0));
-    row_add_text(request, json, "exclusive_consumer_pid",
-                 consumer && !consumer->is_relayed
-                     ? connection_pid(request->node, consumer->connection, consumer->channel, pid)
-                     : str_of(NULL, 0));
+    remote_pid = consumer ? remote_exclusive_pid(consumers->remote_pids, consumer) : NULL;
+    if (remote_pid)
+        row_add_text(request, json, "exclusive_consumer_pid", json_text(remote_pid));
+    else
+        row_add_text(
+            request, json, "exclusive_consumer_pid",
+            consumer && !consumer->is_relayed
+                ? connection_pid(request->node, consumer->connection, consumer->channel, pid)
+                : str_of(NULL, 0));
 }
 
 /* ---- as JSON ---- */
@@ -634,6 +644,7 @@ static void answer(struct request *request, struct str vhost, struct str name, s
     listing_free(all.samples);
     listing_free(all.owners);
     listing_free(all.consumers.listing);
+    json_decref(all.consumers.remote_pids);
     listing_free(listing);
 }
 

@@ -2,6 +2,7 @@
 /* The nodes of the cluster, which is this one: resources and their limits, files, what it serves. */
 #include "admin/api/routes.h"
 #include "admin/request/message_stats.h"
+#include "admin/request/reach.h"
 #include "admin/request/row.h"
 #include "admin/totals/etcd_voters.h"
 #include "admin/totals/node_facts.h"
@@ -273,6 +274,12 @@ static bool has_row(const json_t *rows, struct str name)
     return false;
 }
 
+static json_t *describe_stopped(const struct peer_facts *facts)
+{
+    return json_pack("{s:o, s:s, s:b}", "name", json_of_text(facts->name), "type",
+                     facts->is_ram ? "ram" : "disc", "running", false);
+}
+
 static void add_stopped_nodes(struct request *request)
 {
     struct peer_facts facts;
@@ -283,17 +290,37 @@ static void add_stopped_nodes(struct request *request)
     peers_iter_init(&iter, request->node);
     while (peer_next(&iter, &facts))
         if (!has_row(request->answer, facts.name))
-            json_array_append_new(request->answer,
-                                  json_pack("{s:o, s:s, s:b}", "name", json_of_text(facts.name),
-                                            "type", facts.is_ram ? "ram" : "disc", "running",
-                                            false));
+            json_array_append_new(request->answer, describe_stopped(&facts));
     reclaim_unpin(request->node->reclaim, &pin);
+}
+
+static void get_other_node(struct request *request)
+{
+    struct peer_facts facts;
+    struct reclaim_pin pin;
+    json_t *stopped = NULL;
+
+    reclaim_pin(request->node->reclaim, &pin);
+    if (peer_find_named(request->node, request->names[0], &facts))
+        stopped = describe_stopped(&facts);
+    reclaim_unpin(request->node->reclaim, &pin);
+    if (!stopped)
+        request_refuse(request, REQUEST_NOT_FOUND, "There is no such node");
+    else if (!reach_node(&(struct admin_operation){.method = "GET"}, request,
+                         json_string_in(stopped, "name")))
+        request_answer(request, json_incref(stopped));
+    json_decref(stopped);
 }
 
 static void get_node_of_cluster(struct request *request)
 {
-    json_t *row = describe(request);
+    json_t *row;
 
+    if (!str_equals(request->names[0], request->program->node_name)) {
+        get_other_node(request);
+        return;
+    }
+    row = describe(request);
     if (!row)
         return;
     if (request_has_flag(request, "memory"))
@@ -310,7 +337,7 @@ static const struct admin_operation node_list_operations[] = {
           .help = "list nodes, with memory, disk, file descriptors and counters",
           .rows = ROWS_ARE_PUBLIC, .reach = REACH_ROWS, .gathered = add_stopped_nodes),
     ROUTE("GET", "/api/nodes/*", get_node_of_cluster, FOR_MONITORS,
-          .help = "one node; ?memory=true adds a memory breakdown", .is_of_node = true),
+          .help = "one node; ?memory=true adds a memory breakdown"),
     ROUTE("GET", "/api/nodes/*/memory", get_node_memory, FOR_MONITORS,
           .help = "memory breakdown in bytes", .is_of_node = true),
     ROUTE("GET", "/api/nodes/*/memory/relative", get_node_memory_relative, FOR_MONITORS,
