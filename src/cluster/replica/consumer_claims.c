@@ -168,7 +168,7 @@ static enum claim_outcome decide(struct replica *replica, struct consumer *consu
     struct queue *queue = replica->queue;
 
     if (!queue_copy_find(queue, claim->name.sequence, &claim->position) ||
-        queue_copy_is_dead(queue, claim->position) ||
+        queue_copy_is_rejected(queue, claim->position) ||
         (queue_copy_name(queue, claim->position).epoch != claim->name.epoch &&
          OBEYS(replica, RULE_CLAIMNAME)))
         return CLAIM_GONE;

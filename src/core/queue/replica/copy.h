@@ -31,8 +31,8 @@ void queue_copy_settle(struct queue *queue, uint64_t first, uint64_t count,
 struct message_name queue_copy_name(const struct queue *queue, uint64_t position);
 /* Fills the position of the live message with this sequence, of whatever term. False: there is none. */
 bool queue_copy_find(const struct queue *queue, uint64_t sequence, uint64_t *position);
-/* Returns whether an earlier leader has marked the live message for its dead-letter exchange. */
-bool queue_copy_is_dead(const struct queue *queue, uint64_t position);
+/* Returns whether an earlier leader has marked the live message as rejected. */
+bool queue_copy_is_rejected(const struct queue *queue, uint64_t position);
 /* The live message counts as delivered to `consumer`, or by basic.get if that is NULL. False: it is not ready. */
 bool queue_copy_claim(struct queue *queue, uint64_t position, bool was_redelivered,
                       struct consumer *consumer);

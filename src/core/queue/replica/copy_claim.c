@@ -32,12 +32,13 @@ bool queue_copy_find(const struct queue *queue, uint64_t sequence, uint64_t *pos
            !lane_is_retired(lane, p) && queue_copy_name(queue, *position).sequence == sequence;
 }
 
-bool queue_copy_is_dead(const struct queue *queue, uint64_t position)
+bool queue_copy_is_rejected(const struct queue *queue, uint64_t position)
 {
     struct lane *lane = queue_lane(queue, (uint32_t)(position >> LANE_SHIFT));
     uint64_t p = position & LANE_REST;
 
-    return return_counts_get(lane->entries.returns, p) > RETURNS_MAX && !lane_is_ready(lane, p);
+    return return_counts_get(lane->entries.returns, p) == RETURNS_REJECTED &&
+           !lane_is_ready(lane, p);
 }
 
 /* Dispatch takes the live messages from `next` on for ready. So `next` moves behind a claimed message, and the ready
