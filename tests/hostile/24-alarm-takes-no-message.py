@@ -164,6 +164,23 @@ def what_a_client_wrote_before_it_left_is_taken_when_the_alarm_ends():
 
 
 @check
+def a_drain_keeps_what_a_client_wrote_before_it_left():
+    with Site() as site:
+        site.set_alarm()
+        for _, publish in (made := publishers(site, b"kept")):
+            publish()
+        site.await_blocked(len(made))
+        for sock, _ in made:
+            close(sock)
+        await_departed(site, len(made))
+        site.ctl("drain", tool="rabbitmq-upgrade")
+        site.clear_alarm()
+        site.ctl("revive", tool="rabbitmq-upgrade")
+        site.watcher = site.amqp()
+        until(lambda: site.taken() == len(made), "all messages")
+
+
+@check
 def megabytes_are_kept_only_for_a_client_without_confirms():
     """The other one has no confirm for them, so it sends them again."""
     with open("/proc/sys/net/core/rmem_max") as limit:

@@ -108,6 +108,7 @@ bool connection_is_meant(const struct connection *connection,
            (!filter->protocol ||
             (connection->port && strstr(connection->port->protocol->name, filter->protocol))) &&
            (!filter->is_of_disabled_port || (connection->port && connection->port->is_disabled)) &&
+           !(filter->spares_departed && connection->has_departed) &&
            (!filter->vhost || connection->vhost == filter->vhost) &&
            (!filter->user.data || str_equals(filter->user, identity_name(&connection->identity)));
 }

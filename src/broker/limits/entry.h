@@ -24,6 +24,7 @@ struct connection_filter {
     uint64_t id;
     const char *protocol; /* a static part of the name of the port's protocol: "stomp"; NULL: any */
     bool is_of_disabled_port;
+    bool spares_departed; /* Their sockets have the only copy of their messages (departed.h). */
 };
 bool connection_is_meant(const struct connection *connection,
                          const struct connection_filter *filter);

@@ -195,7 +195,7 @@ static void resume_listeners(struct request *request)
 /* Maintenance: the node goes on, without clients. A restart ends it. */
 static void drain_node(struct request *request)
 {
-    const struct connection_filter all = {0};
+    const struct connection_filter all = {.spares_departed = true};
     uint64_t closed;
     uint32_t left;
     int rc;
