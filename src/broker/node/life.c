@@ -127,6 +127,11 @@ static bool hears_node(const struct queue_host *host, uint32_t home)
     return home == node->home || peer_is_heard(node, home);
 }
 
+static uint64_t common_date_ms(const struct queue_host *host)
+{
+    return peers_common_date_ms(broker_of(host->shard)->node);
+}
+
 static uint64_t disconnected_timeout_ms(const struct queue_host *host)
 {
     return node_limits(broker_of(host->shard)->node)->disconnected_timeout_ms;
@@ -147,6 +152,7 @@ static const struct queue_host_events host_events = {
     .committed = durable_committed,
     .confirmed = ticket_confirmed,
     .needs_rising_times = needs_rising_times,
+    .common_date_ms = common_date_ms,
     .hears_node = hears_node,
     .undo_window_ms = undo_window_ms,
     .disconnected_timeout_ms = disconnected_timeout_ms,

@@ -217,7 +217,8 @@ bool streams_read_copy(struct broker_shard *here, struct queue *queue, struct st
 {
     const struct replica *replica;
 
-    if (!queue || !stream_of(queue) || queue->state != QUEUE_FOLLOWING || joins_group(arguments))
+    if (!queue || !stream_of(queue) || queue->state != QUEUE_FOLLOWING || joins_group(arguments) ||
+        stream_of(queue)->has_unreadable)
         return false;
     replicas_update(here, queue); /* The asker may have seen first that this copy is in sync. */
     replica = replica_of(queue);

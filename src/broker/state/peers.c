@@ -6,6 +6,9 @@
 #include "base/mem.h"
 #include "core/table.h"
 
+/* After this time a node that has heard of no other clock trusts its own. */
+#define CLOCKS_AWAITED_S 60U
+
 /* A smaller difference between two clocks may be the delay of the link. */
 #define CLOCKS_EQUAL_MS 500
 
@@ -145,6 +148,46 @@ uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms)
     if (ahead_ms > -CLOCKS_EQUAL_MS && ahead_ms < CLOCKS_EQUAL_MS)
         return its_ms;
     return (uint64_t)MAX((int64_t)its_ms - ahead_ms, 1);
+}
+
+static bool awaits_clocks(const struct node *node)
+{
+    struct peer_facts facts;
+    struct hamt_iter iter;
+
+    if (node_uptime_s(node) >= CLOCKS_AWAITED_S)
+        return false;
+    peers_iter_init(&iter, node);
+    while (peer_next(&iter, &facts))
+        if (facts.home != node->home)
+            return true;
+    return false;
+}
+
+/* This is the lower median. */
+uint64_t peers_common_date_ms(const struct node *node)
+{
+    const uint64_t own_ms = clock_wall_ms();
+    const uint64_t mono_ms = clock_mono_ms();
+    uint64_t sorted[PEERS_MAX + 1];
+    uint32_t known = 1;
+    uint64_t median_ms;
+
+    sorted[0] = own_ms;
+    for (uint32_t i = atomic_load(&node->peers.count); i-- > 0;) {
+        uint64_t offset_ms = atomic_load(&node->peers.clocks[i].wall_offset_ms);
+        uint32_t at = known;
+
+        if (offset_ms == 0)
+            continue;
+        for (known++; at > 0 && sorted[at - 1] > mono_ms + offset_ms; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = mono_ms + offset_ms;
+    }
+    if (known == 1 && awaits_clocks(node))
+        return 0;
+    median_ms = sorted[(known - 1) / 2];
+    return MAX(median_ms, own_ms) - MIN(median_ms, own_ms) < CLOCKS_EQUAL_MS ? own_ms : median_ms;
 }
 
 void peer_has_seen(struct node *node, uint32_t home, uint64_t place)

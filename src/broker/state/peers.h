@@ -62,6 +62,9 @@ uint64_t peer_mono_ms(const struct node *node, uint32_t home, uint64_t *run);
 /* What this node's wall clock calls a date of that node's. It is unchanged while that node has not told its time, which
  * releases before 0.12.0 never do. Thread: any. */
 uint64_t peer_date_ms(const struct node *node, uint32_t home, uint64_t its_ms);
+/* Returns the latest date that the clocks of most nodes have reached, so that one wrong clock does not count. It is 0 for
+ * up to a minute after the start of a cluster's node, until another node has told its time. Thread: a shard. */
+uint64_t peers_common_date_ms(const struct node *node);
 /* Do the readers of all nodes that are not away see the agreement up to `place`? Thread: any. */
 bool peers_have_seen(const struct node *node, uint64_t place);
 /* Give a number to each node that the settings name. Thread: the catalog's writer. */

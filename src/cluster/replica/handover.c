@@ -196,7 +196,7 @@ void handover_for_unreadable(struct leader *leader)
     uint64_t now_ms = host_now(replica->host);
     const struct group_member *successor;
 
-    if (!has_quarantined(replica->queue)) {
+    if (!stream_of(replica->queue) && !has_quarantined(replica->queue)) {
         replica->unreadable = (struct unreadable){0};
         return;
     }
@@ -208,6 +208,8 @@ void handover_for_unreadable(struct leader *leader)
         self ? find_successor_from(replica, (uint64_t)(self - replica->group.members)) : NULL;
     if (!successor || replica_hand_over(replica, successor->node) != REPLICA_BEGUN)
         return;
+    /* A stream quarantines nothing, so only the next failed read shows that the chunk is still wanted. */
+    replica->unreadable.is_noted = !stream_of(replica->queue);
     replica->unreadable.pause_ms =
         MIN(2 * replica->unreadable.pause_ms + UNREADABLE_PAUSE_MS, UNREADABLE_PAUSE_MAX_MS);
     log_warn_rarely("this node cannot read some messages of the queue, so it asks the next replica "

@@ -103,7 +103,7 @@ bool replica_end(struct replica *replica);
 /* Call this on the leader before a purge, and purge only when the queue serves afterwards. */
 void replica_prepare_purge(struct replica *replica);
 
-/* This copy has quarantined messages that it cannot read. If it leads, another copy takes over and delivers them. */
+/* This copy has messages that it cannot read. If it leads, another copy takes over and delivers them. */
 void replica_note_unreadable(struct replica *replica);
 
 /* The outcome of the last batch that was given to replica_events.rescue. */

@@ -167,8 +167,16 @@ static bool on_reads(const struct lane *lane, uint64_t number)
     return rescue && rescue_reads(rescue, lane, number);
 }
 
+/* The readers of a follower go to the leader from now on (broker/ops/streams.c). */
+static void on_unreadable(struct queue *stream)
+{
+    if (replica_of(stream)->leader)
+        replica_note_unreadable(replica_of(stream));
+}
+
 const struct queue_copy_events replicated_queue_events = {
     .serves = on_serves,
     .edited = on_edited,
     .reads = on_reads,
+    .unreadable = on_unreadable,
 };

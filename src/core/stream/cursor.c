@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "core/queue/model/copy_events.h"
 #include "core/stream/internal.h"
 
 #define READ_BYTES_FIRST (64U * 1024U)
@@ -260,6 +261,13 @@ static COLD void name_damage(const struct tape_cursor *cursor, const struct arch
                   messages);
 }
 
+static COLD void note_unreadable(struct stream_queue *stream)
+{
+    stream->has_unreadable = true;
+    if (stream->queue.copy)
+        stream->queue.copy->events->unreadable(&stream->queue);
+}
+
 /* Make cursor->ahead the current buffer, and start the next read. */
 static enum tape_answer take_ahead(struct tape_cursor *cursor)
 {
@@ -274,6 +282,7 @@ static enum tape_answer take_ahead(struct tape_cursor *cursor)
     if (UNLIKELY(read->job.rc != 0 || read->has_skipped))
         name_damage(cursor, read);
     if (UNLIKELY(read->job.rc != 0)) {
+        note_unreadable(cursor->stream);
         tape_cursor_close(cursor);
         return TAPE_UNREADABLE;
     }

@@ -54,6 +54,9 @@ static uint64_t next_time_ms(const struct stream_queue *stream)
     uint64_t last_ms = stream->tape.end.time_ms;
     uint64_t now_ms = clock_wall_ms();
 
+    /* With a clock that is behind, new messages would be too old for retention at once. */
+    if (stream->queue.copy)
+        now_ms = MAX(now_ms, stream_retention_date_ms(stream));
     if (LIKELY(now_ms >= last_ms))
         return now_ms;
     if (last_ms - now_ms <= CLOCK_SLACK_MS ||

@@ -9,6 +9,7 @@
 #define TERM_ALONE 1U
 /* The wall clock may be set, so the oldest segment's age is looked at at least so often. */
 #define AGE_LOOK_MS 3600000U
+#define UNKNOWN_DATE_LOOK_MS 1000U
 #define DAY_S 86400U
 
 /* ---- retention ---- */
@@ -32,6 +33,13 @@ bool stream_parse_age(struct str text, uint64_t *ms)
     return true;
 }
 
+uint64_t stream_retention_date_ms(const struct stream_queue *stream)
+{
+    const struct queue_host *host = stream->queue.host;
+
+    return host->events->common_date_ms ? host->events->common_date_ms(host) : clock_wall_ms();
+}
+
 static bool must_go(struct stream_queue *stream, const struct tape_segment *oldest)
 {
     const struct queue_effective *effective = &stream->queue.settings.effective;
@@ -43,7 +51,9 @@ static bool must_go(struct stream_queue *stream, const struct tape_segment *olde
         return true;
     if (effective->stream.max_age_ms == QUEUE_NO_TTL)
         return false;
-    now_ms = clock_wall_ms();
+    now_ms = stream_retention_date_ms(stream);
+    if (now_ms == 0)
+        due_ms = UNKNOWN_DATE_LOOK_MS;
     if (now_ms < due_ms)
         timer_start(&shard->timers, &stream->age_timer,
                     shard->now_ms + MIN(due_ms - now_ms, (uint64_t)AGE_LOOK_MS));
@@ -107,6 +117,7 @@ void stream_reset(struct stream_queue *stream, uint64_t position)
     log_settled(stream->tape.stage->stream, stream->tape.records.count);
     tape_reset(&stream->tape, files.end, position);
     stream->safe_position = position;
+    stream->has_unreadable = false;
     stream_host_remove(stream_host_of(stream), files);
 }
 

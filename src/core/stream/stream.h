@@ -16,6 +16,7 @@ struct stream_queue {
     struct open_chunk *open;   /* what was published since the last dispatch; or NULL */
     uint32_t last_chunk_bytes; /* the first size of the next open chunk */
     bool needs_round;          /* the next dispatch must start a commit */
+    bool has_unreadable;       /* a cursor has stopped at a chunk that cannot be read */
     uint64_t round;            /* the last number of queue.commits, while it has no other copies */
     uint64_t term;             /* of new chunks */
     uint64_t planned_number;   /* passes may have made files below this number */
@@ -58,6 +59,8 @@ struct stream_facts stream_facts_of(const struct stream_queue *stream, struct st
 uint64_t stream_max_lag(const struct stream_queue *stream);
 /* Publishes nothing, and answers like a publish: behind all earlier ones. */
 struct enqueue_result stream_barrier(struct stream_queue *stream);
+/* Returns the date from which x-max-age counts back, or 0 while that is unknown. */
+uint64_t stream_retention_date_ms(const struct stream_queue *stream);
 /* "7D", "90s": RabbitMQ's notation, with Y, M, D, h, m or s. False: it is none. */
 bool stream_parse_age(struct str text, uint64_t *ms);
 

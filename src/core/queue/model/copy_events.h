@@ -26,6 +26,8 @@ struct queue_copy_events {
     void (*edited)(struct lane *lane, const struct lane_edit *edit);
     /* Is chunk `number` being read back for another copy? Then it stays in memory. */
     bool (*reads)(const struct lane *lane, uint64_t number);
+    /* A chunk of the stream cannot be read. */
+    void (*unreadable)(struct queue *stream);
 };
 
 /* Owner: who replicates the queue; he embeds it. Thread: the queue's shard. */

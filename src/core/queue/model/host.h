@@ -78,6 +78,8 @@ struct queue_host_events {
     void (*confirmed)(struct queue_host *host, const struct confirm_ticket *ticket, lsn_t lsn);
     /* Does a node of the cluster need the timestamps of a stream never to fall? NULL: none does. */
     bool (*needs_rising_times)(const struct queue_host *host);
+    /* Returns the date by the clocks of most nodes, or 0 while that is unknown. NULL: the own clock counts. */
+    uint64_t (*common_date_ms)(const struct queue_host *host);
     /* Is that node of the cluster this one, or in reach of it? */
     bool (*hears_node)(const struct queue_host *host, uint32_t node);
     /* How long purged messages and deleted queues are kept now. NULL: not at all. */
