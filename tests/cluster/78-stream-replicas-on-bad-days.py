@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # One node's wrong clock or damaged file takes no message of a replicated stream from its readers. timeout: 120
+import time
+
 import streams
 from cluster import Node
 from damage import flip
@@ -61,7 +63,7 @@ def readers_get_a_damaged_chunk_from_another_replica():
 
 @check
 def retention_follows_the_clock_in_the_middle():
-    """The nodes have exchanged their times while the first check waited for its files."""
+    time.sleep(2)  # Nodes tell their time once a second, and nothing shows that it has arrived.
     fill("aged", max_age="1h")
     eq(c.halt(), [])
     c.start()
