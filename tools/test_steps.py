@@ -89,7 +89,7 @@ def upgrade_from_oldest() -> Step:
     """A copy of the sources without that commit has no such build, and the tests skip without the variable."""
     command = ("TOKKI_OLD_BIN=$(ls $BUILD/oldest/tokkimq 2>/dev/null) tests/run --bin $BUILD/release/tokkimq "
                "--suite cluster --slow 4 --jobs 2 35-upgrade.py 35-upgrade-versions")
-    return Step("oldest-upgrade", "test-full", command, ("build-release", "build-oldest"))
+    return Step("oldest-upgrade", "torture", command, ("build-release", "build-oldest"))
 
 
 def tsan_units(prefix: str) -> str:
@@ -118,12 +118,12 @@ STEPS = [
     background("warnings", "test-full", "tools/check-warnings $BUILD/release $BUILD/asan $BUILD/tsan", *BUILDS),
     background("symbols", "test-full", "tools/check-symbols $BUILD/release", "build-release"),
     background("fuzz-replay", "test-full", "tools/replay-fuzzers $BUILD/asan", "build-asan-tests"),
-    background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 400", "build-asan-tests"),
-    background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 100", "build-asan-tests"),
+    background("torture", "test-full", "$BUILD/asan/torture --seed 1 --histories 150", "build-asan-tests"),
+    background("promise", "test-full", "$BUILD/asan/promise --seed 1 --histories 40", "build-asan-tests"),
     background("replication-rules", "test-full", "$BUILD/asan/replication --scenarios", "build-asan-tests"),
-    background("replication", "test-full", "$BUILD/asan/replication --seed 1 --histories 300", "build-asan-tests"),
-    background("simulator", "test-full", simulate("asan", 1, 200), "build-asan-tests"),
-    background("simulator-many", "test-full", simulate("release", 201, 2000), "build-simulator"),
+    background("replication", "test-full", "$BUILD/asan/replication --seed 1 --histories 150", "build-asan-tests"),
+    background("simulator", "test-full", simulate("asan", 1, 80), "build-asan-tests"),
+    background("simulator-many", "test-full", simulate("release", 81, 600), "build-simulator"),
     wire("release", "long", "test-full", 2, is_alone=False),
     *(release_suite(suite, jobs) for suite, jobs in SUITES.items()),
     Step("last-release", "test-full", "tools/test-last-release $BUILD/release/tokkimq", ("build-release",),

@@ -98,9 +98,11 @@ def until(condition, what="condition", patience=None):
     """Waits for the condition to hold (returns its value); polls, because the broker has nobody to tell us. `patience`:
     what takes longer than usual on a quiet machine, too."""
     deadline = time.monotonic() + max(patience or 0, PATIENCE)
+    pause = 0.01
     while not (value := condition()):
         assert time.monotonic() < deadline, f"{what} did not come true in time"
-        threading.Event().wait(0.01)
+        threading.Event().wait(pause)
+        pause = min(pause * 1.1, 0.1)  # Many conditions start a program, which would take a core for all of a long wait.
     return value
 
 

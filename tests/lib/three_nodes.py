@@ -187,7 +187,7 @@ class Cluster(broker.Alone):
         for node in self.first, *self.others:
             while not self.is_ready(node):
                 assert time.monotonic() < deadline, "no cluster:\n" + node.log()[-3000:].decode(errors="replace")
-                time.sleep(0.01)
+                time.sleep(0.1)
 
     def wait_ready(self):
         try:
