@@ -73,6 +73,14 @@ def a_refused_dynamic_sender_creates_no_queue():
 
 
 @check
+def a_queue_beyond_the_limit_is_forbidden():
+    with Server() as server:
+        server.ctl("set_vhost_limits", '{"max-queues": 1}')
+        s = session_at(server.broker)
+        eq([s.request("PUT", f"/queues/{name}", {})[0] for name in "aba"], [201, 403, 200])
+
+
+@check
 def an_alarm_takes_credit_back_and_consumers_go_on():
     with Server() as server:
         s = session_at(server.broker)

@@ -78,8 +78,12 @@ static int check_room(struct queue_declare *declare, const struct node *node)
     if (share_check_definition(declare->vhost, view, declare->name.len + declare->arguments.len,
                                &declare->operation.refusal) != 0)
         return ERR_REFUSED;
-    if (is_within_limit(declare, view, limit))
-        return check_room_for_queue(node, declare->name, &declare->operation.refusal);
+    if (is_within_limit(declare, view, limit)) {
+        declare->is_over_limit =
+            check_room_for_queue(node, declare->name, &declare->operation.refusal) != 0;
+        return declare->is_over_limit ? ERR_REFUSED : 0;
+    }
+    declare->is_over_limit = true;
     return refuse(&declare->operation.refusal, REFUSAL_PRECONDITION_FAILED,
                   "cannot declare queue '%.*s': queue limit in vhost '%.*s' (%llu) is reached",
                   STR_ARG(declare->name), STR_ARG(declare->vhost->name), (unsigned long long)limit);

@@ -22,7 +22,8 @@ struct queue_declare {
     /* Results. */
     uint32_t message_count;
     uint32_t consumer_count;
-    bool was_created; /* by this request; also when it is refused afterwards */
+    bool was_created;   /* by this request; also when it is refused afterwards */
+    bool is_over_limit; /* it is refused, because the vhost or the cluster has too many queues */
 
     /* On the way. */
     struct queue_settings settings;

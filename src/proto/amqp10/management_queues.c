@@ -86,6 +86,8 @@ static void on_declared(struct operation *operation, struct broker_shard *here)
 
     progress->message_count = declare->message_count;
     progress->consumer_count = declare->consumer_count;
+    if (declare->is_over_limit) /* Clients take 409 for a queue that exists with other arguments. */
+        operation->refusal.code = REFUSAL_ACCESS_REFUSED;
     progress_done(operation, here);
 }
 
