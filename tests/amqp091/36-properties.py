@@ -92,7 +92,7 @@ def all_table_types(ch):
 @check
 def order_of_headers_is_kept(ch):
     names = [f"k{i}" for i in (5, 3, 9, 1, 7)]
-    kept = sorted(names) if TARGET == "rabbitmq4" else names
+    kept = by_target(sorted(names), names)
     eq(list(through(ch, {"headers": {n: 1 for n in names}}).props["headers"]), kept)
 
 

@@ -175,7 +175,8 @@ def a_history_that_is_none(ch):
     ch.send("basic.reject", delivery_tag=ch.get(queue, no_ack=False).delivery_tag, requeue=False)
     headers = wait_for(ch, dead).props["headers"]
     eq([death["count"] for death in headers["x-death"]], [1])
-    eq((headers["x-first-death-queue"], "x-first-death-reason" in headers), by_level(("q", False), (queue, True)))
+    first = by_target((queue, True), by_level(("q", False), (queue, True)))
+    eq((headers["x-first-death-queue"], "x-first-death-reason" in headers), first)
 
 
 @check

@@ -35,7 +35,7 @@ def is_level_4_2():
 
 
 def without_encoding(raw_props):
-    """RabbitMQ 4 encodes the properties of a message anew, with sorted headers and a plain number as the expiration."""
+    """RabbitMQ encodes the properties of a message anew, with sorted headers and a plain number as the expiration."""
     props = codec.decode_properties(raw_props, typed=True)
     if "expiration" in props:
         props["expiration"] = int(props["expiration"])
@@ -271,12 +271,11 @@ class Player:
             props = repr(self.plain(method.props))
         elif b"x-death" in method.raw_props:
             props = self.plain(repr(without_chance(method.raw_props)))
-        elif method.raw_props and is_level_4_2():
+        elif method.raw_props:
             props = self.plain(repr(without_encoding(method.raw_props)))
         else:
-            props = self.plain(method.raw_props.decode("latin1"))
-        if is_level_4_2():  # It also writes the type tag l for L.
-            props = re.sub(r"\bL:", "l:", props)
+            props = ""
+        props = re.sub(r"\bL:", "l:", props)  # RabbitMQ writes the type tag l for L.
         return props, method.body.decode("latin1") if len(method.body) < 200 else hash(method.body)
 
     def take(self):

@@ -59,6 +59,7 @@ KNOWN = [
     Known(r"^sender/.*} \| 'refused with amqp:unauth", "the plugin refuses only the first message", "3.13", ends=True),
     Known(r"^list_events/answer/(channel|connection)", "the plugin has a connection for each session", "3.13"),
     Known(r"/answer: 'refused with .*'address': '(/queue/)?b'", "the queue exists already", ends=True),
+    Known(r"/dead quorum again/\d+/header/delivery_count: .* 'uint 0'", "open: a dead letter loses it", "4.2"),
     Known(r"/quorum again/\d+/application/n: ", "requeued messages keep their first order", ends=True),
     Known(r"'accepted beside a quorum queue' \| 'rejected", "RabbitMQ exceeds max-length by one", ends=True),
     Known(r"amqp:not-found' \| 'refused with amqp:unauthorized", "without the permission, names stay private"),
@@ -107,12 +108,13 @@ def program(random, level, length):
         (0.3, lambda: [Step("limit", *pick(LIMITS))]),
         (1, lambda: [Step(pick(LISTINGS))]),
     ]
-    if random.random() < 0.15:  # RabbitMQ drops messages if a longer queue gets this policy.
+    # RabbitMQ drops messages if a longer queue gets this policy, or restarts with it.
+    if rejects := random.random() < 0.15:
         yield Step("policy", {"max-length": 2, "overflow": "reject-publish"})
     yield from [Step("declare", kind), *send() * is_filled, *sender(["/amq/queue/a"]), *receiver(["/amq/queue/a"])]
     restart_at = random.randrange(8 * length)
     for at in range(length):
-        if at == restart_at:
+        if at == restart_at and not rejects:
             yield from [RESTART, *receiver(["/amq/queue/a"])]
         yield from random.choices([make for _, make in makers], [weight for weight, _ in makers])[0]()
     yield from map(Step, LISTINGS)
@@ -234,7 +236,8 @@ class Player(BasePlayer):
         link.count = end
         self.unsettled += [got for got in messages if not got.settled]
         seen = [sections_of(got.payload) | {"settled": bool(got.settled)} for got in messages]
-        return {self.kind + " again" * any(not one["header"]["first_acquirer"] for one in seen): seen}
+        name = "dead " * link.attach.source.address.endswith("/dead") + self.kind
+        return {name + " again" * any(not one["header"]["first_acquirer"] for one in seen): seen}
 
     @refusable
     def settle(self, outcome, fields):

@@ -7,6 +7,7 @@ import itertools
 import socket
 
 import mqtt_wire as wire
+from harness import until
 from observer import PROPERTIES, ObservedPlayer, some, weighted_program
 from program import RESTART, Known, Step
 
@@ -158,11 +159,22 @@ class Device(wire.Client):
 
 
 class Player(ObservedPlayer):
+    def __init__(self, side, name):
+        super().__init__(side, name)
+        self.is_transient = {}
+
     def compares_event(self, key, headers):
         """RabbitMQ's queue type for QoS 0 has no consumer."""
         return not (key.startswith("consumer.") and headers["queue"].endswith("qos0"))
 
+    def has_exclusive_queue(self, name):
+        return any(f"-{name}qos" in queue and rows[0]["exclusive"] for queue, rows in self.list_queues().items())
+
     def connect(self, name, version, **options):
+        if self.is_transient.get(name) and not options["clean"]:  # RabbitMQ would resume queues that are being deleted.
+            self.disconnect(name)
+            until(lambda: not self.has_exclusive_queue(name))
+        self.is_transient[name] = not options.get("session_expiry") if version == 5 else options["clean"]
         if name in self.clients:
             self.clients[f"old {name}"] = self.clients[name]
         client = self.clients[name] = Device(self.side.ports["MQTT"], version)
