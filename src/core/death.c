@@ -131,17 +131,11 @@ static void write_first_time(struct writer *w, struct str headers, const struct 
 /* All but the count stays as it was the first time. A client may have sent any count. */
 static void write_once_more(struct writer *w, struct str entry)
 {
-    struct table_iter iter;
-    struct table_value value;
-    struct str name;
     int64_t count = 0;
 
     (void)table_find_integer(entry, STR("count"), &count);
     table_put_i64(w, STR("count"), count + (count < INT64_MAX));
-    table_iter_init(&iter, entry);
-    while (table_next(&iter, &name, &value))
-        if (!str_equals(name, STR("count")))
-            table_put(w, name, &value);
+    table_copy_without(w, entry, &STR("count"), 1);
 }
 
 /* Returns the new value of `own_deaths`. */

@@ -120,6 +120,8 @@ size_t array_begin_nested(struct writer *w, char tag);
 /* Name (at most 255 bytes), tag and value. 'F' and 'A' copy `value->bytes` as they are. */
 void table_put(struct writer *w, struct str name, const struct table_value *value);
 void array_put(struct writer *w, const struct table_value *value);
+/* Appends the fields of `table`, except those that have one of the `count` names. */
+void table_copy_without(struct writer *w, struct str table, const struct str *names, size_t count);
 
 void table_put_longstr(struct writer *w, struct str name, struct str text);
 void table_put_bool(struct writer *w, struct str name, bool on);

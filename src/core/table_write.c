@@ -111,6 +111,23 @@ void table_put(struct writer *w, struct str name, const struct table_value *valu
     array_put(w, value);
 }
 
+void table_copy_without(struct writer *w, struct str table, const struct str *names, size_t count)
+{
+    struct table_iter iter;
+    struct table_value value;
+    struct str name;
+
+    table_iter_init(&iter, table);
+    while (table_next(&iter, &name, &value)) {
+        size_t i = 0;
+
+        while (i < count && !str_equals(name, names[i]))
+            i++;
+        if (i == count)
+            table_put(w, name, &value);
+    }
+}
+
 void table_put_longstr(struct writer *w, struct str name, struct str text)
 {
     table_put(w, name, &(struct table_value){.tag = 'S', .bytes = text});

@@ -14,14 +14,8 @@
 static struct str with_bcc(struct writer *w, struct str table, const struct table_value *bcc)
 {
     const uint8_t *start = w->pos;
-    struct table_iter iter;
-    struct table_value value;
-    struct str name;
 
-    table_iter_init(&iter, table);
-    while (table_next(&iter, &name, &value))
-        if (!str_equals(name, STR("BCC")))
-            table_put(w, name, &value);
+    table_copy_without(w, table, &STR("BCC"), 1);
     if (bcc)
         table_put(w, STR("BCC"), bcc);
     return str_of(start, (size_t)(w->pos - start));

@@ -47,17 +47,11 @@ static void put_items(struct writer *w, struct str older, uint64_t cause, uint64
 bool last_deaths_write(struct writer *w, const struct content_props *props, uint64_t time_s)
 {
     struct str entry = newest_entry(props->headers);
-    struct table_value value;
-    struct table_iter iter;
-    struct str name;
 
     if (table_number(entry, STR("count")) < 2)
         return false;
     put_items(w, text_of(props->hidden, HEADER), cause_of(entry), time_s);
-    table_iter_init(&iter, props->hidden);
-    while (table_next(&iter, &name, &value))
-        if (!str_equals(name, HEADER))
-            table_put(w, name, &value);
+    table_copy_without(w, props->hidden, &HEADER, 1);
     return true;
 }
 

@@ -59,26 +59,15 @@ COLD struct entry_bits count_page_returns(struct lane *lane, struct returned_run
 
 /* ---- telling ---- */
 
-static void copy_without(struct writer *w, struct str table, struct str one, struct str other)
-{
-    struct table_iter iter;
-    struct table_value value;
-    struct str name;
-
-    table_iter_init(&iter, table);
-    while (table_next(&iter, &name, &value))
-        if (!str_equals(name, one) && !str_equals(name, other))
-            table_put(w, name, &value);
-}
-
 /* The counts take the place of those that the publisher sent. */
 static struct str with_counts(struct writer w, struct str headers, const struct lane *lane,
                               struct returns returns)
 {
     bool has_two = queue_quorum_rules(&lane->queue->settings)->limits_failures;
+    const struct str names[] = {COUNT_HEADER,
+                                has_two ? ACQUIRED_HEADER : STR(AMQP10_RELEASES_HEADER)};
 
-    copy_without(&w, headers, COUNT_HEADER,
-                 has_two ? ACQUIRED_HEADER : STR(AMQP10_RELEASES_HEADER));
+    table_copy_without(&w, headers, names, ARRAY_LEN(names));
     if (has_two)
         table_put_i64(&w, ACQUIRED_HEADER, returns.all);
     if (delivery_count_of(lane, returns) > 0)
@@ -94,7 +83,7 @@ static struct str with_failures(struct writer w, struct str hidden, const struct
     uint32_t failures = returns.all - returns.releases;
     bool is_visible = tells_returns(lane->queue) && delivery_count_of(lane, returns) == failures;
 
-    copy_without(&w, hidden, name, name);
+    table_copy_without(&w, hidden, &name, 1);
     if (!is_visible && events->allow_hidden_headers && events->allow_hidden_headers(lane->host))
         table_put_i64(&w, name, failures);
     return writer_text(&w);
