@@ -299,4 +299,44 @@ def arguments(ch):
     )
 
 
+@check
+def a_message_without_time_and_room_dies_of_the_length(ch):
+    for limit, value, reason in ("length", 0, "maxlen"), ("length-bytes", 3, "maxlen"), ("length", 1, "expired"):
+        queue, dead = dead_letter_queue(ch, **{"x-message-ttl": 0, f"x-max-{limit}": value})
+        ch.publish("", queue, "four")
+        eq(wait_for(ch, dead).props["headers"]["x-first-death-reason"], reason)
+
+
+@check
+def one_nack_dead_letters_by_priority(ch, ch2):
+    for taker in ch, ch2:
+        queue, dead = dead_letter_queue(ch, **{"x-max-priority": 5})
+        for body in "1a", "5a", "0a", "1b", "5b":
+            taker.publish("", queue, body, {"priority": int(body[0])})
+            taker.get(queue, no_ack=False)
+        if taker is ch2:
+            taker.rpc("tx.select")
+            taker.send("basic.nack", delivery_tag=5, multiple=True, requeue=False)
+            taker.rpc("tx.rollback")
+        taker.send("basic.nack", delivery_tag=5, multiple=True, requeue=False)
+        if taker is ch2:
+            taker.rpc("tx.commit")
+        until(lambda: ch.count(dead) == 5)
+        eq(ch.drain(dead), ["5a", "5b", "1a", "1b", "0a"])
+
+
+@check
+def a_dead_letter_does_not_overtake_in_its_own_priority_queue(ch, other):
+    other.rpc("basic.qos", prefetch_count=1)
+    for _ in range(4):  # Some of these queues are on another thread than their consumer.
+        queue = ch.queue(unique(), exclusive=False, arguments={"x-max-priority": 5, "x-dead-letter-exchange": ""})
+        ch.publish("", queue, "high", {"priority": 5})
+        ch.publish("", queue, "low")
+        until(lambda: ch.count(queue) == 2)
+        other.consume(queue)
+        other.send("basic.reject", delivery_tag=other.deliveries(1)[0].delivery_tag, requeue=False)
+        eq(other.deliveries(1)[0].body, b"low")
+        ch.rpc("queue.delete", queue=queue)
+
+
 main()

@@ -14,6 +14,7 @@
 #include "broker/limits/share_growth.h"
 #include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
+#include "broker/session/deliver.h"
 #include "broker/session/session.h"
 #include "broker/state/drops.h"
 #include "broker/state/service.h"
@@ -604,6 +605,8 @@ void dead_letters_send(struct broker_shard *here)
     tell_shards(here);
     if (LIKELY(!dead_letters_are_due(here)))
         return;
+    /* A reject frees prefetch for the next message, which a letter that returns to its priority queue must not overtake. */
+    broker_dispatch(here);
     until_ns = clock_mono_ns() + SLICE_NS;
     while (dead_letters_are_due(here) &&
            dead_hand_over(&here->queues, LETTERS_PER_LOOK) == LETTERS_PER_LOOK &&

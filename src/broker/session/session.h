@@ -341,6 +341,11 @@ static inline bool session_settles_held(struct session *session, const struct le
     return UNLIKELY(session->holdings != NULL) &&
            session->broker->observer->settles(session, run, how);
 }
+/* Works as ledger_take. One nack rejects a classic queue's highest priority first, as RabbitMQ dead-letters in that order. */
+uint64_t session_take_settled(struct session *session, uint64_t tag, bool multiple,
+                              enum queue_settle_how how,
+                              void (*each)(const struct ledger_run *run, void *context),
+                              void *context);
 /* A run of deliveries is settled at its queue, wherever that is. */
 void session_settle_run(struct session *session, const struct ledger_run *run,
                         enum queue_settle_how how);

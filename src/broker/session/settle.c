@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Settling: ack, nack, reject, recover; the gate of a session. */
+#include "base/array.h"
 #include "base/err.h"
+#include "base/mem.h"
 #include "broker/session/deliver.h"
 #include "broker/session/mail.h"
 #include "broker/session/places.h"
 #include "core/queue/model/consumer.h"
+
+#include <stdlib.h>
 
 struct settle_context {
     struct session *session;
@@ -39,11 +43,65 @@ static void settle_one(const struct ledger_run *run, void *context)
     session_settle_run(settle->session, run, settle->how);
 }
 
+struct run_list {
+    struct ledger_run *all;
+    uint32_t count;
+    uint32_t capacity;
+};
+
+static void collect_run(const struct ledger_run *run, void *context)
+{
+    struct run_list *runs = context;
+
+    ARRAY_RESERVE(runs->all, runs->capacity, runs->count + 1, 8);
+    runs->all[runs->count++] = *run;
+}
+
+static uint64_t priority_of(const struct ledger_run *run)
+{
+    return run->queue.type == QUEUE_CLASSIC ? run->position >> LANE_SHIFT : 0;
+}
+
+static int compare_rejected(const void *a, const void *b)
+{
+    const struct ledger_run *one = a;
+    const struct ledger_run *other = b;
+
+    if (priority_of(one) != priority_of(other))
+        return priority_of(one) > priority_of(other) ? -1 : 1;
+    return (one->tag > other->tag) - (one->tag < other->tag);
+}
+
+static COLD uint64_t take_by_priority(struct session *session, uint64_t tag,
+                                      void (*each)(const struct ledger_run *run, void *context),
+                                      void *context)
+{
+    struct run_list runs = {0};
+    uint64_t taken = ledger_take(&session->ledger, tag, true, collect_run, &runs);
+
+    if (runs.count > 1)
+        qsort(runs.all, runs.count, sizeof *runs.all, compare_rejected);
+    for (uint32_t i = 0; i < runs.count; i++)
+        each(&runs.all[i], context);
+    mem_free(runs.all);
+    return taken;
+}
+
+uint64_t session_take_settled(struct session *session, uint64_t tag, bool multiple,
+                              enum queue_settle_how how,
+                              void (*each)(const struct ledger_run *run, void *context),
+                              void *context)
+{
+    if (UNLIKELY(how == QUEUE_SETTLE_REJECT) && multiple)
+        return take_by_priority(session, tag, each, context);
+    return ledger_take(&session->ledger, tag, multiple, each, context);
+}
+
 HOT int session_settle(struct session *session, uint64_t tag, bool multiple,
                        enum queue_settle_how how)
 {
     struct settle_context context = {session, how};
-    uint64_t taken = ledger_take(&session->ledger, tag, multiple, settle_one, &context);
+    uint64_t taken = session_take_settled(session, tag, multiple, how, settle_one, &context);
 
     if (taken == 0 && !(multiple && tag == 0))
         return ERR_NOT_FOUND;

@@ -108,7 +108,7 @@ int transaction_settle(struct amqp_channel *channel, uint64_t tag, bool multiple
 
     tx->how = how;
     ledger_remember(&channel->session.ledger);
-    if (ledger_take(&channel->session.ledger, tag, multiple, keep_settle, tx) == 0 &&
+    if (session_take_settled(&channel->session, tag, multiple, how, keep_settle, tx) == 0 &&
         !(multiple && tag == 0))
         return ERR_NOT_FOUND;
     return 0;

@@ -370,6 +370,15 @@ static lsn_t bury(struct lane *lane, const struct message *message, enum queue_d
     return lsn;
 }
 
+/* A classic queue of RabbitMQ applies its length limit before the TTL, and the dead letter names that reason. */
+static bool dies_of_length_first(const struct lane *lane, const struct message *message)
+{
+    const struct queue_effective *effective = &lane->queue->settings.effective;
+
+    return lane->queue->ref.type == QUEUE_CLASSIC && has_dead_letters(lane) &&
+           (effective->max_length == 0 || message->body_bytes > effective->max_bytes);
+}
+
 static lsn_t append_dated(struct lane *lane, const struct message *from)
 {
     struct message message = *from;
@@ -380,6 +389,8 @@ static lsn_t append_dated(struct lane *lane, const struct message *from)
         return append_ready(lane, &message);
     if (deliver_at_once(lane, &message, &lsn))
         return lsn;
+    if (dies_of_length_first(lane, &message))
+        return bury(lane, &message, DEATH_MAXLEN);
     lane->queue->stats.expired++;
     return bury(lane, &message, DEATH_EXPIRED);
 }
