@@ -133,6 +133,34 @@ def behind_another_exchange(ch):
 
 
 @check
+def each_exchange_of_a_chain_remembers(ch):
+    second, (queue,) = declare(ch)
+    first, third = (ch.exchange(unique("x"), "x-recent-history") for _ in range(2))
+    ch.rpc("exchange.bind", source=first, destination=second)
+    ch.rpc("exchange.bind", source=second, destination=third)
+    sender = Sender(ch, first)
+    for body, value in ("a", 1), ("duplicate", 1), ("b", 2):
+        sender.put(body, value)
+    eq(ch.drain(queue), ["a", "b"])
+    late = ch.queue()
+    ch.bind(late, third)
+    until(lambda: ch.count(late) == 2)
+    eq(ch.drain(late), ["a", "b"])
+    for name in first, third:
+        ch.rpc("exchange.delete", exchange=name)
+
+
+@check
+def a_cycle_gives_a_queue_one_copy(ch):
+    (first, (queue,)), (second, _) = declare(ch), declare(ch)
+    ch.rpc("exchange.bind", source=first, destination=second)
+    ch.rpc("exchange.bind", source=second, destination=first)
+    Sender(ch, first).put("without a key")
+    eq(ch.drain(queue), ["without a key"])
+    ch.rpc("exchange.delete", exchange=first)
+
+
+@check
 def a_mandatory_one_with_nobody_behind(ch):
     exchange = ch.exchange(unique(), KIND, arguments={"x-cache-size": 9})
     ch.publish(exchange, "", "x", {"headers": {"x-deduplication-header": 1}}, mandatory=True)
@@ -183,6 +211,46 @@ def arguments_that_are_refused(ch):
         ch.refused(
             406, "PRECONDITION_FAILED - " + text, "exchange.declare", exchange=unique(), type=KIND, arguments=arguments
         )
+
+
+@check
+def a_refusal_passes_back_through_a_chain(ch):
+    chain = [declare(ch, queues=0)[0] for _ in range(5)]
+    for source, destination in zip(chain, chain[1:]):
+        ch.rpc("exchange.bind", source=source, destination=destination)
+    queue = ch.queue(arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+    ch.bind(queue, chain[-1])
+    sender = Sender(ch, chain[0])
+    sender.put("1", "a")
+    ch.publish(chain[0], "", "refused", {"headers": {"x-deduplication-header": "b"}})
+    ch.wait("basic.nack")
+    sender.sent += 1
+    eq(ch.drain(queue), ["1"])
+    sender.put("2", "b")
+    for sender.exchange in chain:
+        sender.put("duplicate", "b")
+    eq(ch.drain(queue), ["2"])
+
+
+@check
+def paths_that_meet_behind_it_give_a_queue_one_copy(ch):
+    (first, (queue,)), (second, _) = declare(ch), declare(ch)
+    ch.rpc("exchange.bind", source=first, destination=second)
+    ch.bind(queue, second)
+    Sender(ch, first).put("1", "a")
+    eq(ch.drain(queue), ["1"])
+
+
+@check
+def a_history_that_is_bound_to_it_is_deduplicated(ch):
+    history = ch.exchange(unique("x"), "x-recent-history", auto_delete=True)
+    exchange, (queue,) = declare(ch)
+    sender = Sender(ch, history)
+    for body, value in ("a", 1), ("duplicate", 1), ("b", 2):
+        sender.put(body, value)
+    ch.rpc("exchange.bind", source=history, destination=exchange)
+    until(lambda: ch.count(queue) >= 2)
+    eq(ch.drain(queue), ["a", "b"])
 
 
 main()

@@ -133,10 +133,17 @@ void recent_send(struct broker_shard *here, const struct history_replay *replay,
 {
     const struct relayed one = {.incarnation = replay->exchange, .position = NO_POSITION};
 
-    if (exchange)
-        memory_relay(here, replay->vhost, view, exchange, NO_POSITION, message);
-    else
+    if (!exchange) {
         memory_publish(here, replay->vhost, queue, 1, &one, message);
+    } else if (exchange->ops->has_memory) {
+        const struct queue_ref memory = {.incarnation = exchange->incarnation,
+                                         .slot = MEMORY_SLOT,
+                                         .shard = memory_shard(here->node, exchange->incarnation)};
+
+        memory_publish(here, replay->vhost, &memory, 1, &one, message);
+    } else {
+        memory_relay(here, replay->vhost, view, exchange, NO_POSITION, message);
+    }
 }
 
 bool memory_replay(struct broker_shard *here, struct history_replay *replay,

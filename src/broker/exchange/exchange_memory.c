@@ -147,7 +147,9 @@ static void tell(struct broker_shard *here, const struct publisher *to, lsn_t ls
         mail_confirm(here, &run);
     } else {
         session = session_find(here, to->session.slot, to->session.generation);
-        if (session)
+        if (session && memories_here(here) && session == &memories_here(here)->session)
+            memory_answer_later(here, to->seq, is_refused);
+        else if (session)
             session_answered(session, to->seq, 1, is_refused);
     }
 }
@@ -278,6 +280,7 @@ void memories_free(struct broker_shard *here)
     memory_requests_free(here);
     session_end(&memories->session);
     mem_free(memories->by_incarnation.slots);
+    mem_free(memories->turn.answers.items);
     mem_free(memories->relayed);
     mem_free(memories);
     here->services[SERVICE_EXCHANGE_MEMORIES] = NULL;
@@ -317,7 +320,9 @@ static void send_on(struct broker_shard *here, const struct relayed *one,
     memories->turn.copies += count + 1;
     memories->turn.widest = MAX(memories->turn.widest, count + 1ULL);
     add_relayed(memories, one);
+    memories->turn.is_publishing = true;
     publication_send(&memories->session, publication, message);
+    memories->turn.is_publishing = false;
     here->stage.transaction = transaction;
 }
 
@@ -369,9 +374,7 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
     bool is_routed;
 
     read_relayed(message, &publication);
-    here->route.passes_memories = true;
-    is_routed = publication_route(here, view, exchange, &publication);
-    here->route.passes_memories = false;
+    is_routed = publication_route_onward(here, view, exchange, &publication);
     memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;
     if (UNLIKELY(!is_routed) ||
         !share_copies_fit(vhost, message,

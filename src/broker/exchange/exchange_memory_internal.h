@@ -82,13 +82,15 @@ struct waiting_message {
 
 /* What is done in a turn, and what waits for the next one (exchange_turn.c). */
 struct memory_turn {
-    uint64_t number; /* shard->turns */
-    uint64_t copies; /* that messages got in it */
-    uint64_t widest; /* most copies of one message, since something waits */
+    bool is_publishing; /* The session is in use, so a message for a further memory must wait. */
+    uint64_t number;    /* shard->turns */
+    uint64_t copies;    /* that messages got in it */
+    uint64_t widest;    /* most copies of one message, since something waits */
     struct waiting_message *first;
     struct waiting_message *last;
     uint64_t count;
     struct operation *replays; /* to be gone on with */
+    struct ring answers;       /* of memory_answer_later */
     bool told_behind;          /* this shard's bit in node_memories.behind */
 };
 
@@ -185,6 +187,9 @@ void memory_drop_duplicate(struct broker_shard *here, const struct exchange_memo
 
 /* Has this turn done enough? */
 bool memory_turn_is_over(struct broker_shard *here);
+/* Answers a publish from one memory of this shard to another. They share a session, which must get no answer while it is
+ * being told its confirms. */
+void memory_answer_later(struct broker_shard *here, uint64_t seq, bool is_refused);
 /* No thread runs any more. */
 void memory_turn_free(struct broker_shard *here);
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/commit/durable.h"
 #include "broker/remote/replicas.h"
+#include "broker/session/deliver.h"
 
 /* A message may have more: it is published whole. */
 #define COPIES_PER_TURN 32768U
@@ -62,7 +63,8 @@ void memory_take(struct broker_shard *here, uint64_t incarnation, const struct m
         by.commit.seq = replicas_await_publish(here, &by.commit.session);
         by.commit.ignores_refusal = seq != 0; /* the client hears of it by its confirm */
     }
-    if (memories && (memories->turn.first || memory_turn_is_over(here)))
+    if (memories &&
+        (memories->turn.first || memories->turn.is_publishing || memory_turn_is_over(here)))
         put_off(&memories->turn, incarnation, message, &by);
     else
         memory_take_now(here, incarnation, message, &by);
@@ -77,6 +79,28 @@ static struct waiting_message *take_first(struct memory_turn *turn)
         turn->count--;
     }
     return one;
+}
+
+/* ---- answers within a chain ---- */
+
+struct chain_answer {
+    uint64_t seq;
+    bool is_refused;
+};
+
+void memory_answer_later(struct broker_shard *here, uint64_t seq, bool is_refused)
+{
+    *RING_PUSH(&memories_here(here)->turn.answers, struct chain_answer) =
+        (struct chain_answer){seq, is_refused};
+}
+
+static void give_answers(struct exchange_memories *memories)
+{
+    for (struct ring *answers = &memories->turn.answers; answers->count > 0; ring_pop(answers)) {
+        const struct chain_answer *answer = RING_AT(answers, struct chain_answer, 0);
+
+        session_answered(&memories->session, answer->seq, 1, answer->is_refused);
+    }
 }
 
 /* ---- replays ---- */
@@ -139,6 +163,7 @@ void memories_go_on(struct broker_shard *here)
         mem_free(one);
     }
     sharings_go_on(here);
+    give_answers(memories);
     tell_shards(here);
     if (!memories->turn.first)
         memories->turn.widest = 0;
@@ -148,7 +173,7 @@ bool memories_are_due(const struct broker_shard *here)
 {
     return memories_here(here) &&
            (memories_here(here)->turn.first || memories_here(here)->turn.replays ||
-            memories_here(here)->is_sharing_due);
+            memories_here(here)->turn.answers.count > 0 || memories_here(here)->is_sharing_due);
 }
 
 bool memories_are_behind(const struct session *session)

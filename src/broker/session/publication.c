@@ -12,6 +12,7 @@
 #include "broker/session/outbox.h"
 #include "core/mqtt_names.h"
 #include "core/queue/index/holds.h"
+#include "core/routing/memory_chain.h"
 #include "core/table.h"
 
 #include <stdlib.h>
@@ -271,12 +272,12 @@ int publication_input(const struct publication *publication, struct route_input 
 
 #define ROUTE_STEPS_PER_WORK 4U
 
-static bool route_within_limit(struct broker_shard *here, const struct vhost_view *view,
-                               const struct exchange *exchange, const struct route_input *input)
+/* Completes here->route. Returns false if routing has given up. */
+static bool finish_route(struct broker_shard *here, const struct vhost_view *view,
+                         const struct exchange *exchange, const struct route_input *input)
 {
     struct route_result *out = &here->route;
 
-    route(view, exchange, input, out);
     if (UNLIKELY(view->has_outbox))
         outbox_divert(view, exchange, input, out);
     here->work += out->steps / ROUTE_STEPS_PER_WORK;
@@ -285,6 +286,13 @@ static bool route_within_limit(struct broker_shard *here, const struct vhost_vie
     out->count = 0;
     out->memories = 0;
     return false;
+}
+
+static bool route_within_limit(struct broker_shard *here, const struct vhost_view *view,
+                               const struct exchange *exchange, const struct route_input *input)
+{
+    route(view, exchange, input, &here->route);
+    return finish_route(here, view, exchange, input);
 }
 
 uint32_t route_count_copies(const struct node *node, const struct queue_ref *targets,
@@ -322,16 +330,38 @@ bool broker_route(struct broker_shard *here, const struct vhost_view *view,
             route_behind_memories(here, view, exchange, input));
 }
 
+/* The caller frees out->more_keys. Nobody could be told of invalid CC or BCC keys, so then the message's own key routes it. */
+static void read_usable_input(const struct publication *publication, struct route_input *out)
+{
+    struct refusal refusal;
+
+    if (publication_input(publication, out, &refusal) != 0)
+        out->more_key_count = 0;
+}
+
 bool publication_route(struct broker_shard *here, const struct vhost_view *view,
                        const struct exchange *exchange, const struct publication *publication)
 {
-    bool is_routed;
     struct route_input input;
-    struct refusal refusal;
+    bool is_routed;
 
-    if (publication_input(publication, &input, &refusal) != 0)
-        input.more_key_count = 0; /* nobody could be told, so its own key routes it */
+    read_usable_input(publication, &input);
     is_routed = broker_route(here, view, exchange, &input);
+    mem_free((void *)(uintptr_t)input.more_keys);
+    return is_routed;
+}
+
+bool publication_route_onward(struct broker_shard *here, const struct vhost_view *view,
+                              const struct exchange *exchange,
+                              const struct publication *publication)
+{
+    struct route_input input;
+    bool is_routed;
+
+    read_usable_input(publication, &input);
+    here->route.copies_behind_memories = 0;
+    route_stop_at_memories(view, exchange, &input, &here->route);
+    is_routed = finish_route(here, view, exchange, &input);
     mem_free((void *)(uintptr_t)input.more_keys);
     return is_routed;
 }

@@ -48,6 +48,10 @@ void publication_follow(struct publication *publication, const struct message *m
 MUST_CHECK bool publication_route(struct broker_shard *here, const struct vhost_view *view,
                                   const struct exchange *exchange,
                                   const struct publication *publication);
+/* The same for a message that comes from the memory of an exchange (core/routing/memory_chain.h). */
+MUST_CHECK bool publication_route_onward(struct broker_shard *here, const struct vhost_view *view,
+                                         const struct exchange *exchange,
+                                         const struct publication *publication);
 /* Every message is routed by this function, into here->route. False: that takes more than ROUTE_STEPS_MAX, and there are no
  * targets. The shard serves other tenants, too, so the message must be refused or kept. */
 MUST_CHECK bool broker_route(struct broker_shard *here, const struct vhost_view *view,

@@ -4,6 +4,7 @@
 #include "core/routing/exchange.h"
 
 #include "core/routing/hops.h"
+#include "core/routing/memory_chain.h"
 #include "core/routing/route.h"
 #include "core/table.h"
 
@@ -83,8 +84,7 @@ const struct exchange_ops federation_upstream_exchange_ops = {
 static void memory_route(const struct vhost_view *view, const struct exchange *exchange,
                          const struct route_input *input, struct route_result *out)
 {
-    if (out->passes_memories ||
-        (out->passes_deduplication && exchange->type == EXCHANGE_DEDUPLICATION))
+    if (route_passes_memory(out, exchange))
         fanout_route(view, exchange, input, out);
     else
         route_add_memory(out, exchange);

@@ -47,6 +47,7 @@ struct header_scratch {
 struct route_scratch {
     struct topic_scratch topic;
     struct header_scratch headers;
+    struct memory_chain *chain; /* Set only during route_stop_at_memories. */
 };
 
 void topic_scratch_fini(struct topic_scratch *scratch);
