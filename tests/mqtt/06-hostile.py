@@ -53,7 +53,6 @@ def bad_beginnings():
         c = Client(b.mqtt_port)
         c.write(bad)
         c.ends()
-    b.client("x" * 231, reason=0x85)
     b.lasting("x" * 230).subscribe("y" * 255).publish("y" * 255, "longest", 2, retain=True)
 
 

@@ -66,6 +66,28 @@ def certificates():
 
 
 @check
+def long_client_ids():
+    ids = ["x" * 231, "x" * 232, "\u20ac" * 21000]
+    for i, id in enumerate(ids):
+        c = b.lasting(id).subscribe(f"long/{i}").subscribe(f"$share/g/shared/{i}")
+        assert listed(c) and id in b.ctl("list_mqtt_connections", "client_id")
+    # The will is allowed only for the whole id, also when it is read from the disk.
+    own = "^{client_id}$"
+    b.api.put("/topic-permissions/%2F/ann", {"exchange": "amq.topic", "write": own, "read": own})
+    b.lasting("heir").subscribe("w" * 250)
+    testator = b.lasting("w" * 250, login=ANN, will=("w" * 250, "will", 1, False, {}))
+    testator.ping()
+    b.crash()
+    b.lasting("heir").gets("will")
+    for i, id in enumerate(ids):
+        b.client().publish(f"long/{i}", f"for {i}")
+        resumed = b.lasting(id)
+        resumed.gets(f"for {i}")
+        b.client(id)
+        resumed.ends(0x8E)
+
+
+@check
 def permissions():
     own = r"^own\.{client_id}$"
     b.api.put("/topic-permissions/%2F/ann", {"exchange": "amq.topic", "write": own, "read": own})

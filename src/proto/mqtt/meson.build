@@ -36,6 +36,7 @@ sources += files(
   'store/repeats.c',
   'store/retained.c',
   'store/retained_index.c',
+  'store/session_key.c',
   'store/session_record.c',
   'store/will.c',
 )

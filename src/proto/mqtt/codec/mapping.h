@@ -16,7 +16,7 @@
 struct mqtt_marks {
     uint64_t qos2_token; /* not 0: published with QoS 2; identifies the message after a reconnect */
     struct str topic;    /* when the routing key does not translate back to it */
-    struct str publisher;    /* its client id, when it has a subscription with No Local */
+    struct str publisher;    /* its session's key, when it has a subscription with No Local */
     struct str retained_for; /* a retained message: the key of the new subscription that gets it */
     bool retain;             /* the publisher's flag */
 };

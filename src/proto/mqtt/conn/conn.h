@@ -53,6 +53,7 @@ struct mqtt_conn {
     /* What CONNECT said. */
     struct str client_properties; /* heap: a table for listings */
     struct str client_id;         /* in that table */
+    struct str session_key;       /* in that table, or behind it */
     enum mqtt_version version;    /* 0 before it */
     uint32_t window;              /* deliveries in flight at a time */
     uint32_t packet_max_bytes;    /* that the client takes */

@@ -21,11 +21,13 @@
 static void set_client_id(struct mqtt_conn *conn, struct str client_id)
 {
     size_t room = CLIENT_PROPERTIES_ROOM + client_id.len;
-    struct writer w = writer_of(mem_alloc(room), room);
+    size_t key_room = client_id.len > SESSION_KEY_MAX ? SESSION_KEY_MAX : 0;
+    struct writer w = writer_of(mem_alloc(room + key_room), room);
 
     table_put_longstr(&w, STR("client_id"), client_id);
     conn->client_properties = str_of(w.start, writer_len(&w));
     table_find_longstr(conn->client_properties, STR("client_id"), &conn->client_id);
+    conn->session_key = session_key_of(conn->client_id, (char *)w.start + room);
     conn->client.base.identity.client_id = conn->client_id;
 }
 
@@ -55,8 +57,6 @@ static const struct mqtt_fault *check_connect(const struct mqtt_connect *connect
 
     if (connect->client_id.len == 0 && !connect->clean_start && connect->version != MQTT_5)
         return MQTT_FAULT(MQTT_BAD_CLIENT_ID, "a session that is not clean needs a client id");
-    if (connect->client_id.len > MQTT_CLIENT_ID_MAX)
-        return MQTT_FAULT(MQTT_BAD_CLIENT_ID, "the client id is too long");
     if (str_starts_with(connect->client_id, STR(MQTT_SHARE_PREFIX)))
         return MQTT_FAULT(MQTT_BAD_CLIENT_ID, "a client id must not begin with " MQTT_SHARE_PREFIX);
     if (mqtt_property_find(connect->properties, MQTT_AUTH_METHOD, &method))
@@ -71,7 +71,7 @@ static int move_or_login(struct mqtt_conn *conn, const struct mqtt_connect *conn
 
     if (!conn->client_id.data)
         take_wishes(conn, connect);
-    shard = mqtt_shard_for(service, conn->client_id);
+    shard = mqtt_shard_for(service, conn->session_key);
     conn->shard = service->shards[shard];
     if (conn->shard->broker == conn->client.broker)
         mqtt_login(conn, connect);
@@ -107,6 +107,9 @@ static int prepare_will(struct mqtt_conn *conn, const struct mqtt_connect *conne
     rc = mqtt_check_topic(conn, PERMISSION_WRITE, mqtt_name_str(&key), &refusal);
     if (rc == 0)
         conn->request->will = mqtt_message_pack(&connect->will);
+    if (conn->request->will.len + conn->client_id.len > SESSION_WILL_MAX)
+        return mqtt_fail(conn, conn->version == MQTT_5 ? MQTT_TOO_LARGE : MQTT_BAD_CLIENT_ID,
+                         "the will and the client id together are larger than 100 KiB");
     if (rc != ERR_REFUSED)
         return rc;
     client_log(&conn->client, LOG_ERROR, "the will is ignored: %s", refusal.text);
@@ -121,9 +124,9 @@ static int check_queues(struct mqtt_conn *conn, const struct mqtt_connect *conne
     struct mqtt_name text;
     int rc = 0;
 
-    session_record_read(view, conn->client_id, &record);
+    session_record_read(view, conn->session_key, &record);
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1 && rc == 0; kind++) {
-        struct str name = mqtt_queue_name(conn->client_id, record.variant, kind, &text);
+        struct str name = mqtt_queue_name(conn->session_key, record.variant, kind, &text);
         if (view_find_queue(view, name))
             rc = mqtt_check_queue(
                 conn, connect->clean_start ? PERMISSION_CONFIGURE : PERMISSION_READ, name);
@@ -144,7 +147,7 @@ static int check_bindings(struct mqtt_conn *conn, const struct mqtt_connect *con
     struct session_record record;
 
     (void)connect;
-    session_record_read(view, conn->client_id, &record);
+    session_record_read(view, conn->session_key, &record);
     return resumes_other_user(conn, &record) ? mqtt_bindings_check(conn, record.variant) : 0;
 }
 
@@ -160,7 +163,7 @@ static int check_shares(struct mqtt_conn *conn, const struct mqtt_connect *conne
     struct str filter;
     int rc = 0;
 
-    session_record_read(view, conn->client_id, &record);
+    session_record_read(view, conn->session_key, &record);
     table_iter_init(&iter, record.shares);
     while (rc == 0 && table_next(&iter, &filter, &options)) {
         mqtt_share_queue_name(filter, &name);
@@ -176,11 +179,14 @@ static int check_shares(struct mqtt_conn *conn, const struct mqtt_connect *conne
 static bool has_room_to_last(const struct mqtt_conn *conn)
 {
     struct session_record record = {0};
+    size_t will_bytes = conn->request->will.len;
 
+    if (will_bytes > 0 && conn->client_id.len > SESSION_KEY_MAX)
+        will_bytes += conn->client_id.len;
     if (!conn->clean_start)
-        session_record_read(broker_view(conn->client.broker, conn->channel.vhost), conn->client_id,
-                            &record);
-    return mqtt_session_has_room(conn, conn->request->will.len + record.shares.len);
+        session_record_read(broker_view(conn->client.broker, conn->channel.vhost),
+                            conn->session_key, &record);
+    return mqtt_session_has_room(conn, will_bytes + record.shares.len);
 }
 
 static int claim_session(struct mqtt_conn *conn, const struct mqtt_connect *connect)

@@ -14,7 +14,7 @@
 
 static bool is_own(const struct mqtt_conn *conn, const struct mqtt_delivery *delivery)
 {
-    return str_equals(delivery->marks.publisher, conn->client_id);
+    return str_equals(delivery->marks.publisher, conn->session_key);
 }
 
 /* Has this matching subscription brought the message into its queue? */

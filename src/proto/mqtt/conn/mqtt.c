@@ -16,7 +16,7 @@ struct session_notice {
     struct operation operation;
     struct mqtt_service *service;
     struct vhost *vhost;
-    struct str client_id;
+    struct str session_key;
     bool is_wanted; /* session_record_ask */
 };
 
@@ -24,7 +24,7 @@ static void deliver_notice(struct operation *operation, struct broker_shard *her
 {
     struct session_notice *notice = CONTAINER_OF(operation, struct session_notice, operation);
 
-    mqtt_session_check(notice->service->shards[here->shard->id], notice->vhost, notice->client_id,
+    mqtt_session_check(notice->service->shards[here->shard->id], notice->vhost, notice->session_key,
                        notice->is_wanted);
     operation_return(operation, here);
     calls_release(here->shard);
@@ -36,9 +36,9 @@ static void send_notice(struct broker_shard *here, const struct session_notice *
 
     if (!calls_try_hold(here->shard))
         return;
-    notice = operation_new(here, request, sizeof *request, request->client_id.len);
-    operation_keep(&notice->operation, &notice->client_id);
-    operation_send(&notice->operation, here, mqtt_shard_for(notice->service, notice->client_id),
+    notice = operation_new(here, request, sizeof *request, request->session_key.len);
+    operation_keep(&notice->operation, &notice->session_key);
+    operation_send(&notice->operation, here, mqtt_shard_for(notice->service, notice->session_key),
                    deliver_notice);
 }
 
@@ -92,7 +92,7 @@ static void on_changed(struct settings_watcher *watcher, struct broker_shard *he
     else if (setting->kind == SETTING_MQTT_SESSION && here->follows_others)
         send_notice(here, &(struct session_notice){.service = service,
                                                    .vhost = vhost,
-                                                   .client_id = setting->name,
+                                                   .session_key = setting->name,
                                                    .is_wanted = setting->second.len > 0 &&
                                                                 change->is_deletion});
 }

@@ -98,7 +98,7 @@ static int route_message(struct mqtt_conn *conn, const struct mqtt_publish *publ
         mqtt_qos2_begin_publish(conn, publish->id, &marks.qos2_token) != 0)
         return ERR_AGAIN;
     if (conn->filters.with_no_local > 0)
-        marks.publisher = conn->client_id;
+        marks.publisher = conn->session_key;
     image = mqtt_message_image(conn->shard, message, key, &marks);
     conn->channel.is_confirming = message->qos > 0;
     conn->channel.needs_disk = message->qos == 2;

@@ -43,7 +43,7 @@ static bool is_lasting(const struct mqtt_conn *conn)
 
 static struct str queue_name(const struct mqtt_conn *conn, struct mqtt_name *out)
 {
-    return mqtt_queue_name(conn->client_id, conn->session->record.variant, MQTT_QUEUE_QOS2, out);
+    return mqtt_queue_name(conn->session_key, conn->session->record.variant, MQTT_QUEUE_QOS2, out);
 }
 
 /* The queue is the broker's own matter: a user who may only publish needs no permission for it. */

@@ -18,7 +18,7 @@
 
 /* ---- names ---- */
 
-struct str mqtt_queue_name(struct str client_id, uint32_t variant, enum mqtt_queue kind,
+struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_queue kind,
                            struct mqtt_name *out)
 {
     char suffix[32];
@@ -27,7 +27,7 @@ struct str mqtt_queue_name(struct str client_id, uint32_t variant, enum mqtt_que
         snprintf(suffix, sizeof suffix, "qos%u", kind);
     else
         snprintf(suffix, sizeof suffix, "qos%u-%u", kind, variant);
-    mqtt_name_join(out, STR(MQTT_QUEUE_PREFIX), client_id, str_from_c(suffix));
+    mqtt_name_join(out, STR(MQTT_QUEUE_PREFIX), session_key, str_from_c(suffix));
     return mqtt_name_str(out);
 }
 
@@ -135,7 +135,8 @@ int mqtt_consume(struct mqtt_conn *conn, struct str name, uint32_t prefetch)
 int mqtt_queue_consume(struct mqtt_conn *conn, enum mqtt_queue kind)
 {
     struct mqtt_name text;
-    struct str name = mqtt_queue_name(conn->client_id, conn->session->record.variant, kind, &text);
+    struct str name =
+        mqtt_queue_name(conn->session_key, conn->session->record.variant, kind, &text);
 
     if (!mqtt_queue_find(conn->session, kind)) {
         declare(conn, kind, name);
@@ -213,7 +214,7 @@ int mqtt_bindings_check(struct mqtt_conn *conn, uint32_t variant)
 
     for (unsigned kind = MQTT_QUEUE_QOS0; kind <= MQTT_QUEUE_QOS1; kind++) {
         const struct queue_record *queue =
-            view_find_queue(view, mqtt_queue_name(conn->client_id, variant, kind, &name));
+            view_find_queue(view, mqtt_queue_name(conn->session_key, variant, kind, &name));
         if (!queue || !queue->durable)
             continue;
         hamt_iter_init(&walk.iter, &queue->bindings_to);
@@ -253,7 +254,7 @@ static int add_binding(struct mqtt_conn *conn, struct str key, const struct mqtt
     struct bind request = {.routing_key = key, .arguments = arguments_for(options, room)};
     struct mqtt_name name;
 
-    request.destination = mqtt_queue_name(conn->client_id, conn->session->record.variant,
+    request.destination = mqtt_queue_name(conn->session_key, conn->session->record.variant,
                                           mqtt_queue_for(options->qos), &name);
     return start_bind(conn, &request);
 }

@@ -6,9 +6,6 @@
 #include "proto/mqtt/codec/topic.h"
 #include "proto/mqtt/conn/session.h"
 
-/* With this the name of a queue has at most 255 bytes. */
-#define MQTT_CLIENT_ID_MAX 230U
-
 /* Each is made when it is first needed: exclusive for a session that ends with its connection, else durable. */
 enum mqtt_queue {
     MQTT_QUEUE_QOS0, /* messages for subscriptions with QoS 0 */
@@ -22,7 +19,7 @@ static inline enum mqtt_queue mqtt_queue_for(uint8_t qos)
 }
 
 /* "mqtt-subscription-IDqos1", in `out`. A variant above 0 is appended. */
-struct str mqtt_queue_name(struct str client_id, uint32_t variant, enum mqtt_queue kind,
+struct str mqtt_queue_name(struct str session_key, uint32_t variant, enum mqtt_queue kind,
                            struct mqtt_name *out);
 /* For a new session: avoid the names of exclusive queues that a node which is down still has. */
 void mqtt_choose_queue_names(struct mqtt_session *session);

@@ -28,6 +28,7 @@ static void free_session(const struct edit *edit, struct hamt_item *item)
     mqtt_count(session->shard, MQTT_SESSIONS, -1);
     str_free(session->record.user);
     str_free(session->record.will);
+    str_free(session->record.will_id);
     str_free(session->record.shares);
     rights_unref(session->will_rights);
     mem_free(session);
@@ -52,7 +53,8 @@ static void count_memory(struct mqtt_session *session)
     struct mqtt_service *service = session->shard->service;
     const struct session_record *record = &session->record;
     bool lasts = session->exists && record->expiry_s > 0;
-    uint64_t bytes = lasts ? cost_of(record->will.len + record->shares.len) : 0;
+    uint64_t bytes =
+        lasts ? cost_of(record->will.len + record->will_id.len + record->shares.len) : 0;
 
     if (bytes == session->counted_bytes)
         return;
@@ -176,28 +178,29 @@ void mqtt_sessions_step_clock(struct clock_follower *follower, int64_t step_ms)
 /* ---- the table ---- */
 
 /* Equal client ids of different vhosts never have equal hashes. */
-static uint64_t hash_of(const struct vhost *vhost, struct str client_id)
+static uint64_t hash_of(const struct vhost *vhost, struct str session_key)
 {
-    return view_hash(catalog_view(vhost), client_id) ^ hamt_hash_integer(vhost->incarnation);
+    return view_hash(catalog_view(vhost), session_key) ^ hamt_hash_integer(vhost->incarnation);
 }
 
 static struct mqtt_session *find(const struct mqtt_shard *shard, const struct vhost *vhost,
-                                 struct str client_id)
+                                 struct str session_key)
 {
-    return (struct mqtt_session *)hamt_find(&shard->sessions, hash_of(vhost, client_id), client_id);
+    return (struct mqtt_session *)hamt_find(&shard->sessions, hash_of(vhost, session_key),
+                                            session_key);
 }
 
 static struct mqtt_session *find_or_add(struct mqtt_shard *shard, struct vhost *vhost,
-                                        struct str client_id)
+                                        struct str session_key)
 {
-    struct mqtt_session *session = find(shard, vhost, client_id);
+    struct mqtt_session *session = find(shard, vhost, session_key);
     char *text;
 
     if (session)
         return session;
-    session = mem_alloc_zero(sizeof *session + client_id.len);
-    text = session->client_id;
-    session->item = (struct hamt_item){hash_of(vhost, client_id), str_place(client_id, &text)};
+    session = mem_alloc_zero(sizeof *session + session_key.len);
+    text = session->session_key;
+    session->item = (struct hamt_item){hash_of(vhost, session_key), str_place(session_key, &text)};
     session->shard = shard;
     session->vhost = vhost;
     timer_init(&session->timer, on_timer);
@@ -213,14 +216,14 @@ bool mqtt_session_is_local(const struct node *node, const struct session_record 
     return record->home == node->home || !peer_find(node, record->home, &facts);
 }
 
-void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
+void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str session_key,
                         bool is_wanted)
 {
     struct session_record record;
-    bool is_local = session_record_read(broker_view(shard->broker, vhost), client_id, &record) &&
+    bool is_local = session_record_read(broker_view(shard->broker, vhost), session_key, &record) &&
                     mqtt_session_is_local(shard->broker->node, &record);
     struct mqtt_session *session =
-        is_local ? find_or_add(shard, vhost, client_id) : find(shard, vhost, client_id);
+        is_local ? find_or_add(shard, vhost, session_key) : find(shard, vhost, session_key);
 
     if (!session)
         return;
@@ -256,7 +259,7 @@ bool mqtt_session_has_room(const struct mqtt_conn *conn, size_t extra_bytes)
 {
     struct mqtt_service *service = conn->shard->service;
     const struct vhost *vhost = conn->client.base.vhost;
-    const struct mqtt_session *session = find(conn->shard, vhost, conn->client_id);
+    const struct mqtt_session *session = find(conn->shard, vhost, conn->session_key);
     uint64_t before = session ? session->counted_bytes : 0;
     uint64_t more = MAX(cost_of(extra_bytes), before) - before;
 
@@ -269,7 +272,7 @@ bool mqtt_session_has_room(const struct mqtt_conn *conn, size_t extra_bytes)
 void mqtt_session_claim(struct mqtt_conn *conn)
 {
     struct mqtt_session *session =
-        find_or_add(conn->shard, conn->client.base.vhost, conn->client_id);
+        find_or_add(conn->shard, conn->client.base.vhost, conn->session_key);
 
     mqtt_session_refuse_next(session, "a newer connection has the same client id");
     session->next = conn;
@@ -308,7 +311,8 @@ void mqtt_session_set_queues(struct mqtt_session *session, uint32_t queues)
 void mqtt_session_drop_will(struct mqtt_session *session)
 {
     str_free(session->record.will);
-    session->record.will = str_of(NULL, 0);
+    str_free(session->record.will_id);
+    session->record.will = session->record.will_id = str_of(NULL, 0);
     rights_unref(session->will_rights);
     session->will_rights = NULL;
     session->links_until_ms = 0;

@@ -37,7 +37,7 @@ struct mqtt_session {
     bool is_working;         /* a step is due or under way */
     bool is_end_restored;    /* record.ended_ms was read from the catalog */
     bool is_awaited;         /* `conn` waits until the record is stored */
-    char client_id[];
+    char session_key[];
 };
 
 /* ---- for connections ---- */
@@ -58,7 +58,7 @@ void mqtt_session_drop_will(struct mqtt_session *session);
 /* ---- for the service ---- */
 
 /* The catalog's record may be new to this node, or another node wants the session. */
-void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
+void mqtt_session_check(struct mqtt_shard *shard, struct vhost *vhost, struct str session_key,
                         bool is_wanted);
 /* Revokes the sessions that this internal user had last. */
 void mqtt_sessions_end_user(struct mqtt_shard *shard, struct str user);

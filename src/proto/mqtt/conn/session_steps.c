@@ -125,6 +125,7 @@ static void adopt(struct mqtt_session *session, const struct session_record *sto
                                                    session->shard->settings->session_expiry_max_s};
     record->user = record->user.len > 0 ? str_dup(record->user) : str_of(NULL, 0);
     record->will = record->will.len > 0 ? str_dup(record->will) : str_of(NULL, 0);
+    record->will_id = record->will_id.len > 0 ? str_dup(record->will_id) : str_of(NULL, 0);
     record->shares = record->shares.len > 0 ? str_dup(record->shares) : str_of(NULL, 0);
     session->is_ours = true;
     session->is_ending = false;
@@ -405,6 +406,8 @@ static void attach_next(struct mqtt_session *session)
     request->will = str_of(NULL, 0);
     if (session->record.will.len > 0)
         session->will_rights = rights_ref(conn->client.base.identity.rights);
+    if (session->record.will.len > 0 && conn->client_id.len > SESSION_KEY_MAX)
+        session->record.will_id = str_dup(conn->client_id);
     session->record.expiry_s = request->expiry_s;
     session->record.ended_ms = 0;
     session->exists = session->is_awaited = true;

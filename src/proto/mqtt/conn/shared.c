@@ -23,7 +23,7 @@ struct membership {
     struct bind bind;
     struct mqtt_name queue;
     struct mqtt_name key;
-    uint8_t arguments[ENTRY_ROOM + MQTT_CLIENT_ID_MAX];
+    uint8_t arguments[ENTRY_ROOM + SESSION_KEY_MAX];
 };
 
 bool mqtt_share_queue_name(struct str filter, struct mqtt_name *out)
@@ -62,15 +62,9 @@ bool mqtt_shares_have(const struct mqtt_session *session, struct str filter)
 static void write_shares(struct writer *w, struct str old, struct str filter,
                          const struct mqtt_options *options)
 {
-    struct table_iter iter;
-    struct table_value value;
-    struct str name;
     size_t mark;
 
-    table_iter_init(&iter, old);
-    while (table_next(&iter, &name, &value))
-        if (!str_equals(name, filter))
-            table_put(w, name, &value);
+    table_copy_without(w, old, &filter, 1);
     if (!options)
         return;
     mark = table_begin_nested(w, filter, 'F');

@@ -196,7 +196,8 @@ static int record_share(struct mqtt_conn *conn, const struct wish *wish)
     const struct session_record *record = &conn->session->record;
 
     if (record->expiry_s > 0 && !conn->request->was_subscribed &&
-        !mqtt_session_has_room(conn, record->will.len + record->shares.len + wish->filter.len))
+        !mqtt_session_has_room(conn, record->will.len + record->will_id.len + record->shares.len +
+                                         wish->filter.len))
         return refuse(&conn->request->refusal, REFUSAL_RESOURCE_ERROR, MQTT_SESSIONS_FULL);
     if (!mqtt_shares_set(conn->session, wish->filter, &wish->options))
         return refuse(&conn->request->refusal, REFUSAL_RESOURCE_ERROR,

@@ -24,7 +24,7 @@ struct mqtt_shard {
     uint64_t last_token;  /* mqtt_marks.qos2_token */
     struct clock_follower clock;
     _Atomic uint64_t counts[MQTT_COUNTS];
-    uint8_t details[1024]; /* of the connection that was described last */
+    uint8_t details[1024 + UINT16_MAX]; /* of the connection that was described last */
 };
 
 /* Owner: the node. Thread: `retained` is the catalog shard's, the rest is immutable or atomic. Freed by: mqtt_service_fini. */
@@ -49,9 +49,9 @@ static inline bool mqtt_is_in_cluster(const struct mqtt_shard *shard)
 }
 
 /* The one shard that serves a client id. */
-static inline uint16_t mqtt_shard_for(const struct mqtt_service *service, struct str client_id)
+static inline uint16_t mqtt_shard_for(const struct mqtt_service *service, struct str session_key)
 {
-    return (uint16_t)(str_hash(client_id, service->node->token_secret) % service->shard_count);
+    return (uint16_t)(str_hash(session_key, service->node->token_secret) % service->shard_count);
 }
 
 /* Each count has one writer, so it needs no atomic addition. */

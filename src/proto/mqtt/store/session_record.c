@@ -6,15 +6,15 @@
 #include "broker/ops/operation_setting.h"
 #include "core/table.h"
 
-#define FIELDS_BYTES 176U
+#define FIELDS_BYTES 192U
 static_assert(FIELDS_BYTES + UINT8_MAX + SESSION_WILL_MAX + SESSION_SHARES_MAX <= SETTING_VALUE_MAX,
               "a record is one setting");
 
-bool session_record_read(const struct vhost_view *view, struct str client_id,
+bool session_record_read(const struct vhost_view *view, struct str session_key,
                          struct session_record *out)
 {
     const struct setting *setting =
-        settings_find(view->settings, SETTING_MQTT_SESSION, client_id, STR(""));
+        settings_find(view->settings, SETTING_MQTT_SESSION, session_key, STR(""));
     int64_t queues = SESSION_QUEUES_UNKNOWN;
 
     *out = (struct session_record){0};
@@ -29,6 +29,7 @@ bool session_record_read(const struct vhost_view *view, struct str client_id,
     table_find_longstr(setting->value, STR("user"), &out->user);
     out->has_internal_user = table_number(setting->value, STR("internal")) != 0;
     table_find_longstr(setting->value, STR("will"), &out->will);
+    table_find_longstr(setting->value, STR("will-id"), &out->will_id);
     table_find_longstr(setting->value, STR("shares"), &out->shares);
     return true;
 }
@@ -41,7 +42,8 @@ static void put_number(struct writer *w, struct str name, uint64_t number)
 
 static struct str encode(const struct session_record *record)
 {
-    size_t room = FIELDS_BYTES + record->user.len + record->will.len + record->shares.len;
+    size_t room = FIELDS_BYTES + record->user.len + record->will.len + record->will_id.len +
+                  record->shares.len;
     struct writer w = writer_of(mem_alloc(room), room);
 
     put_number(&w, STR("home"), record->home);
@@ -54,20 +56,22 @@ static struct str encode(const struct session_record *record)
         table_put_longstr(&w, STR("user"), record->user);
     if (record->will.len > 0)
         table_put_longstr(&w, STR("will"), record->will);
+    if (record->will_id.len > 0)
+        table_put_longstr(&w, STR("will-id"), record->will_id);
     if (record->shares.len > 0)
         table_put_longstr(&w, STR("shares"), record->shares);
     return str_of(w.start, writer_len(&w));
 }
 
 void session_record_write(struct broker_shard *here, const struct vhost *vhost,
-                          struct str client_id, const struct session_record *record,
+                          struct str session_key, const struct session_record *record,
                           const struct operation *operation)
 {
     const struct setting_change change = {
         .operation = *operation,
         .vhost = vhost->name,
         .setting = {.kind = SETTING_MQTT_SESSION,
-                    .name = client_id,
+                    .name = session_key,
                     .value = record ? encode(record) : str_of(NULL, 0)},
         .is_deletion = !record,
     };
@@ -76,12 +80,12 @@ void session_record_write(struct broker_shard *here, const struct vhost *vhost,
     str_free(change.setting.value);
 }
 
-void session_record_ask(struct broker_shard *here, const struct vhost *vhost, struct str client_id,
-                        const struct operation *operation)
+void session_record_ask(struct broker_shard *here, const struct vhost *vhost,
+                        struct str session_key, const struct operation *operation)
 {
     struct setting_change change = {
         .vhost = vhost->name,
-        .setting = {.kind = SETTING_MQTT_SESSION, .name = client_id, .second = STR("wanted")}};
+        .setting = {.kind = SETTING_MQTT_SESSION, .name = session_key, .second = STR("wanted")}};
 
     setting_change_start(here, &change);
     change.operation = *operation;

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the catalog stores of a session (SETTING_MQTT_SESSION, named by the client id). */
+/* What the catalog stores of a session (SETTING_MQTT_SESSION, named by its key). */
 #ifndef TOKKI_MQTT_SESSION_RECORD_H
 #define TOKKI_MQTT_SESSION_RECORD_H
 
 #include "broker/commit/operation.h"
+#include "proto/mqtt/store/session_key.h"
 
 /* Subscriptions are bindings and messages are in queues; this is the rest. */
 struct session_record {
@@ -16,27 +17,28 @@ struct session_record {
     struct str user;   /* of the last connection */
     bool
         has_internal_user; /* the catalog has that user's permissions; releases before 0.12 did not store this */
-    struct str will;   /* packed (message.h); empty: none */
-    struct str shares; /* table: "$share/group/filter" -> options (filters.h) */
+    struct str will;    /* packed (message.h); empty: none */
+    struct str will_id; /* the client id, for the will's permissions; empty if it equals the key */
+    struct str shares;  /* table: "$share/group/filter" -> options (filters.h) */
 };
 
 /* In `queues`: the record is from a release that did not store them. */
 #define SESSION_QUEUES_UNKNOWN 0x80U
 
-/* With these limits a record fits into a setting. */
+/* With these limits a record fits into a setting. The first is for `will` and `will_id` together. */
 #define SESSION_WILL_MAX (100U * 1024U)
 #define SESSION_SHARES_MAX (24U * 1024U)
 
 /* False: there is none. `out` borrows from the view. */
-bool session_record_read(const struct vhost_view *view, struct str client_id,
+bool session_record_read(const struct vhost_view *view, struct str session_key,
                          struct session_record *out);
 /* `record` NULL deletes it. `operation` as for any request. */
 void session_record_write(struct broker_shard *here, const struct vhost *vhost,
-                          struct str client_id, const struct session_record *record,
+                          struct str session_key, const struct session_record *record,
                           const struct operation *operation);
 /* Ask the other nodes to close their connection of this client id. The request is a setting with a second name, which
  * is deleted at once. It is not part of the record, since the home may be writing that. */
-void session_record_ask(struct broker_shard *here, const struct vhost *vhost, struct str client_id,
-                        const struct operation *operation);
+void session_record_ask(struct broker_shard *here, const struct vhost *vhost,
+                        struct str session_key, const struct operation *operation);
 
 #endif
