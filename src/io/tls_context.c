@@ -16,14 +16,14 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Five files and the trust store. */
-#define FILES 6U
+/* Five files and the two sources of the trust store. */
+#define FILES 7U
 /* Of a client's certificate with its chain. */
 #define CHAIN_BYTES (32 * 1024)
 
 struct tls_context {
     struct tls_settings settings;
-    const char *trust_store; /* a directory, or NULL */
+    const struct trust_store *trust_store; /* or NULL */
     BIO_METHOD *io;
     pthread_mutex_t mutex;
     SSL_CTX *current;       /* under the mutex */
@@ -254,11 +254,13 @@ static int load(const struct tls_context *self, SSL_CTX **out, char *error)
 static void read_times(const struct tls_context *self, int64_t times[FILES])
 {
     const struct tls_settings *settings = &self->settings;
-    const char *const names[FILES - 1] = {settings->certificate_file, settings->key_file,
+    const struct trust_store *store = self->trust_store;
+    const char *const names[FILES - 2] = {settings->certificate_file, settings->key_file,
                                           settings->authorities_file, settings->parameters_file,
                                           settings->revoked_file};
 
-    times[FILES - 1] = self->trust_store ? tls_trust_store_stamp(self->trust_store) : 0;
+    times[FILES - 2] = store && store->directory ? tls_trust_store_stamp(store->directory) : 0;
+    times[FILES - 1] = store && store->provider ? trust_provider_version(store->provider) : 0;
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         struct stat file;
         times[i] = names[i] && stat(names[i], &file) == 0
@@ -275,15 +277,15 @@ int tls_context_new(const struct tls_settings *settings, struct tls_context **ou
     return tls_context_new_trusting(settings, NULL, out, error);
 }
 
-int tls_context_new_trusting(const struct tls_settings *settings, const char *directory,
+int tls_context_new_trusting(const struct tls_settings *settings, const struct trust_store *store,
                              struct tls_context **out, char error[TLS_ERROR_MAX])
 {
     struct tls_context *self = mem_alloc_zero(sizeof *self);
     int rc;
 
     self->settings = *settings;
-    self->trust_store = directory;
-    if (directory) /* the authorities are optional then, and count whatever "verify" says */
+    self->trust_store = store;
+    if (store) /* the authorities are optional then, and count whatever "verify" says */
         self->settings.asks_client = settings->authorities_file != NULL;
     pthread_mutex_init(&self->mutex, NULL);
     rc = tls_context_reload(self, error);
@@ -351,7 +353,7 @@ int tls_context_reload(struct tls_context *self, char error[TLS_ERROR_MAX])
     return 0;
 }
 
-const char *tls_context_trust_store(const struct tls_context *self)
+const struct trust_store *tls_context_trust_store(const struct tls_context *self)
 {
     return self->trust_store;
 }

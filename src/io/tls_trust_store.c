@@ -84,17 +84,44 @@ static X509 *load_certificate(const char *path)
     return certificate;
 }
 
-static void read_certificate(void *trusted, const char *path, const struct stat *file)
+struct certificate_walk {
+    trusted_certificate_visitor *visit;
+    void *context;
+};
+
+static void read_certificate(void *context, const char *path, const struct stat *file)
 {
+    const struct certificate_walk *walk = context;
     X509 *certificate = load_certificate(path);
 
     (void)file;
     if (certificate)
-        BUG_ON(sk_X509_push(trusted, certificate) <= 0, "OpenSSL has no memory");
+        walk->visit(walk->context, strrchr(path, '/') + 1, certificate);
     else
         log_warn("a file of the trust store is ignored, because it has no readable PEM "
                  "certificate; replace or remove it",
                  "path='%s'", path);
+    X509_free(certificate);
+}
+
+/* ---- both sources ---- */
+
+/* Returns 0, or -errno if the directory cannot be read. */
+static int visit_certificates(const struct trust_store *store, trusted_certificate_visitor *visit,
+                              void *context)
+{
+    struct certificate_walk walk = {visit, context};
+
+    if (store->provider)
+        trust_provider_visit(store->provider, visit, context);
+    return store->directory ? visit_files(store->directory, read_certificate, &walk) : 0;
+}
+
+static void trust_certificate(void *trusted, const char *name, X509 *certificate)
+{
+    (void)name;
+    BUG_ON(X509_up_ref(certificate) != 1 || sk_X509_push(trusted, certificate) <= 0,
+           "OpenSSL has no memory");
 }
 
 struct trusted_listing {
@@ -102,23 +129,18 @@ struct trusted_listing {
     void *context;
 };
 
-static void list_certificate(void *context, const char *path, const struct stat *file)
+static void list_certificate(void *context, const char *name, X509 *certificate)
 {
     const struct trusted_listing *listing = context;
-    X509 *certificate = load_certificate(path);
     struct tls_facts facts = {0};
 
-    (void)file;
-    if (!certificate)
-        return;
     tls_facts_of_certificate(certificate, &facts);
-    X509_free(certificate);
-    listing->each(listing->context, strrchr(path, '/') + 1, &facts);
+    listing->each(listing->context, name, &facts);
 }
 
-int tls_trust_store_list(const char *directory, tls_trusted_visitor *each, void *context)
+int tls_trust_store_list(const struct trust_store *store, tls_trusted_visitor *each, void *context)
 {
-    return visit_files(directory, list_certificate, &(struct trusted_listing){each, context});
+    return visit_certificates(store, list_certificate, &(struct trusted_listing){each, context});
 }
 
 /* ---- handshakes ---- */
@@ -151,17 +173,17 @@ static int verify_client(X509_STORE_CTX *verification, void *trusted)
     return 1;
 }
 
-int tls_use_trust_store(SSL_CTX *ssl, const char *directory, char *error)
+int tls_use_trust_store(SSL_CTX *ssl, const struct trust_store *store, char *error)
 {
     STACK_OF(X509) *trusted = sk_X509_new(compare_certificates);
     int rc;
 
     (void)pthread_once(&slot_once, take_slot);
     BUG_ON(!trusted || SSL_CTX_set_ex_data(ssl, slot, trusted) != 1, "OpenSSL has no memory");
-    rc = visit_files(directory, read_certificate, trusted);
+    rc = visit_certificates(store, trust_certificate, trusted);
     if (rc != 0) {
-        (void)snprintf(error, TLS_ERROR_MAX, "cannot read the trust store '%.200s': %s", directory,
-                       err_text(rc));
+        (void)snprintf(error, TLS_ERROR_MAX, "cannot read the trust store '%.200s': %s",
+                       store->directory, err_text(rc));
         return ERR_USAGE;
     }
     sk_X509_sort(trusted); /* from here on a search changes nothing, so all shards may search */

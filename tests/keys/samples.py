@@ -66,6 +66,7 @@ VALUES_OF_TYPES = [("integer", "4000"), ("bytesize", "4000"), ("duration", "4s")
 
 # The lines that a key needs beside it. \1 is the first group of the pattern.
 COMPANIONS = [
+    (r"^trust_store\.url", ["trust_store.providers.1 = http"]),
     (r"^definitions\.https\.url", ["definitions.import_backend = https"]),
     (r"^log\.syslog\.ssl_options\..*",
      ["log.syslog.transport = tls", "log.syslog.ssl_options.keyfile = {dir}/key.pem"]),
@@ -137,7 +138,3 @@ def lines_of(name, value, directory):
     lines = [match.expand(line) for line in companions or []]
     lines = [line for line in lines if not line.startswith(name + " =")] + [f"{name} = {value}"]
     return [line.replace("{dir}", str(directory)) for line in lines]
-
-
-# These keys belong to a feature that is refused, so the broker does not know their names.
-FREE_NAMES = r"^trust_store\.ssl_options\."

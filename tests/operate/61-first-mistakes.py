@@ -30,7 +30,7 @@ def typing_errors():
     tests/keys/run tries every key."""
     for number, row in enumerate(run_tool("tokkimq", "--list-keys").splitlines()):
         key = row.split("\t")[0].replace("$", "1")
-        if re.search(r" |\.map\.|^trust_store\.ssl_options", key):  # a value, or a name that the user chooses
+        if re.search(r" |\.map\.", key):  # a value, or a name that the user chooses
             continue
         if "*" in key:
             yield key.replace("*", "xyzzy"), None

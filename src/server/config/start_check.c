@@ -95,6 +95,8 @@ int start_check_backends(const struct settings *settings, struct lines *errors)
     }
     if (is_https(settings->definitions_url))
         check_client("definitions.tls", &settings->definitions_tls, errors);
+    if (is_https(settings->trust_provider.url))
+        check_client("trust_store.ssl_options", &settings->trust_provider.tls, errors);
     if (settings->otlp_tls.ca_file || settings->otlp_tls.cert_file)
         check_client("tokkimq.otlp_ssl_options", &settings->otlp_tls, errors);
     if (is_https(settings->alert_webhook_url))
@@ -257,6 +259,13 @@ void start_check_warn(const struct settings *settings, struct lines *warnings)
     if (settings->definitions_url && !is_https(settings->definitions_url))
         lines_add(warnings, "'definitions.https.url' is not an https:// address: whoever can "
                             "change that traffic can add users; use HTTPS");
+    if (settings->trust_provider.url && !is_https(settings->trust_provider.url))
+        lines_add(warnings, "'trust_store.url' is not an https:// address: whoever can change that "
+                            "traffic can add certificates; use HTTPS");
+    if (!settings->trust_provider.url &&
+        setting_item_find(&settings->items, STR("trust_store.url")))
+        lines_add(warnings,
+                  "'trust_store.url' has no effect without 'trust_store.providers.1 = http'");
     check_client("amqp_client.ssl_options", &settings->links.amqp091_tls, warnings);
     check_client("amqp10_client.ssl_options", &settings->links.amqp10_tls, warnings);
     warn_of_items(settings, warnings);

@@ -29,7 +29,7 @@ struct plan {
     uint64_t plain_clients_max; /* These two count beside the limit of `ports`. */
     uint64_t tls_clients_max;
     const struct tls_settings *tls;
-    const char *trust_store;         /* or NULL */
+    const struct trust_store *trust_store; /* or NULL */
     const struct settings *at_start; /* NULL when an administrator has asked for the plugin. */
 };
 
@@ -57,13 +57,14 @@ static void plan_web(struct plan *plan, const struct web_ports *web)
 }
 
 static struct plan plan_of(const struct protocol_listeners *row, const void *ports,
-                           const void *configuration, const struct settings *settings)
+                           const void *configuration, const struct settings *settings,
+                           const struct trust_store *store)
 {
     struct plan plan = {.row = row,
                         .plain_clients_max = NO_LIMIT,
                         .tls_clients_max = NO_LIMIT,
                         .tls = &settings->tls,
-                        .trust_store = settings->trust_store};
+                        .trust_store = settings_have_trust_store(settings) ? store : NULL};
 
     if (row->protocol->subprotocols)
         plan_web(&plan, ports);
@@ -78,11 +79,12 @@ static struct plan plan_of(const struct protocol_listeners *row, const void *por
 }
 
 /* Makes the plan with this number, from 0. False means that there are fewer. */
-static bool plan_at(size_t number, const struct settings *settings, struct plan *out)
+static bool plan_at(size_t number, const struct settings *settings, const struct trust_store *store,
+                    struct plan *out)
 {
     if (number == 0) {
         *out = plan_of(&amqp_listeners, &settings->amqp,
-                       settings_of_protocol(settings, &amqp10_module.keys), settings);
+                       settings_of_protocol(settings, &amqp10_module.keys), settings, store);
         return true;
     }
     for (size_t i = 0; protocol_modules[i]; i++) {
@@ -90,7 +92,7 @@ static bool plan_at(size_t number, const struct settings *settings, struct plan 
         for (const struct protocol_listeners *row = protocol_modules[i]->listeners; row->protocol;
              row++)
             if (--number == 0) {
-                *out = plan_of(row, configuration + row->ports, configuration, settings);
+                *out = plan_of(row, configuration + row->ports, configuration, settings, store);
                 return true;
             }
     }
@@ -174,7 +176,7 @@ static bool is_enabled(const struct protocol_listeners *row, plugin_set enabled)
 static int refuse_trust_store(const struct settings *settings, plugin_set enabled,
                               struct lines *errors)
 {
-    if (settings->trust_store || !settings->tls.certificate_file ||
+    if (settings_have_trust_store(settings) || !settings->tls.certificate_file ||
         !(enabled & plugin_of(STR("rabbitmq_trust_store"))))
         return 0;
     lines_add(errors, "the plugin rabbitmq_trust_store restricts who may connect over TLS: set "
@@ -185,11 +187,12 @@ static int refuse_trust_store(const struct settings *settings, plugin_set enable
 void client_ports_check(const struct settings *settings, plugin_set enabled,
                         struct listener_check *check)
 {
+    const struct trust_store store = {.directory = settings->trust_store};
     struct plan plan;
 
     if (settings->node.is_witness || refuse_trust_store(settings, enabled, check->errors) != 0)
         return;
-    for (size_t number = 0; plan_at(number, settings, &plan); number++) {
+    for (size_t number = 0; plan_at(number, settings, &store, &plan); number++) {
         const struct protocol_listeners *row = plan.row;
         uint32_t plain = plan.ports.plain.count;
         for (uint32_t i = 0; is_enabled(row, enabled) && i < plain + plan.ports.tls.count; i++) {
@@ -203,7 +206,8 @@ void client_ports_check(const struct settings *settings, plugin_set enabled,
 }
 
 static int open_enabled(struct node *node, const struct settings *settings,
-                        const char *plugins_file, bool is_start, struct lines *errors)
+                        const struct trust_store *store, const char *plugins_file, bool is_start,
+                        struct lines *errors)
 {
     struct plan plan;
     plugin_set enabled;
@@ -213,7 +217,7 @@ static int open_enabled(struct node *node, const struct settings *settings,
         return rc;
     if (rc == 0)
         rc = refuse_trust_store(settings, enabled, errors);
-    for (size_t number = 0; rc == 0 && plan_at(number, settings, &plan); number++) {
+    for (size_t number = 0; rc == 0 && plan_at(number, settings, store, &plan); number++) {
         plan.at_start = is_start ? settings : NULL;
         if (is_enabled(plan.row, enabled))
             rc = enable(node, settings, &plan, errors);
@@ -223,10 +227,11 @@ static int open_enabled(struct node *node, const struct settings *settings,
     return rc;
 }
 
-int client_ports_open(struct node *node, const struct settings *settings, const char *plugins_file,
+int client_ports_open(struct node *node, const struct settings *settings,
+                      const struct trust_store *store, const char *plugins_file,
                       struct lines *errors)
 {
-    return open_enabled(node, settings, plugins_file, true, errors);
+    return open_enabled(node, settings, store, plugins_file, true, errors);
 }
 
 void client_ports_advertise(struct node *node)
@@ -244,10 +249,11 @@ void client_ports_advertise(struct node *node)
 }
 
 int client_ports_follow(struct node *node, const struct settings *settings,
-                        const char *plugins_file, struct lines *errors)
+                        const struct trust_store *store, const char *plugins_file,
+                        struct lines *errors)
 {
     const struct connection_filter orphans = {.is_of_disabled_port = true};
-    int opened = open_enabled(node, settings, plugins_file, false, errors);
+    int opened = open_enabled(node, settings, store, plugins_file, false, errors);
     int rc = listeners_update(node);
     uint64_t closed;
 

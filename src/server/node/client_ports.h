@@ -8,14 +8,16 @@
 #include "base/config/plugins.h"
 #include "server/node/listener_check.h"
 
-/* Take the ports of all enabled protocols; the node does not run yet. `settings` outlive it. -errno or ERR_USAGE:
+/* Take the ports of all enabled protocols; the node does not run yet. `settings` and `store` outlive it. -errno or ERR_USAGE:
  * `errors` says what is wrong. */
 MUST_CHECK int client_ports_open(struct node *node, const struct settings *settings,
-                                 const char *plugins_file, struct lines *errors);
+                                 const struct trust_store *store, const char *plugins_file,
+                                 struct lines *errors);
 /* The file has changed while the node runs: open listeners, and close others with their connections. Errors as above.
  * Thread: one administrator's at a time. */
 MUST_CHECK int client_ports_follow(struct node *node, const struct settings *settings,
-                                   const char *plugins_file, struct lines *errors);
+                                   const struct trust_store *store, const char *plugins_file,
+                                   struct lines *errors);
 /* Load certificates again that have changed on the disk. */
 void client_ports_refresh(struct node *node);
 /* In a cluster: tell the other nodes where stream clients find this one, unless they know. */

@@ -43,7 +43,8 @@ static void check_address(struct listener_check *check, const struct seen_listen
 }
 
 void listener_check_add(struct listener_check *check, const char *what, const char *address,
-                        uint16_t port, const struct tls_settings *tls, const char *trust_store)
+                        uint16_t port, const struct tls_settings *tls,
+                        const struct trust_store *trust_store)
 {
     const struct seen_listener listener = {what, address, port};
     struct tls_context *context = NULL;

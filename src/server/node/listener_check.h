@@ -7,6 +7,8 @@
 #include "base/ring.h"
 #include "io/tls.h"
 
+struct trust_store;
+
 /* Owner: the caller, who sets `errors` and zeroes the rest. Freed by: listener_check_fini. */
 struct listener_check {
     struct lines *errors;
@@ -17,7 +19,8 @@ struct listener_check {
  * A port that another process has is no mistake: that may be the node whose configuration is checked. `what` and
  * `address` outlive the check; `address`, `tls` and `trust_store` may be NULL. */
 void listener_check_add(struct listener_check *check, const char *what, const char *address,
-                        uint16_t port, const struct tls_settings *tls, const char *trust_store);
+                        uint16_t port, const struct tls_settings *tls,
+                        const struct trust_store *trust_store);
 /* Keeps later listeners off a port that the node takes if it can, and otherwise does without. */
 void listener_check_reserve(struct listener_check *check, const char *what, const char *address,
                             uint16_t port);

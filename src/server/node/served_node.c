@@ -6,11 +6,13 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "broker/control/administration.h"
 #include "broker/exchange/divided.h"
 #include "broker/metadata/agreed.h"
 #include "broker/node/life.h"
 #include "broker/node/recover.h"
+#include "io/tls_trust_store.h"
 #include "links/run/bridges.h"
 #include "proto/peer/peers.h"
 #include "server/node/client_ports.h"
@@ -224,14 +226,38 @@ static int serve_clients(struct node *node, const struct settings *settings,
     return rc;
 }
 
+static int open_trust_store(const struct settings *settings, struct served_node *out,
+                            struct lines *errors)
+{
+    char error[HTTP_ERROR_MAX];
+    int rc = 0;
+
+    out->trust_store = mem_alloc_zero(sizeof *out->trust_store);
+    out->trust_store->directory = settings->trust_store;
+    if (settings->trust_provider.url && !settings->node.is_witness)
+        rc = trust_provider_start(&settings->trust_provider, &out->trust_store->provider, error);
+    if (rc != 0)
+        lines_add(errors, "trust_store.url: %s", error);
+    return rc;
+}
+
+static void close_trust_store(struct trust_store *store)
+{
+    if (store)
+        trust_provider_stop(store->provider);
+    mem_free(store);
+}
+
 static int serve(struct node *node, const struct settings *settings,
                  const struct cluster_seat *seat, struct definitions_file *definitions,
                  const struct node_preparation *preparation, struct served_node *out,
                  struct lines *errors)
 {
     struct replicas_settings replicas = settings->replicas;
-    int rc = client_ports_open(node, settings, preparation->plugins_file, errors);
+    int rc = open_trust_store(settings, out, errors);
 
+    if (rc == 0)
+        rc = client_ports_open(node, settings, out->trust_store, preparation->plugins_file, errors);
     if (rc == 0)
         rc = load(node, settings, seat, errors);
     if (rc != 0)
@@ -314,6 +340,7 @@ int served_node_start(const struct settings *settings, struct str name,
     fini_protocols(node);
     bridges_detach(node);
     node_free(node);
+    close_trust_store(out->trust_store);
     disk_free(node_settings.stream_disk);
     *out = (struct served_node){0};
     return rc;
@@ -348,6 +375,7 @@ int served_node_stop(struct served_node *self, const char *directory)
     fini_protocols(self->node);
     bridges_detach(self->node);
     node_free(self->node);
+    close_trust_store(self->trust_store);
     disk_free(stream_disk);
     *self = (struct served_node){0};
     return rc;

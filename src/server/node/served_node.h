@@ -14,6 +14,7 @@ struct served_node {
     struct node *node;
     struct disk_watch *watch;
     struct span_export *spans;
+    struct trust_store *trust_store;
     struct definitions_queues *queues;  /* NULL: no definitions wait for other nodes */
     struct partition_watch *partitions; /* NULL: it never pauses */
 };

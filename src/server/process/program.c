@@ -483,7 +483,7 @@ static int follow_plugins(void *context, struct node *node, struct lines *reason
     pthread_mutex_unlock(&program->http_mutex);
     if (rc == 0 && node)
         rc = client_ports_follow(node, &program->configuration->settings,
-                                 program->plugins_file.data, reasons);
+                                 program->served.trust_store, program->plugins_file.data, reasons);
     encrypted_values_hide(&program->configuration->settings.items, reasons);
     complaints_log("cannot open the listener of a plugin", reasons);
     return rc;

@@ -16,6 +16,7 @@
 #include "cluster/discovery/discovery.h"
 #include "core/limits.h"
 #include "io/tls.h"
+#include "io/tls_trust_provider.h"
 #include "links/client/settings.h"
 #include "proto/module.h"
 #include "proto/port_settings.h"
@@ -57,6 +58,7 @@ struct settings {
     struct tls_settings tls;   /* ssl_options */
     uint32_t tls_handshake_ms; /* as in struct port_rules */
     const char *trust_store;   /* a directory, for the listeners that use ssl_options; or NULL */
+    struct trust_provider_settings trust_provider; /* for the same listeners, if it has a URL */
     const char *name_from; /* where users' names stand in certificates, as texts; NULL: the usual */
     const char *name_type;
     enum tls_name_source name_source; /* the same as it is used */
@@ -168,5 +170,10 @@ struct str settings_fixed_changes(const struct settings *before, const struct se
 /* Log the names of keys that are set and change nothing. */
 void settings_report(const struct settings *settings);
 void settings_fini(struct settings *settings);
+
+static inline bool settings_have_trust_store(const struct settings *settings)
+{
+    return settings->trust_store || settings->trust_provider.url;
+}
 
 #endif

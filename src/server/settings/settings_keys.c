@@ -39,7 +39,6 @@ const struct protocol_module *const protocol_modules[] = {&amqp10_module, &stomp
 
 #define AWS "peer discovery on AWS"
 #define FAILURE_TIME "the time after which a silent node counts as down is fixed"
-#define REMOTE_TRUST "the trust store's provider http"
 
 /* Either value turns the interceptor on. The terms are those of RabbitMQ 3.12 to 4.1, and of 4.2. */
 #define INTERCEPTOR(key, field)                                                                    \
@@ -501,12 +500,16 @@ const struct setting_key setting_keys[] = {
                       "queues.connection_close_timeout queues.shutdown.link_batch_size "
                       "queues.shutdown.throttle_delay queues.shutdown.timeout"),
     WORKS("trust_store.directory", SETTING_TEXT, trust_store, 0, 0),
-    WARNED("trust_store.refresh_interval*", "the directory is read again whenever it has changed"),
+    WORKS("trust_store.refresh_interval", SETTING_NUMBER32, trust_provider.interval_s, 0,
+          UINT32_MAX, .initial = "30"),
+    TERMS("trust_store.refresh_interval", "rabbitmq_trust_store.refresh_interval.seconds"),
     TUNING("trust_store.default_refresh_interval"),
-    DETAIL("trust_store.url", REMOTE_TRUST),
-    DETAIL("trust_store.https_request_timeout", REMOTE_TRUST),
-    DETAIL("trust_store.ssl_options*", REMOTE_TRUST, .members = ".*"),
-    GUARD("trust_store.providers*", "other trust stores than a directory", .members = ".$"),
+    WORKS("trust_store.url", SETTING_TEXT, trust_provider.url, 0, 0),
+    WORKS("trust_store.https_request_timeout", SETTING_NUMBER32, trust_provider.timeout_ms, 0,
+          UINT32_MAX, .initial = "20000"),
+    CLIENT_TLS("trust_store.ssl_options"),
+    GUARD("trust_store.providers*", "other trust stores than a directory or a web server",
+          .members = ".$"),
     WORKS("event_exchange.vhost", SETTING_STR, node.event_vhost, 0, 255),
     CHOICE("event_exchange.protocol", event_protocol, rule_event_protocol),
     DETAIL("aws.*", AWS, .members = "prefer_imdsv2 aws_prefer_imdsv2"),
@@ -617,6 +620,8 @@ const struct value_feature value_features[] = {
     ALLOWED("shovel.operating_mode", "standard"),
     {"trust_store.providers.$", "file", NULL, KEY_WORKS},
     {"trust_store.providers.$", "rabbit_trust_store_file_provider", NULL, KEY_WORKS},
+    {"trust_store.providers.$", "http", NULL, KEY_WORKS},
+    {"trust_store.providers.$", "rabbit_trust_store_http_provider", NULL, KEY_WORKS},
     /* What any feature is without being used; many files say so. */
     {"*", "none", NULL, KEY_WORKS},
     {"*", "false", NULL, KEY_WORKS},
@@ -632,7 +637,8 @@ bool setting_name_is_secret(struct str name)
     const char *dot = memrchr(name.data, '.', name.len);
     struct str last = dot ? str_of(dot + 1, name.len - (size_t)(dot + 1 - name.data)) : name;
 
-    if (str_equals(name, STR("definitions.https.url"))) /* It may hold a password or a token. */
+    /* A URL may hold a password or a token. */
+    if (str_has_word(STR("definitions.https.url trust_store.url"), name))
         return true;
     if (memmem(name.data, name.len, "_endpoint_params.", strlen("_endpoint_params.")))
         return true; /* These become query parameters. */

@@ -199,7 +199,7 @@ static int take(const struct reading *reading, struct tls_settings *out, struct 
     };
     if (out->needs_client && !out->asks_client)
         return complain(reading, "fail_if_no_peer_cert", "needs 'verify = verify_peer'", errors);
-    if (take_revocation(reading, out->asks_client || reading->settings->trust_store,
+    if (take_revocation(reading, out->asks_client || settings_have_trust_store(reading->settings),
                         &out->revoked_file, errors) != 0)
         return ERR_USAGE;
     return check_versions(reading->begin, join(reading, "versions", false), errors);
@@ -286,6 +286,7 @@ static int take_clients(struct settings *settings, struct lines *errors)
         {STR("cluster_formation.consul.ssl_options"), &settings->formation.consul.client.tls},
         {STR("cluster_formation.k8s.tls"), &settings->formation.k8s_api.client.tls},
         {STR("definitions.tls"), &settings->definitions_tls},
+        {STR("trust_store.ssl_options"), &settings->trust_provider.tls},
         {STR("tokkimq.otlp_ssl_options"), &settings->otlp_tls},
         {STR("tokkimq.alert_ssl_options"), &settings->alert_tls},
         {STR("log.syslog.ssl_options"), &settings->syslog_tls},
@@ -317,6 +318,26 @@ static int check_syslog(struct settings *settings, struct lines *errors)
         !text_of(&(struct reading){settings, STR("log.syslog.ssl_options")}, "verify"))
         return 0;
     lines_add(errors, "log.syslog.ssl_options need 'log.syslog.transport = tls'");
+    return ERR_USAGE;
+}
+
+/* A source of certificates counts only if its provider is listed. The default provider is the directory. */
+static int take_trust_providers(struct settings *settings, struct lines *errors)
+{
+    const char *providers =
+        join(&(struct reading){settings, STR("trust_store")}, "providers", false);
+
+    if (!providers || !strstr(providers, "http")) {
+        settings->trust_provider.url = NULL;
+        return 0;
+    }
+    if (!strstr(providers, "file"))
+        settings->trust_store = NULL;
+    if (settings->trust_provider.url &&
+        fnmatch("http?(s)://?*", settings->trust_provider.url, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
+        return 0;
+    lines_add(errors, "'trust_store.providers' has http, which needs an http:// or https:// "
+                      "address in 'trust_store.url'");
     return ERR_USAGE;
 }
 
@@ -353,6 +374,8 @@ int tls_options_take(struct settings *settings, struct lines *errors)
     };
     int rc = take_name_source(settings, errors);
 
+    if (take_trust_providers(settings, errors) != 0)
+        rc = ERR_USAGE;
     if (take_clients(settings, errors) != 0)
         rc = ERR_USAGE;
     if (check_syslog(settings, errors) != 0)

@@ -185,7 +185,7 @@ static void check_certificates(struct request *request)
 
 /* ---- the trust store ---- */
 
-static const char *trust_store_of(const struct port *port)
+static const struct trust_store *trust_store_of(const struct port *port)
 {
     return port->tls ? tls_context_trust_store(port->tls) : NULL;
 }
@@ -199,25 +199,34 @@ static void add_trusted(void *rows, const char *file, const struct tls_facts *fa
 }
 
 /* All listeners that have a trust store have the same one. */
+static const struct trust_store *find_trust_store(const struct node *node)
+{
+    const struct trust_store *store = NULL;
+
+    for (uint32_t i = 0; i < node->port_count && !store; i++)
+        store = trust_store_of(&node->ports[i]);
+    return store;
+}
+
 static void get_trust_store(struct request *request)
 {
-    const char *directory = NULL;
+    const struct trust_store *store = find_trust_store(request->node);
     json_t *rows = json_array();
-    int rc;
+    int rc = store ? tls_trust_store_list(store, add_trusted, rows) : 0;
 
-    for (uint32_t i = 0; i < request->node->port_count && !directory; i++)
-        directory = trust_store_of(&request->node->ports[i]);
-    rc = directory ? tls_trust_store_list(directory, add_trusted, rows) : 0;
     if (rc == 0)
         request_answer(request, json_incref(rows));
     else
         request_refuse(request, REQUEST_UNAVAILABLE, "Cannot read the trust store '%s': %s",
-                       directory, err_text(rc));
+                       store->directory, err_text(rc));
     json_decref(rows);
 }
 
 static void refresh_trust_store(struct request *request)
 {
+    const struct trust_store *store = find_trust_store(request->node);
+    char cause[HTTP_ERROR_MAX];
+    int rc = store && store->provider ? trust_provider_refresh(store->provider, cause) : 0;
     char error[TLS_ERROR_MAX];
 
     for (uint32_t i = 0; i < request->node->port_count; i++) {
@@ -227,7 +236,11 @@ static void refresh_trust_store(struct request *request)
             return;
         }
     }
-    request_end(request, 0);
+    if (rc == 0)
+        request_end(request, 0);
+    else
+        request_refuse(request, REQUEST_UNAVAILABLE, "Cannot download from trust_store.url: %s",
+                       cause);
 }
 
 /* ---- the library ---- */
