@@ -15,6 +15,7 @@ ssl_options.keyfile = {key}
 ssl_options.verify = verify_peer
 ssl_cert_login_from = common_name
 mqtt.ssl_cert_login = true
+mqtt.message_interceptors.incoming.set_client_id_annotation.enabled = true
 mqtt.ssl_cert_client_id_from = subject_alternative_name
 """
 )
@@ -85,6 +86,21 @@ def long_client_ids():
         resumed.gets(f"for {i}")
         b.client(id)
         resumed.ends(0x8E)
+
+
+@check
+def other_protocols_learn_the_true_client_id():
+    ch, name = connect(port=b.port).channel(), "x-opt-mqtt-client-id"
+    queue, subscriber = ch.queue(), b.client().subscribe("stamped")
+    ch.bind(queue, "amq.topic", "stamped")
+    ch.consume(queue, no_ack=True)
+    for id in "short", "long" * 15000:
+        c = b.client(id, will=("stamped", "will", 1, False, {}))
+        c.publish("stamped", user=[(name, "forged")])
+        c.write(packet(DISCONNECT, b"\x04"))
+        eq([got.props["headers"] for got in ch.deliveries(2)], [{name: id}] * 2)
+        eq([subscriber.receive().props for _ in range(2)], [{"user": [(name, "forged")]}, {}])
+    ch.c.end()
 
 
 @check

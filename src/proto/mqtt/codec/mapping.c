@@ -18,6 +18,7 @@
 #define PUBLISHER STR("x-mqtt-publisher")
 #define RETAINED_FOR STR("x-mqtt-retained-for")
 #define RETAIN STR("x-mqtt-retain")
+#define CLIENT_ID STR("x-opt-mqtt-client-id")
 
 /* The content type of a payload that is sections of AMQP 1.0. */
 #define ENCODED_SECTIONS STR("message/vnd.rabbitmq.amqp")
@@ -101,10 +102,17 @@ static bool map_property(const struct mqtt_property *property, struct writer *he
             is_repeated(headers, property->name))
             return false;
         table_put_longstr(headers, property->name, property->bytes);
-        return !str_equals(property->name, HEADER_CORRELATION_ID);
+        return !str_equals(property->name, HEADER_CORRELATION_ID) &&
+               !str_equals(property->name, CLIENT_ID);
     default:
         return true;
     }
+}
+
+static bool forges_client_id(const struct mqtt_property *property, const struct mqtt_marks *marks)
+{
+    return marks->client_id.len > 0 && property->id == MQTT_USER_PROPERTY &&
+           str_equals(property->name, CLIENT_ID);
 }
 
 static void map_expiry(struct str properties, struct writer *w, struct content_props *out)
@@ -137,7 +145,9 @@ void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_mark
                                   .delivery_mode =
                                       message->qos > 0 ? CONTENT_PERSISTENT : CONTENT_TRANSIENT};
     while (mqtt_property_next(&in, &property))
-        is_complete &= map_property(&property, w, out);
+        is_complete &= !forges_client_id(&property, marks) && map_property(&property, w, out);
+    if (marks->client_id.len > 0)
+        table_put_longstr(w, CLIENT_ID, marks->client_id);
     out->headers = str_of(w->start, writer_len(w));
     if (out->headers.len > 0)
         out->flags |= CONTENT_HAS_HEADERS;
@@ -227,8 +237,8 @@ static void write_user_properties(const struct content_props *props, struct writ
             property.bytes = STR("");
         else
             continue;
-        if (!is_reserved(property.name) && mqtt_is_text(property.name) &&
-            mqtt_is_text(property.bytes))
+        if (!is_reserved(property.name) && !str_equals(property.name, CLIENT_ID) &&
+            mqtt_is_text(property.name) && mqtt_is_text(property.bytes))
             mqtt_property_put(w, &property);
     }
 }

@@ -19,9 +19,11 @@ struct mqtt_marks {
     struct str publisher;    /* its session's key, when it has a subscription with No Local */
     struct str retained_for; /* a retained message: the key of the new subscription that gets it */
     bool retain;             /* the publisher's flag */
+    /* This one is for consumers of other protocols, and becomes an ordinary header. */
+    struct str client_id;
 };
 
-/* Bytes that mqtt_map_to_amqp needs in its writer. */
+/* Bytes that mqtt_map_to_amqp needs in its writer, beside those of marks->client_id. */
 size_t mqtt_map_to_amqp_room(const struct mqtt_message *message);
 /* Fill `out`, which borrows from `message` and `w`. The properties have passed mqtt_properties_check. */
 void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_marks *marks,

@@ -88,8 +88,11 @@ static const struct setting_key keys[] = {
     WORKS("mqtt.max_sessions_bytes", SETTING_SIZE, settings.sessions_max_bytes, 0, SIZE_MAX_BYTES),
     WORKS("mqtt.max_retained_bytes", SETTING_SIZE, settings.retained_max_bytes, 0, SIZE_MAX_BYTES),
     WORKS("mqtt.sys_interval", SETTING_NUMBER32, settings.sys_interval_s, 0, 86400),
-    LATER("mqtt.message_interceptors.*", "message interceptors",
-          .members = "incoming.set_client_id_annotation.enabled"),
+    WORKS("mqtt.message_interceptors.incoming.set_client_id_annotation.enabled", SETTING_BOOL,
+          settings.annotates_client_id, 0, 0,
+          .term =
+              "rabbitmq_mqtt.message_interceptors.rabbit_mqtt_msg_interceptor_client_id.enabled"),
+    LATER("mqtt.message_interceptors.*", "this message interceptor"),
 };
 
 static const struct protocol_listeners listeners[] = {

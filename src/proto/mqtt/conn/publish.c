@@ -99,6 +99,8 @@ static int route_message(struct mqtt_conn *conn, const struct mqtt_publish *publ
         return ERR_AGAIN;
     if (conn->filters.with_no_local > 0)
         marks.publisher = conn->session_key;
+    if (UNLIKELY(conn->shard->settings->annotates_client_id))
+        marks.client_id = conn->client_id;
     image = mqtt_message_image(conn->shard, message, key, &marks);
     conn->channel.is_confirming = message->qos > 0;
     conn->channel.needs_disk = message->qos == 2;

@@ -83,4 +83,9 @@ void mqtt_session_wake_in(struct mqtt_session *session, uint64_t wait_ms);
 /* Is this node the home of the record, or has the home left the cluster? */
 bool mqtt_session_is_local(const struct node *node, const struct session_record *record);
 
+static inline struct str mqtt_will_client_id(const struct mqtt_session *session)
+{
+    return session->record.will_id.len > 0 ? session->record.will_id : session->item.key;
+}
+
 #endif

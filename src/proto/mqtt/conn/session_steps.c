@@ -310,7 +310,8 @@ static bool publish_will(struct mqtt_session *session)
 
     if (!is_will_due(session) || !mqtt_will_check_internal(session))
         return false;
-    mqtt_will_publish(session->shard, session->vhost, session->record.will, &operation);
+    mqtt_will_publish(session->shard, session->vhost, mqtt_will_client_id(session),
+                      session->record.will, &operation);
     return true;
 }
 

@@ -27,8 +27,7 @@ static int check(const struct mqtt_session *session, struct refusal *refusal)
     const struct mqtt_shard *shard = session->shard;
     const struct exchange *exchange =
         view_find_exchange(broker_view(shard->broker, session->vhost), shard->exchange);
-    struct identity user = {.client_id = session->record.will_id.len > 0 ? session->record.will_id
-                                                                         : session->item.key,
+    struct identity user = {.client_id = mqtt_will_client_id(session),
                             .rights = rights_ref(session->will_rights)};
     const struct requester by = {.identity = &user};
     struct mqtt_message will;

@@ -23,7 +23,7 @@ HOT struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqt
 {
     struct message_draft draft = {
         .exchange = shard->exchange, .routing_key = key, .body = message->payload};
-    size_t room = mqtt_map_to_amqp_room(message);
+    size_t room = mqtt_map_to_amqp_room(message) + marks->client_id.len;
     uint8_t stack[STACK_BYTES];
     uint8_t *bytes = 2 * room <= sizeof stack ? stack : mem_alloc(2 * room);
     struct writer values = writer_of(bytes, room);

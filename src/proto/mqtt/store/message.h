@@ -7,7 +7,7 @@
 #include "proto/mqtt/store/service.h"
 
 /* The message as queues take it, with one reference. `key` is that of its topic. Of `marks` the caller sets only
- * `publisher`, `retained_for` and perhaps `qos2_token`. */
+ * `publisher`, `client_id`, `retained_for` and perhaps `qos2_token`. */
 struct message mqtt_message_image(struct mqtt_shard *shard, const struct mqtt_message *message,
                                   struct str key, struct mqtt_marks *marks);
 

@@ -18,7 +18,7 @@ struct session_record {
     bool
         has_internal_user; /* the catalog has that user's permissions; releases before 0.12 did not store this */
     struct str will;    /* packed (message.h); empty: none */
-    struct str will_id; /* the client id, for the will's permissions; empty if it equals the key */
+    struct str will_id; /* the will's client id; empty if it equals the key */
     struct str shares;  /* table: "$share/group/filter" -> options (filters.h) */
 };
 

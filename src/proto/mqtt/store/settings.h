@@ -39,6 +39,7 @@ struct mqtt_settings {
     bool ignores_colons;
     bool disconnects_unauthorized;
     bool sparkplug;
+    bool annotates_client_id;
 };
 
 #endif

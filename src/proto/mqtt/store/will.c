@@ -16,6 +16,7 @@ struct will {
     struct mqtt_shard *shard;
     struct session channel;
     struct timer end;
+    struct mqtt_marks marks;
     struct str packed;
     struct mqtt_message message;
     struct mqtt_name key;
@@ -55,8 +56,8 @@ static void on_confirm(struct session *channel, uint64_t tag, enum confirm_answe
 static void route_will(struct will *will)
 {
     struct broker_shard *here = will->shard->broker;
-    struct message image = mqtt_message_image(will->shard, &will->message,
-                                              mqtt_name_str(&will->key), &(struct mqtt_marks){0});
+    struct message image =
+        mqtt_message_image(will->shard, &will->message, mqtt_name_str(&will->key), &will->marks);
     struct intake intake;
     struct refusal refusal;
 
@@ -76,15 +77,20 @@ static void on_retained(struct operation *operation, struct broker_shard *here)
     route_will(operation->context);
 }
 
-void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str packed,
-                       const struct operation *operation)
+void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
+                       struct str packed, const struct operation *operation)
 {
     static const struct session_events events = {.confirm = on_confirm};
     const struct will request = {.operation = *operation, .shard = shard, .packed = packed};
-    struct will *will = operation_new(shard->broker, &request, sizeof request, packed.len);
+    struct will *will =
+        operation_new(shard->broker, &request, sizeof request, packed.len + client_id.len);
     struct mqtt_message *message = &will->message;
 
     operation_keep(&will->operation, &will->packed);
+    if (shard->settings->annotates_client_id) {
+        will->marks.client_id = client_id;
+        operation_keep(&will->operation, &will->marks.client_id);
+    }
     timer_init(&will->end, finish);
     session_open(&will->channel, shard->broker, NULL, vhost, NULL, &events);
     will->channel.is_confirming = true;

@@ -5,8 +5,8 @@
 
 #include "proto/mqtt/store/service.h"
 
-/* `packed` (message.h) is copied. `operation` ends when all queues have answered, and is never refused. */
-void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str packed,
-                       const struct operation *operation);
+/* `client_id` and `packed` (message.h) are copied. `operation` ends when all queues have answered, and is never refused. */
+void mqtt_will_publish(struct mqtt_shard *shard, struct vhost *vhost, struct str client_id,
+                       struct str packed, const struct operation *operation);
 
 #endif
