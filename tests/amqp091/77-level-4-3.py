@@ -69,6 +69,13 @@ def what_has_come_back_goes_first_unless_there_is_no_limit():
 
 
 @check
+def a_rejected_message_stays_first_without_a_limit():
+    queue, ch = filled("a b", delivery_limit=-1), channel()
+    give_back(ch, queue, "basic.reject")
+    eq(ch.drain(queue), ["a", "b"])
+
+
+@check
 def a_paged_backlog_goes_round_in_order():
     bodies = [f"{i:x<3000}" for i in range(1500)]
     ch = channel()

@@ -32,7 +32,7 @@ def give_back(queue, *methods):
 
 @check
 def a_requeue_through_another_node_goes_to_the_back():
-    give_back(declare(a, "unlimited", [b"bad", b"good"], {"x-delivery-limit": -1}), "basic.reject")
+    give_back(declare(a, "unlimited", [b"bad", b"good"], {"x-delivery-limit": -1}), "basic.reject", "basic.nack")
     eq(bodies(empty(b, "unlimited")), [b"good", b"bad"])
 
 

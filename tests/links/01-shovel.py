@@ -33,6 +33,16 @@ def bodies_and_properties_arrive_in_order():
 
 
 @check
+def the_consumer_has_the_name_that_is_asked_for():
+    here = Site(ours)
+    for uri in here.local, here.uri:
+        here.shovel(src_uri=uri, src_queue="in", src_consumer_name="named", dest_uri=uri, dest_queue="out")
+        until(lambda: "named" in [row["consumer_tag"] for row in here.api.get("/consumers")])
+        here.delete_shovel()
+        until(lambda: here.consumers("in") == 0)
+
+
+@check
 def exchanges_headers_and_properties():
     for here, source, uri in ends():
         here.ch.bind(here.queue("out"), "amq.direct", "a.b")
