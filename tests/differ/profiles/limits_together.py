@@ -19,18 +19,18 @@ class LimitsTogether(QueueProfile):
         return [Call("queue.declare", queue=f"q{i}~", arguments=self.rules(i, i == timed)) for i in range(3)]
 
     def rules(self, i, is_timed):
-        rules, target = {}, None
+        rules = {}
         if is_timed or self.maybe(0.1):
             rules["x-message-ttl"] = 300 if is_timed else 0
         if i < 2 or self.maybe():
             target = i if i == 2 or self.maybe(0.1) else i + 1
             rules["x-dead-letter-exchange"] = ""
             rules["x-dead-letter-routing-key"] = f"q{target}~"
-        if self.maybe(0.6):  # one message has room: without any, it is open whether it dies of its length or of its time
-            rules.update(self.one_of([*({"x-max-length": n} for n in (1, 2, 3, 5)), {"x-max-length-bytes": 9}]))
+        if self.maybe(0.6):
+            rules.update(self.one_of([*({"x-max-length": n} for n in (0, 1, 2, 3, 5)), {"x-max-length-bytes": 9}]))
             rules["x-overflow"] = self.one_of(["drop-head", "drop-head", "reject-publish", "reject-publish-dlx"])
-        # Which of several priorities expires first is chance, and a dead letter may overtake the next message.
-        if self.maybe() and (i == 2 or not is_timed) and target != i:
+        # Which of several priorities expires first is chance.
+        if self.maybe() and (i == 2 or not is_timed):
             rules["x-max-priority"] = self.one_of([1, 3, 9])
         return rules
 
@@ -40,9 +40,7 @@ class LimitsTogether(QueueProfile):
         return self.publish_call(routing_key=self.queue(), mandatory=self.maybe(0.1), props=props)
 
     def nack(self):
-        """Dead letters of several priorities leave in another order (docs/differences.md)."""
-        returns = self.maybe(0.7)
-        return self.settle("basic.nack", multiple=returns and self.maybe(0.5), requeue=returns)
+        return self.settle("basic.nack", multiple=self.maybe(0.5), requeue=self.maybe(0.7))
 
     def select(self):
         return self.call("confirm.select")
