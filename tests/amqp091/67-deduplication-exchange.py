@@ -253,4 +253,14 @@ def a_history_that_is_bound_to_it_is_deduplicated(ch):
     eq(ch.drain(queue), ["a", "b"])
 
 
+@check
+def a_cycle_of_dead_letters_ends(ch):
+    exchange, (watcher,) = declare(ch)
+    queue = ch.queue(arguments={"x-message-ttl": 0, "x-dead-letter-exchange": exchange})
+    ch.bind(queue, exchange)
+    for body in "123":
+        ch.publish("", queue, body)
+        eq(until(lambda: ch.get(watcher)).body.decode(), body)
+
+
 main()

@@ -95,17 +95,18 @@ static size_t find_cycles(const struct vhost_view *view, struct str deaths, uint
 
 /* A message that came back to a queue by itself, without a consumer that rejected it, would go round for ever:
  * RabbitMQ drops it there. There may be hundreds of deaths and thousands of targets, so one is not held against each of
- * the other. */
-static void drop_cycles(struct letter_form *form, const struct vhost_view *view,
-                        struct route_result *to)
+ * the other. Returns the number of dropped targets. */
+static uint32_t drop_cycles(struct letter_form *form, const struct vhost_view *view,
+                            struct route_result *to)
 {
     struct table_value deaths;
     uint64_t *cycles;
     size_t cycle_count;
+    uint32_t count = to->count;
     uint32_t kept = 0;
 
     if (to->count == 0 || !table_find(form->headers, STR("x-death"), &deaths))
-        return;
+        return 0;
     cycles = mem_alloc((deaths.bytes.len / DEATH_BYTES_MIN + 1) * sizeof *cycles);
     cycle_count = find_cycles(view, deaths.bytes, form->own_deaths, cycles);
     qsort(cycles, cycle_count, sizeof *cycles, compare_incarnations);
@@ -116,6 +117,37 @@ static void drop_cycles(struct letter_form *form, const struct vhost_view *view,
     form->has_cycle = kept < to->count;
     to->count = kept;
     mem_free(cycles);
+    return count - kept;
+}
+
+/* A letter with a key gets one round, because a deduplication exchange usually drops it. */
+static bool may_end_as_duplicate(const struct letter_form *form)
+{
+    struct table_value value;
+    struct table_iter deaths;
+
+    if (!table_find(form->headers, STR("x-deduplication-header"), &value) ||
+        !table_find(form->headers, STR("x-death"), &value))
+        return false;
+    table_iter_init(&deaths, value.bytes);
+    return array_next(&deaths, &value) && table_number(value.bytes, STR("count")) < 2;
+}
+
+/* An exchange that remembers does not look for cycles. If there is one behind it, the letter goes straight to the other
+ * queues. */
+static COLD void drop_cycles_behind_memories(struct letter_form *form, struct broker_shard *here,
+                                             const struct vhost_view *view,
+                                             const struct exchange *exchange,
+                                             const struct publication *letter,
+                                             uint32_t dropped_before)
+{
+    here->route.passes_memories = true;
+    form->is_too_costly = !publication_route(here, view, exchange, letter);
+    here->route.passes_memories = false;
+    if (drop_cycles(form, view, &here->route) > dropped_before)
+        return;
+    form->is_too_costly = !publication_route(here, view, exchange, letter);
+    (void)drop_cycles(form, view, &here->route);
 }
 
 /* With the queue's own key, or with all keys that the message had. */
@@ -125,6 +157,7 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
 {
     const struct queue_effective *effective = &queue->settings.effective;
     const struct exchange *exchange = view ? view_find_exchange(view, letter->exchange) : NULL;
+    uint32_t dropped;
 
     here->route.count = 0;
     form->has_cycle = false;
@@ -134,7 +167,9 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
         return;
     publication_read_address(letter, !effective->dead_letter_key.data);
     form->is_too_costly = !publication_route(here, view, exchange, letter);
-    drop_cycles(form, view, &here->route);
+    dropped = drop_cycles(form, view, &here->route);
+    if (UNLIKELY(here->route.memories != 0) && !may_end_as_duplicate(form))
+        drop_cycles_behind_memories(form, here, view, exchange, letter, dropped);
 }
 
 /* ---- the same as the last one ---- */
