@@ -12,6 +12,7 @@ from broker import free_port
 from certificates import Authority
 from configured import Configured, assert_refused
 from harness import TOKKI, check, eq, main, skip, until
+from management import Api
 from wire import Closed, connect
 
 if not TOKKI:
@@ -88,7 +89,8 @@ def it_refreshes_itself_beside_a_directory():
         eq(admitted(), ["ann", "local"])
         offer("bob")
         until(lambda: "bob\t" in broker.ctl("list_trust_store_certificates"))
-        broker.ctl("certificates")  # The listeners look for changes now, and not only within 10 s.
+        # This check makes the listeners look for changes now, and not only within 10 s.
+        Api(broker.http_port()).get("/health/checks/certificate-expiration/1/days")
         eq(admitted(), ["bob", "local"])
 
 
