@@ -104,8 +104,11 @@ class Worker(Application):
         with connect(endpoint) as connection:
             channel = connection.channel()
             channel.basic_qos(prefetch_count=50)
-            channel.basic_consume(self.prepare(channel), self.handle, arguments=self.arguments)
+            queue = self.prepare(channel)
+            channel.basic_consume(queue, self.handle, arguments=self.arguments)
             yield work
+            if self.is_subscriber:  # A busy RabbitMQ nacks what it routes to a queue that is being deleted.
+                channel.queue_unbind(queue, "orders", "#")
 
 
 class RetryingWorker(Worker):
