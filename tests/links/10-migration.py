@@ -9,6 +9,7 @@ from harness import TARGET, check, eq, main, skip, until
 from links import Cable, Site, keys, numbers, start_other, start_ours
 from moving import amqp10
 from proton import Message, symbol, ulong
+from wire import THREE_NODES
 
 ours, other = start_ours(), start_other()
 FORWARDING, TAP, OUTBOX = "tokkimq.migration", "tokkimq.migration.tap", "amq.migration.outbox"
@@ -108,6 +109,20 @@ def a_deleted_forwarding_diverts_nothing():
     here.delete_shovel(FORWARDING)
     here.fill("k", ["stays"], "amq.direct")
     eq(here.bodies("late", 1), ["stays"])
+
+
+@check
+def a_forwarded_message_that_one_queue_refuses_is_not_lost():
+    here, there = sites()
+    there.fill(there.queue("full", x_max_length=1, x_overflow="reject-publish"), ["first"])
+    for queue in "full", there.queue("other"):
+        there.ch.bind(queue, "amq.direct", "k")
+    forward(here, there)
+    here.status(FORWARDING, ready=True)
+    here.fill("k", ["second"], "amq.direct")
+    until(lambda: there.ch.count("other") > 1, "a retry")
+    assert THREE_NODES or until(lambda: b"may get it twice" in ours.log())
+    eq(there.bodies("full", 2), ["first", "second"])
 
 
 @check

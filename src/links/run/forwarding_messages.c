@@ -180,6 +180,15 @@ static void forward_outbound(struct bridge *bridge, struct parcel *parcel, uint6
     (void)migrated_message_forward(bridge, parcel, tag, &usual_changes);
 }
 
+/* A nack does not say which queue has refused the message. Without a retry, a durable queue could lose it. */
+static void warn_of_nack(struct bridge *bridge)
+{
+    if (bridge->mover.rest_ms > 0)
+        log_warn_rarely("a forwarded message is sent again, so some queues may get it twice; "
+                        "look for a queue of the other broker that is full, down or just deleted",
+                        "vhost='%.*s'", STR_ARG(bridge->plan.vhost->name));
+}
+
 static void prepare_outbound(struct bridge *bridge)
 {
     consume(bridge, STR(OUTBOX_QUEUE));
@@ -192,5 +201,6 @@ const struct bridge_kind outbound_kind = {
     .drops_copies = true,
     .prepare = prepare_outbound,
     .forward = forward_outbound,
+    .confirmed = warn_of_nack,
     .describe = shovel_describe,
 };

@@ -91,7 +91,7 @@ def finish(node, command, apis):
 def show_warnings(nodes):
     for node in nodes:
         log = node.log().decode(errors="replace")
-        lines = [line for line in log.splitlines() if "Shovel" in line and "[warn" in line]
+        lines = [line for line in log.splitlines() if "[warn" in line and ("Shovel" in line or "forwarded" in line)]
         print(*lines[-10:], sep="\n")
 
 

@@ -89,6 +89,9 @@ static void check_subscribers(struct move *move, const json_t *queues)
             object_says(binding, "source", ""))
             continue;
         objects_put(bound, queue);
+        report_note(&move->report, PART_CLIENTS, NULL,
+                    "When a subscriber leaves a busy RabbitMQ, other queues may get a forwarded "
+                    "message twice");
         if (!is_forwarded(binding, objects_find(exchanges, binding, "source")))
             report_warn(&move->report, PART_CLIENTS, queue,
                         "The subscribers of exchange '%s' get only what is published at their own "
@@ -156,6 +159,15 @@ static void check_idle_copy(struct move *move, const json_t *queue)
                     "broker. Delete the queues there, or move their consumers first");
 }
 
+static void check_overflow(struct move *move, const json_t *queue)
+{
+    if ((move->options.follows || move->options.is_dry_run) &&
+        str_starts_with(json_text(survey_queue_rule(queue, "overflow")), STR("reject-publish")))
+        report_warn(&move->report, PART_CLIENTS, queue,
+                    "While one of these queues is full at RabbitMQ, a forwarded message for it is "
+                    "repeated, also to its other queues. Keep them below their limits");
+}
+
 void move_check_clients(struct move *move)
 {
     json_t *queues = objects_index(move->survey.queues);
@@ -165,8 +177,10 @@ void move_check_clients(struct move *move)
                 "nodes reach the URI's port, are not checked");
     FOR_EACH_OBJECT (connection, move->survey.connections)
         check_connection(move, connection);
-    FOR_EACH_OBJECT (queue, move->survey.queues)
+    FOR_EACH_OBJECT (queue, move->survey.queues) {
         check_idle_copy(move, queue);
+        check_overflow(move, queue);
+    }
     check_subscribers(move, queues);
     check_consumers(move, queues);
     json_decref(queues);
