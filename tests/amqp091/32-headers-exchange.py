@@ -79,7 +79,7 @@ EQUAL = [
     [0.1],
     [Tagged("f", 0.5), 0.5],
 ]
-if TARGET == "rabbitmq4":  # No float or timestamp equals an integer there, and it routes by no table or array.
+if not TOKKI:  # No float or timestamp equals an integer there, and it routes by no table or array.
     EQUAL = [[Tagged(tag, 7) for tag in "bBsuIilL"], [Tagged(tag, 7) for tag in "fd"], [0], [0.0], *EQUAL[5:11]]
 
 

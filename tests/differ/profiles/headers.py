@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Headers exchanges: which bindings match which headers, over all types of values."""
 from codec import Tagged
-from player import is_level_4_2
 from profiles.common import VALUES, Profile
 from steps import Call
 
-# For RabbitMQ 4 no float or timestamp equals an integer, and it routes by no table or array (docs/differences.md).
-COMPARED_BY_4 = [value for value in VALUES if value.tag not in "FA" and (value.tag not in "fdT" or value.value != 1)]
-COMPARED = COMPARED_BY_4 if is_level_4_2() else VALUES
+# For RabbitMQ no float or timestamp equals an integer, and it routes by no table or array (docs/differences.md).
+COMPARED = [value for value in VALUES if value.tag not in "FA" and (value.tag not in "fdT" or value.value != 1)]
 
 
 class Headers(Profile):

@@ -30,6 +30,8 @@ class Properties(Profile):
                 "table": lambda: self.table(depth - 1),
                 "array": lambda: [self.one_of(VALUES) for _ in range(self.random.randrange(4))],
             }[self.one_of(nested)]()
+        if getattr(table.get("x-death"), "tag", "") == "A" or isinstance(table.get("x-death"), list):
+            table["x-death"] = []  # RabbitMQ 3.13 drops the entries that are no deaths.
         return table
 
     def value(self, name, kind):

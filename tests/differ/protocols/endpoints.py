@@ -142,7 +142,7 @@ class Stomp:
             self.unread[got["subscription"]].append(got)
         got = self.unread[source].pop(0)
         headers = {name: value for name, value in got.items() if name not in self.OF_DELIVERY}
-        again = dict(headers)
+        again = {name: value.replace("\0", "") for name, value in headers.items()}  # Only RabbitMQ delivers a NUL.
         if again.get("reply-to", "").startswith(("/queues/", "/exchanges/")):
             del again["reply-to"]  # RabbitMQ's STOMP crashes on an address of AMQP 1.0.
         return (got.body, again), headers | {"body": got.body, "destination": got["destination"]}

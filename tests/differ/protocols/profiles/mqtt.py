@@ -34,6 +34,7 @@ KNOWN = [
     Known(r"list_events/answer/binding\.deleted: \d", "RabbitMQ binds anew when only Retain Handling changes."),
     Known(r"^subscribe/.*/props/ids: absent", "A retained message has the subscription's identifier."),
     Known(r"/props/(has_shared|qos_max): \d \| absent", "TokkiMQ has shared subscriptions and QoS 2."),
+    Known(r"^connect/.*: absent \|.*'retain': True, 'dup': True", "RabbitMQ resends no retained message.", ends=True),
     Known(r"/props/text: absent", "TokkiMQ gives a Reason String."),
     Known(r"answers(/\d)?: absent \| \[?\{'kind': 14", "TokkiMQ says why it disconnects."),
     Known(r"/topic: ('a/b/c' \| 'a/b.c'|'a/\+' \| 'a/\*')", "A topic arrives as it was published."),
