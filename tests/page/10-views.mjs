@@ -53,6 +53,18 @@ check("first run", async ({ open }) => {
   await checkAccess(page, "first run");
 });
 
+check("a view whose data are late stays readable", async ({ open }) => {
+  const page = await open();
+  await page.clock.install();
+  await page.goto("/#/exchanges/%2F/amq.topic");
+  await page.waitForSelector("main h1");
+  await page.route("**/api/exchanges/**", () => {});
+  await page.clock.runFor(8000);
+  await page.waitForSelector(".stale h1");
+  await picture(page, "stale-light");
+  await checkAccess(page, "late data");
+});
+
 for (const { name: look, ...options } of looks) {
   check(`all views, ${look}`, async ({ open, api, startClients }) => {
     startClients("--queue", "live", "--rate", "100");
@@ -62,6 +74,8 @@ for (const { name: look, ...options } of looks) {
       if ((count && names[path][0] === null) || (path === "stream" && count > 1)) continue; // 41-nodes-and-clients.mjs has a stream client
       const where = [path, ...(count ? names[path].slice(0, count) : [])].map(encodeURIComponent).join("/");
       await page.goto(`/#/${where}`);
+      // The address changes before the view does, and the old view has a heading, too.
+      await page.evaluate(() => new Promise((resolve) => { requestAnimationFrame(() => setTimeout(resolve)); }));
       await page.waitForSelector("main h1, main h2");
       await page.waitForFunction(() => !document.querySelector("main [aria-busy]"));
       await picture(page, `${path || "overview"}${count ? "-one" : ""}-${look}`);

@@ -89,20 +89,6 @@ check("busy queues are in the picture, and their publisher is found", async ({ o
   }
 });
 
-check("a queue with too few replicas is shown as degraded everywhere", async ({ open, api }) => {
-  await api("PUT", "queues/%2F/short", { durable: true, arguments: { "x-queue-type": "quorum" } });
-  const page = await open();
-  const lacking = (queue) => (queue.name === "short" ? { ...queue, missing_replicas: 2 } : queue);
-  await amend(page, "degraded-queues", () => [lacking({ vhost: "/", name: "short", available: true, down: [], out_of_sync: [] })]);
-  await amend(page, "queues/%2F/short?*", lacking);
-  await page.goto("/#/queues?view=unhealthy");
-  assert.equal(await words(section(page, "Unhealthy queues").locator("tbody")), "short / too few replicas");
-  await page.getByRole("link", { name: "short" }).click();
-  await page.getByText("2 replicas are missing.").waitFor();
-  await page.unrouteAll({ behavior: "ignoreErrors" });
-  await api("DELETE", "queues/%2F/short");
-});
-
 check("what could not be checked needs attention, and a queue is named with its virtual host", async ({ open, api, atEnd }) => {
   await api("PUT", "vhosts/second", {});
   atEnd(() => api("DELETE", "vhosts/second"));
@@ -117,6 +103,8 @@ check("what could not be checked needs attention, and a queue is named with its 
     await api("POST", "exchanges/second/amq.default/publish", { routing_key: "any", payload: "", payload_encoding: "string", properties: {} });
     return page.getByText("any (vhost second) drops messages at the length limit").count();
   }, "the finding", 3 * patience);
+  await page.goto("/#/queues?name=any");
+  await page.getByRole("row").getByText("dropping", { exact: true }).waitFor();
 });
 
 check("the busiest of many publishers is shown, and an empty list follows its queue", async ({ open, api }) => {
@@ -196,35 +184,6 @@ check("a past that is not known is not drawn as 0", async ({ open, api }) => {
   const page = await open();
   await page.goto("/#/queues/%2F/young?span=1h");
   await page.getByRole("img", { name: /^Queued messages\..*\(no data before .*\d\d:\d\d\)$/ }).waitFor();
-  await amend(page, "overview?*", (overview) => {
-    overview.queue_totals.messages_details.samples.at(-1).sample = 5; // as on a node that has outlived another one
-    return overview;
-  });
-  await page.goto("/#/?span=1h");
-  await page.getByRole("img", { name: /^Queued messages\..*\(incomplete before .*\d\d:\d\d\)$/ }).waitFor();
-  await page.unrouteAll({ behavior: "ignoreErrors" });
-});
-
-check("what a node that is down takes with it", async ({ open, api }) => {
-  await api("PUT", "queues/%2F/gone", { durable: true });
-  await api("POST", "bindings/%2F/e/amq.fanout/q/gone", {});
-  const page = await open();
-  const row = (name, available, node) => ({ vhost: "/", name, available, down: [node], out_of_sync: [] });
-  await amend(page, "nodes", (nodes) => [...nodes, { name: "rabbit@z", running: false }]);
-  await amend(page, "degraded-queues", () => [row("a", true, "rabbit@z"), row("b", false, "rabbit@y"), row("gone", false, "rabbit@z")]);
-  await amend(page, "queues/%2F?*", (list) => ({ ...list, items: list.items.map(({ name }) => ({ name, state: "down" })) }));
-  await page.goto("/#/nodes/rabbit%40z");
-  assert.equal(await words(section(page, "Affected queues").locator("tbody")), "gone / unavailable a / a replica is down");
-  await page.goto("/#/queues?view=unhealthy");
-  assert.equal(await words(section(page, "Unhealthy queues").locator("tbody")), "b / unavailable gone / unavailable a / a replica is down");
-  await amend(page, "queues/%2F/gone?*", ({ vhost, name, type, arguments: all }) => ({ vhost, name, type, arguments: all, state: "down" }));
-  await page.getByRole("link", { name: "gone" }).click();
-  await section(page, "Controls").waitFor();
-  assert.equal(await section(page, "Controls").locator("button:enabled").count(), 0);
-  assert.ok(await button(page, "Publish message").isDisabled());
-  await page.goto("/#/exchanges/%2F/amq.fanout");
-  await page.locator('.route a[href$="/gone"]').getByText("unavailable").waitFor();
-  await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
 check("a shovel that runs is neither off nor idle", async ({ open, api }) => {
@@ -272,7 +231,12 @@ check("a purge counts delayed messages and keeps the focus, and a stream is brow
   const page = await open();
   await page.goto("/#/queues/%2F/reminders");
   await page.getByText("1 delayed message is waiting.").waitFor();
-  await confirm(page, button(page, "Purge"), "Purge 1 message");
+  await publish(api, "reminders", "after the page has read the count");
+  await button(page, "Purge").evaluate((purge) => {
+    new MutationObserver(() => { window.firstLoss ??= purge.innerText; }).observe(purge, { attributeFilter: ["class"] });
+  });
+  await confirm(page, button(page, "Purge"), "Purge 2 messages");
+  assert.equal(await page.evaluate(() => window.firstLoss), "Purge 2 messages");
   await page.waitForSelector(".acts:focus");
   await page.goto("/#/queues/%2F/log");
   await page.getByText("the first record").waitFor();

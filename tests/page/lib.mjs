@@ -44,6 +44,18 @@ export async function startBroker(conf = "", plugins = "", { variables = {}, htt
   return { url, amqp: `amqp://${amqp}`, stop, api: client(url), log: () => readFileSync(path.join(data, "log"), "utf8") };
 }
 
+// The first handshake derives a key, and can time out while the browser starts on a busy machine.
+function join(ctl, name) {
+  for (const command of ["await_startup", "stop_app"]) ctl(command);
+  try {
+    ctl("join_cluster", name);
+  } catch (error) {
+    if (!/timed out/.test(error.message)) throw error;
+    ctl("join_cluster", name);
+  }
+  ctl("start_app");
+}
+
 // Three nodes, each with its `name`, and `ctl(...)` for rabbitmqctl. `atEnd` is that of the check.
 export async function startCluster(atEnd) {
   const nodes = [];
@@ -54,7 +66,7 @@ export async function startCluster(atEnd) {
     const node = await startBroker("tokkimq.shards = 2", "", { variables, httpPort: await freePort() });
     const ctl = (...words) => execFileSync(path.join(path.dirname(process.env.TOKKI_BIN), "rabbitmqctl"), ["-n", name, ...words]);
     atEnd(node.stop);
-    if (nodes.length) for (const words of [["await_startup"], ["stop_app"], ["join_cluster", nodes[0].name], ["start_app"]]) ctl(...words);
+    if (nodes.length) join(ctl, nodes[0].name);
     nodes.push({ ...node, name, ctl });
   }
   return nodes;

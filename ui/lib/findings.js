@@ -24,6 +24,18 @@ export function tellFinding(finding, name = finding.name) {
   return { mark: finding.severity === "critical" ? "need" : "watch", title: t(title, values), detail: detail ? t(detail, values) : "", advice: t(finding.advice) };
 }
 
+// The worst finding about the flow of a queue's messages, as a `text` and a `word` for tables. It says more than the figures do.
+export function flowTrouble(queue, findings = []) {
+  const kinds = {
+    queue_dropping: { text: t("Dropping messages"), word: t("dropping") },
+    queue_requeue_loop: { text: t("Redelivering in a loop"), word: t("requeue loop") },
+    queue_stuck: { text: t("Stuck"), word: t("stuck") },
+    queue_threshold: { text: t("Past an alert threshold"), word: t("past a threshold") },
+  };
+  const isOfQueue = ({ vhost, name }) => vhost === queue.vhost && name === queue.name;
+  return kinds[findings.find((one) => kinds[one.kind] && (one.objects || [one]).some(isOfQueue))?.kind];
+}
+
 // The view of one of a finding's objects: {href, action}, or nothing. Who may not see a node gets no evidence of it.
 export function placeOf({ object, cause }, { vhost, name, evidence }) {
   return {

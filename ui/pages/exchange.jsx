@@ -35,7 +35,7 @@ const words = (exchange) => [
 // RabbitMQ's own cannot be deleted.
 const isBuiltIn = ({ name }) => name === "" || name.startsWith("amq.");
 
-function Head({ exchange, count }) {
+function Head({ exchange, count, refresh }) {
   const drop = async () => {
     if (await act(() => remove(path`exchanges/${exchange.vhost}/${exchange.name}`), t("Deleted {name}", { name: exchange.name }))) go("#/exchanges");
   };
@@ -51,7 +51,7 @@ function Head({ exchange, count }) {
       {!isBuiltIn(exchange) && (
         <div class="acts">
           <Danger title={t("Delete")} disabled={!mayDrop} onClick={drop}
-            loss={tellLoss(exchange, count)} />
+            loss={tellLoss(exchange, count)} onArm={refresh} />
         </div>
       )}
     </div>
@@ -102,7 +102,7 @@ export const Exchange = live(sources, ({ exchange, publishers = exchange.incomin
   return (
     <div>
       <p class="crumb"><a href="#/exchanges">{t("Exchanges")}</a></p>
-      <Head exchange={exchange} count={count} />
+      <Head exchange={exchange} count={count} refresh={refresh} />
       <Facts rows={[
         [t("Incoming"), rate(rateOf(exchange.message_stats, "publish_in")), "/s"],
         [t("Outgoing"), rate(rateOf(exchange.message_stats, "publish_out")), t("/s to queues")],

@@ -128,7 +128,7 @@ const OtherNodes = ({ nodes, name }) => nodes.length > 1 && (
   </nav>
 );
 
-export const Node = live(() => ({ nodes: may.monitor() ? "nodes" : null }), ({ names: [name], query, nodes }) => {
+export const Node = live(() => ({ nodes: may.monitor() ? "nodes" : null }), ({ names: [name], query, nodes, refresh }) => {
   const node = nodes?.find((one) => one.name === name);
   const span = spans[query.span] ? query.span : usualSpan;
   if (!node) {
@@ -142,7 +142,7 @@ export const Node = live(() => ({ nodes: may.monitor() ? "nodes" : null }), ({ n
           <h1>{name}</h1>
           {node.running && <p class="quiet">{node.applications[0].description}, {t("up {time}", { time: duration(node.uptime / 1000) })}</p>}
         </div>
-        {node.running && <div class="acts wraps"><SpanChoice span={span} /><ResetStatistics node={name} /><Maintenance node={node} /></div>}
+        {node.running && <div class="acts wraps"><SpanChoice span={span} /><ResetStatistics node={name} /><Maintenance node={node} refresh={refresh} /></div>}
       </div>
       <OtherNodes nodes={nodes} name={name} />
       <Troubles node={node} nodes={nodes} />

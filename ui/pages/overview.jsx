@@ -3,7 +3,7 @@
 import { h } from "preact";
 import { path } from "../lib/api.js";
 import { inVhost } from "../lib/chosen_vhost.js";
-import { allFindings } from "../lib/findings.js";
+import { allFindings, flowTrouble } from "../lib/findings.js";
 import { bytes, duration, number, rate, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, tellQueue } from "../lib/reasons.js";
@@ -57,15 +57,6 @@ function tellNone(isPartial) {
   return state.missingNodes.length ? t("The queues of the nodes that answer are empty.") : t("All queues are empty.");
 }
 
-// The worst finding of a queue says more than its figures do.
-function tellWhy(queue, findings) {
-  const isOfQueue = ({ vhost, name }) => vhost === queue.vhost && name === queue.name;
-  const finding = findings.find((one) => one.object === "queue" && (one.objects || [one]).some(isOfQueue));
-  return {
-    queue_dropping: t("Dropping messages"), queue_requeue_loop: t("Redelivering in a loop"), queue_stuck: t("Stuck"), queue_threshold: t("Past an alert threshold"),
-  }[finding?.kind] || tellQueue(queue);
-}
-
 const Longest = ({ queues, findings, count, isPartial, hasVhosts }) => (
   <Section title={t("Longest queues")} end={<a href="#/queues">{t("All {n} {n:queue|queues}", { n: count })}</a>}>
     {!queues.length && <p class="empty">{tellNone(isPartial)}</p>}
@@ -80,7 +71,7 @@ const Longest = ({ queues, findings, count, isPartial, hasVhosts }) => (
             <td class="sp"><Spark samples={levels(queue.messages_details)} grows={Boolean(queue.growth_cause)} /></td>
             <td class="num total titled" data-title={t("Messages")}>{number(queue.messages)}</td>
             <td class="num chg">{signed(growth(queue))}</td>
-            <td class="held pad quiet">{tellWhy(queue, findings)}</td>
+            <td class="held pad quiet">{flowTrouble(queue, findings)?.text ?? tellQueue(queue)}</td>
           </tr>
         ))}
       </tbody>

@@ -181,7 +181,7 @@ export const Queue = live(sources, ({ queue, findings = [], settings, publishers
     {hasCounts(queue) && <Charts queue={queue} span={spans[query.span] ? query.span : usualSpan} />}
     {hasCounts(queue) && (isStream(queue) ? <UsersOfStream queue={queue} /> : <Consumers consumers={queue.consumer_details || []} />)}
     {hasCounts(queue) && (!isStream(queue) || publishers.some(({ possible }) => !possible)) && <Publishers publishers={publishers} vhost={queue.vhost} arriving={incoming(queue)} />}
-    {hasCounts(queue) && <Messages queue={queue} />}
+    {hasCounts(queue) && <Messages queue={queue} refresh={refresh} />}
     {hasCounts(queue) && isStream(queue) && <Retention queue={queue} />}
     <QueueSettings queue={queue} settings={settings} />
     {queue.type !== "stream" && <QueueControls queue={queue} refresh={refresh} />}

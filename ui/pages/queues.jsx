@@ -2,6 +2,7 @@
 // The list of queues.
 import { Component, h } from "preact";
 import { inVhost, isInVhost } from "../lib/chosen_vhost.js";
+import { allFindings, flowTrouble } from "../lib/findings.js";
 import { bytes, duration, number, signed } from "../lib/format.js";
 import { live } from "../lib/live.jsx";
 import { growth, incoming, isStream, outgoing, shortCause } from "../lib/reasons.js";
@@ -38,8 +39,8 @@ export function features(queue) {
 
 const Features = ({ queue }) => <span>{features(queue).map((name) => <abbr title={t(ABBREVIATIONS[name])}>{name}</abbr>)}</span>;
 
-export function State({ queue }) {
-  const cause = shortCause(queue);
+export function State({ queue, findings }) {
+  const cause = flowTrouble(queue, findings)?.word ?? shortCause(queue);
   const trouble = replicaTrouble(queue) || pauseChip(queue);
   if (trouble) return trouble;
   if (cause) return <Chip kind="watch">{cause}</Chip>;
@@ -49,6 +50,7 @@ export function State({ queue }) {
 
 // A queue that is down has no counts, which is not the same as 0.
 const length = (value) => (value === undefined ? "–" : <Count value={value} />);
+const ifKnown = (column) => (column.isNumber ? { ...column, draw: (q) => (q.messages === undefined ? "–" : column.draw(q)) } : column);
 
 const Growth = ({ queue }) => (Math.abs(growth(queue)) >= 0.5 ? signed(growth(queue)) : <span class="zero">0</span>);
 
@@ -61,7 +63,7 @@ const columns = [
   { name: "vhost", title: "Virtual host", group: overview, sort: "vhost", width: 120, isExtra: true, draw: (q) => q.vhost },
   { name: "type", title: "Type", group: overview, width: 84, isQuiet: true, goes: 1, draw: (q) => q.type },
   { name: "features", title: "Features", group: overview, width: 96, goes: 1, draw: (q) => <Features queue={q} /> },
-  { name: "state", title: "State", group: overview, width: 148, fold: "held", draw: (q) => <State queue={q} /> },
+  { name: "state", title: "State", group: overview, width: 148, fold: "held", draw: (q, findings) => <State queue={q} findings={findings} /> },
   { name: "node", title: "Node", group: overview, width: 148, isExtra: true, draw: (q) => q.node },
   { name: "policy", title: "Policy", group: overview, width: 148, isExtra: true, draw: (q) => q.policy },
   { name: "shape", title: "Last 10 min", group: messages, width: 134, fold: "sp", goes: 5,
@@ -96,7 +98,7 @@ const columns = [
     draw: (q) => <Count value={q.consumers} /> },
   { name: "capacity", title: "Consumer capacity", group: rates, isNumber: true, sort: "consumer_capacity", width: 132, isExtra: true,
     draw: (q) => (q.consumers ? `${number(100 * q.consumer_capacity)}%` : "") },
-];
+].map(ifKnown);
 
 const VIEWS = [["", "All"], ["growing", "Growing"], ["no-consumers", "Waiting, no consumer"]];
 
@@ -132,7 +134,7 @@ export const Queues = live(listSources, class extends Component {
       <div>
         <h1 class="sr">{t("Queues and Streams")}</h1>
         {isAdding && <AddQueue vhosts={vhosts} onClose={open(false)} />}
-        <List name="queues" where={() => inVhost("queues")} columns={columns} query={query}
+        <List name="queues" where={() => inVhost("queues")} columns={columns} query={query} besides={allFindings}
           keyOf={(queue) => `${queue.vhost}/${queue.name}`} usual={{ sort: "messages" }} samples={sampleQuery("lengths", SPARK)}
           none={({ name, view }) => (name ? t("No queue name contains “{name}”.", { name }) : tellNone(view, vhosts))}
           views={(answer) => <Views counts={answer.views} open={query.view || ""} />}

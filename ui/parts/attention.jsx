@@ -11,7 +11,7 @@ import { missingVoters } from "./nodes.jsx";
 const SHOWN = 5;
 const NAMED = 3; // objects in a row that stands for many
 
-// A trouble: {mark: "need" or "watch", title, why} and, if there is a place to go, {href, action}.
+// A trouble: {kind, mark: "need" or "watch", title, why} and, if there is a place to go, {href, action}.
 
 class Objects extends Component {
   render({ finding, nameOf }, { showsAll }) {
@@ -26,24 +26,26 @@ class Objects extends Component {
   }
 }
 
-const tellSince = ({ since }) => t("Since {time}.", { time: time(since) });
+const tellSince = ({ since, last_seen: seen }) =>
+  (seen ? t("Since {time}, last seen at {seen}.", { time: time(since), seen: time(seen) }) : t("Since {time}.", { time: time(since) }));
 
 function troubleOf(finding, hasVhosts) {
   const nameOf = ({ vhost, name }) => (vhost && hasVhosts && finding.object !== "vhost" ? t("{name} (vhost {vhost})", { name, vhost }) : name);
   const { mark, title, detail, advice } = tellFinding(finding, nameOf(finding));
   const why = `${detail} ${advice} ${tellSince(finding)}`;
-  if (!finding.objects) return { mark, title, why, ...placeOf(finding, finding) };
+  if (!finding.objects) return { kind: finding.kind, mark, title, why, ...placeOf(finding, finding) };
   const isOfReplicas = ["queue_unavailable", "queue_degraded"].includes(finding.kind);
-  return { mark, title, why: [why, <Objects key={finding.kind + finding.cause} finding={finding} nameOf={nameOf} />], ...(isOfReplicas && { href: "#/queues?view=unhealthy", action: t("Open queues") }) };
+  return { kind: finding.kind, mark, title, why: [why, <Objects key={finding.kind + finding.cause} finding={finding} nameOf={nameOf} />], ...(isOfReplicas && { href: "#/queues?view=unhealthy", action: t("Open queues") }) };
 }
 
+// A node that is down has a finding already.
 function voterTroubles(nodes) {
-  const names = missingVoters(nodes).join(", ");
-  return names ? [{ mark: "need", title: t("Missing etcd voters: {names}", { names }), why: t("If the voters lose their majority, nothing can be declared and no queue fails over.") }] : [];
+  const names = missingVoters(nodes).filter((name) => !nodes.some((node) => node.name === name && !node.running)).join(", ");
+  return names ? [{ kind: "voters", mark: "need", title: t("Missing etcd voters: {names}", { names }), why: t("If the voters lose their majority, nothing can be declared and no queue fails over.") }] : [];
 }
 
 const unreadData = ({ unread_rabbitmq_data: where }) => (where
-  ? [{ mark: "watch", title: t("Found RabbitMQ data that has not been imported"), why: t("This broker does not read or change the users, queues and messages in {path}. To import them, start RabbitMQ on that data again and run tokkictl import-from. To dismiss this notice, move RabbitMQ's files elsewhere and restart.", { path: where }) }]
+  ? [{ kind: "import", mark: "watch", title: t("Found RabbitMQ data that has not been imported"), why: t("This broker does not read or change the users, queues and messages in {path}. To import them, start RabbitMQ on that data again and run tokkictl import-from. To dismiss this notice, move RabbitMQ's files elsewhere and restart.", { path: where }) }]
   : []);
 
 // An empty list means that all is well, so a request that has failed must be in it.
@@ -66,20 +68,22 @@ export const Findings = ({ findings }) => (
 export class Attention extends Component {
   render({ rows }, { showsAll }) {
     if (!rows.length) return null;
+    // The first row of each kind is never folded away, so one failure cannot hide another.
+    const first = rows.filter(({ kind }, i) => i < SHOWN || rows.findIndex((row) => row.kind === kind) === i);
     return (
       <ul class="attn" aria-label={t("Needs attention")}>
-        {(showsAll ? rows : rows.slice(0, SHOWN)).map(({ mark, title, why, href, action }) => (
+        {(showsAll ? rows : first).map(({ mark, title, why, href, action }) => (
           <li>
             <Mark kind={mark} />
             <div class="say"><strong>{title}</strong><p>{why}</p></div>
             {href && <a class="btn link" href={href}>{action}</a>}
           </li>
         ))}
-        {rows.length > SHOWN && (
+        {rows.length > first.length && (
           <li>
             <span />
             <button class="btn link rest" aria-expanded={String(Boolean(showsAll))} onClick={() => this.setState({ showsAll: !showsAll })}>
-              {showsAll ? t("Show fewer") : t("{n} more", { n: rows.length - SHOWN })}
+              {showsAll ? t("Show fewer") : t("{n} more", { n: rows.length - first.length })}
             </button>
           </li>
         )}

@@ -13,7 +13,7 @@ import { Menu } from "./menu.jsx";
 const SIZES = [50, 100, 200, 500];
 const SIZE_USUAL = 100;
 
-/* A column: {name, title, group, draw(row)}, and if it is so:
+/* A column: {name, title, group, draw(row, beside)}, and if it is so:
  *   isNumber   stands right
  *   sort       what the API sorts by; without it nobody can
  *   isExtra    is shown only to who asks for it
@@ -130,14 +130,14 @@ class Rows extends Component {
     return items;
   }
 
-  render({ items, columns, keyOf }) {
+  render({ items, columns, keyOf, beside }) {
     this.shown = this.order(items, keyOf);
     return (
       <tbody onMouseEnter={this.hold} onMouseLeave={this.free} onFocusIn={this.hold} onFocusOut={this.free}>
         {this.shown.map((item) => (
           <tr key={keyOf(item)}>
             {columns.map((column, i) => (
-              <td class={classes(column, i > 0 && columns[i - 1].group !== column.group)} data-title={t(column.foldTitle || column.title)}>{column.draw(item)}</td>
+              <td class={classes(column, i > 0 && columns[i - 1].group !== column.group)} data-title={t(column.foldTitle || column.title)}>{column.draw(item, beside)}</td>
             ))}
           </tr>
         ))}
@@ -162,7 +162,7 @@ class Table extends Component {
     if (room !== this.state.room) this.setState({ room });
   }
 
-  render({ columns: chosen, items, sorting, keyOf, address }, { room }) {
+  render({ columns: chosen, items, sorting, keyOf, address, beside }, { room }) {
     const columns = fitting(chosen, room);
     return (
       <table class={chosen.some(({ fold }) => fold === "sp") ? "queues fold" : "queues fold flush"}>
@@ -171,7 +171,7 @@ class Table extends Component {
           <GroupHeads columns={columns} />
           <tr>{columns.map((column, i) => <Head column={column} sorting={sorting} isFirst={i > 0 && columns[i - 1].group !== column.group} />)}</tr>
         </thead>
-        <Rows items={items} columns={columns} keyOf={keyOf} address={address} />
+        <Rows items={items} columns={columns} keyOf={keyOf} address={address} beside={beside} />
       </table>
     );
   }
@@ -234,13 +234,15 @@ function question({ where, usual, samples, views, query }) {
 
 const sources = (props) => ({
   answer: question(props),
+  beside: props.besides?.() ?? null,
   vhosts: props.columns.some(({ name }) => name === "vhost") ? "vhosts?page=1&page_size=1&columns=name" : null,
 });
 const NO_ANSWER = { items: [], views: {} };
 
 /* Props: name (for what the browser remembers), where() (the API's path), columns, keyOf(row), query (of the address),
  * usual ({sort, up}: the order at first), samples (more arguments), views(answer), end (buttons), empty (what to do when
- * there is none at all), none(query) (what to say when nothing fits). */
+ * there is none at all), none(query) (what to say when nothing fits), besides() (a second source, whose answer the
+ * columns get). */
 export const List = live(sources, class extends Component {
   renderNone({ query, none }) {
     return (
@@ -267,7 +269,7 @@ export const List = live(sources, class extends Component {
         </div>
         {refusal && <p class="hint bad lead" role="alert">{isUnfinished ? t("This regular expression is incomplete or invalid. The list shows the last result.") : refusal.message}</p>}
         <SkipList count={answer.items.length} />
-        <Table columns={shown} items={answer.items} sorting={sorting} keyOf={keyOf} address={location.hash} />
+        <Table columns={shown} items={answer.items} sorting={sorting} keyOf={keyOf} address={location.hash} beside={props.beside} />
         {answer.items.length ? <Pager answer={answer} size={query.size || SIZE_USUAL} /> : !refusal && this.renderNone(props)}
       </div>
     );

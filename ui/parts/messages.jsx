@@ -182,13 +182,13 @@ export class Messages extends Component {
     return (
       <div class="end">
         {hasDied && (
-          <Danger key={`return ${JSON.stringify(scope.choice)}`} title={scope.words.back} loss={scope.words.backCost} disabled={isOff}
+          <Danger key={`return ${JSON.stringify(scope.choice)}`} title={scope.words.back} loss={scope.words.backCost} onArm={this.props.refresh} disabled={isOff}
             onClick={() => act(() => this.start("return-dead-letters", scope.choice))} />
         )}
         {["move", "copy"].map((action) => (
           <button class="btn" disabled={isOff || !maySend} onClick={() => this.setState({ order: { action, ...scope }, isGetting: false })}>{scope.words[action]}</button>
         ))}
-        <Danger key={JSON.stringify(scope.choice)} title={scope.words.drop} loss={scope.words.loss} disabled={isOff}
+        <Danger key={JSON.stringify(scope.choice)} title={scope.words.drop} loss={scope.words.loss} onArm={this.props.refresh} disabled={isOff}
           onClick={() => act(() => this.start("jobs", { action: "delete", ...scope.choice }))} />
       </div>
     );

@@ -28,11 +28,11 @@ export const ResetStatistics = ({ node }) => may.administer() && (
     onClick={() => act(() => remove(node ? path`reset/${node}` : "reset"), t("Cleared the charts"))} />
 );
 
-export function Maintenance({ node: { name, being_drained: isDrained, sockets_used: n } }) {
+export function Maintenance({ node: { name, being_drained: isDrained, sockets_used: n }, refresh }) {
   if (!may.administer()) return null;
   if (isDrained) return <button class="btn" onClick={() => act(() => post(path`nodes/${name}/revive`, {}), t("{name} accepts clients again", { name }))}>{t("Revive")}</button>;
   return (
-    <Danger title={t("Drain")} loss={t("Close {n} {n:connection|connections} and move the leaders", { n })}
+    <Danger title={t("Drain")} loss={t("Close {n} {n:connection|connections} and move the leaders", { n })} onArm={refresh}
       onClick={() => act(() => post(path`nodes/${name}/drain`, {}), t("{name} is in maintenance mode", { name }))} />
   );
 }
