@@ -233,7 +233,7 @@ def troubles_are_found_and_healthy_traffic_is_not():
     keep_going_until(lambda: announced("began"), Counter(troubles))
     assert any("hung is stuck. Its consumers finish nothing. Ready: 18" in alert["text"] for alert in alerts), alerts
     assert metrics.read(port=a.http_port("metrics"))["tokkimq_queue_oldest_message_age_seconds"] >= 20
-    assert b"t0ken" not in a.log() and "t0ken" not in a.ctl("environment") + str(api.send("GET", "/config/effective")[2])
+    assert b"t0ken" not in a.log() + a.ctl("environment").encode() + api.send("GET", "/config/effective")[2]
 
 
 @check
