@@ -121,7 +121,8 @@ def run(version):
 
     command, api = ["import-from", *addresses], Api(nodes[0].http_port())
     with subprocess.Popen(ctl_command(nodes[0], *command, "--follow"), stdout=subprocess.DEVNULL) as tool:
-        until(lambda: api.get("/parameters/shovel"), "the first shovel", PATIENCE_S)
+        # An HTTP login could fail here, because the import replaces the password hash.
+        until(lambda: "shovel" in ctl(nodes[0], "list_parameters"), "the first shovel", PATIENCE_S)
         tool.kill()
     ctl(nodes[0], *command, "--follow")
     victim = next(node for node in nodes if node.name == api.get("/shovels")[0]["node"])
