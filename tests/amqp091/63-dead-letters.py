@@ -308,12 +308,15 @@ def a_message_without_time_and_room_dies_of_the_length(ch):
 
 
 @check
-def one_nack_dead_letters_by_priority(ch, ch2):
-    for taker in ch, ch2:
+def one_nack_dead_letters_by_priority(c, ch, ch2):
+    getter, sent = c.channel(3), ["1a", "5a", "0a", "1b", "5b"]
+    for taker in ch, ch2, getter:
         queue, dead = dead_letter_queue(ch, **{"x-max-priority": 5})
-        for body in "1a", "5a", "0a", "1b", "5b":
+        if taker is not getter:
+            taker.consume(queue)
+        for body in sent:
             taker.publish("", queue, body, {"priority": int(body[0])})
-            taker.get(queue, no_ack=False)
+            assert taker.get(queue, no_ack=False) if taker is getter else taker.delivery()
         if taker is ch2:
             taker.rpc("tx.select")
             taker.send("basic.nack", delivery_tag=5, multiple=True, requeue=False)
@@ -322,7 +325,7 @@ def one_nack_dead_letters_by_priority(ch, ch2):
         if taker is ch2:
             taker.rpc("tx.commit")
         until(lambda: ch.count(dead) == 5)
-        eq(ch.drain(dead), ["5a", "5b", "1a", "1b", "0a"])
+        eq(ch.drain(dead), sent if taker is getter else ["5a", "5b", "1a", "1b", "0a"])
 
 
 @check

@@ -57,9 +57,12 @@ static void collect_run(const struct ledger_run *run, void *context)
     runs->all[runs->count++] = *run;
 }
 
+/* RabbitMQ rejects the message of each basic.get by itself, so those keep their order. */
 static uint64_t priority_of(const struct ledger_run *run)
 {
-    return run->queue.type == QUEUE_CLASSIC ? run->position >> LANE_SHIFT : 0;
+    return run->queue.type == QUEUE_CLASSIC && run->consumer.generation != 0
+               ? run->position >> LANE_SHIFT
+               : 0;
 }
 
 static int compare_rejected(const void *a, const void *b)
