@@ -155,7 +155,7 @@ static size_t examine(struct request *request, struct symptom_memory *memory)
         return 0;
     symptoms_add_of_node(request, memory, symptoms);
     count = symptoms->count;
-    symptoms_excuse(request->node, symptoms);
+    symptoms_excuse(request->node, memory, symptoms);
     pthread_mutex_lock(&findings->mutex);
     for (size_t i = 0; i < symptoms->count; i++)
         tracker_report(&findings->tracker, (const struct symptom *)symptoms->rows + i);
@@ -220,6 +220,7 @@ static void *run_rounds(void *context)
         json_decref(request.missing_nodes);
     }
     json_decref(memory.certificates);
+    json_decref(memory.routes);
     return NULL;
 }
 

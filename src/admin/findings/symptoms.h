@@ -11,6 +11,8 @@
 struct symptom_memory {
     json_t *certificates; /* the end of each file, by its path */
     uint64_t certificates_ms;
+    json_t *routes;          /* of dead letters, by vhost; finding them visits every queue */
+    uint64_t routes_version; /* of the catalog */
     uint64_t
         healthy_version; /* of the catalog and the links, when all replicas were last found in order */
 };
@@ -34,6 +36,7 @@ void symptoms_add_of_node(struct request *request, struct symptom_memory *memory
                           struct listing *symptoms);
 
 /* symptoms_excuses.c: excuses those that a policy silences, and those of queues that park dead letters. */
-void symptoms_excuse(const struct node *node, struct listing *symptoms);
+void symptoms_excuse(const struct node *node, struct symptom_memory *memory,
+                     struct listing *symptoms);
 
 #endif

@@ -153,9 +153,22 @@ static bool is_excused(const struct node *node, struct excuses *excuses,
            is_parking(excuses, view, queue, symptom);
 }
 
-void symptoms_excuse(const struct node *node, struct listing *symptoms)
+static json_t *known_routes(const struct node *node, struct symptom_memory *memory)
 {
-    struct excuses excuses = {.routes = json_object()};
+    uint64_t version = atomic_load(&node->catalog_commits);
+
+    if (!memory->routes || version != memory->routes_version) {
+        json_decref(memory->routes);
+        memory->routes = json_object();
+        memory->routes_version = version;
+    }
+    return memory->routes;
+}
+
+void symptoms_excuse(const struct node *node, struct symptom_memory *memory,
+                     struct listing *symptoms)
+{
+    struct excuses excuses = {.routes = known_routes(node, memory)};
     struct symptom *rows = symptoms->rows;
     struct reclaim_pin pin;
     size_t kept = 0;
@@ -169,5 +182,4 @@ void symptoms_excuse(const struct node *node, struct listing *symptoms)
     reclaim_unpin(node->reclaim, &pin);
     symptoms->count = kept;
     policy_cache_fini(&excuses.policies);
-    json_decref(excuses.routes);
 }

@@ -9,6 +9,8 @@
 #include "core/queue/model/queue.h"
 
 #define SHARDS_MS 4000U
+/* A queue that has not changed for so long has no trend, which would be costly to read. */
+#define IDLE_TICKS 3U
 #define LOOP_RATE_MIN 0.5
 /* A message that is this old in a queue without a backlog is overtaken again and again. */
 #define LOOP_AGE_S 20U
@@ -129,10 +131,15 @@ static void add_standstill(struct listing *symptoms, const struct queue *queue,
 static void add_flow(struct listing *symptoms, const struct queue *queue,
                      const struct queue_counts *counts)
 {
+    const uint64_t *last_tick = symptoms->context;
     struct queue_trend trend;
     struct symptom *symptom;
     const char *cause;
 
+    if (history_last_tick(queue->history) + IDLE_TICKS <= *last_tick) {
+        add_standstill(symptoms, queue, counts);
+        return;
+    }
     queue_trend_read(queue, &trend);
     cause = queue_growth_cause(&trend, counts, queue->consumer_count);
     if (cause) {
