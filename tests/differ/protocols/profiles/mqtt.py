@@ -174,6 +174,7 @@ class Player(ObservedPlayer):
     def connect(self, name, version, **options):
         if self.is_transient.get(name) and not options["clean"]:  # RabbitMQ would resume queues that are being deleted.
             self.disconnect(name)
+            self.disconnect(f"old {name}")  # A refused CONNECT has left it open.
             until(lambda: not self.has_exclusive_queue(name))
         self.is_transient[name] = not options.get("session_expiry") if version == 5 else options["clean"]
         if name in self.clients:
