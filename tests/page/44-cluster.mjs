@@ -75,6 +75,8 @@ async function readMissingReplica(page, a, c) {
   await page.goto(`${a.url}/#/queues?view=unhealthy`);
   await section(page, "Unhealthy queues").getByRole("row").filter({ hasText: "too few replicas" }).getByRole("link", { name: "short" }).click();
   await page.getByText("A replica is missing.").waitFor();
+  await page.goto(`${a.url}/#/`); // The view of a deleted queue would log its failed requests.
+  await section(page, "Totals").waitFor();
   await a.api("DELETE", "queues/%2F/short");
 }
 
