@@ -111,7 +111,7 @@ def every_expression_of_eval():
         said[pattern] = ctl("eval", re.sub(r"\$\w+", lambda found: values[found[0]], pattern))
         assert "is not supported" not in said[pattern], pattern
     assert "{ok,{user," in ctl("eval", f'rabbit_access_control:check_user_pass_login("{NAME}", "p").')
-    assert said["{ok, V} = application:get_env(rabbit, loopback_users), V."].startswith("[<<")
+    assert ctl("eval", "{ok, V} = application:get_env(rabbit, loopback_users), V.").startswith("[<<")
     assert "is not supported" in ctl("eval", NAME)
     names.use()  # One of them has drained the node.
 

@@ -64,6 +64,8 @@ def a_cycle_is_found_also_after_a_restart():
     old = {"queue": "elsewhere", "reason": "rejected", "count": 1, "time": Tagged("T", 1)}
     ch.publish("", one, "x", {"delivery_mode": 2, "headers": {"x-death": [old]}})
     until(lambda: ch.count(two) == 1)
+    declare(ch)  # This waits for the disk. A stop before the letter is safe would keep its original, too.
+    eq([ch.count(two), ch.count(one)], [1, 0])
     ch.c.end()
     eq(broker.halt(), [])
     broker.start()
