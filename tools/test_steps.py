@@ -18,6 +18,8 @@ SUITES = {"hostile": 1, "durable": 2, "streams": 3, "operate": 3, "amqp091": 3, 
 # These suites mostly wait, so two of them run together even under a sanitizer.
 LIGHT_SUITES = ("hostile", "amqp091", "mqtt", "management", "clients", "stomp")
 TSAN_SUITES = ("amqp091", "amqp10", "mqtt", "stomp", "streams", "links", "cluster")
+PROGRAMS = ("tokkimq tokkictl tokki-perf rabbitmqctl rabbitmqadmin "
+            "rabbitmq-{server,diagnostics,plugins,queues,streams,upgrade}")
 # These unit tests cross threads. The other tests of storage have one thread, and take a minute under TSan.
 TSAN_UNITS = "(base|io|core)-[^:.]*|storage-(fetch|fetch-threads|log)|broker-agreed|peer-nodes|cluster-door"
 
@@ -50,8 +52,9 @@ def ninja(kind: str, targets: str) -> str:
     return f"ninja -C $BUILD/{kind} -j {JOBS} -k 0 {targets} | tee -a $BUILD/{kind}/compiler.log"
 
 
-def programs(kind: str) -> str:
-    return f"tools/configure --kind {kind} $BUILD/{kind} -Dtests=enabled && {ninja(kind, 'all')}"
+def programs(kind: str, targets: str = "all") -> str:
+    """The target "all" includes every unit test."""
+    return f"tools/configure --kind {kind} $BUILD/{kind} -Dtests=enabled && {ninja(kind, targets)}"
 
 
 def unit_tests(kind: str, names: str = "") -> str:
@@ -111,7 +114,7 @@ STEPS = [
                "build-asan"),
     background("lint", "test-full", "tools/lint --quick"),
     background("build-oldest", "", f"tools/build-commit {OLDEST_RELEASE} $BUILD/oldest"),
-    background("build-tsan", "", programs("tsan")),
+    background("build-tsan", "", programs("tsan", PROGRAMS)),
     background("build-tsan-tests", "", ninja("tsan", tsan_units("test-")), "build-tsan"),
     background("build-simulator", "", ninja("release", "cluster-simulator benches"), "build-release",
                after=("build-release-tests",)),
