@@ -17,6 +17,8 @@ SUITES = {"hostile": 1, "durable": 2, "streams": 3, "operate": 3, "amqp091": 3, 
           "beyond": 3, "crash": 2, "management": 3, "page": 3, "clients": 3, "stomp": 3, "cluster": 3}
 # These suites mostly wait, so two of them run together even under a sanitizer.
 LIGHT_SUITES = ("hostile", "amqp091", "mqtt", "management", "clients", "stomp")
+# These suites spend most of their time in starting tools, browsers and clients. CI runs them on the release build.
+ASAN_ONLY_IN_TORTURE = ("operate", "page", "clients")
 TSAN_SUITES = ("amqp091", "amqp10", "mqtt", "stomp", "streams", "links", "cluster")
 PROGRAMS = ("tokkimq tokkictl tokki-perf rabbitmqctl rabbitmqadmin "
             "rabbitmq-{server,diagnostics,plugins,queues,streams,upgrade}")
@@ -74,9 +76,9 @@ def wire(kind: str, suite: str, group: str, jobs: int, slow: int = 4, is_alone: 
     """
     command = f"tests/run --bin $BUILD/{kind}/tokkimq --suite {suite} --slow {slow} --jobs {jobs}"
     needs = [f"build-{kind}"]
-    if group == "test" or (group == "test-full" and suite in SUITES and suite != "hostile"):
+    if group == "test" or (group == "test-full" and suite != "hostile"):
         command += " --short"
-    elif suite.startswith("cluster"):  # The tests of upgrades are long ones.
+    if suite == "cluster-long" or (suite, group) == ("cluster", "torture"):  # The tests of upgrades are long ones.
         needs.append("build-old")
     return Step(f"{kind}-{suite}", group, command, tuple(needs), is_alone=is_alone)
 
@@ -86,6 +88,11 @@ def release_suite(suite: str, jobs: int) -> Step:
     if suite == "cluster":
         return wire("release", suite, "test", jobs)
     return wire("release", suite, "test", min(jobs, CORES), is_alone=False)
+
+
+def asan_suite(suite: str) -> Step:
+    group = "torture" if suite in ASAN_ONLY_IN_TORTURE else "test-full"
+    return wire("asan", suite, group, SUITES[suite], is_alone=suite not in LIGHT_SUITES)
 
 
 def upgrade_from_oldest() -> Step:
@@ -135,8 +142,8 @@ STEPS = [
     upgrade_from_oldest(),
     Step("release-unit", "test", unit_tests("release"), ("build-release-tests",)),
     Step("asan-unit", "test-full", unit_tests("asan"), ("build-asan-tests",)),
-    *(wire("asan", suite, "test-full", SUITES[suite], is_alone=False) for suite in LIGHT_SUITES),
-    *(wire("asan", suite, "test-full", jobs) for suite, jobs in SUITES.items() if suite not in LIGHT_SUITES),
+    *(asan_suite(suite) for suite in LIGHT_SUITES),
+    *(asan_suite(suite) for suite in SUITES if suite not in LIGHT_SUITES),
     Step("tsan-unit", "test-full", unit_tests("tsan", tsan_units("")), ("build-tsan-tests",)),
     wire("tsan", "stress", "test-full", 1, slow=5),
     *(wire("asan", suite, "torture", 2) for suite in ("long", "cluster-long")),
