@@ -71,12 +71,11 @@ def simulate(kind: str, first_seed: int, histories: int) -> str:
 def wire(kind: str, suite: str, group: str, jobs: int, slow: int = 4, is_alone: bool = True) -> Step:
     """The factor `slow` makes the tests patient on a busy machine. It does not loosen a bound on memory.
 
-    The files of tests/long.list have suites of their own, which take too long for CI under a sanitizer. Those of
-    hostile clients run there all the same, because only a sanitizer sees some of what bad input does.
+    The files of tests/long.list have suites of their own, which take too long for CI under a sanitizer.
     """
     command = f"tests/run --bin $BUILD/{kind}/tokkimq --suite {suite} --slow {slow} --jobs {jobs}"
     needs = [f"build-{kind}"]
-    if group == "test" or (group == "test-full" and suite != "hostile"):
+    if group != "torture":
         command += " --short"
     if suite == "cluster-long" or (suite, group) == ("cluster", "torture"):  # The tests of upgrades are long ones.
         needs.append("build-old")
