@@ -10,6 +10,7 @@
 #include "base/percent.h"
 #include "base/thread.h"
 #include "broker/state/peers.h"
+#include "core/catalog/replicated.h"
 
 #include <stdio.h>
 
@@ -142,6 +143,32 @@ static uint64_t current_tick(const struct node *node)
     return (node_steady_ms(node, clock_mono_ms()) - AFTER_TICK_MS) / TICK_MS;
 }
 
+static bool is_led_elsewhere(const struct node *node, const struct symptom *symptom)
+{
+    const struct vhost *vhost = catalog_find_vhost(node->catalog, symptom->vhost);
+    const struct vhost_view *view = vhost ? catalog_view(vhost) : NULL;
+    const struct queue_record *queue = view ? view_find_queue(view, symptom->name) : NULL;
+    const struct replicated_queue *replicated =
+        queue ? view_find_replicated(view, queue->ref.incarnation) : NULL;
+
+    return replicated && replicated->group.leader != node->home;
+}
+
+static void note_moves(const struct node *node, struct tracker *tracker)
+{
+    struct reclaim_pin pin;
+
+    reclaim_pin(node->reclaim, &pin);
+    LIST_FOR_EACH (link, &tracker->active) {
+        struct finding *finding = CONTAINER_OF(link, struct finding, order);
+        const struct finding_rule *rule = finding->symptom.rule;
+
+        finding->has_moved = !finding->is_reported && rule->object == ABOUT_QUEUE &&
+                             !rule->is_seen_by_all && is_led_elsewhere(node, &finding->symptom);
+    }
+    reclaim_unpin(node->reclaim, &pin);
+}
+
 /* Returns the number of symptoms. If the shards do not answer, the findings stay as they are. */
 static size_t examine(struct request *request, struct symptom_memory *memory)
 {
@@ -159,6 +186,7 @@ static size_t examine(struct request *request, struct symptom_memory *memory)
     pthread_mutex_lock(&findings->mutex);
     for (size_t i = 0; i < symptoms->count; i++)
         tracker_report(&findings->tracker, (const struct symptom *)symptoms->rows + i);
+    note_moves(request->node, &findings->tracker);
     tracker_end_round(&findings->tracker, now_s);
     pthread_mutex_unlock(&findings->mutex);
     listing_free(symptoms);

@@ -8,6 +8,8 @@
 #define RELAPSE_S 600U
 #define PATIENCE_STEP 4U
 #define PATIENCE_MAX 16U
+/* A new leader needs samples of its own before it sees a symptom. */
+#define NEW_LEADER_S 45U
 #define SURE_LEVEL_FACTOR 10U
 
 void tracker_init(struct tracker *tracker, uint64_t now_s)
@@ -128,6 +130,15 @@ static bool is_covered(const struct tracker *tracker, const struct finding *find
     return other && other->is_active;
 }
 
+/* The finding of a queue that has moved lasts until the new leader can have found the same. */
+static uint64_t quiet_time_s(const struct finding *finding)
+{
+    const struct finding_rule *rule = finding->symptom.rule;
+    uint64_t usual_s = (uint64_t)rule->end_s * finding->patience;
+
+    return finding->has_moved ? MAX(usual_s, (uint64_t)rule->begin_s + NEW_LEADER_S) : usual_s;
+}
+
 static void advance(const struct tracker *tracker, struct finding *finding, bool counts,
                     uint64_t now_s)
 {
@@ -144,8 +155,7 @@ static void advance(const struct tracker *tracker, struct finding *finding, bool
         finding->patience = has_ended_lately(finding, now_s)
                                 ? MIN(finding->patience * PATIENCE_STEP, PATIENCE_MAX)
                                 : 1;
-    } else if (finding->is_active &&
-               now_s - finding->seen_s >= (uint64_t)rule->end_s * finding->patience) {
+    } else if (finding->is_active && now_s - finding->seen_s >= quiet_time_s(finding)) {
         finding->is_active = false;
         finding->ended_s = now_s;
     }

@@ -29,7 +29,9 @@ struct finding {
     struct symptom symptom; /* the last one */
     bool is_active;
     bool is_reported; /* in the round that is under way */
-    bool has_streak;  /* The symptom has counted in each round since `since_s`. */
+    bool
+        has_moved; /* Another node leads its queue now. The caller sets this before a round ends. */
+    bool has_streak; /* The symptom has counted in each round since `since_s`. */
     uint32_t
         patience; /* how many times its rule's end_s; it rises when the finding comes back soon */
     uint64_t since_s;
