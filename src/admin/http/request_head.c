@@ -169,9 +169,9 @@ static bool take_token(const struct request *request, char **name, char **passwo
 
 bool http_credentials(const struct request *request, char **name, char **password)
 {
-    *password = NULL;
     if (take_token(request, name, password))
         return true;
+    *password = NULL;
     *name = MHD_basic_auth_get_username_password(request->connection, password);
     if (*name && *password)
         return true;
