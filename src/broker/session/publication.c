@@ -272,7 +272,7 @@ int publication_input(const struct publication *publication, struct route_input 
 
 #define ROUTE_STEPS_PER_WORK 4U
 
-/* Completes here->route. Returns false if routing has given up. */
+/* Applies a migration's forwarding to the route. Returns false, and leaves no target, if routing took too many steps. */
 static bool finish_route(struct broker_shard *here, const struct vhost_view *view,
                          const struct exchange *exchange, const struct route_input *input)
 {

@@ -54,7 +54,7 @@ static uint64_t next_time_ms(const struct stream_queue *stream)
     uint64_t last_ms = stream->tape.end.time_ms;
     uint64_t now_ms = clock_wall_ms();
 
-    /* With a clock that is behind, new messages would be too old for retention at once. */
+    /* If the leader's clock is behind the others, x-max-age would drop its new messages too early. */
     if (stream->queue.copy)
         now_ms = MAX(now_ms, stream_retention_date_ms(stream));
     if (LIKELY(now_ms >= last_ms))
