@@ -84,15 +84,22 @@ static void prepare_chunks(struct stage *stage, const struct message *message)
         log_chunks(stage, message->shared);
 }
 
-void stage_body(struct stage *stage, struct message *message)
+uint64_t stage_own_body(struct stage *stage, const struct message *message)
 {
     struct writer w;
+    uint64_t id;
 
-    BUG_ON(!(message->flags & MESSAGE_SHARED), "a body that nobody shares");
     prepare_chunks(stage, message);
-    w = begin_record(stage, RECORD_BODY, record_body_size(message), &message->shared->body_id);
+    w = begin_record(stage, RECORD_BODY, record_body_size(message), &id);
     record_body_write(&w, message);
     (void)end_record(stage, &w);
+    return id;
+}
+
+void stage_body(struct stage *stage, struct message *message)
+{
+    BUG_ON(!(message->flags & MESSAGE_SHARED), "a body that nobody shares");
+    message->shared->body_id = stage_own_body(stage, message);
     stage->is_urgent = true;
 }
 

@@ -13,6 +13,12 @@ struct receipt;
  * itself does not know it: clear it before a call. */
 #define SPILLED (1ULL << 63)
 
+/* `body` is the id of a record, or 0 for a message that has none. */
+static inline bool body_is_in_log(uint64_t body)
+{
+    return body != 0 && !(body & SPILLED);
+}
+
 /* One shard's way into the log. A queue changes at once when its command is staged. Only the reply
  * waits until the number that staging has returned is durable. Transient messages, and queues that
  * are not durable, need no records.
@@ -50,6 +56,8 @@ static inline bool stage_keeps(const struct stage *stage)
 
 /* Write the body of a shared `message` once. Its queues then only refer to it. */
 void stage_body(struct stage *stage, struct message *message);
+/* Writes a body that only one entry refers to, and returns the id of its record. */
+uint64_t stage_own_body(struct stage *stage, const struct message *message);
 /* `message` was appended at `position`. `*body` is set to the id of the record with its body. The
  * chunks of a chained body are written before it. */
 lsn_t stage_enqueue(struct stage *stage, const struct queue_identity *queue, uint64_t position,

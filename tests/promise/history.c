@@ -52,7 +52,7 @@ static void take_turn(struct sim *sim)
         struct queue_ref ref = sim->machine.queues[i];
         const struct queue *queue = queue_find(&sim->machine.node->brokers[ref.shard]->queues, ref);
         promise_counts.deferred +=
-            ref.shard == shard && queue->lanes[0].deferred_from != NOTHING_DEFERRED;
+            ref.shard == shard && queue->lane_table[0]->deferred_from != NOTHING_DEFERRED;
     }
 }
 

@@ -12,7 +12,7 @@ void enqueue_here(struct sim *sim, struct sim_queue *queue, struct message *mess
 {
     struct sim_shard *at = shard_of(sim, queue);
     uint32_t priority = body_priority(number);
-    uint32_t most = max_priority_of(queue->name);
+    uint32_t most = queue->queue->settings.max_priority;
     const struct lane *lane = queue_lane(queue->queue, MIN(priority, most));
     struct live_message live = {.position = position_with_lane(lane, lane->entries.tail),
                                 .number = number,
@@ -212,8 +212,9 @@ static void share(struct sim *sim, const struct sim_queue *source,
                   const struct live_message *original, struct sim_queue *fork)
 {
     struct queue_place place = {lane_number(original->position), original->position & LANE_REST};
-    struct live_message live = {
-        .position = fork->queue->lanes->entries.tail, .number = original->number, .is_kept = true};
+    struct live_message live = {.position = fork->queue->lane_table[0]->entries.tail,
+                                .number = original->number,
+                                .is_kept = true};
     uint16_t shard = fork->queue->ref.shard;
     struct logged_message logged = queue_logged_at(source->queue, place);
 

@@ -260,7 +260,8 @@ static HOT bool send_lane(struct feed *feed, struct lane *lane, uint64_t *budget
 static bool send_in_order_of_arrival(struct feed *feed, struct classic_queue *classic,
                                      uint64_t *budget)
 {
-    while (find_next(feed, &classic->lanes[0]) && find_next(feed, &classic->lanes[1])) {
+    while (find_next(feed, classic->queue.lane_table[0]) &&
+           find_next(feed, classic->queue.lane_table[1])) {
         const uint64_t positions[] = {feed->lanes[0].next, feed->lanes[1].next};
         if (!send_next(feed, weighted_older(classic, positions), budget))
             return false;
@@ -492,6 +493,7 @@ void feed_reset(struct feed *feed)
     feed_forget_answer(feed);
     *feed = (struct feed){.replica = feed->replica,
                           .peer = feed->peer,
+                          .lanes = feed->lanes,
                           .is_needed = feed->is_needed,
                           .may_sync = feed->may_sync,
                           .is_unchecked = feed->is_unchecked};
@@ -502,9 +504,10 @@ void feed_reset(struct feed *feed)
 /* What is published while the member is greeted is no older than the member. */
 struct feed *feed_new(struct replica *replica, uint32_t node)
 {
-    struct feed *feed = mem_alloc_zero(sizeof *feed + lanes_size(replica));
+    struct feed *feed = mem_alloc_zero(sizeof *feed);
 
     feed->replica = replica;
+    feed->lanes = mem_alloc_zero(lanes_size(replica));
     feed->peer = host_peer(replica->host, node);
     feed->may_sync =
         feed->peer->reach == REACH_UP && (replica->leader->is_new || is_empty(replica->queue));
@@ -515,5 +518,6 @@ struct feed *feed_new(struct replica *replica, uint32_t node)
 void feed_free(struct feed *feed)
 {
     feed_reset(feed);
+    mem_free(feed->lanes);
     mem_free(feed);
 }

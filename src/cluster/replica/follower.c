@@ -4,6 +4,7 @@
 #include "core/amqp10/annotate.h"
 #include "core/image.h"
 #include "core/queue/classic/annotations.h"
+#include "core/queue/features/alter.h"
 
 /* No leader counts that far. */
 #define SEQUENCE_MAX LANE_REST
@@ -252,12 +253,23 @@ static void obey(struct replica *replica, struct lane *lane, const struct replic
     }
 }
 
+/* Rule 50: the leader may learn of an alteration before this copy does. Returns NULL for a stream. */
+static struct lane *lane_of_note(struct queue *queue, const struct replica_note *note)
+{
+    struct lane *lane = queue_lane(queue, note->lane);
+
+    if (LIKELY(lane) || stream_of(queue) || note->lane > UINT8_MAX)
+        return lane;
+    queue_add_lanes(queue, note->lane + 1U);
+    return queue_lane(queue, note->lane);
+}
+
 /* Returns true when it has taken the reference of `message`. */
 static bool follow(struct replica *replica, const struct replica_note *note,
                    struct message *message)
 {
     struct stream_queue *stream = stream_of(replica->queue);
-    struct lane *lane = queue_lane(replica->queue, note->lane);
+    struct lane *lane = lane_of_note(replica->queue, note);
 
     if (note->kind == NOTE_SEAL)
         on_seal(replica, note);

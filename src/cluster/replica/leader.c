@@ -409,9 +409,9 @@ static uint64_t term_of(const struct replica *replica)
 
 void leader_begin(struct replica *replica)
 {
-    struct leader *leader =
-        mem_alloc_zero(sizeof *leader + replica_lane_count(replica) * sizeof *leader->paces);
+    struct leader *leader = mem_alloc_zero(sizeof *leader);
 
+    leader->paces = mem_alloc_zero(replica_lane_count(replica) * sizeof *leader->paces);
     numbered_forget_lost_nodes(replica);
     queue_copy_lead(replica->queue, term_of(replica));
     if (!OBEYS(replica, RULE_WHOLE)) /* the first mark is a part of that rule */
@@ -432,6 +432,28 @@ void leader_begin(struct replica *replica)
     replica_mark_dirty(replica);
 }
 
+/* Rule 50: no earlier leader knew of these lanes, so they are empty on all copies, and the feeds need no comparison. */
+void leader_add_lanes(struct leader *leader, uint32_t first)
+{
+    struct replica *replica = leader->replica;
+    uint32_t count = replica_lane_count(replica);
+
+    leader->paces = mem_resize(leader->paces, count * sizeof *leader->paces);
+    for (uint32_t i = 0; i < leader->feed_count; i++) {
+        struct feed *feed = leader->feeds[i];
+
+        feed->lanes = mem_resize(feed->lanes, count * sizeof *feed->lanes);
+        memset(feed->lanes + first, 0, (count - first) * sizeof *feed->lanes);
+        if (feed->state == FEED_ASKED) /* An order to rescue must name all lanes. */
+            feed_reset(feed);
+    }
+    for (uint32_t i = first; i < count; i++) {
+        leader->paces[i] = (struct lane_pace){0};
+        lane_copy_begin_span(queue_lane(replica->queue, i), term_of(replica), 0, 0);
+    }
+    replica_mark_dirty(replica);
+}
+
 void leader_free(struct leader *leader)
 {
     for (uint32_t i = 0; i < leader->feed_count; i++)
@@ -442,6 +464,7 @@ void leader_free(struct leader *leader)
     mem_free(leader->rounds.items);
     mem_free(leader->senders.items);
     mem_free(leader->claims.answered.items);
+    mem_free(leader->paces);
     mem_free(leader);
 }
 

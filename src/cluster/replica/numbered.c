@@ -36,6 +36,18 @@ static enum numbered_outcome turn_away(struct replica *replica, const struct mes
     return outcome;
 }
 
+/* Rule 51: an alteration may have changed the lane of a message between two tries of its sender. The receipts of a restore
+ * also stand for all lower numbers, so they say nothing about other lanes. */
+static bool is_taken_in_any_lane(const struct queue *queue, const struct publish_tag *tag)
+{
+    const struct lane *lane;
+
+    for (uint32_t i = 0; !sender_restores(tag->sender) && (lane = queue_lane(queue, i)); i++)
+        if (receipts_look_up(&lane->receipts, tag->sender, tag->number) == NUMBER_TAKEN)
+            return true;
+    return false;
+}
+
 static enum number_state look_up(struct replica *replica, const struct lane *lane,
                                  const struct publish_tag *tag)
 {
@@ -43,6 +55,9 @@ static enum number_state look_up(struct replica *replica, const struct lane *lan
         return NUMBER_NEW;
     if (!lane)
         return stream_look_up_number(stream_of(replica->queue), tag);
+    if (UNLIKELY(lane->queue->settings.alterations.count > 0) &&
+        is_taken_in_any_lane(lane->queue, tag))
+        return NUMBER_TAKEN;
     return receipts_look_up(&lane->receipts, tag->sender, tag->number);
 }
 

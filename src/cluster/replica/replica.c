@@ -273,6 +273,11 @@ bool replica_is_new(const struct replica *replica)
     return replica->leader && replica->leader->is_new;
 }
 
+bool replica_may_lack_transient(const struct replica *replica)
+{
+    return replica->is_newcomer && group_copy_of(&replica->group, replica->host->node) != 0;
+}
+
 bool replica_end(struct replica *replica)
 {
     if (!replica->leader || replica->group.is_ending)

@@ -92,6 +92,10 @@ struct replica *replica_found(struct replica_host *host, struct queue *queue,
 /* Does it still wait for them? */
 bool replica_is_new(const struct replica *replica);
 
+/* Rule 52: returns true for a mirror that counts as in sync, but has restarted and was not compared since. In a quorum queue,
+ * the transient messages that it has lost would pass for acknowledged ones. */
+bool replica_may_lack_transient(const struct replica *replica);
+
 /* What the cluster has agreed on. An older or equal revision is ignored; revisions may be left out. */
 void replica_set_group(struct replica *replica, const struct replica_group *group);
 void replica_set_policy(struct replica *replica, const struct replica_policy *policy);

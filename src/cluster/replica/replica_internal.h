@@ -82,7 +82,7 @@ struct feed {
     uint64_t resting_until_ms; /* a chunk of the stream could not be read */
     struct receipt announced;  /* the last NUMBERS ... */
     uint32_t announced_lane;   /* ... and their lane */
-    struct feed_lane lanes[];
+    struct feed_lane *lanes;   /* heap */
 };
 
 /* How far deliveries of a lane are announced (marks.c). */
@@ -169,7 +169,7 @@ struct leader {
     uint64_t handover_ms;
     uint32_t feed_count;
     struct feed *feeds[GROUP_MEMBERS_MAX];
-    struct lane_pace paces[];
+    struct lane_pace *paces; /* heap: one for each lane */
 };
 
 static inline uint64_t host_now(const struct replica_host *host)
@@ -257,6 +257,8 @@ void leader_begin(struct replica *replica);
 void leader_end(struct leader *leader);
 void leader_free(struct leader *leader);
 void leader_look(struct leader *leader);
+/* As queue_copy_events.lanes_added. */
+void leader_add_lanes(struct leader *leader, uint32_t first);
 /* Rule 20: can no earlier leader deliver any more? */
 bool leader_is_alone(const struct leader *leader);
 bool leader_serves(struct leader *leader);
@@ -377,6 +379,8 @@ void survey_step_back(const struct leader *leader, const struct feed *successor,
 void rescue_take_order(struct replica *replica, const struct replica_note *note);
 bool rescue_is_under_way(const struct replica *replica);
 void rescue_look(struct replica *replica);
+/* As queue_copy_events.lanes_added. */
+void rescue_add_lanes(struct replica *replica, uint32_t first);
 /* As queue_copy_events.reads. */
 bool rescue_reads(const struct rescue *rescue, const struct lane *lane, uint64_t number);
 /* It is fine if there is none. */

@@ -174,9 +174,20 @@ static void on_unreadable(struct queue *stream)
         replica_note_unreadable(replica_of(stream));
 }
 
+static void on_lanes_added(struct queue *queue, uint32_t first)
+{
+    struct replica *replica = replica_of(queue);
+
+    if (replica->leader)
+        leader_add_lanes(replica->leader, first);
+    else
+        rescue_add_lanes(replica, first);
+}
+
 const struct queue_copy_events replicated_queue_events = {
     .serves = on_serves,
     .edited = on_edited,
     .reads = on_reads,
     .unreadable = on_unreadable,
+    .lanes_added = on_lanes_added,
 };

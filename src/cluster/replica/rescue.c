@@ -147,6 +147,19 @@ void rescue_take_order(struct replica *replica, const struct replica_note *note)
     replica_mark_dirty(replica);
 }
 
+/* New lanes are empty, so a rescue that is under way needs no order for them. */
+void rescue_add_lanes(struct replica *replica, uint32_t first)
+{
+    uint32_t lanes = replica_lane_count(replica);
+    struct rescue *rescue = replica->rescue;
+
+    if (!rescue)
+        return;
+    rescue = replica->rescue = mem_resize(rescue, sizeof *rescue + lanes * sizeof *rescue->from);
+    while (rescue->lanes_named >= first && rescue->lanes_named < lanes)
+        rescue->from[rescue->lanes_named++] = 0;
+}
+
 bool rescue_is_under_way(const struct replica *replica)
 {
     return replica->rescue && replica->rescue->lanes_named == replica_lane_count(replica);

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "core/queue/features/alter.h"
 #include "core/queue/replica/copy_history.h"
 #include "core/recovery/mend.h"
 #include "core/recovery/queue_model.h"
@@ -325,6 +326,9 @@ int restore_queue(struct queue *queue, const struct recovery *recovery, struct l
     copy_history_restore(queue, first ? first->copy_history : NULL);
     if (stream_of(queue))
         return restore_stream(queue, recovery, log, error);
+    /* The settings of a deleted queue, or those of older metadata, may not know of an alteration. */
+    if (first && first->last_lane > 1)
+        queue_add_lanes(queue, first->last_lane + 1);
     if (recovery_find(recovery,
                       queue->ref.incarnation | (uint64_t)classic->queue.lane_count << LANE_SHIFT))
         (void)classic_delay_lane(classic);

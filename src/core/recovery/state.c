@@ -41,11 +41,6 @@ static void forget_page(const struct lane *lane, struct entry_chunk *chunk)
         lane_disown_page(lane, chunk);
 }
 
-static bool is_in_log(uint64_t body)
-{
-    return body != 0 && !(body & SPILLED);
-}
-
 /* A record ends with a chunk, which may be a page when the next one is written. */
 static bool is_full(const struct state_part *part, uint64_t max_items)
 {
@@ -60,7 +55,7 @@ static void choose_entries(const struct lane *lane, uint64_t from, struct state_
 
     forget_page(lane, entries_chunk(entries, from));
     for (uint64_t p = from; p < end && p < entries->tail; p = entries_next_live(entries, p + 1))
-        if (is_in_log(entries_body(entries, p)))
+        if (body_is_in_log(entries_body(entries, p)))
             part->entry_at[part->entries++] = p;
 }
 

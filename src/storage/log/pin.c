@@ -50,6 +50,16 @@ uint64_t log_ask_for_checkpoint(struct log *log)
     return number;
 }
 
+bool log_has_checkpoint(struct log *log, uint64_t checkpoint)
+{
+    bool is_written;
+
+    pthread_mutex_lock(&log->mutex);
+    is_written = log->checkpoint >= checkpoint;
+    pthread_mutex_unlock(&log->mutex);
+    return is_written;
+}
+
 int log_await_checkpoint(struct log *log, uint64_t checkpoint, uint32_t wait_ms)
 {
     uint64_t until_ns = clock_mono_ns() + wait_ms * 1000000ULL;

@@ -19,6 +19,8 @@ typedef void log_extent_fn(void *context, const struct log_extent *extent);
 
 /* Asks for a checkpoint. Returns the number that the first one will have that begins from now on. */
 uint64_t log_ask_for_checkpoint(struct log *log);
+/* Returns whether that checkpoint or a later one is on the disk. */
+bool log_has_checkpoint(struct log *log, uint64_t checkpoint);
 
 /* ERR_AGAIN: within `wait_ms` there was no moment between two checkpoints, the first of which has at least the number
  * `checkpoint`. A log that has failed ends the wait. */

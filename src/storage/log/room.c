@@ -165,3 +165,13 @@ bool room_await(struct log *log, int rc)
     (void)nanosleep(&pause, NULL);
     return true;
 }
+
+bool log_is_short_of_room(struct log *log)
+{
+    bool is_short;
+
+    pthread_mutex_lock(&log->mutex);
+    is_short = room_is_short(log);
+    pthread_mutex_unlock(&log->mutex);
+    return is_short;
+}

@@ -24,5 +24,6 @@ uint64_t log_volume_bytes(const struct log *log);
 
 /* While the disk is short of room, the log gives back all that it can, as soon as it can. Any thread. */
 void log_set_short_of_room(struct log *log, bool is_short);
+bool log_is_short_of_room(struct log *log);
 
 #endif

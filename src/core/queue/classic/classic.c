@@ -160,6 +160,15 @@ static struct consumer *find_taker(struct lane *lane, uint64_t position,
     return consumer;
 }
 
+/* This is dispatch_lane for the lanes above those that take turns. */
+static bool dispatch_unweighted(struct classic_queue *classic)
+{
+    for (uint32_t i = classic->queue.lane_count; i-- > WEIGHTED_LANES;)
+        if (!dispatch_lane(classic->queue.lane_table[i]))
+            return false;
+    return true;
+}
+
 /* This is dispatch_lane for a queue whose two lanes take turns. */
 static void dispatch_by_weight(struct classic_queue *classic)
 {
@@ -167,18 +176,22 @@ static void dispatch_by_weight(struct classic_queue *classic)
     struct lane *lane;
     uint64_t position;
 
+    if (!dispatch_unweighted(classic))
+        return;
     while ((lane = weighted_next(classic, &position))) {
         struct message *message = entries_at(&lane->entries, position);
         struct consumer *consumer = find_taker(lane, position, message);
         if (!consumer)
             break;
         weighted_count(classic, lane, position);
-        deliver_message(lane, consumer, position, message, &gone[lane - classic->lanes]);
+        deliver_message(lane, consumer, position, message, &gone[lane->number]);
     }
     for (size_t i = 0; i < ARRAY_LEN(gone); i++) {
-        flush_gone(&classic->lanes[i], &gone[i]);
-        lane_end_dispatch(&classic->lanes[i]);
+        flush_gone(classic->queue.lane_table[i], &gone[i]);
+        lane_end_dispatch(classic->queue.lane_table[i]);
     }
+    (void)dispatch_unweighted(
+        classic); /* Their requeued messages may have waited for the others. */
 }
 
 /* This is dispatch_lane for what has come back to a queue with strict priorities. */
@@ -216,7 +229,7 @@ static void dispatch_by_priority(struct classic_queue *classic)
     if (classic->has_strict_priorities && !dispatch_returned(classic))
         return;
     for (uint32_t i = classic->queue.lane_count; i-- > 0;) {
-        struct lane *lane = &classic->lanes[i];
+        struct lane *lane = classic->queue.lane_table[i];
         if (!dispatch_lane(lane) ||
             (lane == classic_default_lane(classic) && !dispatch_requeued(classic)))
             return;
@@ -256,7 +269,7 @@ HOT void classic_dispatch(struct queue *queue)
     if (UNLIKELY(queue->state != QUEUE_LIVE))
         return;
     if (LIKELY(queue->is_plain))
-        (void)dispatch_lane(&classic->lanes[0]);
+        (void)dispatch_lane(&classic->first_lane);
     else
         dispatch_by_rules(classic);
 }
@@ -408,6 +421,15 @@ static COLD lsn_t append_with_key(struct lane *lane, const struct message *from,
     return classic_note_key(lane, position, key, append_message(lane, &message));
 }
 
+/* A classic queue has messages without a priority in lane 0, and strict priorities have them in a higher lane. After a
+ * conversion, new messages queue up behind the old ones until lane 0 is drained. Then that lane stays empty. */
+static uint32_t keep_behind_backlog(const struct classic_queue *classic, uint32_t priority)
+{
+    if (priority <= STRICT_PRIORITY_DEFAULT && classic->first_lane.ready > 0)
+        return 0;
+    return MAX(priority, 1U);
+}
+
 /* The priority is in the message's properties. Reading them costs only queues that have priorities. */
 static COLD struct lane *lane_for(struct classic_queue *classic, const struct message *message)
 {
@@ -419,7 +441,9 @@ static COLD struct lane *lane_for(struct classic_queue *classic, const struct me
         priority = props.priority;
     if (classic->has_weights)
         priority = weighted_lane_number(priority);
-    return &classic->lanes[MIN(priority, classic->queue.lane_count - 1)];
+    else if (classic->has_strict_priorities && classic->queue.settings.alterations.is_converted)
+        priority = keep_behind_backlog(classic, priority);
+    return classic->queue.lane_table[MIN(priority, (uint32_t)classic->last_priority)];
 }
 
 struct lane *classic_lane_for(struct classic_queue *classic, const struct message *message)
@@ -428,7 +452,7 @@ struct lane *classic_lane_for(struct classic_queue *classic, const struct messag
 
     if (delay)
         return delay;
-    return classic->queue.lane_count > 1 ? lane_for(classic, message) : &classic->lanes[0];
+    return classic->queue.lane_count > 1 ? lane_for(classic, message) : &classic->first_lane;
 }
 
 /* A dead one may be in the queue once more after a crash, so it has its time to live. */
@@ -485,7 +509,7 @@ static struct enqueue_result enqueue_by_rules(struct classic_queue *classic,
                                               const struct message *message)
 {
     bool has_priorities = classic->queue.lane_count > 1;
-    struct lane *lane = has_priorities ? lane_for(classic, message) : &classic->lanes[0];
+    struct lane *lane = has_priorities ? lane_for(classic, message) : &classic->first_lane;
     struct message_key key;
     bool has_key =
         classic->queue.settings.effective.deduplicates && message_key_read(message, &key);
@@ -501,6 +525,15 @@ static struct enqueue_result enqueue_by_rules(struct classic_queue *classic,
                                                   : append_dated(lane, message)};
 }
 
+static __attribute__((noinline)) struct enqueue_result enqueue_as_persistent(
+    struct classic_queue *classic, const struct message *from)
+{
+    struct message message = *from;
+
+    message.flags |= MESSAGE_PERSISTENT;
+    return enqueue_by_rules(classic, &message);
+}
+
 HOT struct enqueue_result classic_enqueue(struct queue *queue, const struct message *message)
 {
     struct classic_queue *classic = classic_of(queue);
@@ -509,8 +542,9 @@ HOT struct enqueue_result classic_enqueue(struct queue *queue, const struct mess
     DEBUG_BUG_ON(message->state != MESSAGE_READY, "a message arrives in state %u", message->state);
     queue->stats.published++;
     if (UNLIKELY(!queue->is_plain || message->expires_ms != 0))
-        return enqueue_by_rules(classic, message);
-    return (struct enqueue_result){.lsn = append_ready(&classic->lanes[0], message)};
+        return classic->stores_all ? enqueue_as_persistent(classic, message)
+                                   : enqueue_by_rules(classic, message);
+    return (struct enqueue_result){.lsn = append_ready(&classic->first_lane, message)};
 }
 
 /* ---- the other operations ---- */
@@ -584,10 +618,13 @@ enum queue_got classic_get(struct queue *queue, bool no_ack, struct message *out
         first = strict_next_returned(classic, &unused);
     else
         first = classic->has_weights ? weighted_next(classic, &unused) : classic->queue.delayed;
-    if (first)
+    for (uint32_t i = queue->lane_count;
+         classic->has_weights && i > WEIGHTED_LANES && got == QUEUE_GOT_NONE; i--)
+        got = get_from_lane(queue->lane_table[i - 1], no_ack, out, position);
+    if (first && got == QUEUE_GOT_NONE)
         got = get_from_lane(first, no_ack, out, position);
     for (uint32_t i = classic->queue.lane_count; i > 0 && got == QUEUE_GOT_NONE; i--)
-        got = get_from_lane(&classic->lanes[i - 1], no_ack, out, position);
+        got = get_from_lane(classic->queue.lane_table[i - 1], no_ack, out, position);
     queue->stats.got_nothing += got == QUEUE_GOT_NONE;
     return got;
 }
@@ -670,6 +707,32 @@ uint64_t classic_available(const struct consumer *consumer)
 
 /* ---- life ---- */
 
+static uint8_t last_priority_of(const struct queue_settings *settings)
+{
+    enum quorum_priorities priorities = queue_quorum_rules(settings)->priorities;
+
+    if (priorities == PRIORITIES_IGNORED)
+        return settings->max_priority;
+    return priorities == PRIORITIES_STRICT ? STRICT_PRIORITIES - 1 : WEIGHTED_LANES - 1;
+}
+
+uint32_t classic_lanes_needed(const struct queue_settings *settings)
+{
+    return (uint32_t)MAX(last_priority_of(settings), settings->alterations.last_lane) + 1U;
+}
+
+static void follow_type(struct classic_queue *classic)
+{
+    const struct queue_settings *settings = &classic->queue.settings;
+    enum quorum_priorities priorities = queue_quorum_rules(settings)->priorities;
+
+    classic->has_weights = priorities == PRIORITIES_WEIGHTED;
+    classic->has_strict_priorities = priorities == PRIORITIES_STRICT;
+    classic->last_priority = last_priority_of(settings);
+    classic->stores_all = classic->is_converting || (settings->alterations.is_converted &&
+                                                     classic->queue.ref.type == QUEUE_QUORUM);
+}
+
 void classic_configure(struct queue *queue, const struct dispatch_policy *policy,
                        const struct lane_observer *observer)
 {
@@ -677,31 +740,57 @@ void classic_configure(struct queue *queue, const struct dispatch_policy *policy
 
     classic_of(queue)->policy = policy;
     classic_of(queue)->observer = observer;
+    follow_type(classic_of(queue));
     queue->is_plain = queue->lane_count == 1 && !queue->delayed && !queue->copy &&
                       !queue->is_hidden && now->ttl_ms == QUEUE_NO_TTL &&
                       now->max_length == QUEUE_NO_LIMIT && now->max_bytes == QUEUE_NO_LIMIT &&
                       !now->deduplicates && !now->is_paused && !policy && !observer;
     queue->forgets_acknowledged = !queue->is_hidden && !now->deduplicates && !policy && !observer &&
                                   !classic_of(queue)->has_weights;
+    queue->is_plain &= !classic_of(queue)->stores_all;
     if (!queue->forgets_acknowledged)
         queue_return_tickets(queue);
+}
+
+static void extend_lane_table(struct classic_queue *classic, uint32_t count)
+{
+    struct queue *queue = &classic->queue;
+    bool is_on_heap = queue->lane_table != &classic->only_lane;
+
+    queue->lane_table =
+        mem_resize(is_on_heap ? queue->lane_table : NULL, count * sizeof(struct lane *));
+    queue->lane_table[0] = &classic->first_lane;
+}
+
+void classic_add_lanes(struct classic_queue *classic, uint32_t count)
+{
+    struct queue *queue = &classic->queue;
+
+    extend_lane_table(classic, count);
+    if (queue->delayed)
+        queue->lane_table[queue->lane_count++] = queue->delayed;
+    queue->delayed = NULL;
+    queue->is_plain = false;
+    while (queue->lane_count < count) {
+        struct lane *lane = mem_alloc_zero(sizeof *lane);
+
+        lane_init(lane, queue, classic->first_lane.host, classic->first_lane.incarnation,
+                  queue->lane_count);
+        queue->lane_table[queue->lane_count++] = lane;
+    }
 }
 
 struct queue *classic_new(struct queue_host *host, uint64_t incarnation,
                           const struct queue_settings *settings)
 {
-    enum quorum_priorities priorities = queue_quorum_rules(settings)->priorities;
-    uint32_t lanes = priorities == PRIORITIES_STRICT     ? STRICT_PRIORITIES
-                     : priorities == PRIORITIES_WEIGHTED ? 2
-                                                         : settings->max_priority + 1U;
-    struct classic_queue *classic = mem_alloc_zero(sizeof *classic + lanes * sizeof(struct lane));
+    struct classic_queue *classic = mem_alloc_zero(sizeof *classic);
 
-    classic->has_weights = priorities == PRIORITIES_WEIGHTED;
-    classic->has_strict_priorities = priorities == PRIORITIES_STRICT;
-    classic->queue.lane_count = lanes;
-    classic->queue.lanes = classic->lanes;
-    for (uint32_t i = 0; i < lanes; i++)
-        lane_init(&classic->lanes[i], &classic->queue, host, incarnation, i);
+    lane_init(&classic->first_lane, &classic->queue, host, incarnation, 0);
+    classic->only_lane = &classic->first_lane;
+    classic->queue.lane_table = &classic->only_lane;
+    classic->queue.lane_count = 1;
+    if (classic_lanes_needed(settings) > 1)
+        classic_add_lanes(classic, classic_lanes_needed(settings));
     return &classic->queue;
 }
 
@@ -716,4 +805,9 @@ void classic_clear(struct queue *queue)
     classic->queue.delayed = NULL;
     dead_queue_free(queue);
     arrivals_free(queue);
+    while (queue->lane_count > 1)
+        mem_free(queue->lane_table[--queue->lane_count]);
+    if (queue->lane_table != &classic->only_lane)
+        mem_free(queue->lane_table);
+    queue->lane_table = &classic->only_lane;
 }

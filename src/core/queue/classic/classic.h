@@ -32,6 +32,11 @@ uint64_t classic_purge(struct queue *queue, lsn_t *lsn, lane_purge_fn keep);
 
 /* ---- lanes ---- */
 
+/* Returns how many lanes a queue with these settings has, without a delay lane. */
+uint32_t classic_lanes_needed(const struct queue_settings *settings);
+/* The classic queue's part of queue_add_lanes. `count` is more than it has. */
+void classic_add_lanes(struct classic_queue *classic, uint32_t count);
+
 /* Where new messages wait for their time; made when it is missing. NULL: the queue has priorities, and they wait in
  * the lane of theirs. */
 struct lane *classic_delay_lane(struct classic_queue *classic);

@@ -21,10 +21,10 @@ struct lane *classic_delay_lane(struct classic_queue *classic)
 {
     if (classic->queue.delayed || classic->queue.lane_count > 1)
         return classic->queue.delayed;
-    lane_write_deferred(&classic->lanes[0], UINT64_MAX);
+    lane_write_deferred(&classic->first_lane, UINT64_MAX);
     classic->queue.delayed = mem_alloc_zero(sizeof *classic->queue.delayed);
-    lane_init(classic->queue.delayed, &classic->queue, classic->lanes[0].host,
-              classic->lanes[0].incarnation, classic->queue.lane_count);
+    lane_init(classic->queue.delayed, &classic->queue, classic->first_lane.host,
+              classic->first_lane.incarnation, classic->queue.lane_count);
     classic->queue.is_plain = false;
     return classic->queue.delayed;
 }

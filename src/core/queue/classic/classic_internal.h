@@ -108,6 +108,9 @@ void lane_clear(struct lane *lane);
 
 /* ---- a quorum queue with priorities (classic_weights.c) ---- */
 
+/* Only these take turns. Further lanes are left from a classic queue with priorities, and go first. */
+#define WEIGHTED_LANES 2U
+
 uint32_t weighted_lane_number(uint32_t priority);
 /* Returns the lane whose turn it is, and fills the position of its first ready message. NULL: none is ready. */
 struct lane *weighted_next(struct classic_queue *classic, uint64_t *position);

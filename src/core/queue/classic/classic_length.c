@@ -107,8 +107,10 @@ static void trim_by_weight(struct classic_queue *classic, bool has_returns, uint
     struct lane *lane;
     uint64_t position;
 
+    for (uint32_t i = classic->queue.lane_count; i-- > WEIGHTED_LANES;)
+        trim_lane(classic->queue.lane_table[i], has_returns, budget);
     for (size_t i = 0; i < ARRAY_LEN(gone) && !has_returns; i++)
-        expire_head(&classic->lanes[i]);
+        expire_head(classic->queue.lane_table[i]);
     while (*budget > 0 && must_drop(&classic->queue) &&
            (lane = weighted_next_to_drop(classic, &position))) {
         weighted_count(classic, lane, position);
@@ -116,7 +118,7 @@ static void trim_by_weight(struct classic_queue *classic, bool has_returns, uint
         --*budget;
     }
     for (size_t i = 0; i < ARRAY_LEN(gone); i++)
-        flush_gone(&classic->lanes[i], &gone[i]);
+        flush_gone(classic->queue.lane_table[i], &gone[i]);
 }
 
 static void trim_returned(struct classic_queue *classic, uint64_t *budget)
@@ -167,7 +169,7 @@ void classic_keep_length(struct classic_queue *classic, bool has_returns)
         trim_by_weight(classic, has_returns, &budget);
     else
         for (uint32_t i = classic->queue.lane_count; i > 0 && budget > 0; i--)
-            trim_lane(&classic->lanes[i - 1], has_returns, &budget);
+            trim_lane(classic->queue.lane_table[i - 1], has_returns, &budget);
     /* Requeued messages of a higher lane may have waited for those that are dropped now. */
     if (budget == 0 || (budget < whole_budget && must_drop(queue)))
         queue_mark_dirty(queue);

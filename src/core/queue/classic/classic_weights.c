@@ -21,12 +21,13 @@ struct lane *weighted_older(struct classic_queue *classic, const uint64_t positi
     uint64_t arrivals[2];
 
     for (uint32_t i = 0; i < ARRAY_LEN(arrivals); i++) {
-        const struct entries *entries = &classic->lanes[i].entries;
+        const struct entries *entries = &classic->queue.lane_table[i]->entries;
         if (!entries_at(entries, positions[i]))
-            return &classic->lanes[i];
+            return classic->queue.lane_table[i];
         arrivals[i] = entries_body(entries, positions[i]);
     }
-    return &classic->lanes[arrivals[LANE_HIGH] < arrivals[LANE_NORMAL] ? LANE_HIGH : LANE_NORMAL];
+    return classic->queue
+        .lane_table[arrivals[LANE_HIGH] < arrivals[LANE_NORMAL] ? LANE_HIGH : LANE_NORMAL];
 }
 
 static bool has_come_back(const struct lane *lane, uint64_t position)
@@ -39,8 +40,8 @@ static bool has_come_back(const struct lane *lane, uint64_t position)
 static struct lane *choose(struct classic_queue *classic, const uint64_t positions[2],
                            bool may_load)
 {
-    struct lane *normal = &classic->lanes[LANE_NORMAL];
-    struct lane *high = &classic->lanes[LANE_HIGH];
+    struct lane *normal = classic->queue.lane_table[LANE_NORMAL];
+    struct lane *high = classic->queue.lane_table[LANE_HIGH];
 
     if (has_come_back(high, positions[LANE_HIGH]))
         return high;
@@ -59,8 +60,8 @@ static struct lane *find_first(struct classic_queue *classic, uint64_t *position
     uint64_t positions[2];
 
     for (uint32_t i = 0; i < ARRAY_LEN(positions); i++)
-        if (first_ready(&classic->lanes[i], &positions[i]))
-            lane = lane ? choose(classic, positions, may_load) : &classic->lanes[i];
+        if (first_ready(classic->queue.lane_table[i], &positions[i]))
+            lane = lane ? choose(classic, positions, may_load) : classic->queue.lane_table[i];
     if (lane)
         *position = positions[lane->number];
     return lane;
@@ -69,19 +70,19 @@ static struct lane *find_first(struct classic_queue *classic, uint64_t *position
 struct lane *strict_next_returned(struct classic_queue *classic, uint64_t *position)
 {
     for (uint32_t i = classic->queue.lane_count; i-- > 0;) {
-        if (classic->lanes[i].returned.count == 0)
+        if (classic->queue.lane_table[i]->returned.count == 0)
             continue;
-        expire_head(&classic->lanes[i]);
-        if (first_returned(&classic->lanes[i], position))
-            return &classic->lanes[i];
+        expire_head(classic->queue.lane_table[i]);
+        if (first_returned(classic->queue.lane_table[i], position))
+            return classic->queue.lane_table[i];
     }
     return NULL;
 }
 
 struct lane *weighted_next(struct classic_queue *classic, uint64_t *position)
 {
-    expire_head(&classic->lanes[LANE_HIGH]);
-    expire_head(&classic->lanes[LANE_NORMAL]);
+    expire_head(classic->queue.lane_table[LANE_HIGH]);
+    expire_head(classic->queue.lane_table[LANE_NORMAL]);
     return find_first(classic, position, true);
 }
 
@@ -92,7 +93,7 @@ struct lane *weighted_next_to_drop(struct classic_queue *classic, uint64_t *posi
 
 bool weighted_is_mixed(const struct classic_queue *classic, const struct lane *lane)
 {
-    return lane->number == LANE_HIGH || classic->lanes[LANE_HIGH].ready > 0;
+    return lane->number == LANE_HIGH || classic->queue.lane_table[LANE_HIGH]->ready > 0;
 }
 
 void weighted_count(struct classic_queue *classic, const struct lane *lane, uint64_t position)

@@ -49,7 +49,7 @@ lsn_t queue_share(struct queue *fork, const struct queue *source, struct queue_p
                               .length = entry->image_len,
                               .offset = entry->span,
                               .body_bytes = entry->body_bytes};
-    struct lane *lane = fork->lanes;
+    struct lane *lane = fork->lane_table[0];
     struct queue_identity identity;
     uint64_t position;
 

@@ -33,8 +33,8 @@ static void drop_oldest(struct lane *lane, uint64_t limit)
 static struct enqueue_result append(struct queue *queue, const struct message *message,
                                     uint64_t limit)
 {
-    lane_append_copied(&queue->lanes[0], message);
-    drop_oldest(&queue->lanes[0], limit);
+    lane_append_copied(queue->lane_table[0], message);
+    drop_oldest(queue->lane_table[0], limit);
     return accept(queue);
 }
 
@@ -63,7 +63,7 @@ static struct enqueue_result take_claim(struct queue *queue, const struct messag
     struct lane *claims = classic_delay_lane(classic_of(queue));
     struct message claim = *message;
     uint64_t position;
-    bool is_known = lane_find_key(&queue->lanes[0], key, &position);
+    bool is_known = lane_find_key(queue->lane_table[0], key, &position);
     bool is_claimed = !is_known && find_claim(queue, key, &position);
 
     if (is_known || (is_claimed && is_held_by_other(queue, position, node))) {
@@ -90,7 +90,7 @@ static struct enqueue_result end_claim(struct queue *queue, const struct message
     if (find_claim(queue, key, &position) &&
         (record->kind == MEMORY_KEY || !is_held_by_other(queue, position, record->node)))
         lane_drop(queue->delayed, position, position + 1);
-    if (record->kind == MEMORY_KEY && !lane_find_key(&queue->lanes[0], key, &position))
+    if (record->kind == MEMORY_KEY && !lane_find_key(queue->lane_table[0], key, &position))
         return append(queue, message, record->limit);
     drop_record(queue, message);
     return accept(queue);

@@ -168,7 +168,7 @@ static struct consumer *next_consumer(struct queue *queue, const struct queue_co
     struct consumer *consumer = consumer_next(queue);
 
     if (!consumer)
-        note_behind(queue->lanes,
+        note_behind(queue->lane_table[0],
                     &(struct message){.length = (uint32_t)(counts->ready_bytes / counts->ready)});
     return consumer;
 }

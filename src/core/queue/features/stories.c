@@ -167,7 +167,8 @@ const struct lane_observer stories_observer = {
 
 void stories_purge(struct queue *queue)
 {
-    const struct id_map *map = is_traced(queue->lanes) ? &stories_of(queue)->by_position : NULL;
+    const struct id_map *map =
+        is_traced(queue->lane_table[0]) ? &stories_of(queue)->by_position : NULL;
 
     for (uint32_t i = 0; map && i < map->capacity; i++)
         if (map->slots[i].value && state_of(queue, map->slots[i].id) == MESSAGE_READY)

@@ -202,7 +202,17 @@ static void turns_rebalance(struct queue_scheduler *scheduler)
     CONTAINER_OF(scheduler, struct turns, scheduler)->epoch++;
 }
 
+static void lanes_added(struct queue_scheduler *scheduler, uint32_t first)
+{
+    struct turns *turns = CONTAINER_OF(scheduler, struct turns, scheduler);
+    uint32_t count = turns->queue->lane_count + 1;
+
+    turns->scans = mem_resize(turns->scans, count * sizeof *turns->scans);
+    memset(turns->scans + first, 0, (count - first) * sizeof *turns->scans);
+}
+
 static const struct queue_scheduler_ops turns_ops = {
+    .lanes_added = lanes_added,
     .consumer_added = turns_rebalance,
     .came_back = turns_came_back,
     .reads = turns_reads,
@@ -386,10 +396,10 @@ void turns_begin(struct turns *turns)
 
 struct turns *turns_new(struct queue *queue, const struct steering *steering)
 {
-    struct turns *turns =
-        mem_alloc_zero(sizeof *turns + (queue->lane_count + 1) * sizeof *turns->scans);
+    struct turns *turns = mem_alloc_zero(sizeof *turns);
     struct lane *lane;
 
+    turns->scans = mem_alloc_zero((queue->lane_count + 1) * sizeof *turns->scans);
     turns->scheduler.ops = &turns_ops;
     turns->queue = queue;
     turns->steering = steering;
@@ -434,5 +444,6 @@ void turns_free(struct turns *turns)
     mem_free(turns->claimed.items);
     mem_free(turns->keys.slots);
     mem_free(turns->unsettled.slots);
+    mem_free(turns->scans);
     mem_free(turns);
 }

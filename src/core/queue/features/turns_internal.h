@@ -48,8 +48,8 @@ struct turns {
     uint64_t wanted;        /* the rank of the message that a delivery waits for */
     uint64_t counted_bytes; /* in the host's memory */
     uint32_t epoch;
-    uint32_t budget;          /* messages that this dispatch may still scan */
-    struct lane_scan scans[]; /* one for each lane, and one for the delay lane */
+    uint32_t budget;         /* messages that this dispatch may still scan */
+    struct lane_scan *scans; /* one for each lane, and one for the delay lane */
 };
 
 /* Ranks are positions in the order of delivery: the highest lane comes first. */

@@ -114,8 +114,8 @@ void arrivals_sample(struct queue *queue, uint64_t tick)
 void arrivals_free(struct queue *queue)
 {
     for (uint32_t i = 0; i < queue->lane_count; i++) {
-        mem_free(queue->lanes[i].arrivals);
-        queue->lanes[i].arrivals = NULL;
+        mem_free(queue->lane_table[i]->arrivals);
+        queue->lane_table[i]->arrivals = NULL;
     }
 }
 

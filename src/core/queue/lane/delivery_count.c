@@ -30,12 +30,25 @@ static bool limits_failures(const struct lane *lane)
     return queue_quorum_rules(&lane->queue->settings)->limits_failures;
 }
 
+/* A classic queue that was a quorum queue may still have packed numbers. Returns the bits that counted for the limit. */
+static uint32_t plain_count_mask(const struct lane *lane)
+{
+    const struct quorum_rules *former =
+        &compatibility_of(lane->queue->settings.alterations.highest_level)->quorum;
+
+    if (former->limits_failures)
+        return FAILURES_MAX;
+    return former->counts_releases ? PACKED_RETURNS_MAX : UINT32_MAX;
+}
+
 struct returns lane_read_returns(const struct lane *lane, uint64_t position)
 {
     uint32_t stored = return_counts_get(lane->entries.returns, position);
 
-    if (stored > RETURNS_MAX || !counts_releases(lane))
+    if (stored > RETURNS_MAX)
         return (struct returns){.all = stored};
+    if (!counts_releases(lane))
+        return (struct returns){.all = stored & plain_count_mask(lane)};
     if (limits_failures(lane))
         return (struct returns){(stored & FAILURES_MAX) + (stored >> FAILURE_BITS),
                                 stored >> FAILURE_BITS};

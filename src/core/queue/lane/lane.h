@@ -42,6 +42,8 @@ struct lane {
     uint64_t unmoved_from;  /* no entry before it is in a receive block (relocate.h) */
     uint64_t ahead_from;    /* chunks [ahead_from, ahead_to) were requested (load.h) ... */
     uint64_t ahead_to;      /* ... 0: none */
+    uint64_t storing_from;  /* chunks [storing_from, storing_to) are read back ... */
+    uint64_t storing_to;    /* ... for features/store_transient.h */
     uint64_t epoch;         /* of a replicated queue: the term of its last span; else 0 */
     uint64_t sequence;      /* number of its last command in the log */
     uint64_t marked; /* positions below may have been delivered; replicas keep it up to date */
@@ -87,7 +89,12 @@ struct classic_queue {
     bool must_trim_returns; /* the next dispatch keeps the length before it delivers */
     uint32_t requeues;      /* it numbers the runs of requeued.h */
     struct length_excess excess;
-    struct lane lanes[]; /* by priority, the lowest first */
+    uint8_t last_priority; /* lanes above it only have messages from before an alteration */
+    bool is_converting;    /* features/store_transient.h is at work */
+    bool
+        stores_all; /* it makes each new message persistent, because publishers may not know its type */
+    struct lane *only_lane; /* the lane table of a queue with one lane */
+    struct lane first_lane; /* the others are on the heap */
 };
 
 static inline struct classic_queue *classic_of(struct queue *queue)
@@ -98,7 +105,7 @@ static inline struct classic_queue *classic_of(struct queue *queue)
 /* Returns the lane of messages that have no priority and no delivery time. */
 static inline struct lane *classic_default_lane(struct classic_queue *classic)
 {
-    return &classic->lanes[classic->has_strict_priorities ? STRICT_PRIORITY_DEFAULT : 0];
+    return classic->queue.lane_table[classic->has_strict_priorities ? STRICT_PRIORITY_DEFAULT : 0];
 }
 
 static inline const struct lane_observer *lane_observer_of(const struct lane *lane)
@@ -118,7 +125,7 @@ static inline struct lane *queue_lane(const struct queue *queue, uint32_t number
 {
     if (number == queue->lane_count)
         return queue->delayed;
-    return number < queue->lane_count ? &queue->lanes[number] : NULL;
+    return number < queue->lane_count ? queue->lane_table[number] : NULL;
 }
 
 /* Outside of its lane a position has the lane's number in its top byte, too: so a settle finds it. */

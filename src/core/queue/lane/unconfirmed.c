@@ -337,8 +337,8 @@ static void return_tickets(struct unconfirmed *all)
 void queue_return_tickets(struct queue *queue)
 {
     for (uint32_t i = 0; i < queue->lane_count; i++)
-        if (queue->lanes[i].unconfirmed)
-            return_tickets(queue->lanes[i].unconfirmed);
+        if (queue->lane_table[i]->unconfirmed)
+            return_tickets(queue->lane_table[i]->unconfirmed);
 }
 
 void queue_host_return_tickets(struct queue_host *host)

@@ -245,6 +245,42 @@ void consumers_choose_active(struct queue *queue)
         activate(queue, next);
 }
 
+static void make_all_wait(struct queue *queue)
+{
+    struct consumer *consumer;
+
+    while ((consumer = find_active(queue))) {
+        consumer_decline(consumer);
+        consumer->has_timed_out = false;
+        move_to_waiting(queue, consumer);
+    }
+}
+
+static void activate_all(struct queue *queue)
+{
+    struct consumer *active = find_active(queue);
+
+    if (active)
+        set_yielding(queue, active, false);
+    while (!list_is_empty(&queue->waiting))
+        activate(queue, CONTAINER_OF(queue->waiting.next, struct consumer, link));
+    if (queue->leaving)
+        queue->leaving->left = NULL;
+    queue->leaving = NULL;
+}
+
+void consumers_set_single_active(struct queue *queue, bool is_single)
+{
+    bool was_single = queue->settings.single_active_consumer;
+
+    queue->settings.single_active_consumer = is_single;
+    if (is_single && !was_single)
+        make_all_wait(queue);
+    else if (was_single && !is_single)
+        activate_all(queue);
+    consumers_choose_active(queue);
+}
+
 /* Claims come in any order, so a waiting consumer passes those of its priority that came later under an earlier leader. */
 static void restore_standing(struct queue *queue, struct consumer *consumer,
                              const struct consumer_standing *kept)

@@ -152,6 +152,8 @@ void consumer_time_out(struct consumer *consumer);
 void consumer_evict(struct consumer *consumer);
 /* See whose turn it is to be the single active consumer. Nothing changes while the queue awaits claims. */
 void consumers_choose_active(struct queue *queue);
+/* Switches x-single-active-consumer on or off. All consumers keep what they hold. */
+void consumers_set_single_active(struct queue *queue, bool is_single);
 /* Cancel all consumers of a queue that goes away. */
 void consumer_cancel_all(struct queue *queue);
 

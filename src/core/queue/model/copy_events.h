@@ -28,6 +28,8 @@ struct queue_copy_events {
     bool (*reads)(const struct lane *lane, uint64_t number);
     /* A chunk of the stream cannot be read. */
     void (*unreadable)(struct queue *stream);
+    /* The lanes from number `first` on are new, and empty. */
+    void (*lanes_added)(struct queue *queue, uint32_t first);
 };
 
 /* Owner: who replicates the queue; he embeds it. Thread: the queue's shard. */

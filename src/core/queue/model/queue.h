@@ -4,6 +4,7 @@
 #ifndef TOKKI_CORE_QUEUE_QUEUE_H
 #define TOKKI_CORE_QUEUE_QUEUE_H
 
+#include "core/alterations.h"
 #include "core/compatibility.h"
 #include "core/queue/index/entries.h"
 #include "core/queue/model/capacity.h"
@@ -110,7 +111,7 @@ struct queue_effective {
         .disconnected_timeout_ms = QUEUE_NO_LIMIT,                                                 \
         .ack_timeout_ms = QUEUE_NO_LIMIT})
 
-/* What a queue is declared as never changes; `effective` does (queue_set_effective). */
+/* A policy changes only `effective` (queue_set_effective). queue_alter changes all but the flags and the owner. */
 struct queue_settings {
     bool durable;
     bool auto_delete;
@@ -119,6 +120,7 @@ struct queue_settings {
     uint8_t max_priority; /* x-max-priority; 0: none */
     bool single_active_consumer;
     uint8_t level; /* as in its record in the catalog */
+    struct alterations alterations;
     struct queue_effective effective;
 };
 
@@ -212,8 +214,8 @@ struct queue {
     struct queue_copy *copy;       /* copy_events.h; NULL: it is not replicated */
     struct queue_ref ref;
     struct queue_settings settings;
-    struct lane
-        *lanes; /* the type's (lane.h), by priority: what it keeps in the log and on pages */
+    struct lane *
+        *lane_table; /* the type's (lane.h), by priority: what it keeps in the log and on pages */
     uint32_t lane_count;
     struct lane *delayed; /* one more: messages that wait for their time; NULL: there were none */
     bool

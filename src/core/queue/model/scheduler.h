@@ -7,6 +7,8 @@
 
 struct queue_scheduler_ops {
     void (*consumer_added)(struct queue_scheduler *scheduler);
+    /* The lanes from number `first` on are new, and empty. */
+    void (*lanes_added)(struct queue_scheduler *scheduler, uint32_t first);
     /* The messages [first, first + count) of `lane` are ready again. */
     void (*came_back)(struct queue_scheduler *scheduler, struct lane *lane, uint64_t first,
                       uint64_t count);

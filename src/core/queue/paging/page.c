@@ -57,8 +57,9 @@ static bool ensure_copy(struct queue_host *host, struct entry_chunk *chunk, uint
 
 /* Messages of a chunk whose bytes are needed soon: the first of each kind stay, up to LOAD_AHEAD_BYTES. */
 struct needed {
-    bool ready;    /* those that are ready, by a consumer */
-    uint32_t dead; /* from here on those that are not, for their dead letters */
+    bool ready;     /* those that are ready, by a consumer */
+    uint32_t dead;  /* from here on those that are not, for their dead letters */
+    bool transient; /* all that the log lacks, because they are about to be stored */
 };
 
 static bool is_needed(const struct needed *needed, const struct message *message, uint32_t i)
@@ -79,6 +80,8 @@ static uint64_t drop_bytes(struct queue_host *host, struct entry_chunk *chunk,
         struct message *message = &chunk->messages[i];
         bool is_ready = message->state == MESSAGE_READY;
         uint32_t span;
+        if (needed->transient && !(message->flags & MESSAGE_PERSISTENT))
+            continue;
         if (kept[is_ready] < LOAD_AHEAD_BYTES && is_needed(needed, message, i)) {
             kept[is_ready] += queue_out_bytes(message);
             continue;
@@ -230,9 +233,11 @@ static uint64_t page_out(struct queue_host *host, struct entry_chunk *chunk)
         (lane->queue->state == QUEUE_DELETING && !lane->queue->is_retained) ||
         (lane->queue->copy && lane->queue->copy->events->reads(lane, chunk->number)))
         return 0;
-    needed = (struct needed){lane_is_ahead(lane, chunk->number), dead_next_in(lane, chunk->number)};
+    needed =
+        (struct needed){lane_is_ahead(lane, chunk->number), dead_next_in(lane, chunk->number),
+                        chunk->number >= lane->storing_from && chunk->number < lane->storing_to};
     freed = drop_bytes(host, chunk, &needed);
-    if (needed.ready || needed.dead < ENTRIES_PER_CHUNK)
+    if (needed.ready || needed.dead < ENTRIES_PER_CHUNK || needed.transient)
         return freed;
     chunk->expected = (struct entry_bits){0}; /* answers to earlier requests are ignored */
     if (!may_become_page(chunk))

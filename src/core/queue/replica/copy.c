@@ -14,7 +14,6 @@ void queue_copy_attach(struct queue *queue, struct queue_copy *copy)
     queue_commit_alone(queue);
     queue->copy = copy;
     queue->is_plain = false;
-    steering_reset(queue);
 }
 
 /* Returns a position behind all deliveries. Steering delivers out of order, and leaves gaps behind `next`. */

@@ -95,13 +95,20 @@ void lane_copy_note_receipt(struct lane *lane, const struct receipt *receipt, bo
     if (UNLIKELY(receipt->end > lane_copy_end(lane)))
         skip_positions(lane, receipt->end - lane_copy_end(lane));
     receipts_add(&lane->receipts, receipt);
-    if (is_persistent && lane_has_log(lane))
+    if ((is_persistent || classic_of(lane->queue)->stores_all) && lane_has_log(lane))
         stage_receipt(lane->host->stage, &identity, lane->entries.tail, receipt);
 }
 
 void lane_copy_add(struct lane *lane, uint64_t term, uint64_t sequence,
                    const struct message *message, uint64_t until_ms)
 {
+    struct message persistent;
+
+    if (UNLIKELY(classic_of(lane->queue)->stores_all)) {
+        persistent = *message;
+        persistent.flags |= MESSAGE_PERSISTENT;
+        message = &persistent;
+    }
     lane_copy_skip(lane, term, sequence);
     if (UNLIKELY(until_ms != 0))
         append_held(lane, message, until_ms);
