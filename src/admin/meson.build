@@ -29,6 +29,7 @@ sources += files(
   'api/messaging/messages.c',
   'api/messaging/object_changes.c',
   'api/messaging/publishers.c',
+  'api/messaging/queue_alter.c',
   'api/messaging/queue_controls.c',
   'api/messaging/queue_settings.c',
   'api/messaging/queues.c',

@@ -21,7 +21,7 @@ struct queue_ref {
     bool is_durable; /* its persistent messages survive a restart */
     uint8_t type;    /* enum queue_type */
 };
-static_assert(sizeof(struct queue_ref) == 16, "no padding: refs are compared as bytes");
+static_assert(sizeof(struct queue_ref) == 16, "a ref is passed in two registers");
 
 /* In place of a queue's slot: the memory of the exchange that has this incarnation (broker/exchange/exchange_memory.h).
  * No shard has so many queues that one of them is there. */
@@ -35,10 +35,11 @@ static_assert(sizeof(struct queue_ref) == 16, "no padding: refs are compared as 
 #define LANE_SHIFT 56
 #define LANE_REST ((UINT64_C(1) << LANE_SHIFT) - 1)
 
-/* The same queue at the same place. A replicated queue moves, and a position is valid only where it was delivered. */
+/* The same queue at the same place. A replicated queue moves, and a position is valid only where it was delivered.
+ * The type is not compared, because a handle may be older than a conversion of its queue. */
 static inline bool queue_ref_equals(struct queue_ref a, struct queue_ref b)
 {
-    return memcmp(&a, &b, sizeof a) == 0;
+    return a.incarnation == b.incarnation && a.slot == b.slot && a.shard == b.shard;
 }
 
 #endif

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# max-bytes and the new keys of policies are refused, by every way, until the cluster has no node older than 0.12.0.
+# max-bytes, alter_queue and the new keys of policies are refused until the cluster has no node older than 0.12.0.
 import os
 import re
 import subprocess
@@ -47,6 +47,8 @@ def refused_beside_an_old_node():
     for way in WAYS:
         status, _, text = Api(new.http_port()).send(*way)
         assert status == 400 and b"needs version 0.12.0 on all nodes" in text, (way, status, text)
+    new.declare("altered")
+    assert "0.12.0" in new.ctl("alter_queue", "altered", "--type", "quorum", code=69)
     Api(new.http_port()).put("/policies/%2F/old", {"pattern": "", "definition": {"history": "1h"}})
     Api(new.http_port()).put("/operator-policies/%2F/old", {"pattern": "", "definition": {"max-length": 1}})
 
@@ -56,6 +58,7 @@ def accepted_after_the_upgrade():
     upgrade(old)
     for way in WAYS:
         until(lambda: Api(new.http_port()).send(*way)[0] < 300, f"{way} to be accepted")
+    new.ctl("alter_queue", "altered", "--type", "quorum")
 
 
 main()

@@ -108,8 +108,10 @@ def extensions_are_named_and_left_out_on_the_way_back():
     old.api.put(f"/vhost-limits/{vhost}/max-bytes", {"value": 10**9})
     hook = f"http://127.0.0.1:{ours.http_port()}/"
     old.set("shovel", "hook", src_uri=old.local, src_queue="fair", dest_protocol="http", dest_uri=hook)
+    ctl(ours, "alter_queue", "-p", vhost, "fair", '{"x-delivery-limit": 4}')
     ctl(ours, "pause_queue", "-p", vhost, "fair")
     report = move.report()
+    eq(named(report, "changes", "alter_queue"), ["fair"])
     wanted = dict.fromkeys(("x-fair-by", "x-delivery-limit", "pause"), "fair")
     wanted |= {"history": "mixed", "undo-window": "ours", "max-bytes": "limits", "webhooks": "hook"}
     eq({words: named(report, "lacking", words) for words in wanted}, {key: [name] for key, name in wanted.items()})

@@ -71,7 +71,8 @@
     X(pause_routes) \
     X(undo_routes) \
     X(rewind_routes) \
-    X(queue_limit_routes) \
+    X(queue_alter_routes) \
+X(queue_limit_routes) \
     X(fork_routes) \
     X(message_trace_routes) \
     X(job_routes) \

@@ -65,6 +65,8 @@ static const struct audit_action actions[] = {
     {"DELETE", "/api/stream/super-streams/{vhost}/{object}", .name = "super-stream.delete"},
     {"POST", "/api/stream/{vhost}/{object}/reset-offset", .name = "stream.reset-offset"},
     {"POST", "/api/stream/{vhost}/{object}/restart", .name = "stream.restart"},
+    {"POST", "/api/queues/{vhost}/{object}/alter", .name = "queue.alter",
+     .members = "arguments force dry_run end_rollout"},
     {"PUT", "/api/queues/{vhost}/{object}/pause/{side}", .name = "queue.pause"},
     {"DELETE", "/api/queues/{vhost}/{object}/pause/{side}", .name = "queue.resume"},
     {NULL, "/api/queues/{vhost}/{object}/limits", .name = "queue-limit"},
@@ -178,6 +180,7 @@ static const struct audit_action actions[] = {
     {"POST", "/api/cluster/dismiss", .name = NULL},
     {"POST", "/api/cluster/force", .name = NULL},
     {"POST", "/api/node/checkpoint", .name = NULL},
+    {"POST", "/api/node/store-transient", .name = NULL},
     {"POST", "/api/node/replica-orders", .name = NULL},
 };
 

@@ -2,6 +2,7 @@
 /* Nodes list the queues that they lead, each at another moment. So a queue may come twice, or not at all. */
 #include "admin/views/declared_queues.h"
 
+#include "admin/json/json.h"
 #include "admin/request/missing_nodes.h"
 #include "admin/request/reach.h"
 #include "admin/request/row.h"
@@ -9,6 +10,21 @@
 #include "broker/policy/policy.h"
 #include "broker/policy/queue_controls.h"
 #include "broker/state/pid.h"
+
+/* Only a queue whose rollout has not ended has this field. */
+static void add_former_arguments(const struct request *request, json_t *row,
+                                 const struct queue_record *record)
+{
+    struct cursor sets = cursor_of_str(record->former_arguments);
+    json_t *list;
+
+    if (cursor_left(&sets) == 0 || !request_wants(request, "former_arguments"))
+        return;
+    list = json_array();
+    while (cursor_left(&sets) > 0)
+        json_array_append_new(list, json_of_table(cursor_longstr(&sets)));
+    json_object_set_new(row, "former_arguments", list);
+}
 
 json_t *declared_queue_describe(const struct request *request, struct policy_cache *policies,
                                 struct str vhost, const struct vhost_view *view,
@@ -27,6 +43,7 @@ json_t *declared_queue_describe(const struct request *request, struct policy_cac
     row_add_flag(request, row, CONTROL_PUBLISHING_PAUSED, controls.is_publishing_paused);
     row_add_number(request, row, "max_publish_rate", controls.publish_rate);
     request_add_arguments(request, row, record->arguments);
+    add_former_arguments(request, row, record);
     copies_read(request->node, policies, view, record, &copies);
     row_add_copies(request, row, &copies, record->ref.incarnation);
     request_add_policies(request, row, policies, view, type_bit_of(record->ref.type), record->name);

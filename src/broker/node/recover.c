@@ -64,7 +64,7 @@ static int make_queue(struct recover *recover, struct str vhost,
                       const struct catalog_queue_declare *declare, struct queue_ref ref)
 {
     struct broker_shard *broker = recover->node->brokers[ref.shard];
-    struct queue_settings settings = {.level = declare->level};
+    struct queue_settings settings = {.level = declare->level, .alterations = declare->alterations};
     struct queue *queue;
     int rc;
 

@@ -445,6 +445,8 @@ static int declare_check_existing(const struct node *node, struct queue_declare 
         return 0;
     if (declare->exclusive != queue->exclusive)
         return refuse_locked_queue(refusal, queue->name, declare->vhost);
+    if (arguments_match_former(queue, declare->durable, declare->auto_delete, declare->arguments))
+        return 0;
     if (node->settings.relaxes_redeclaration &&
         arguments_take_quorum_for_classic(queue, declare->arguments))
         return arguments_compare_relaxed(queue, declare->arguments, declare->vhost->name, refusal);
@@ -460,11 +462,8 @@ static int check_dead_letters(struct queue_declare *declare)
 
     if (!exchange.data)
         return 0;
-    if (check_permission(operation->by, declare->vhost, PERMISSION_READ, "queue", declare->name,
-                         &operation->refusal) != 0)
-        return ERR_REFUSED;
-    return check_permission(operation->by, declare->vhost, PERMISSION_WRITE, "exchange", exchange,
-                            &operation->refusal);
+    return check_dead_letter_rights(operation->by, declare->vhost, declare->name, exchange,
+                                    &operation->refusal);
 }
 
 /* Only the broker has such names. */

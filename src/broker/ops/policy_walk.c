@@ -8,6 +8,7 @@
 #include "base/ring.h"
 #include "broker/events/event.h"
 #include "broker/limits/meter.h"
+#include "broker/policy/alteration.h"
 #include "broker/remote/replicas.h"
 #include "broker/state/service.h"
 
@@ -84,6 +85,7 @@ static void visit(struct broker_shard *here, struct queue *queue,
     if (!record || record->ref.incarnation != queue->ref.incarnation ||
         queue->state == QUEUE_DELETING)
         return;
+    alteration_follow(&here->policies, view, queue);
     effective = policy_queue_effective(&here->policies, view, queue->name, record->arguments);
     if (effective.policy_digest != queue->settings.effective.policy_digest &&
         queue->state == QUEUE_LIVE)

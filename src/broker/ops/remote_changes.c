@@ -3,6 +3,7 @@
 #include "broker/ops/remote_changes.h"
 
 #include "base/err.h"
+#include "broker/ops/operation_alter.h"
 #include "broker/ops/operation_queue.h"
 #include "broker/ops/operation_setting.h"
 #include "broker/ops/operation_vhost.h"
@@ -18,6 +19,9 @@ static void apply(struct broker_shard *here, struct catalog_command *command)
         break;
     case CATALOG_QUEUES_DELETE:
         queues_delete_by_others(here, command);
+        break;
+    case CATALOG_QUEUE_ALTER:
+        queue_alter_by_others(here, command);
         break;
     case CATALOG_VHOST_DELETE:
         vhost_delete_by_others(here, command);

@@ -235,6 +235,24 @@ int arguments_compare_queue(const struct queue_record *queue, bool durable, bool
     return 0;
 }
 
+bool arguments_match_former(const struct queue_record *queue, bool durable, bool auto_delete,
+                            struct str arguments)
+{
+    struct cursor sets = cursor_of_str(queue->former_arguments);
+
+    while (cursor_left(&sets) > 0) {
+        struct queue_record former = *queue;
+        struct refusal ignored;
+
+        former.arguments = cursor_longstr(&sets);
+        former.ref.type = (uint8_t)queue_arguments_type(former.arguments);
+        if (arguments_compare_queue(&former, durable, auto_delete, arguments, STR(""), &ignored) ==
+            0)
+            return true;
+    }
+    return false;
+}
+
 bool arguments_take_quorum_for_classic(const struct queue_record *queue, struct str arguments)
 {
     struct table_value type;

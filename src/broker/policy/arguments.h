@@ -43,6 +43,9 @@ bool arguments_take_quorum_for_classic(const struct queue_record *queue, struct 
 MUST_CHECK int arguments_compare_relaxed(const struct queue_record *queue, struct str arguments,
                                          struct str vhost, struct refusal *refusal);
 
+/* Returns whether a declaration equals what the queue was before an alteration whose rollout has not ended. */
+bool arguments_match_former(const struct queue_record *queue, bool durable, bool auto_delete,
+                            struct str arguments);
 /* Is a redeclaration of `queue` equal to it? (406) */
 MUST_CHECK int arguments_compare_queue(const struct queue_record *queue, bool durable,
                                        bool auto_delete, struct str arguments, struct str vhost,

@@ -2,6 +2,7 @@
 /* The replicas of one shard: they are opened and founded, follow the catalog, and get their part of a turn. */
 #include "base/mem.h"
 #include "broker/limits/meter.h"
+#include "broker/policy/alteration.h"
 #include "broker/remote/failover.h"
 #include "broker/session/far.h"
 #include "broker/remote/holdings.h"
@@ -95,7 +96,8 @@ void replicas_update(struct broker_shard *here, struct queue *queue)
 
     if (!view || queue->state == QUEUE_DELETING || here->shard->stopping)
         return;
-    meter_follow(queue); /* a new follower is never attached */
+    alteration_follow(&here->policies, view, queue); /* before a later group, for rule 50 */
+    meter_follow(queue);                             /* a new follower is never attached */
     replicated = view_find_replicated(view, queue->ref.incarnation);
     if (replicated)
         follow_group(here, view, queue, &replicated->group);

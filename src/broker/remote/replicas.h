@@ -69,6 +69,8 @@ void replicas_pass_reach(struct broker_shard *links, uint32_t node, enum peer_re
 
 /* ---- the catalog's writer (replicas_catalog.c) ---- */
 
+/* Returns whether the group names this run of this node as its leader. */
+bool replicas_lead_here(const struct node *node, const struct replica_group *group);
 /* Apply a CATALOG_QUEUE_GROUP. Returns this node's queue object if it was made for it; else NULL. */
 struct queue *replicas_apply_group(struct broker_shard *writer,
                                    const struct catalog_command *command);

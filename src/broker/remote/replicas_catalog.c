@@ -11,7 +11,7 @@
 
 /* ---- where sessions find a queue ---- */
 
-static bool leads_here(const struct node *node, const struct replica_group *group)
+bool replicas_lead_here(const struct node *node, const struct replica_group *group)
 {
     return group->leader == node->home && group->leader_run == node->run;
 }
@@ -28,7 +28,7 @@ static struct queue_ref find_leader(struct broker_shard *writer, const struct re
     if (group->is_moving)
         return far;
     if (group->leader == node->home)
-        return leads_here(node, group) ? copy : far;
+        return replicas_lead_here(node, group) ? copy : far;
     if (group->count == 1 || replicas_outbox(replicas_here(writer), group->leader)->is_up)
         far.slot = peer_of(node, group->leader);
     return far;
@@ -80,8 +80,10 @@ static struct queue *make_copy(struct broker_shard *writer, const struct vhost *
                                const struct queue_record *record)
 {
     struct node *node = writer->node;
-    struct queue_settings settings = {
-        .durable = record->durable, .auto_delete = record->auto_delete, .level = record->level};
+    struct queue_settings settings = {.durable = record->durable,
+                                      .auto_delete = record->auto_delete,
+                                      .level = record->level,
+                                      .alterations = record->alterations};
     struct queue_ref ref = record->ref;
     struct queue *queue;
 
@@ -152,7 +154,8 @@ struct queue *replicas_apply_group(struct broker_shard *writer,
         return made;
     }
     far_home_changed(node, copy,
-                     leads_here(node, command->queue_group.group) ? HOME_HERE : HOME_FOLLOWS);
+                     replicas_lead_here(node, command->queue_group.group) ? HOME_HERE
+                                                                          : HOME_FOLLOWS);
     replicas_update_later(writer, copy);
     return made;
 }

@@ -212,7 +212,8 @@ bool replicas_would_be_short(struct broker_shard *here, const struct vhost_view 
 /* The first group takes this over from the declaration. */
 static bool is_growing(const struct queue_record *queue, const struct replica_group *group)
 {
-    return group->revision == 0 ? queue->is_born_short : group->is_growing;
+    return queue->ref.type != QUEUE_CLASSIC &&
+           (group->revision == 0 ? queue->is_born_short : group->is_growing);
 }
 
 uint32_t replicas_size_hint(const struct node *node)

@@ -96,3 +96,11 @@ int find_readable_queue(struct broker_shard *here, struct requester by, const st
     *out = queue->ref;
     return check_owner(queue, by, vhost, refusal);
 }
+
+int check_dead_letter_rights(struct requester by, const struct vhost *vhost, struct str queue,
+                             struct str exchange, struct refusal *refusal)
+{
+    if (check_permission(by, vhost, PERMISSION_READ, "queue", queue, refusal) != 0)
+        return ERR_REFUSED;
+    return check_permission(by, vhost, PERMISSION_WRITE, "exchange", exchange, refusal);
+}

@@ -52,4 +52,9 @@ int refuse_deleted_vhost(struct refusal *refusal, const struct vhost *vhost);
 /* 405 */
 int refuse_locked_queue(struct refusal *refusal, struct str name, const struct vhost *vhost);
 
+/* Whoever gives a queue a dead-letter exchange must be allowed to read the one and to write to the other. */
+MUST_CHECK int check_dead_letter_rights(struct requester by, const struct vhost *vhost,
+                                        struct str queue, struct str exchange,
+                                        struct refusal *refusal);
+
 #endif

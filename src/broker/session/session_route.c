@@ -18,7 +18,8 @@ static struct str cached_key(const struct route_cache *cache)
 static bool default_is_current(const struct route_cache *cache, const struct vhost_view *view)
 {
     const struct queue_record *queue = view_find_queue(view, cached_key(cache));
-    return queue ? cache->count == 1 && queue_ref_equals(queue->ref, cache->targets[0])
+    return queue ? cache->count == 1 && queue_ref_equals(queue->ref, cache->targets[0]) &&
+                       queue->ref.type == cache->targets[0].type
                  : cache->generation == 0 && !view->has_outbox;
 }
 

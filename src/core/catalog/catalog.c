@@ -196,6 +196,9 @@ static void apply_in_vhost(struct catalog *catalog, struct vhost *vhost,
     case CATALOG_QUEUE_GROUP:
         apply_queue_group(catalog, vhost, &command->queue_group, out);
         return;
+    case CATALOG_QUEUE_ALTER:
+        apply_queue_alter(catalog, vhost, &command->queue_alter, out);
+        return;
     case CATALOG_BIND:
         apply_bind(catalog, vhost, &command->binding, command->is_ephemeral, out);
         return;

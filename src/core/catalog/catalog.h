@@ -123,6 +123,7 @@ enum catalog_command_kind {
     CATALOG_SETTING_PUT = 9,
     CATALOG_SETTING_DELETE = 10,
     CATALOG_QUEUE_GROUP = 11,
+    CATALOG_QUEUE_ALTER = 12,
 };
 
 /* A queue to delete: one of the same name and another incarnation is left alone. */
@@ -180,6 +181,18 @@ struct catalog_queue_declare {
         stores_declarer; /* Otherwise the command is encoded without that name, as older releases need it. */
     uint16_t shard; /* placement, chosen by the broker */
     uint32_t slot;
+    struct alterations alterations; /* only an emitted record has these two */
+    struct str former_arguments;
+};
+
+/* The fields replace those of the queue's record. CATALOG_REFUSED: another alteration came first, so that `alterations.count`
+ * is not the next one, or the queue cannot have that type. */
+struct catalog_queue_alter {
+    struct catalog_queue_id queue;
+    uint8_t level;
+    struct str arguments;
+    struct alterations alterations;
+    struct str former_arguments;
 };
 
 struct catalog_queues_delete {
@@ -237,6 +250,7 @@ struct catalog_command {
         struct catalog_queue_declare queue_declare;
         struct catalog_queues_delete queues_delete;
         struct catalog_queue_group queue_group;
+        struct catalog_queue_alter queue_alter;
         struct catalog_binding binding; /* CATALOG_BIND, CATALOG_UNBIND */
         struct catalog_setting setting; /* CATALOG_SETTING_PUT, CATALOG_SETTING_DELETE */
     };

@@ -217,4 +217,22 @@ void replicated_drop(const struct edit *edit, struct hamt_item *item);
 void bindings_follow_queue(struct catalog *catalog, struct vhost *vhost,
                            struct queue_record *queue);
 
+/* --- Alterations of queues --- */
+
+void apply_queue_alter(struct catalog *catalog, struct vhost *vhost,
+                       const struct catalog_queue_alter *command, struct catalog_result *out);
+/* Copies both strings into the queue's `altered_body`. */
+void queue_set_arguments(struct catalog *catalog, struct queue_record *queue, struct str arguments,
+                         struct str former_arguments);
+/* If the queue is replicated, its group and placement follow the new type in `queue`. */
+void replicated_convert(struct catalog *catalog, struct vhost *vhost, struct queue_ref queue);
+void journal_queue_alter(const struct catalog *catalog, const struct vhost *vhost,
+                         const struct queue_record *queue,
+                         const struct catalog_queue_alter *command);
+
+static inline uint64_t queue_definition_bytes(const struct queue_record *queue)
+{
+    return DEFINITION_BYTES + queue->name.len + queue->arguments.len + queue->former_arguments.len;
+}
+
 #endif

@@ -13,13 +13,17 @@
  *     3 exchange declare    | incarnation u64 | name shortstr | type u8 | flags u8 | arguments longstr |
  *     4 exchange delete     | name shortstr | flags u8 |
  *     5 queue declare       | incarnation u64 | name shortstr | flags u8 | arguments longstr |
- *                           | with bit 6 of the flags: declarer shortstr |
+ *                           | with bit 6 of the flags: declarer shortstr | with bit 7: alterations |
  *     6 queues delete       | count u16 | count times: incarnation u64, name shortstr |
  *     7 bind                | kind u8 | source shortstr | destination shortstr | key shortstr
  *     8 unbind                        | arguments longstr |
  *     9 setting put         | kind u8 | name shortstr | second name shortstr | value longstr |
  *     10 setting delete     | kind u8 | name shortstr | second name shortstr |
  *     11 queue group        | incarnation u64 | name shortstr | group (group.c) |
+ *   12 queue alter      | incarnation u64 | name shortstr | level u8 | arguments longstr | alterations |
+ *
+ *   alterations         | count u32, not 0 | last lane u8 | highest level u8 | is converted u8 |
+ *                       | former arguments: a longstr with a longstr for each table |
  *
  *     shortstr   u8 length, then that many bytes
  *     longstr    u32 length, then that many bytes; arguments are the entries of an AMQP field table
@@ -54,6 +58,8 @@
 #define COUNT_BYTES 2
 #define FLAGS_BYTES 1
 #define TYPE_BYTES 1
+#define LEVEL_BYTES 1
+#define ALTERATIONS_BYTES 7
 
 enum {
     FLAG_DURABLE = 1,
@@ -63,6 +69,7 @@ enum {
     LEVEL_SHIFT = 4,
     FLAGS_OF_LEVEL = 3 << LEVEL_SHIFT,
     FLAG_DECLARER = 64,
+    FLAG_ALTERED = 128,
     FLAG_IF_UNUSED = 1,
 };
 
@@ -108,6 +115,7 @@ uint8_t catalog_command_format(const struct catalog_command *command)
     case CATALOG_QUEUE_DECLARE:
         if (queue_name_is_memory(command->queue_declare.name) ||
             command->queue_declare.stores_declarer ||
+            command->queue_declare.alterations.count > 0 ||
             command->queue_declare.level == COMPATIBILITY_4_3)
             return 9;
         if (command->queue_declare.is_born_short || command->queue_declare.level != 0)
@@ -117,6 +125,8 @@ uint8_t catalog_command_format(const struct catalog_command *command)
         return has_priorities(&command->queue_declare) ? 3 : 1;
     case CATALOG_QUEUE_GROUP:
         return 5;
+    case CATALOG_QUEUE_ALTER:
+        return 9;
     case CATALOG_SETTING_PUT:
     case CATALOG_SETTING_DELETE:
         if (command->setting.kind >= SETTING_QUEUE)
@@ -138,6 +148,18 @@ static size_t shortstr_size(struct str s)
 static size_t longstr_size(struct str s)
 {
     return 4 + s.len;
+}
+
+static size_t alterations_size(const struct alterations *alterations, struct str former_arguments)
+{
+    return alterations->count > 0 ? ALTERATIONS_BYTES + longstr_size(former_arguments) : 0;
+}
+
+static size_t queue_alter_size(const struct catalog_queue_alter *alter)
+{
+    return INCARNATION_BYTES + shortstr_size(alter->queue.name) + LEVEL_BYTES +
+           longstr_size(alter->arguments) +
+           alterations_size(&alter->alterations, alter->former_arguments);
 }
 
 static size_t queues_delete_size(const struct catalog_queues_delete *gone)
@@ -172,11 +194,15 @@ static size_t body_size(const struct catalog_command *command)
     case CATALOG_QUEUE_DECLARE:
         return INCARNATION_BYTES + shortstr_size(command->queue_declare.name) + FLAGS_BYTES +
                longstr_size(command->queue_declare.arguments) +
+               alterations_size(&command->queue_declare.alterations,
+                                command->queue_declare.former_arguments) +
                (command->queue_declare.stores_declarer
                     ? shortstr_size(command->queue_declare.declarer)
                     : 0);
     case CATALOG_QUEUES_DELETE:
         return queues_delete_size(&command->queues_delete);
+    case CATALOG_QUEUE_ALTER:
+        return queue_alter_size(&command->queue_alter);
     case CATALOG_QUEUE_GROUP:
         return INCARNATION_BYTES + shortstr_size(command->queue_group.queue.name) +
                group_size(command->queue_group.group);
@@ -243,12 +269,33 @@ static void write_exchange_delete(struct writer *w, const struct catalog_exchang
     writer_u8(w, gone->if_unused ? FLAG_IF_UNUSED : 0);
 }
 
+static void write_alterations(struct writer *w, const struct alterations *alterations,
+                              struct str former_arguments)
+{
+    w->failed |= alterations->count == 0;
+    writer_u32(w, alterations->count);
+    writer_u8(w, alterations->last_lane);
+    writer_u8(w, alterations->highest_level);
+    writer_u8(w, alterations->is_converted);
+    writer_longstr(w, former_arguments);
+}
+
+static void write_queue_alter(struct writer *w, const struct catalog_queue_alter *alter)
+{
+    write_incarnation(w, alter->queue.incarnation);
+    writer_shortstr(w, alter->queue.name);
+    writer_u8(w, alter->level);
+    write_arguments(w, alter->arguments);
+    write_alterations(w, &alter->alterations, alter->former_arguments);
+}
+
 static void write_queue_declare(struct writer *w, const struct catalog_queue_declare *declare)
 {
     unsigned flags =
         (declare->durable ? FLAG_DURABLE : 0U) | (declare->auto_delete ? FLAG_AUTO_DELETE : 0U) |
         (declare->is_born_short ? FLAG_BORN_SHORT : 0U) | (unsigned)declare->level << LEVEL_SHIFT |
-        (declare->stores_declarer ? FLAG_DECLARER : 0U);
+        (declare->stores_declarer ? FLAG_DECLARER : 0U) |
+        (declare->alterations.count > 0 ? FLAG_ALTERED : 0U);
     w->failed |= declare->exclusive || declare->owner != 0 ||
                  (declare->durable && incarnation_is_ephemeral(declare->incarnation));
     write_queue_incarnation(w, declare->incarnation);
@@ -257,6 +304,8 @@ static void write_queue_declare(struct writer *w, const struct catalog_queue_dec
     write_arguments(w, declare->arguments);
     if (declare->stores_declarer)
         writer_shortstr(w, declare->declarer);
+    if (flags & FLAG_ALTERED)
+        write_alterations(w, &declare->alterations, declare->former_arguments);
 }
 
 static void write_queues_delete(struct writer *w, const struct catalog_queues_delete *gone)
@@ -336,6 +385,9 @@ static void write_body(struct writer *w, const struct catalog_command *command)
     case CATALOG_QUEUE_GROUP:
         write_queue_group(w, &command->queue_group);
         return;
+    case CATALOG_QUEUE_ALTER:
+        write_queue_alter(w, &command->queue_alter);
+        return;
     case CATALOG_BIND:
     case CATALOG_UNBIND:
         write_binding(w, &command->binding);
@@ -414,12 +466,37 @@ static void read_exchange_delete(struct cursor *in, struct catalog_exchange_dele
     out->if_unused = read_flags(in, FLAG_IF_UNUSED) & FLAG_IF_UNUSED;
 }
 
+static void read_alterations(struct cursor *in, struct alterations *out,
+                             struct str *former_arguments)
+{
+    struct cursor tables;
+
+    out->count = cursor_u32(in);
+    out->last_lane = cursor_u8(in);
+    out->highest_level = (uint8_t)read_below(in, COMPATIBILITY_LEVELS);
+    out->is_converted = read_flags(in, 1);
+    *former_arguments = cursor_longstr(in);
+    tables = cursor_of_str(*former_arguments);
+    while (!tables.failed && cursor_left(&tables) > 0)
+        (void)read_arguments(&tables);
+    in->failed |= tables.failed || out->count == 0;
+}
+
+static void read_queue_alter(struct cursor *in, struct catalog_queue_alter *out)
+{
+    out->queue.incarnation = read_incarnation(in);
+    out->queue.name = cursor_shortstr(in);
+    out->level = (uint8_t)read_below(in, COMPATIBILITY_LEVELS);
+    out->arguments = read_arguments(in);
+    read_alterations(in, &out->alterations, &out->former_arguments);
+}
+
 static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *out)
 {
     out->incarnation = read_queue_incarnation(in);
     out->name = cursor_shortstr(in);
     unsigned flags = read_flags(in, FLAG_DURABLE | FLAG_AUTO_DELETE | FLAG_BORN_SHORT |
-                                        FLAGS_OF_LEVEL | FLAG_DECLARER);
+                                        FLAGS_OF_LEVEL | FLAG_DECLARER | FLAG_ALTERED);
     out->level = (uint8_t)((flags & FLAGS_OF_LEVEL) >> LEVEL_SHIFT);
     in->failed |= out->level >= COMPATIBILITY_LEVELS;
     out->is_born_short = flags & FLAG_BORN_SHORT;
@@ -428,6 +505,10 @@ static void read_queue_declare(struct cursor *in, struct catalog_queue_declare *
     out->arguments = read_arguments(in);
     out->stores_declarer = flags & FLAG_DECLARER;
     out->declarer = out->stores_declarer ? cursor_shortstr(in) : STR("");
+    out->alterations = (struct alterations){0};
+    out->former_arguments = STR("");
+    if (flags & FLAG_ALTERED)
+        read_alterations(in, &out->alterations, &out->former_arguments);
     in->failed |= out->durable && incarnation_is_ephemeral(out->incarnation);
 }
 
@@ -500,6 +581,9 @@ static void read_body(struct cursor *in, struct catalog_command *out,
         return;
     case CATALOG_QUEUE_GROUP:
         read_queue_group(in, &out->queue_group, scratch);
+        return;
+    case CATALOG_QUEUE_ALTER:
+        read_queue_alter(in, &out->queue_alter);
         return;
     case CATALOG_BIND:
     case CATALOG_UNBIND:

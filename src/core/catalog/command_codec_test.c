@@ -15,7 +15,7 @@ static struct catalog_queue_id many[CATALOG_RECORD_QUEUES_MAX + 1];
 
 #define TABLE STR("\1aI\0\0\0\1\1bF\0\0\0\4\1ct\1")
 
-static struct catalog_command samples[32];
+static struct catalog_command samples[40];
 static size_t sample_count;
 
 static void add_sample(struct catalog_command command)
@@ -36,6 +36,24 @@ static void add_exchange(struct str name, enum exchange_type type, unsigned bits
                                                              .auto_delete = bits & 2,
                                                              .internal = bits & 4,
                                                              .arguments = table}});
+}
+
+static void add_alterations(void)
+{
+    const struct alterations alterations = {7, 255, 2, true};
+    const struct str former = STR("\0\0\0\0\0\0\0\4\1ct\1");
+
+    add_sample((struct catalog_command){
+        .kind = CATALOG_QUEUE_ALTER,
+        .vhost = STR("/"),
+        .queue_alter = {{STR("q"), INCARNATION}, 1, TABLE, alterations, former}});
+    add_sample((struct catalog_command){.kind = CATALOG_QUEUE_DECLARE,
+                                        .vhost = STR("/"),
+                                        .queue_declare = {.name = STR("q"),
+                                                          .incarnation = INCARNATION,
+                                                          .arguments = TABLE,
+                                                          .alterations = alterations,
+                                                          .former_arguments = former}});
 }
 
 static void add_queue(struct str name, unsigned bits, struct str table)
@@ -121,6 +139,7 @@ static int make_samples(void **state)
     add_setting(CATALOG_SETTING_PUT, longest, SETTING_TOPIC_PERMISSION, longest, longest, big);
     add_setting(CATALOG_SETTING_DELETE, STR("/"), SETTING_PARAMETER, STR("u"), STR("x"), none);
     add_setting(CATALOG_SETTING_DELETE, none, SETTING_GLOBAL_PARAMETER, none, none, none);
+    add_alterations();
     return 0;
 }
 

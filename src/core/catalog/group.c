@@ -97,6 +97,17 @@ uint32_t group_majority_with(const struct replica_group *group, uint32_t witness
     return voters / 2 > witnesses ? voters / 2 + 1 - witnesses : 1;
 }
 
+/* A mirror that is not in sync must neither lead a quorum queue, nor make its publishers wait for a majority. */
+void group_convert(struct replica_group *group, bool to_quorum)
+{
+    group->revision++;
+    group->is_growing = to_quorum;
+    group->allows_unsynced = false;
+    group->claim = (struct group_claim){0};
+    for (uint32_t i = 0; i < group->count; i++)
+        group->members[i].is_joining = to_quorum && group->members[i].copy == 0;
+}
+
 /* By their bytes: the structs have padding. */
 bool group_equals(const struct replica_group *a, const struct replica_group *b)
 {

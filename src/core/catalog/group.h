@@ -57,6 +57,8 @@ uint32_t group_in_sync_count(const struct replica_group *group);
 uint32_t group_majority(const struct replica_group *group);
 /* The same if so many witnesses vote too, which have no copy. It is at least 1. */
 uint32_t group_majority_with(const struct replica_group *group, uint32_t witnesses);
+/* Makes the next revision, for a classic queue that becomes a quorum queue or the reverse. */
+void group_convert(struct replica_group *group, bool to_quorum);
 bool group_equals(const struct replica_group *a, const struct replica_group *b);
 
 size_t group_size(const struct replica_group *group);

@@ -60,6 +60,8 @@ static struct catalog_command record_of_queue(const struct vhost *vhost,
         .stores_declarer = queue->stores_declarer,
         .shard = queue->ref.shard,
         .slot = queue->ref.slot,
+        .alterations = queue->alterations,
+        .former_arguments = queue->former_arguments,
     };
     return record;
 }
@@ -157,6 +159,17 @@ void journal_queue_declare(const struct catalog *catalog, const struct vhost *vh
 {
     if (journal_is_on(catalog) && queue->durable)
         journal_put(catalog, record_of_queue(vhost, queue));
+}
+
+void journal_queue_alter(const struct catalog *catalog, const struct vhost *vhost,
+                         const struct queue_record *queue,
+                         const struct catalog_queue_alter *command)
+{
+    struct catalog_command record = record_of(vhost, CATALOG_QUEUE_ALTER);
+
+    record.queue_alter = *command;
+    if (journal_is_on(catalog) && queue->durable)
+        journal_put(catalog, record);
 }
 
 /* One record per CATALOG_RECORD_QUEUES_MAX durable queues: so it has a bounded size, and needs no

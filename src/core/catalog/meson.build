@@ -2,7 +2,7 @@
 # Files of core/catalog/: all that is declared, as an immutable value; the lists are explained in the root meson.build.
 
 sources += files('binding.c', 'catalog.c', 'command_codec.c', 'exchange.c', 'group.c',
-  'journal.c', 'own.c', 'queue.c',
+  'journal.c', 'own.c', 'queue.c', 'queue_alter.c',
   'replicated.c', 'settings.c', 'stage_catalog.c', 'sweep.c')
 
 unit_tests += {

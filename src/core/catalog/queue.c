@@ -89,16 +89,19 @@ static struct queue_record *queue_add(struct catalog *catalog, struct vhost *vho
         .is_ephemeral = is_ephemeral,
         .is_born_short = command->is_born_short,
         .level = command->level,
+        .alterations = command->alterations,
         .mark = marks_take(vhost->marks),
         .home = command->home,
         .body = body,
         .stamp = catalog->edit.stamp,
     };
+    if (command->former_arguments.len > 0)
+        queue_set_arguments(catalog, queue, command->arguments, command->former_arguments);
     hamt_put(&view->queues, &catalog->edit, &queue->item);
     view->hidden_queues += queue->is_hidden;
     view->has_outbox |= str_equals(queue->name, STR(OUTBOX_QUEUE));
     view->state_queues += mqtt_names_state_queue(queue->name);
-    view->definition_bytes += DEFINITION_BYTES + queue->name.len + queue->arguments.len;
+    view->definition_bytes += queue_definition_bytes(queue);
     view->mark_limit = vhost->marks->next;
     return queue;
 }
@@ -113,6 +116,14 @@ static void remove_setting(struct catalog *catalog, struct vhost *vhost, uint64_
     apply_setting_delete(catalog, vhost, &setting, &ignored);
 }
 
+static void dispose_record(const struct edit *edit, struct queue_record *queue)
+{
+    if (queue->altered_body)
+        edit_dispose(edit, queue->altered_body, queue->altered_body->stamp);
+    edit_dispose(edit, queue->body, queue->body->stamp);
+    edit_dispose(edit, queue, queue->stamp);
+}
+
 /* Take the queue and the bindings to it out of the working view. */
 static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct hamt_item name,
                          struct catalog_result *out)
@@ -125,13 +136,12 @@ static void queue_remove(struct catalog *catalog, struct vhost *vhost, struct ha
     view->hidden_queues -= queue->is_hidden;
     view->has_outbox &= !str_equals(queue->name, STR(OUTBOX_QUEUE));
     view->state_queues -= mqtt_names_state_queue(queue->name);
-    view->definition_bytes -= DEFINITION_BYTES + queue->name.len + queue->arguments.len;
+    view->definition_bytes -= queue_definition_bytes(queue);
     replicated_remove(catalog, view, queue->ref.incarnation);
     if (!queue->is_ephemeral)
         remove_setting(catalog, vhost, queue->ref.incarnation);
     marks_give(vhost->marks, queue->mark);
-    edit_dispose(&catalog->edit, queue->body, queue->body->stamp);
-    edit_dispose(&catalog->edit, queue, queue->stamp);
+    dispose_record(&catalog->edit, queue);
 }
 
 /* An agreed declare must end alike on nodes that know this ephemeral queue and on those that do not. So it promotes the
@@ -196,6 +206,5 @@ void queue_drop(const struct edit *edit, struct hamt_item *item)
     struct queue_record *queue = (struct queue_record *)item;
     struct hamt bindings_to = queue->bindings_to; /* readers may still see the record's */
     hamt_clear(&bindings_to, edit, NULL);         /* their sources own them */
-    edit_dispose(edit, queue->body, queue->body->stamp);
-    edit_dispose(edit, queue, queue->stamp);
+    dispose_record(edit, queue);
 }

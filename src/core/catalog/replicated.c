@@ -91,3 +91,17 @@ void catalog_place_replicated(struct catalog *catalog, struct vhost *vhost, uint
     record->ref = placement->leader;
     bindings_follow_queue(catalog, vhost, record);
 }
+
+void replicated_convert(struct catalog *catalog, struct vhost *vhost, struct queue_ref queue)
+{
+    const struct replicated_queue *old = view_find_replicated(vhost->working, queue.incarnation);
+    struct replicated_queue next;
+
+    if (!old)
+        return;
+    next = *old;
+    next.placement.copy.type = queue.type;
+    next.placement.leader.type = queue.type;
+    group_convert(&next.group, queue.type == QUEUE_QUORUM);
+    put(catalog, vhost, &next);
+}

@@ -3,12 +3,13 @@
 #ifndef TOKKI_CORE_ROUTING_VIEW_H
 #define TOKKI_CORE_ROUTING_VIEW_H
 
+#include "core/alterations.h"
 #include "core/routing/exchange.h"
 
 struct setting_set;
 
 /* A queue as the catalog knows it. Replaced (same incarnation) when a binding to it comes or goes;
- * the strings stay where they are for as long as the incarnation lives.
+ * the name stays where it is for as long as the incarnation lives.
  *
  * Immutable to readers. Owner: the catalog. Freed by: the catalog, by way of reclaim. */
 struct queue_record {
@@ -21,8 +22,11 @@ struct queue_record {
     };
     struct queue_ref ref; /* ref.incarnation is the queue's incarnation */
     struct str arguments; /* table entries without the u32 length */
-    struct str declarer;  /* as in struct catalog_queue_declare, like stores_declarer */
-    uint64_t owner;       /* connection of an exclusive queue; else 0 */
+    struct str
+        former_arguments; /* tables that declarations may still have, each as a long string */
+    struct alterations alterations;
+    struct str declarer; /* as in struct catalog_queue_declare, like stores_declarer */
+    uint64_t owner;      /* connection of an exclusive queue; else 0 */
     bool stores_declarer;
     bool durable;
     bool auto_delete;
@@ -35,7 +39,8 @@ struct queue_record {
     uint32_t home;      /* queue_home */
     struct hamt bindings_to; /* struct binding: this is the destination; view_next_binding_to */
     struct queue_body *body; /* the catalog's: name and arguments, shared by all its records */
-    uint64_t stamp;          /* the catalog's */
+    struct queue_body *altered_body; /* the catalog's: the arguments after an alteration; or NULL */
+    uint64_t stamp;                  /* the catalog's */
 };
 
 /* What a queue, an exchange, a binding or a setting is taken to cost beside its names and arguments. */

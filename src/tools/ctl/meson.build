@@ -58,6 +58,7 @@ ctl_sources += files(
   'node/report.c',
   'node/secrets.c',
   'node/status.c',
+  'queues/alter.c',
   'queues/backup.c',
   'queues/backup_findings.c',
   'queues/backup_queues.c',

@@ -77,7 +77,10 @@ static void print_list(const json_t *list, FILE *to)
     json_array_foreach(list, i, part)
     {
         fputs(i ? ", " : "", to);
-        escape_print(to, str_of(json_string_value(part), json_string_length(part)));
+        if (json_is_object(part))
+            print_term(part, to);
+        else
+            escape_print(to, str_of(json_string_value(part), json_string_length(part)));
     }
     fputc(']', to);
 }

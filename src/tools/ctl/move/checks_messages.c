@@ -116,13 +116,20 @@ static void check_changes(struct move *move, const json_t *queue)
 {
     struct move_report *report = &move->report;
     const json_t *present = objects_find(move->survey.target_queues, queue, "name");
+    const bool can_convert = !move->options.is_export && !object_says(queue, "type", "stream") &&
+                             !object_says(present, "type", "stream");
 
     if (present && json_string_in(queue, "type")[0] &&
         !object_says(present, "type", json_string_in(queue, "type")))
         report_warn(report, PART_CHANGES, queue,
                     "These %s queues exist at the new broker with the type %s. Delete them there "
-                    "to keep their type",
-                    json_string_in(queue, "type"), json_string_in(present, "type"));
+                    "to keep their type%s",
+                    json_string_in(queue, "type"), json_string_in(present, "type"),
+                    can_convert ? ", or use alter_queue --type" : "");
+    if (json_array_size(json_object_get(queue, "former_arguments")) > 0)
+        report_warn(report, PART_CHANGES, queue,
+                    "The new broker refuses the arguments that these queues had before "
+                    "alter_queue. Update their applications first");
     if (survey_queue_rule(queue, "message-ttl"))
         report_note(report, PART_CHANGES, queue, "The TTL of each message starts again");
     if (survey_queue_rule(queue, "expires"))

@@ -16,7 +16,7 @@
 #define QUEUE_COLUMNS                                                                              \
     "vhost,name,type,state,durable,exclusive,auto_delete,arguments,effective_policy_definition,"   \
     "consumers,messages,messages_unacknowledged,message_bytes,delivery_paused,publishing_paused,"  \
-    "max_publish_rate"
+    "max_publish_rate,former_arguments"
 
 /* ---- what belongs to the move itself ---- */
 

@@ -286,7 +286,7 @@ static const struct command commands[] = {
      .more_columns =
          "name durable auto_delete arguments pid owner_pid exclusive exclusive_consumer_pid "
          "exclusive_consumer_tag messages_ready messages_unacknowledged messages_delayed messages "
-         "messages_history delivery_paused publishing_paused max_publish_rate "
+         "messages_history delivery_paused publishing_paused max_publish_rate former_arguments "
          "messages_ready_ram messages_unacknowledged_ram messages_ram messages_persistent "
          "message_bytes message_bytes_ready message_bytes_unacknowledged message_bytes_ram "
          "message_bytes_persistent head_message_timestamp disk_reads disk_writes consumers "

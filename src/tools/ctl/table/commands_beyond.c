@@ -3,6 +3,7 @@
 #include "tools/ctl/cli/commands.h"
 #include "tools/ctl/client/ask.h"
 #include <stdlib.h>
+#include "tools/ctl/queues/alter.h"
 #include "tools/ctl/queues/messages.h"
 
 #define PAUSE_PATH "/api/queues/$p/$1/pause/"
@@ -50,6 +51,17 @@ static json_t *sample_body(const struct invocation *invocation)
 }
 
 static const struct command commands[] = {
+    {.name = "alter_queue",
+     .usage = "[-p <vhost>] [--pattern] <queue> [<arguments>] [--type classic|quorum] [--force] "
+              "[--dry-run] [--end-rollout]",
+     .options = "pattern type= force dry-run end-rollout",
+     .least = 1,
+     .most = 2,
+     .banner = "Altering '$1' in vhost '$p' ...",
+     .method = "POST",
+     .path = "/api/queues/$p/$1/alter",
+     .run = run_alter_queue,
+     .help = "change the arguments (JSON; null removes one) or the type of a live queue"},
     {.name = "pause_queue",
      .usage = "[-p <vhost>] <queue> [--publishing]",
      .options = "publishing",
