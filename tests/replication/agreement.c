@@ -2,7 +2,7 @@
 /* The cluster's agreement: one list of entries. Proposals come late, in any order or never; each node follows at its own pace. */
 #include "sim.h"
 
-enum entry_kind { ENTRY_GROUP, ENTRY_PROOF, ENTRY_FORGET };
+enum entry_kind { ENTRY_GROUP, ENTRY_PROOF, ENTRY_FORGET, ENTRY_ALTER };
 
 struct entry {
     enum entry_kind kind;
@@ -12,6 +12,7 @@ struct entry {
     uint64_t asked_ms; /* of a proof */
     uint32_t queue;
     struct replica_group group;
+    struct sim_alteration alteration;
 };
 
 static void submit(struct sim *sim, struct entry entry)
@@ -53,6 +54,16 @@ void agreement_forget(struct sim_node *node)
     node->is_forgotten = true;
     *RING_PUSH(&node->sim->agreed, struct entry) =
         (struct entry){.kind = ENTRY_FORGET, .node = node->id};
+}
+
+void agreement_alter(struct sim *sim, const struct sim_queue *queue)
+{
+    *RING_PUSH(&sim->agreed, struct entry) =
+        (struct entry){.kind = ENTRY_ALTER,
+                       .queue = queue->id,
+                       .group = queue->group,
+                       .alteration = {queue->mode == MODE_QUORUM ? QUEUE_QUORUM : QUEUE_CLASSIC,
+                                      queue->settings.max_priority, queue->settings.alterations}};
 }
 
 /* Rule 1. Without it an election compares only the epoch: any election (REV), or one by a claim (GEN). */
@@ -107,6 +118,9 @@ static void apply(struct sim_node *node, const struct entry *entry)
         copy_set_group(&node->copies[entry->queue], &entry->group);
     } else if (entry->kind == ENTRY_PROOF && entry->run == node->replicas.run) {
         replica_host_proved(&node->replicas, entry->asked_ms);
+    } else if (entry->kind == ENTRY_ALTER && !node->sim->queues[entry->queue].is_deleted) {
+        alterations_apply(&node->copies[entry->queue], &entry->alteration);
+        copy_set_group(&node->copies[entry->queue], &entry->group);
     } else if (entry->kind == ENTRY_FORGET) {
         node->forgotten |= 1U << entry->node;
         replica_host_plan_again(&node->replicas);

@@ -84,7 +84,7 @@ static const struct lane *lane_for(struct queue *queue, const struct message *me
 {
     if ((message->flags & MESSAGE_DELAYED) && queue->lane_count == 1)
         return classic_delay_lane(classic_of(queue));
-    return queue_lane(queue, MIN((uint32_t)body_priority(number), queue->lane_count - 1));
+    return queue_lane(queue, (uint32_t)MIN(body_priority(number), queue->settings.max_priority));
 }
 
 static void enqueue(struct sim_copy *copy, struct fate *fate, const struct message *message)
@@ -121,7 +121,8 @@ void client_publish(struct sim_copy *copy, uint32_t size)
     BUG_ON(of->count == MESSAGES_MAX, "too many messages");
     *fate = (struct fate){.number = of->count | size,
                           .published_ms = sim->now_ms,
-                          .is_kept = is_persistent && of->settings.durable};
+                          .is_kept = (is_persistent || copy->queue->ref.type == QUEUE_QUORUM) &&
+                                     of->settings.durable};
     if (of->is_stream) {
         append(copy, fate);
         return;

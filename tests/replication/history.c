@@ -280,6 +280,7 @@ static void live(struct sim *sim)
     uint64_t peace = 12ULL << roll(sim, 5);
     uint64_t laziness = 2ULL << roll(sim, 4);
     bool has_snapshots = one_in(sim, 3);
+    bool has_alterations = !has_snapshots && sim->seed % 4 == 0;
 
     while (sim->now_ms < end_ms) {
         uint64_t groups = totals.groups;
@@ -293,6 +294,8 @@ static void live(struct sim *sim)
             old_disk_take_snapshot(any_node(sim));
         if (one_in(sim, 40))
             act_as_operator(sim, any_queue(sim));
+        if (has_alterations)
+            alterations_step(sim, any_queue(sim));
     }
 }
 

@@ -81,6 +81,7 @@ struct sim_queue {
     bool had_majority;    /* in sync, at some time */
     bool is_deleted;
     bool was_sync_cancelled;
+    bool is_converting; /* it is to become a quorum queue */
     struct sim_sender senders[SENDERS_MAX];
     uint32_t newest_confirmed;
     uint32_t count_before_goal; /* ending.c */
@@ -305,6 +306,15 @@ void copies_open(struct sim_node *node, const struct recovery *recovery);
 void copy_set_group(struct sim_copy *copy, const struct replica_group *group);
 void copy_close(struct sim_copy *copy);
 
+/* alterations.c */
+struct sim_alteration {
+    enum queue_type type;
+    uint8_t max_priority;
+    struct alterations alterations;
+};
+void alterations_step(struct sim *sim, struct sim_queue *queue);
+void alterations_apply(struct sim_copy *copy, const struct sim_alteration *alteration);
+
 /* network.c */
 void network_send(struct replica_host *host, uint32_t to, const struct replica_note *note,
                   struct message *message);
@@ -316,6 +326,8 @@ void network_drop_node(struct sim_node *node);
 void agreement_propose(struct replica *replica, const struct replica_group *group);
 void agreement_ask_proof(struct replica_host *host);
 void agreement_forget(struct sim_node *node);
+/* The cluster agrees on the mode, settings and group that the queue has now. */
+void agreement_alter(struct sim *sim, const struct sim_queue *queue);
 void agreement_step(struct sim *sim);
 void agreement_follow(struct sim_node *node);
 

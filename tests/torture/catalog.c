@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What clients declare, delete, bind and unbind. */
+#include "core/queue/features/alter.h"
 #include "torture.h"
 
 #include <stdio.h>
@@ -36,15 +37,15 @@ void add_vhost(struct sim *sim)
 
 /* ---- queues ---- */
 
-uint8_t max_priority_of(uint8_t name)
+uint8_t max_priority_of(uint8_t name, uint32_t alterations)
 {
-    return name >= SIM_QUEUES - 2 ? SIM_LANES - 1 : 0;
+    return (uint8_t)(((name >= SIM_QUEUES - 2 ? SIM_LANES - 1 : 0) + alterations) % SIM_LANES);
 }
 
 static void declare_queue(struct sim *sim, uint8_t name, struct str text)
 {
     struct queue_settings settings = {.durable = !hits(sim, 1, 6),
-                                      .max_priority = max_priority_of(name),
+                                      .max_priority = max_priority_of(name, 0),
                                       .effective = sim->rules[name].effective};
     uint16_t shard = (uint16_t)roll(sim, sim->shard_count);
     struct event event = {.kind = EVENT_QUEUE, .name = name};
@@ -68,6 +69,27 @@ static void declare_queue(struct sim *sim, uint8_t name, struct str text)
     queue_begin(sim, name, queue);
     say(sim, "queue %u is declared on shard %u: incarnation %llu%s", name, shard,
         (unsigned long long)queue->ref.incarnation, settings.durable ? "" : ", not durable");
+}
+
+/* The queue gets one more priority, or loses all. */
+static void alter_queue(struct sim *sim, uint8_t name, struct str text)
+{
+    struct queue *queue = sim->queues[name].queue;
+    struct queue_settings settings = queue->settings;
+    struct event event = {.kind = EVENT_QUEUE_ALTERED, .name = name};
+    struct catalog_command command = {.kind = CATALOG_QUEUE_ALTER};
+    struct catalog_result result;
+
+    settings.alterations.last_lane = (uint8_t)(queue->lane_count - 1);
+    settings.max_priority = max_priority_of(name, ++settings.alterations.count);
+    command.queue_alter = (struct catalog_queue_alter){.queue = {text, queue->ref.incarnation},
+                                                       .arguments = STR(""),
+                                                       .alterations = settings.alterations};
+    say(sim, "queue %u is altered: highest priority %u", name, settings.max_priority);
+    apply(sim, &event, &command, &result);
+    CHECK(sim, result.status == CATALOG_DONE, "queue %.*s is not altered", STR_ARG(text));
+    shard_current = queue->host->shard;
+    queue_alter(queue, QUEUE_CLASSIC, &settings);
 }
 
 static void delete_queue(struct sim *sim, uint8_t name, struct str text)
@@ -143,6 +165,9 @@ void catalog_random(struct sim *sim)
         declare_queue(sim, event.name, str_from_c(names.queue));
     else if (sim->queues[event.name].queue && !is_left_alone(sim, event.name) && hits(sim, 1, 8))
         delete_queue(sim, event.name, str_from_c(names.queue));
+    else if (sim->seed % 4 == 0 && sim->style == STYLE_MIXED && sim->queues[event.name].queue &&
+             hits(sim, 1, 2))
+        alter_queue(sim, event.name, str_from_c(names.queue));
     else if (hits(sim, 1, 4))
         change_exchange(sim, event.exchange, str_from_c(names.exchange));
     else

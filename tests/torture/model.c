@@ -172,6 +172,9 @@ void model_step(struct model *model)
     case EVENT_QUEUE:
         add_queue(model, event);
         break;
+    case EVENT_QUEUE_ALTERED:
+        model->queues[event->name]->alterations++;
+        break;
     case EVENT_QUEUE_GONE:
         free_queue(model, event->name);
         break;
@@ -248,6 +251,8 @@ static const char *queue_differs(const struct model *model, const struct model_q
     const char *why = NULL;
     size_t at = 0;
 
+    if (there->alterations != queue->alterations)
+        return "the alterations of a queue";
     for (int i = 0; i < SIM_LANES; i++) {
         if (there->tail[i] >= queue->lanes[i].tail)
             continue;

@@ -249,9 +249,11 @@ static int declare_again(struct found_state *restoring, const struct catalog_com
     struct catalog_result result;
     struct queue *queue;
     uint8_t name = (uint8_t)(command->queue_declare.name.data[1] - '0');
-    struct queue_settings settings = {.durable = true,
-                                      .max_priority = max_priority_of(name),
-                                      .effective = sim->rules[name].effective};
+    struct queue_settings settings = {
+        .durable = true,
+        .max_priority = max_priority_of(name, command->queue_declare.alterations.count),
+        .alterations = command->queue_declare.alterations,
+        .effective = sim->rules[name].effective};
 
     copy.queue_declare.shard = (uint16_t)roll(sim, sim->shard_count);
     copy.queue_declare.slot = sim->shards[copy.queue_declare.shard].slots++;
@@ -263,6 +265,7 @@ static int declare_again(struct found_state *restoring, const struct catalog_com
     queue_table_set(queue->host->table, queue->ref.slot, queue);
     queue_attach(queue);
     queue_begin(sim, name, queue);
+    restoring->found.queues[name].alterations = settings.alterations.count;
     return restore_messages(restoring, queue, name);
 }
 

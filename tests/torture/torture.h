@@ -37,6 +37,7 @@ enum event_kind {
     EVENT_BIND,
     EVENT_UNBIND,
     EVENT_QUEUE,
+    EVENT_QUEUE_ALTERED,
     EVENT_QUEUE_GONE,
     EVENT_ADD,
     EVENT_GONE,
@@ -91,6 +92,7 @@ struct model_lane {
 struct model_queue {
     uint64_t incarnation;
     struct model_lane lanes[SIM_LANES];
+    uint32_t alterations;
     uint8_t name;
     struct model_message *messages; /* by place */
     size_t count;
@@ -139,6 +141,7 @@ struct found_message {
 struct found_queue {
     uint64_t incarnation;
     uint64_t tail[SIM_LANES];
+    uint32_t alterations;
     struct found_message *messages;
     size_t count;
 };
@@ -561,8 +564,8 @@ void write_all(struct sim *sim);
 void damage_each_way(struct sim *sim);
 
 /* catalog.c: what clients declare and delete. */
-/* x-max-priority of all queues of this name. */
-uint8_t max_priority_of(uint8_t name);
+/* x-max-priority of a queue of this name, after so many alterations. */
+uint8_t max_priority_of(uint8_t name, uint32_t alterations);
 void catalog_random(struct sim *sim);
 void add_vhost(struct sim *sim);
 
