@@ -144,6 +144,7 @@ sources += files(
   'session/confirms.c',
   'session/deliver.c',
   'session/far.c',
+  'session/itinerary.c',
   'session/ledger.c',
   'session/mail.c',
   'session/message_sizes.c',

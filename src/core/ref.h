@@ -18,7 +18,10 @@ struct queue_ref {
     uint64_t incarnation; /* unique for the life of the data directory; 0 = no queue */
     uint32_t slot;        /* in the owning shard's queue table */
     uint16_t shard;
-    bool is_durable; /* its persistent messages survive a restart */
+    union {
+        bool is_durable; /* its persistent messages survive a restart */
+        bool paths_meet; /* with MEMORY_SLOT: the branches of the route overlap (routing/memory_chain.h) */
+    };
     uint8_t type;    /* enum queue_type */
 };
 static_assert(sizeof(struct queue_ref) == 16, "a ref is passed in two registers");

@@ -241,6 +241,80 @@ def paths_that_meet_behind_it_give_a_queue_one_copy(ch):
     eq(ch.drain(queue), ["1"])
 
 
+def fanout_to(ch, *destinations):
+    front = ch.exchange(unique("x"), "fanout", auto_delete=True)
+    for destination in destinations:
+        ch.rpc("exchange.bind", source=front, destination=destination)
+    return front
+
+
+@check
+def a_queue_that_is_also_reached_around_it_gets_one_copy(ch):
+    exchange, (both, behind) = declare(ch, queues=2)
+    sender = Sender(ch, fanout_to(ch, exchange))
+    ch.bind(both, sender.exchange)
+    large = "x" * 600000
+    for body, value in ("1", "a"), ("2", "a"), (large, "b"):
+        sender.put(body, value, delivery_mode=2)
+    eq((ch.drain(both), ch.drain(behind)), (["1", "2", large], ["1", large]))
+
+
+@check
+def a_queue_behind_two_gets_what_either_lets_pass(ch):
+    (left, (both, of_left)), (right, (of_right,)) = declare(ch, queues=2), declare(ch)
+    ch.bind(both, right)
+    front = fanout_to(ch, left, right)
+    sender = Sender(ch, front)
+    steps = (left, "l"), (right, "r"), (front, "l"), (front, "r"), (front, "new"), (front, "new"), (right, "new")
+    for number, (sender.exchange, value) in enumerate(steps):
+        sender.put(str(number), value)
+    eq(["".join(ch.drain(queue)) for queue in (both, of_left, of_right)], ["01234", "034", "124"])
+    for number in range(200):
+        ch.publish(front, "", str(number), {"headers": {"x-deduplication-header": number // 2}})
+    ch.confirms(200, sender.sent + 1)
+    for queue in both, of_left, of_right:
+        eq(ch.drain(queue), [str(number) for number in range(0, 200, 2)])
+
+
+@check
+def a_history_remembers_where_paths_meet(ch):
+    exchange, (queue,) = declare(ch)
+    history = ch.exchange(unique("x"), "x-recent-history", auto_delete=True)
+    ch.rpc("exchange.bind", source=exchange, destination=history)
+    ch.bind(queue, history)
+    Sender(ch, exchange).put("1", "a")
+    eq(ch.drain(queue), ["1"])
+    ch.bind(queue, late := fanout_to(ch))
+    ch.rpc("exchange.bind", source=history, destination=late)
+    eq(until(lambda: ch.drain(queue)), ["1"])
+
+
+@check
+def equal_keys_that_enter_a_cycle_at_both_ends_are_confirmed(ch):
+    (first, (queue,)), (second, _) = declare(ch), declare(ch)
+    ch.rpc("exchange.bind", source=first, destination=second)
+    ch.rpc("exchange.bind", source=second, destination=first)
+    ch.rpc("confirm.select")
+    for key in range(100):
+        for exchange in first, second:
+            ch.publish(exchange, "", str(key), {"headers": {"x-deduplication-header": key}})
+    ch.confirms(200, 1)
+    eq(set(ch.drain(queue)), set(map(str, range(100))))
+    ch.rpc("exchange.delete", exchange=first)
+
+
+@check
+def a_dead_letter_in_a_cycle_is_remembered(ch):
+    history = ch.exchange(unique("x"), "x-recent-history", auto_delete=True)
+    queue, watcher, late = ch.queue(arguments={"x-message-ttl": 0, "x-dead-letter-exchange": history}), ch.queue(), ch.queue()
+    ch.bind(queue, history)
+    ch.bind(watcher, history)
+    ch.publish("", queue, "1")
+    eq(until(lambda: ch.drain(watcher)), ["1"])
+    ch.bind(late, history)
+    eq(until(lambda: ch.drain(late)), ["1"])
+
+
 @check
 def a_history_that_is_bound_to_it_is_deduplicated(ch):
     history = ch.exchange(unique("x"), "x-recent-history", auto_delete=True)

@@ -387,7 +387,7 @@ static void send_letter(struct broker_shard *here, const struct publication *let
     if (is_new)
         session_set_route(session, letter->delay_ms != 0 ? letters->form.vhost : NULL,
                           here->route.queues, here->route.count);
-    publication_send(session, letter, &copy);
+    publication_send_along(session, letter, &copy, &letters->form.itinerary);
 }
 
 /* What is published, and to how many queues. `*headers`: heap, or NULL. */
@@ -405,6 +405,7 @@ static uint32_t write_letter(struct dead_letters *letters, const struct queue *q
     }
     letters->form.queue = 0; /* the session's route is not the form's any more */
     letters->form.version = current_version(here, queue);
+    itinerary_fini(&letters->form.itinerary);
     *is_new = true;
     *headers = delayed_route(here, queue, message, letter, &letters->form.is_too_costly);
     return here->route.count;

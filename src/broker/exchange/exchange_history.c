@@ -96,6 +96,7 @@ void recent_add(struct broker_shard *here, struct exchange_memory *memory,
         (struct past_message){.message = copy_message(here, message),
                               .generation = exchange->generation,
                               .ttl_ms = recent_ttl_ms(here, message)};
+    itinerary_take(here, &past_at(recent, recent->messages.count - 1)->message, NULL);
     recent->bytes += entry_bytes(&past_at(recent, recent->messages.count - 1)->message);
     while (recent->messages.count > memory->most)
         drop_first(here, recent);
@@ -136,9 +137,7 @@ void recent_send(struct broker_shard *here, const struct history_replay *replay,
     if (!exchange) {
         memory_publish(here, replay->vhost, queue, 1, &one, message);
     } else if (exchange->ops->has_memory) {
-        const struct queue_ref memory = {.incarnation = exchange->incarnation,
-                                         .slot = MEMORY_SLOT,
-                                         .shard = memory_shard(here->node, exchange->incarnation)};
+        const struct queue_ref memory = route_memory_target(&here->route, exchange->incarnation);
 
         memory_publish(here, replay->vhost, &memory, 1, &one, message);
     } else {

@@ -288,6 +288,9 @@ void memories_free(struct broker_shard *here)
 
 /* ---- publishing ---- */
 
+/* So many steps of routing take as long as one copy of a message. */
+#define STEPS_PER_COPY 4U
+
 /* Several queues count their references on a descriptor: the bytes may belong to another shard. */
 static void share(struct broker_shard *here, struct message *message)
 {
@@ -308,7 +311,7 @@ static void read_relayed(const struct message *message, struct publication *out)
 
 /* In no transaction: what is remembered of a message cannot be undone with it. */
 static void send_on(struct broker_shard *here, const struct relayed *one,
-                    const struct publication *publication, struct message *message)
+                    const struct publication *publication, struct message *message, struct itinerary *itinerary)
 {
     struct exchange_memories *memories = memories_of(here);
     uint64_t transaction = here->stage.transaction;
@@ -317,11 +320,11 @@ static void send_on(struct broker_shard *here, const struct relayed *one,
     if (count > 1)
         share(here, message);
     here->stage.transaction = 0;
-    memories->turn.copies += count + 1;
+    memories->turn.copies += count + 1 + itinerary->count / STEPS_PER_COPY;
     memories->turn.widest = MAX(memories->turn.widest, count + 1ULL);
     add_relayed(memories, one);
     memories->turn.is_publishing = true;
-    publication_send(&memories->session, publication, message);
+    publication_send_along(&memories->session, publication, message, itinerary);
     memories->turn.is_publishing = false;
     here->stage.transaction = transaction;
 }
@@ -341,19 +344,54 @@ void memory_publish(struct broker_shard *here, const struct vhost *vhost,
                     struct message *message)
 {
     struct publication publication;
+    struct itinerary itinerary;
 
+    itinerary_take(here, message, &itinerary);
     read_relayed(message, &publication);
     set_route(here, vhost, queues, count);
-    send_on(here, one, &publication, message);
+    send_on(here, one, &publication, message, &itinerary);
+    itinerary_fini(&itinerary);
+}
+
+void memory_pass_on(struct broker_shard *here, struct message *message, struct publisher *publishers)
+{
+    const struct relayed one = {.position = NO_POSITION, .publishers = publishers};
+
+    memory_publish(here, NULL, NULL, 0, &one, message);
+}
+
+struct askers memory_split_askers(struct broker_shard *here, const struct askers *by)
+{
+    struct exchange_memories *memories = memories_of(here);
+    struct relayed both = {.position = NO_POSITION};
+
+    memory_add_askers(&both.publishers, by);
+    add_relayed(memories, &both);
+    return (struct askers){.client = {.session = memories->session.ref,
+                                      .seq = confirms_add(&memories->session.confirms, 2)}};
+}
+
+/* The caller is about to drop `message`. If its itinerary has more memories, a copy goes there. Returns whom the caller answers. */
+static struct askers pass_copy_on(struct broker_shard *here, struct message *message,
+                                  const struct askers *by)
+{
+    struct publisher *publishers = NULL;
+    struct message copy;
+    struct askers each;
+
+    if (LIKELY(itinerary_peek(message).pending == 0))
+        return *by;
+    each = memory_split_askers(here, by);
+    copy = message_reference(here->shard, message);
+    memory_add_askers(&publishers, &each);
+    memory_pass_on(here, &copy, publishers);
+    return each;
 }
 
 static void drop(struct broker_shard *here, const struct message *message)
 {
     message_unref(here->shard, &here->queues.descriptors, message);
 }
-
-/* So many steps of routing take as long as one copy of a message. */
-#define STEPS_PER_COPY 4U
 
 /* The publisher gets a nack. */
 static COLD void refuse_relayed(struct broker_shard *here, const struct relayed *one,
@@ -371,20 +409,26 @@ void memory_relay(struct broker_shard *here, const struct vhost *vhost,
 {
     const struct relayed one = {.incarnation = exchange->incarnation, .position = position};
     struct publication publication;
+    struct itinerary itinerary;
     bool is_routed;
 
+    itinerary_take(here, message, &itinerary);
     read_relayed(message, &publication);
-    is_routed = publication_route_onward(here, view, exchange, &publication);
+    is_routed = publication_route_onward(here, view, exchange, &publication, itinerary.count > 0);
     memories_of(here)->turn.copies += here->route.steps / STEPS_PER_COPY;
     if (UNLIKELY(!is_routed) ||
         !share_copies_fit(vhost, message,
                           route_count_copies(here->node, here->route.queues, here->route.count))) {
         drops_note(here->node, DROP_TOO_COSTLY, vhost->name, publication.exchange);
         refuse_relayed(here, &one, message);
-        return;
+    } else {
+        set_route(here, vhost, here->route.queues, here->route.count);
+        if (itinerary.count == 0 && memories_here(here)->session.route->paths_meet)
+            itinerary_exclude(&itinerary, exchange->incarnation);
+        itinerary.holds_key |= exchange->type == EXCHANGE_DEDUPLICATION;
+        send_on(here, &one, &publication, message, &itinerary);
     }
-    set_route(here, vhost, here->route.queues, here->route.count);
-    send_on(here, &one, &publication, message);
+    itinerary_fini(&itinerary);
 }
 
 /* The exchange was deleted, perhaps not durably yet. */
@@ -435,7 +479,9 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
     view = memory ? broker_route_view(here, memory->vhost) : NULL;
     exchange = view ? exchange_in(view, memory->name, incarnation) : NULL;
     if (!exchange) {
-        drop_late(here, &message, by);
+        const struct askers rest = pass_copy_on(here, &message, by);
+
+        drop_late(here, &message, &rest);
         return;
     }
     memory_follow_policies(here, memory, view, exchange);
@@ -451,8 +497,14 @@ void memory_take_now(struct broker_shard *here, uint64_t incarnation, const stru
     if (is_history && is_kept) {
         recent_add(here, memory, exchange, &message);
     } else if (!is_history && memory_has_key(here, memory, exchange, &message, &position)) {
-        memory_drop_duplicate(here, memory, position, &message, by);
-        return;
+        if (!itinerary_peek(&message).holds_key ||
+            !memory_find_publish(memories_here(here), memory, position)) {
+            const struct askers rest = pass_copy_on(here, &message, by);
+
+            memory_drop_duplicate(here, memory, position, &message, &rest);
+            return;
+        }
+        position = NO_POSITION; /* The original may yet be refused, and a duplicate is better than a loss. */
     }
     number = memories_here(here)->first + memories_here(here)->count;
     if (position != NO_POSITION)

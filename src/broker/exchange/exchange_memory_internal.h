@@ -6,6 +6,7 @@
 #include "base/ring.h"
 #include "base/seq_ring.h"
 #include "broker/exchange/exchange_memory.h"
+#include "broker/session/itinerary.h"
 #include "broker/session/session.h"
 #include "broker/state/catalog_watch.h"
 #include "broker/state/service.h"
@@ -170,6 +171,12 @@ void memory_publish(struct broker_shard *here, const struct vhost *vhost,
 void memory_relay(struct broker_shard *here, const struct vhost *vhost,
                   const struct vhost_view *view, const struct exchange *exchange, uint64_t position,
                   struct message *message);
+
+/* The exchange drops the message, which goes on to the next memory of its itinerary. Takes the message's reference, and the
+ * list of `publishers`, who get the answer. */
+void memory_pass_on(struct broker_shard *here, struct message *message, struct publisher *publishers);
+/* Returns askers that must be answered twice. Then `by` gets a confirm, or a nack if either answer was one. */
+struct askers memory_split_askers(struct broker_shard *here, const struct askers *by);
 
 /* Adds those who wait to a list of publishers. */
 void memory_add_askers(struct publisher **publishers, const struct askers *by);

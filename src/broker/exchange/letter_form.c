@@ -97,7 +97,7 @@ static size_t find_cycles(const struct vhost_view *view, struct str deaths, uint
  * RabbitMQ drops it there. There may be hundreds of deaths and thousands of targets, so one is not held against each of
  * the other. Returns the number of dropped targets. */
 static uint32_t drop_cycles(struct letter_form *form, const struct vhost_view *view,
-                            struct route_result *to)
+                            struct route_result *to, struct itinerary *excluded)
 {
     struct table_value deaths;
     uint64_t *cycles;
@@ -114,40 +114,27 @@ static uint32_t drop_cycles(struct letter_form *form, const struct vhost_view *v
         if (!bsearch(&to->queues[i].incarnation, cycles, cycle_count, sizeof *cycles,
                      compare_incarnations))
             to->queues[kept++] = to->queues[i];
-    form->has_cycle = kept < to->count;
+        else if (excluded)
+            itinerary_exclude(excluded, to->queues[i].incarnation);
+    form->has_cycle |= kept < to->count;
     to->count = kept;
     mem_free(cycles);
     return count - kept;
 }
 
-/* A letter with a key gets one round, because a deduplication exchange usually drops it. */
-static bool may_end_as_duplicate(const struct letter_form *form)
-{
-    struct table_value value;
-    struct table_iter deaths;
-
-    if (!table_find(form->headers, STR("x-deduplication-header"), &value) ||
-        !table_find(form->headers, STR("x-death"), &value))
-        return false;
-    table_iter_init(&deaths, value.bytes);
-    return array_next(&deaths, &value) && table_number(value.bytes, STR("count")) < 2;
-}
-
-/* An exchange that remembers does not look for cycles. If there is one behind it, the letter goes straight to the other
- * queues. */
+/* An exchange that remembers does not look for cycles. If there is one behind it, the letter's itinerary excludes it. */
 static COLD void drop_cycles_behind_memories(struct letter_form *form, struct broker_shard *here,
                                              const struct vhost_view *view,
                                              const struct exchange *exchange,
-                                             const struct publication *letter,
-                                             uint32_t dropped_before)
+                                             const struct publication *letter)
 {
     here->route.passes_memories = true;
     form->is_too_costly = !publication_route(here, view, exchange, letter);
     here->route.passes_memories = false;
-    if (drop_cycles(form, view, &here->route) > dropped_before)
+    if (drop_cycles(form, view, &here->route, &form->itinerary) > 0 && here->route.count == 0)
         return;
     form->is_too_costly = !publication_route(here, view, exchange, letter);
-    (void)drop_cycles(form, view, &here->route);
+    (void)drop_cycles(form, view, &here->route, NULL);
 }
 
 /* With the queue's own key, or with all keys that the message had. */
@@ -157,9 +144,9 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
 {
     const struct queue_effective *effective = &queue->settings.effective;
     const struct exchange *exchange = view ? view_find_exchange(view, letter->exchange) : NULL;
-    uint32_t dropped;
 
     here->route.count = 0;
+    itinerary_fini(&form->itinerary);
     form->has_cycle = false;
     form->is_too_costly = false;
     /* A policy may have taken the exchange away since the message died. */
@@ -167,9 +154,9 @@ static void find_targets(struct letter_form *form, struct broker_shard *here,
         return;
     publication_read_address(letter, !effective->dead_letter_key.data);
     form->is_too_costly = !publication_route(here, view, exchange, letter);
-    dropped = drop_cycles(form, view, &here->route);
-    if (UNLIKELY(here->route.memories != 0) && !may_end_as_duplicate(form))
-        drop_cycles_behind_memories(form, here, view, exchange, letter, dropped);
+    (void)drop_cycles(form, view, &here->route, NULL);
+    if (UNLIKELY(here->route.memories != 0))
+        drop_cycles_behind_memories(form, here, view, exchange, letter);
 }
 
 /* ---- the same as the last one ---- */
@@ -287,5 +274,6 @@ void letter_form_fini(struct letter_form *form)
 {
     mem_free(form->bytes);
     mem_free(form->with_bcc);
+    itinerary_fini(&form->itinerary);
     *form = (struct letter_form){0};
 }

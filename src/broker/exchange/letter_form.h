@@ -3,6 +3,7 @@
 #ifndef TOKKI_BROKER_LETTER_FORM_H
 #define TOKKI_BROKER_LETTER_FORM_H
 
+#include "broker/session/itinerary.h"
 #include "broker/session/publication.h"
 #include "broker/state/broker_shard.h"
 
@@ -27,6 +28,7 @@ struct letter_form {
     uint32_t own_deaths;     /* and of the letter */
     uint8_t *with_bcc;       /* heap, or NULL: the result of publication_restore_bcc */
     uint8_t *bytes;          /* heap, with all strings below */
+    struct itinerary itinerary; /* It excludes the cycles behind exchanges that remember. */
     struct str exchange;
     struct str key;   /* without data: the message's own */
     struct str names; /* exchange and key that the message was published with */

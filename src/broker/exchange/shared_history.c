@@ -55,6 +55,7 @@ void shared_history_take(struct broker_shard *here, struct exchange_memory *memo
     struct message copy = message_reference(here->shard, message);
     struct transit *transit = transit_new(here, memory->sharing, &copy);
 
+    itinerary_take(here, &transit->message, NULL);
     transit->past = record_for(here, memory, exchange, message);
     transit->past.routed_by = stamp_of(here->node, exchange->generation, exchange->bound_place);
     transit->past.ttl_ms = recent_ttl_ms(here, message);

@@ -48,29 +48,48 @@ static void send_key(struct broker_shard *here, const struct sharing *sharing,
 
 /* ---- a message comes ---- */
 
+/* The duplicate must not overtake its original on the way to the next memory. Returns whom the caller answers. */
+static struct askers pass_copy_on(struct broker_shard *here, struct sharing *sharing,
+                                  struct message *message, const struct askers *by)
+{
+    struct message copy = message_reference(here->shard, message);
+    struct transit *transit = transit_new(here, sharing, &copy);
+    struct askers each = memory_split_askers(here, by);
+
+    transit->is_duplicate = true;
+    memory_add_askers(&transit->onward, &each);
+    return each;
+}
+
 void shared_keys_take(struct broker_shard *here, struct exchange_memory *memory,
                       const struct exchange *exchange, struct message *message,
                       const struct askers *by)
 {
+    const struct itinerary itinerary = itinerary_peek(message);
     struct sharing *sharing = memory->sharing;
     struct message_key key;
     bool has_key = memory_read_key(here, exchange, message, &key);
     struct transit *first = has_key ? id_map_find(&sharing->by_key, key.word[0]) : NULL;
+    bool is_under_way = first && first->key.word[1] == key.word[1];
+    uint64_t position = NO_POSITION;
     struct transit *transit;
-    uint64_t position;
 
-    if (first && first->key.word[1] == key.word[1]) {
-        message_unref(here->shard, &here->queues.descriptors, message);
-        memory_add_askers(&first->publishers, by);
-        return;
-    }
-    if (has_key && memory_find_key(here, memory, &key, &position)) {
-        memory_drop_duplicate(here, memory, position, message, by);
+    if (is_under_way && itinerary.holds_key) {
+        key = (struct message_key){0}; /* It must not wait, so it is routed. */
+    } else if (is_under_way || (has_key && memory_find_key(here, memory, &key, &position))) {
+        const struct askers rest = itinerary.pending > 0 ? pass_copy_on(here, sharing, message, by) : *by;
+
+        if (is_under_way) {
+            message_unref(here->shard, &here->queues.descriptors, message);
+            memory_add_askers(&first->publishers, &rest);
+        } else {
+            memory_drop_duplicate(here, memory, position, message, &rest);
+        }
         return;
     }
     transit = transit_new(here, sharing, message);
     transit->key = key;
-    memory_add_askers(&transit->publishers, by);
+    memory_add_askers(itinerary.pending > 0 ? &transit->onward : &transit->publishers, by);
     if (has_key && !first)
         id_map_add(&sharing->by_key, key.word[0], transit);
 }
@@ -113,8 +132,18 @@ static void send_claims(struct broker_shard *here, struct sharing *sharing)
 /* A publisher that is refused sends the message again through another node, which can tell whether it is a duplicate. */
 static bool is_better_refused(const struct broker_shard *here, const struct transit *transit)
 {
-    return transit->publishers && transit->key.word[0] != 0 && !transit->is_claimed &&
+    return (transit->publishers || transit->onward) && transit->key.word[0] != 0 && !transit->is_claimed &&
            atomic_load(&here->shard->stop_requested);
+}
+
+static void end_as_duplicate(struct broker_shard *here, struct transit *transit)
+{
+    if (itinerary_peek(&transit->message).pending > 0) {
+        memory_pass_on(here, &transit->message, transit->onward);
+        transit->has_message = false;
+        transit->onward = NULL;
+    }
+    transit_end(here, transit, 0);
 }
 
 /* The claim has had its answer, or will get none. */
@@ -124,8 +153,8 @@ static void decide(struct broker_shard *here, struct transit *transit)
     bool was_refused = transit->is_claimed && transit->request.is_refused;
 
     transit->is_claimed &= !was_refused;
-    if (was_refused && transit->request.is_full) {
-        transit_end(here, transit, 0);
+    if (transit->is_duplicate || (was_refused && transit->request.is_full)) {
+        end_as_duplicate(here, transit);
     } else if (was_refused && !transit_is_alone(here, transit)) {
         transit_set_aside(here, transit);
     } else if (is_better_refused(here, transit)) {

@@ -67,6 +67,13 @@ void transit_relay(struct broker_shard *here, struct transit *transit,
 {
     struct exchange_memories *memories = memories_here(here);
 
+    while (transit->onward) {
+        struct publisher *publisher = transit->onward;
+
+        transit->onward = publisher->next;
+        publisher->next = transit->publishers;
+        transit->publishers = publisher;
+    }
     transit->relay = memories->first + memories->count;
     memory_relay(here, transit->sharing->memory->vhost, view, exchange, NO_POSITION, message);
     relayed_at(memories, transit->relay)->transit = transit;
@@ -90,6 +97,7 @@ void transit_end(struct broker_shard *here, struct transit *transit, lsn_t lsn)
 
     memory_request_withdraw(here, &transit->request);
     memory_answer_all(here, transit->publishers, lsn, transit->is_refused);
+    memory_answer_all(here, transit->onward, 0, true); /* The message has missed the rest of its itinerary. */
     if (transit->has_message)
         message_unref(here->shard, &here->queues.descriptors, &transit->message);
     if (transit->key.word[0] != 0 && id_map_find(by_key, transit->key.word[0]) == transit)
@@ -275,7 +283,8 @@ static void give_up(struct broker_shard *here, struct transit *transit)
         transit->publishers = NULL;
     } else if (here->shard->stopping) {
         memory_forget_publishers(transit->publishers);
-        transit->publishers = NULL;
+        memory_forget_publishers(transit->onward);
+        transit->publishers = transit->onward = NULL;
     }
     if (transit->bind)
         memory_replay_later(transit->bind, here, transit->bind->step);

@@ -8,6 +8,7 @@
 #include "broker/remote/failover.h"
 #include "broker/remote/replicas.h"
 #include "broker/remote/senders.h"
+#include "broker/session/itinerary.h"
 #include "broker/session/deliver.h"
 #include "broker/session/publish_internal.h"
 #include "broker/stats/sampler.h"
@@ -110,6 +111,8 @@ void publish_each_with(struct session *session, struct message *message, struct 
             broker->shard, target_routes_again(target) ? &unrouted->message : message);
         /* An earlier target may log the chunks of a large body, and another shard must not refer to this shard's records. */
         message_separate(broker->shard, &broker->queues.descriptors, &copy);
+        if (target->slot == MEMORY_SLOT && unrouted->itinerary)
+            itinerary_attach(broker, &copy, unrouted->itinerary);
         if (target->slot == DELAY_SLOT)
             delayed_take(session, target->incarnation, &copy, unrouted->delay_ms, part.seq);
         else

@@ -311,6 +311,7 @@ static COLD bool route_behind_memories(struct broker_shard *here, const struct v
                                        const struct exchange *exchange,
                                        const struct route_input *input)
 {
+    bool has_branches = here->route.count > 1;
     bool is_within_limit;
 
     here->route.passes_memories = true;
@@ -318,7 +319,10 @@ static COLD bool route_behind_memories(struct broker_shard *here, const struct v
     here->route.passes_memories = false;
     here->route.copies_behind_memories =
         route_count_copies(here->node, here->route.queues, here->route.count);
-    return is_within_limit && route_within_limit(here, view, exchange, input);
+    if (!is_within_limit || !has_branches)
+        return is_within_limit && route_within_limit(here, view, exchange, input);
+    route_stop_at_memories(view, exchange, input, CHAIN_BEFORE_MEMORY, &here->route);
+    return finish_route(here, view, exchange, input);
 }
 
 bool broker_route(struct broker_shard *here, const struct vhost_view *view,
@@ -353,14 +357,14 @@ bool publication_route(struct broker_shard *here, const struct vhost_view *view,
 
 bool publication_route_onward(struct broker_shard *here, const struct vhost_view *view,
                               const struct exchange *exchange,
-                              const struct publication *publication)
+                              const struct publication *publication, bool has_itinerary)
 {
     struct route_input input;
     bool is_routed;
 
     read_usable_input(publication, &input);
     here->route.copies_behind_memories = 0;
-    route_stop_at_memories(view, exchange, &input, &here->route);
+    route_stop_at_memories(view, exchange, &input, has_itinerary ? CHAIN_IN_ITINERARY : CHAIN_BEHIND_MEMORY, &here->route);
     is_routed = finish_route(here, view, exchange, &input);
     mem_free((void *)(uintptr_t)input.more_keys);
     return is_routed;

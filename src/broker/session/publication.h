@@ -8,6 +8,7 @@
 #include "core/refusal.h"
 
 struct identity;
+struct itinerary;
 struct session;
 
 /* What routing and queues need to know of a message. exchange/intake.h draws the way of a publish.
@@ -51,7 +52,7 @@ MUST_CHECK bool publication_route(struct broker_shard *here, const struct vhost_
 /* The same for a message that comes from the memory of an exchange (core/routing/memory_chain.h). */
 MUST_CHECK bool publication_route_onward(struct broker_shard *here, const struct vhost_view *view,
                                          const struct exchange *exchange,
-                                         const struct publication *publication);
+                                         const struct publication *publication, bool has_itinerary);
 /* Every message is routed by this function, into here->route. False: that takes more than ROUTE_STEPS_MAX, and there are no
  * targets. The shard serves other tenants, too, so the message must be refused or kept. */
 MUST_CHECK bool broker_route(struct broker_shard *here, const struct vhost_view *view,
@@ -79,6 +80,9 @@ uint8_t *publication_restore_bcc(struct publication *publication, bool keeps_key
  * session_set_route). It takes the reference of `message`, and one number of the session's confirms. */
 void publication_send(struct session *session, const struct publication *publication,
                       struct message *message);
+/* The same for a message that may have an itinerary already, which this advances. */
+void publication_send_along(struct session *session, const struct publication *publication,
+                            struct message *message, struct itinerary *itinerary);
 
 /* The keys of the CC and BCC headers, in an array of the heap (NULL when there are none). ERR_REFUSED:
  * one of them is no array. */

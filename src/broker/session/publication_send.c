@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "broker/session/deliver.h"
+#include "broker/session/itinerary.h"
 #include "broker/state/hidden_headers.h"
 #include "core/image.h"
 #include "core/mqtt_names.h"
@@ -129,14 +130,14 @@ static bool is_routed_again(const struct route_cache *route)
 
 /* Its targets may be more than queues, and those that route it again need the keys in BCC. */
 static void send_in_parts(struct session *session, const struct publication *publication,
-                          struct message *message)
+                          struct message *message, const struct itinerary *itinerary)
 {
     struct broker_shard *here = session->broker;
     struct reply_address *replies = NULL;
     uint32_t reply_count =
         publication->has_replies ? publication_replies(publication, &replies) : 0;
     bool routes_again = is_routed_again(session->route);
-    struct unrouted unrouted = {.delay_ms = publication->delay_ms};
+    struct unrouted unrouted = {.delay_ms = publication->delay_ms, .itinerary = itinerary};
 
     publication_apply(session, publication, message);
     if (routes_again)
@@ -156,11 +157,36 @@ static void send_in_parts(struct session *session, const struct publication *pub
         session_publish(session, message);
 }
 
+static COLD void begin_itinerary(struct session *session, const struct publication *publication,
+                                 struct message *message)
+{
+    struct itinerary itinerary = {0};
+
+    itinerary_advance(&itinerary, session);
+    send_in_parts(session, publication, message, &itinerary);
+    itinerary_fini(&itinerary);
+}
+
+void publication_send_along(struct session *session, const struct publication *publication,
+                            struct message *message, struct itinerary *itinerary)
+{
+    if (LIKELY(itinerary->count == 0)) {
+        publication_send(session, publication, message);
+        return;
+    }
+    itinerary_advance(itinerary, session);
+    send_in_parts(session, publication, message, itinerary);
+}
+
 void publication_send(struct session *session, const struct publication *publication,
                       struct message *message)
 {
+    if (UNLIKELY(session->route->paths_meet)) {
+        begin_itinerary(session, publication, message);
+        return;
+    }
     if (UNLIKELY(publication->has_bcc || publication->has_replies || publication->delay_ms != 0)) {
-        send_in_parts(session, publication, message);
+        send_in_parts(session, publication, message, NULL);
         return;
     }
     publication_apply(session, publication, message);

@@ -151,6 +151,7 @@ struct route_cache {
     uint32_t serial;    /* another one with each new route: what was derived from one knows it */
     bool is_leaderless; /* one of its queues is (failover.h) */
     bool has_stream;    /* one of them is a stream */
+    bool paths_meet;    /* its message needs an itinerary (itinerary.h) */
     /* It has no targets, or only exchanges that remember and have no queue behind them. */
     bool reaches_no_queue;
     bool is_checked_by_version; /* exchanges behind exchanges: any commit may change it */
@@ -308,6 +309,7 @@ static inline bool target_routes_again(const struct queue_ref *target)
 struct unrouted {
     struct message message; /* with its BCC header */
     uint32_t delay_ms;
+    const struct itinerary *itinerary; /* for a memory; or NULL */
 };
 
 /* This is session_publish for a route with such targets, and the only way to one with DELAY_SLOT. It takes the references of

@@ -10,6 +10,7 @@
 struct memory_chain {
     const struct vhost_view *view;
     const struct exchange *first;
+    enum chain_start start;
     const struct route_input *input;
     uint64_t steps;               /* of all routes so far */
     uint32_t passed;              /* how many memories the last route has passed */
@@ -26,7 +27,7 @@ bool route_passes_memory(const struct route_result *out, const struct exchange *
 
     if (!chain)
         return passes;
-    if (passes || exchange == chain->first) {
+    if (passes || (exchange == chain->first && chain->start != CHAIN_BEFORE_MEMORY)) {
         chain->passed++;
         return true;
     }
@@ -76,25 +77,38 @@ static bool has_disjoint_branches(struct memory_chain *chain, uint64_t whole,
     return true;
 }
 
-void route_stop_at_memories(const struct vhost_view *view, const struct exchange *exchange,
-                            const struct route_input *input, struct route_result *out)
+static void mark_memories(struct route_result *out)
 {
-    struct memory_chain chain = {.view = view, .first = exchange, .input = input};
+    for (uint32_t i = 0; i < out->count; i++)
+        if (out->queues[i].slot == MEMORY_SLOT)
+            out->queues[i].paths_meet = true;
+}
+
+void route_stop_at_memories(const struct vhost_view *view, const struct exchange *exchange,
+                            const struct route_input *input, enum chain_start start,
+                            struct route_result *out)
+{
+    struct memory_chain chain = {.view = view, .first = exchange, .start = start, .input = input};
+    bool passed_deduplication = out->passes_deduplication;
+    bool is_behind = start != CHAIN_BEFORE_MEMORY;
     uint64_t whole;
 
     out->scratch->chain = &chain;
     whole = route_to_queues(&chain, exchange, out);
-    if (chain.passed > (exchange->ops->has_memory ? 1U : 0U) && !route_gave_up(out)) {
+    if (chain.passed > (is_behind && exchange->ops->has_memory ? 1U : 0U) && !route_gave_up(out)) {
+        bool paths_meet;
+
         /* A history also gets a mandatory message that was returned. No key may keep out its publisher's retry. */
-        out->passes_deduplication = out->count == 0 && exchange->type != EXCHANGE_DEDUPLICATION;
-        if (has_disjoint_branches(&chain, whole, out))
-            (void)route_to_next(&chain, out);
-        else
-            (void)route_to_queues(&chain, exchange, out);
+        out->passes_deduplication |=
+            is_behind && out->count == 0 && exchange->type != EXCHANGE_DEDUPLICATION;
+        paths_meet = start == CHAIN_IN_ITINERARY || !has_disjoint_branches(&chain, whole, out);
+        (void)route_to_next(&chain, out);
+        if (paths_meet)
+            mark_memories(out);
         out->steps = MAX(out->steps, MIN(chain.steps + whole, (uint64_t)ROUTE_STEPS_MAX));
     }
     out->passes_memories = false;
-    out->passes_deduplication = false;
+    out->passes_deduplication = passed_deduplication;
     out->scratch->chain = NULL;
     mem_free(chain.next);
 }

@@ -5,13 +5,20 @@
 
 #include "core/routing/route.h"
 
-/* Works as route() for a message that has passed the memory of `exchange`, if it has one. The next memories become targets,
- * and each publishes the message again.
+/* Where the message is when routing begins. */
+enum chain_start {
+    CHAIN_BEFORE_MEMORY,
+    CHAIN_BEHIND_MEMORY, /* It has passed the memory of the exchange, if that has one. */
+    CHAIN_IN_ITINERARY,  /* Likewise, and its paths are known to meet. */
+};
+
+/* Works as route(): the next memories become targets, and each publishes the message again.
  *
- * Separate publishes would reach a queue twice where their paths meet, and would never leave a cycle. In such a topology the
- * further exchanges only route, and the answer has the queues behind them. */
+ * Separate publishes would reach a queue twice where their paths meet, and would never leave a cycle. In such a topology these
+ * targets have `paths_meet`, and the message needs an itinerary (broker/session/itinerary.h). */
 void route_stop_at_memories(const struct vhost_view *view, const struct exchange *exchange,
-                            const struct route_input *input, struct route_result *out);
+                            const struct route_input *input, enum chain_start start,
+                            struct route_result *out);
 
 /* Routing has reached an exchange with a memory. Returns whether the message passes it like a fanout. */
 bool route_passes_memory(const struct route_result *out, const struct exchange *exchange);

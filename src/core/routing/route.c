@@ -77,17 +77,22 @@ void route_add(struct route_result *out, const struct destination *destination)
     route_add_inline(out, destination);
 }
 
+struct queue_ref route_memory_target(const struct route_result *result, uint64_t incarnation)
+{
+    return (struct queue_ref){.incarnation = incarnation,
+                              .slot = MEMORY_SLOT,
+                              .shard = (uint16_t)(incarnation % MAX(result->shards, 1U))};
+}
+
 COLD void route_add_memory(struct route_result *out, const struct exchange *exchange)
 {
-    uint16_t shard;
+    const struct queue_ref target = route_memory_target(out, exchange->incarnation);
 
     out->matches++;
     if (out->count == out->capacity)
         route_grow_queues(out);
-    shard = (uint16_t)(exchange->incarnation % MAX(out->shards, 1U));
-    out->queues[out->count++] = (struct queue_ref){
-        .incarnation = exchange->incarnation, .slot = MEMORY_SLOT, .shard = shard};
-    out->memories |= 1ULL << shard;
+    out->queues[out->count++] = target;
+    out->memories |= 1ULL << target.shard;
 }
 
 static COLD void add_delay(struct route_result *out, const struct exchange *exchange)

@@ -83,6 +83,9 @@ static inline bool route_gave_up(const struct route_result *out)
     return UNLIKELY(out->steps > ROUTE_STEPS_MAX);
 }
 
+/* Returns the target that stands for the memory of the exchange with this incarnation. */
+struct queue_ref route_memory_target(const struct route_result *result, uint64_t incarnation);
+
 /* For exchange_ops.route(): the message goes to the memory of this exchange, as if that was a queue. */
 void route_add_memory(struct route_result *out, const struct exchange *exchange);
 

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An itinerary gives each queue one copy of a message whose paths meet behind deduplication or recent-history exchanges. */
+#ifndef TOKKI_BROKER_ITINERARY_H
+#define TOKKI_BROKER_ITINERARY_H
+
+#include "broker/session/session.h"
+
+/* Each such exchange publishes the message again (exchange/exchange_memory.h). Where their branches overlap or form a cycle,
+ * the message visits them one after the other, and carries a list of the targets that it has had. An exchange that drops the
+ * message as a duplicate still passes it to the next one.
+ *
+ * The itinerary is a hidden header only between the memories of one node. It never reaches a queue, the disk or another node.
+ *
+ * Owner: the caller; {0} is an empty one. Freed by: itinerary_fini. */
+struct itinerary {
+    /* The incarnations of all targets that routing has found so far. The last `pending` ones are still to be visited. */
+    uint64_t *targets;
+    uint32_t count;
+    uint32_t capacity;
+    uint32_t pending;
+    /* A deduplication exchange waits for the outcome of this message. So the message must not wait for another one, which may
+     * be visiting the same exchanges in the opposite order. */
+    bool holds_key;
+};
+
+/* Returns the itinerary of a message without its targets, so it needs no itinerary_fini. */
+struct itinerary itinerary_peek(const struct message *message);
+/* Moves the itinerary out of the message, which gets another image if it had one. `out` may be NULL. */
+void itinerary_take(struct broker_shard *here, struct message *message, struct itinerary *out);
+void itinerary_attach(struct broker_shard *here, struct message *message,
+                      const struct itinerary *itinerary);
+
+/* The message will not go to this target. */
+void itinerary_exclude(struct itinerary *itinerary, uint64_t incarnation);
+/* Reduces the session's route to the queues that are new and to the next memory, and notes its targets in the itinerary. */
+void itinerary_advance(struct itinerary *itinerary, struct session *session);
+
+void itinerary_fini(struct itinerary *itinerary);
+
+#endif
