@@ -88,6 +88,7 @@ struct credit_mail {
     struct mail_header header;
     uint32_t window;
     struct consumer_ref consumer;
+    bool keeps_turn;
 };
 
 /* MAIL_ASK, MAIL_RETURN, MAIL_ACTIVITY. The subscription is alive, as for a delivery. */
@@ -390,20 +391,23 @@ static void on_fence(struct broker_shard *broker, uint16_t from, const struct fe
 }
 
 void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
-                 uint32_t window)
+                 uint32_t window, bool keeps_turn)
 {
     struct credit_mail *mail = put(from, to, MAIL_CREDIT);
     mail->consumer = consumer;
     mail->window = window;
+    mail->keeps_turn = keeps_turn;
 }
 
 static void on_credit(struct broker_shard *broker, const struct credit_mail *mail)
 {
     struct consumer *consumer = consumer_find(&broker->queues, mail->consumer);
-    if (consumer)
+    if (consumer) {
+        consumer->keeps_turn = mail->keeps_turn;
         consumer_let_in(consumer, mail->window);
-    else if (far_is_here(broker))
-        broker->far->ops->lend(broker, mail->consumer, mail->window);
+    } else if (far_is_here(broker)) {
+        broker->far->ops->lend(broker, mail->consumer, mail->window, mail->keeps_turn);
+    }
 }
 
 void mail_recall(struct broker_shard *from, uint16_t to, struct consumer_ref consumer)

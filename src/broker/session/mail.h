@@ -29,7 +29,7 @@ void mail_fence(struct broker_shard *from, uint16_t to, bool writes_deferred);
 /* A consumer of another shard: its session lends it `window` more places / wants back what it does not
  * need. */
 void mail_credit(struct broker_shard *from, uint16_t to, struct consumer_ref consumer,
-                 uint32_t window);
+                 uint32_t window, bool keeps_turn);
 void mail_recall(struct broker_shard *from, uint16_t to, struct consumer_ref consumer);
 /* There is no place for an awaited consumer (places.h). */
 void mail_decline(struct broker_shard *from, uint16_t to, struct consumer_ref consumer);

@@ -132,7 +132,15 @@ static void lend(struct subscription *subscription)
     subscription->lent += count;
     places->lent += count;
     stop_awaiting(subscription);
-    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count);
+    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count, places->limit > 0);
+}
+
+/* The session has a limit. Its queue must learn that also if no place is free to be lent. */
+static void keep_turn(const struct subscription *subscription)
+{
+    if (subscription->consumer.generation != 0 && is_remote(subscription) &&
+        !subscription->is_cancelling && !(subscription->session->gate & GATE_RELAYING))
+        mail_credit(subscription->session->broker, subscription->queue.shard, subscription->consumer, 0, true);
 }
 
 static void recall(struct subscription *subscription)
@@ -144,7 +152,7 @@ static void recall(struct subscription *subscription)
     mail_recall(subscription->session->broker, subscription->queue.shard, subscription->consumer);
 }
 
-void places_relay(struct subscription *subscription, uint32_t count)
+void places_relay(struct subscription *subscription, uint32_t count, bool keeps_turn)
 {
     struct session *session = subscription->session;
 
@@ -153,7 +161,7 @@ void places_relay(struct subscription *subscription, uint32_t count)
     subscription->lent += count;
     session->places.lent += count;
     stop_awaiting(subscription);
-    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count);
+    mail_credit(session->broker, subscription->queue.shard, subscription->consumer, count, keeps_turn);
 }
 
 /* Without a place there the answer is the same, and must come. */
@@ -411,6 +419,9 @@ void places_set_limit(struct session *session, uint32_t limit)
 
     if (limit == places->limit)
         return;
+    if (places->limit == 0)
+        LIST_FOR_EACH (link, &session->subscriptions)
+            keep_turn(CONTAINER_OF(link, struct subscription, link));
     places->limit = limit;
     LIST_FOR_EACH (link, &session->subscriptions)
         lend_later(CONTAINER_OF(link, struct subscription, link));
@@ -469,6 +480,8 @@ void places_join(struct subscription *subscription, uint32_t lent)
         places_set_credit(subscription, subscription->credit);
     lend_later(subscription);
     subscriptions_join_peers(subscription);
+    if (session->places.limit > 0)
+        keep_turn(subscription);
     if (session->places.limit > 0 && session->places.lent > 0)
         recall_surplus(session);
     places_look(session);

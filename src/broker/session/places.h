@@ -15,7 +15,8 @@
  *
  * So a consumer without a place may still have room, and consumer priorities must not depend on where places are. Its queue
  * awaits it: lower priorities get nothing until the session lends a place, or declines. The session answers at once, or when
- * a recall has come back. It never waits for a client, and only for a second for another node.
+ * a recall has come back. It never waits for a client, and only for a second for another node. Under a limit, a
+ * short queue also awaits a consumer whose turn it is among those of equal priority.
  *
  * Thread: the session's shard. */
 
@@ -63,7 +64,7 @@ void places_refill(struct subscription *subscription);
 
 /* For a session with GATE_RELAYING, which lends nothing by itself: another node lends its consumer `count` places / wants those
  * back that it does not need. */
-void places_relay(struct subscription *subscription, uint32_t count);
+void places_relay(struct subscription *subscription, uint32_t count, bool keeps_turn);
 void places_relay_recall(struct subscription *subscription);
 
 /* Have the session looked at before the next dispatch, when somebody may need that. */

@@ -109,29 +109,29 @@ void far_settle(struct broker_shard *here, const struct ledger_run *run, enum qu
 }
 
 static void send_places(struct broker_shard *here, struct consumer_ref ref, enum peer_frame type,
-                        uint32_t count)
+                        struct peer_note note)
 {
     const struct far_consumer *consumer = far_consumer_find(links_of(here), ref);
 
+    note.consumer = ref.slot;
     if (consumer)
-        link_send_note(&consumer->client->wire, type,
-                       &(struct peer_note){.consumer = ref.slot, .count = count});
+        link_send_note(&consumer->client->wire, type, &note);
 }
 
-void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places)
+void far_lend(struct broker_shard *here, struct consumer_ref consumer, uint32_t places, bool keeps_turn)
 {
-    send_places(here, consumer, PEER_LEND, places);
+    send_places(here, consumer, PEER_LEND, (struct peer_note){.how = keeps_turn, .count = places});
 }
 
 /* Only a home that knows this frame awaits a consumer of another node. */
 void far_decline(struct broker_shard *here, struct consumer_ref consumer)
 {
-    send_places(here, consumer, PEER_DECLINE, 0);
+    send_places(here, consumer, PEER_DECLINE, (struct peer_note){0});
 }
 
 void far_recall(struct broker_shard *here, struct consumer_ref consumer)
 {
-    send_places(here, consumer, PEER_RECALL, 0);
+    send_places(here, consumer, PEER_RECALL, (struct peer_note){0});
 }
 
 /* ---- direct replies ---- */

@@ -25,7 +25,7 @@
  *       SEEN      ->  number: clients of the other node see all that was decided up to there
  *       STATE     <-  how: enum peer_state bits
  *       CONFIRM   <-  how: enum confirm_answer, number: of a PUBLISH_SAFELY, counted from 1
- *       LEND      ->  consumer, count: it may get so many more deliveries
+ *       LEND      ->  consumer, count: it may get so many more deliveries; how: consumer.keeps_turn, ignored before version 9
  *       RECALL    ->  consumer: give back what it does not need
  *       ASK       <-  consumer: it needs a place; count: 1 if lower priorities wait for LEND or DECLINE, since version 9
  *       DECLINE   ->  consumer: it gets no place now; since version 9

@@ -264,7 +264,7 @@ static enum link_progress on_note(struct peer_server *server, enum peer_frame ty
     if (note.consumer < server->consumer_capacity)
         consumer = server->consumers[note.consumer];
     if (type == PEER_LEND && consumer)
-        places_relay(consumer, note.count);
+        places_relay(consumer, note.count, note.how != 0);
     if (type == PEER_RECALL && consumer)
         places_relay_recall(consumer);
     if (type == PEER_DECLINE && consumer)

@@ -115,7 +115,7 @@ static void on_consuming(struct operation *operation, struct broker_shard *here)
     server_tell_activity(subscription);
     /* The mail for the queue leaves before the answer does, and deliveries come behind the answer. */
     if (asked->places > 0 && link_is_open(&asked->server->wire))
-        places_relay(subscription, asked->places);
+        places_relay(subscription, asked->places, false);
     if (asked->server->wire.version >= PEER_VERSION_0_12)
         peer_standing_write(&w, &subscription->standing);
     answer_with(operation, 0, writer_text(&w));

@@ -8,6 +8,9 @@
 #include "core/queue/model/copy_events.h"
 #include "core/queue/model/scheduler.h"
 
+/* A longer queue does not wait for a consumer's turn: it still has messages when that consumer has got its place. */
+#define STRICT_TURNS_READY_MAX 64U
+
 /* ---- handles ---- */
 
 static struct consumer *new_consumer(struct queue_host *host)
@@ -93,10 +96,16 @@ static bool may_wait(const struct queue *queue)
            counts.ready_bytes <= effective->max_bytes;
 }
 
+static bool waits_for_turn(const struct queue *queue, const struct consumer *consumer)
+{
+    return UNLIKELY(consumer->keeps_turn || (*consumer->gate & GATE_SESSION_LIMIT)) &&
+           queue->consumer_count > 1 && queue_count(queue).ready <= STRICT_TURNS_READY_MAX;
+}
+
 /* It is not ready. True: it stays among the ready ones, and its session's answer decides. */
 static bool await_place(struct queue *queue, struct consumer *consumer)
 {
-    if (LIKELY(consumer->priority <= queue->lowest_priority) || !has_room(consumer) ||
+    if ((LIKELY(consumer->priority <= queue->lowest_priority) && !waits_for_turn(queue, consumer)) || !has_room(consumer) ||
         !may_wait(queue))
         return false;
     if (!consumer->has_asked) {
@@ -113,7 +122,7 @@ static __attribute__((noinline)) struct consumer *find_ready(struct queue *queue
 
     LIST_FOR_EACH_SAFE (link, &queue->consumers) {
         struct consumer *consumer = CONTAINER_OF(link, struct consumer, link);
-        if (awaited && consumer->priority < awaited->priority)
+        if (awaited && (consumer->priority < awaited->priority || waits_for_turn(queue, awaited)))
             return NULL;
         if (consumer_is_ready(consumer))
             return consumer;

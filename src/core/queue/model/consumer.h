@@ -75,6 +75,7 @@ struct consumer {
     bool has_timed_out;  /* and has got no new credit since: any other one is active before it */
     bool has_asked;      /* for a place; not answered yet */
     bool is_awaited;     /* consumers of a lower priority get nothing until that answer */
+    bool keeps_turn; /* It shares its session's limit, so those of its own priority await it, too. */
     const uint8_t *gate; /* closed while not 0; the session's, or a constant 0 for remote ones */
     const struct consumer_events *events;
     struct consumer_owner owner;
