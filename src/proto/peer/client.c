@@ -103,11 +103,11 @@ static HOT enum link_progress on_deliver(struct peer_client *client, struct curs
 
     if (peer_message_read(in, &read) != 0 || link_take_message(&client->wire, &read, &message) != 0)
         return LINK_BROKEN;
-    client->last = client->base + tag;
+    client->last = client->base + (tag & LANE_REST);
     if (LIKELY(consumer && consumer->client == client))
-        mail_deliver(here, &consumer->owner, &message, client->last, name);
+        mail_deliver(here, &consumer->owner, &message, client->base + tag, name);
     else
-        return_delivery(client, tag);
+        return_delivery(client, tag & LANE_REST);
     message_unref(here->shard, &here->queues.descriptors, &message);
     return LINK_TAKEN;
 }

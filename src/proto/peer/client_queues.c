@@ -81,14 +81,14 @@ HOT void far_publish_numbered(struct broker_shard *here, struct numbered_publish
 void far_settle(struct broker_shard *here, const struct ledger_run *run, enum queue_settle_how how)
 {
     struct peer_client *client = client_by_number(links_of(here), run->queue.slot);
-    uint64_t first = run->position;
-    uint64_t end = run->position + run->count;
+    uint64_t first = run->position & LANE_REST;
+    uint64_t end = first + run->count;
     uint64_t transaction = here->stage.transaction;
     enum peer_frame type = PEER_SETTLE;
 
     /* The others went back to their queue with the link that they came on. */
     first = client && client->is_up ? MAX(first, client->base + 1) : end;
-    if (UNLIKELY(transaction != 0) && first != run->position)
+    if (UNLIKELY(transaction != 0) && first + run->count != end)
         far_transaction_fail(links_of(here));
     if (first >= end)
         return;

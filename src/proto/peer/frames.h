@@ -45,7 +45,7 @@
  *     PUBLISH_SAFELY ->  the same, to be confirmed
  *     PUBLISH_NUMBERED -> queue's incarnation:64 source:64 token:64 number:64 previous:64 floor:64 epoch:32 message
  *                   counted and confirmed like a PUBLISH_SAFELY (broker/remote/publish_numbered.h); since version 6
- *     DELIVER   <-  consumer:32 tag:64 message
+ *     DELIVER   <-  consumer:32 tag:64 message      since version 9 the tag's top byte is the lane of a classic queue
  *     DELIVER_NAMED <- consumer:32 tag:64 sequence:64 epoch:32 message      of a replicated queue; since version 9
  *     REPLY     ->  shard:16 slot:32 generation:32 token:64 message      a direct reply
  *     QUESTION  ->  struct peer_question

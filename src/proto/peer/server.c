@@ -38,6 +38,19 @@ uint32_t server_origin(const struct subscription *subscription, uint32_t *number
 
 /* ---- what the broker calls for its session ---- */
 
+/* Returns the lane of a delivery in the top byte. The consumer's node orders the dead letters of one nack by it. */
+static uint64_t lane_bits(const struct subscription *subscription, const struct message *message, uint64_t tag)
+{
+    struct ledger_run delivery;
+
+    if (LIKELY(!(load_u16(message_properties(message).data) & CONTENT_HAS_PRIORITY)) ||
+        subscription->queue.type != QUEUE_CLASSIC ||
+        server_of(subscription->session)->wire.version < PEER_VERSION_0_12 ||
+        !ledger_find(&subscription->session->ledger, tag, &delivery))
+        return 0;
+    return delivery.position & ~LANE_REST;
+}
+
 static HOT void on_deliver(struct subscription *subscription, struct message *message, uint64_t tag)
 {
     struct peer_link *wire = &server_of(subscription->session)->wire;
@@ -46,7 +59,7 @@ static HOT void on_deliver(struct subscription *subscription, struct message *me
     struct writer name = writer_of(head + 12, PEER_NAME_BYTES);
 
     store_u32(head, number_of(subscription));
-    store_u64(head + 4, tag);
+    store_u64(head + 4, tag | lane_bits(subscription, message, tag));
     if (is_named)
         peer_name_write(&name, subscription->delivered);
     /* MQTT tells a subscriber how much time the message has left. */
