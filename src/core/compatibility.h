@@ -36,6 +36,7 @@ struct quorum_rules {
     enum quorum_priorities priorities;
     bool counts_releases;     /* a message that AMQP 1.0 releases has come back once more */
     bool limits_failures;     /* x-delivery-count and the limit leave other returns out */
+    bool letters_tell_failures; /* A dead letter keeps the delivery-count of AMQP 1.0. */
     bool purges_dead_letters; /* also those that wait for at-least-once delivery */
 };
 

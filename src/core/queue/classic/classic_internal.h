@@ -21,6 +21,8 @@ struct entry_bits count_page_returns(struct lane *lane, struct returned_run *run
 
 /* Give `message`, a reference to the one at `position`, a header that says how often it came back. */
 void tell_returns(struct lane *lane, uint64_t position, struct message *message);
+/* The same for its dead letter, which tells only AMQP 1.0 how many deliveries have failed. */
+void tell_failures(struct lane *lane, uint64_t position, struct message *message);
 /* Deliver a message with this header. */
 void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,
                       struct message *message);

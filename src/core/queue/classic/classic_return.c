@@ -27,7 +27,9 @@ static bool count_return(struct lane *lane, struct returned_run *run, uint64_t p
 
     if (returns == RETURNS_TOO_MANY &&
         lane->queue->settings.effective.delivery_limit != QUEUE_NO_LIMIT) {
-        if (!has_dead_letters(lane) && lane->host->events->poisoned)
+        if (has_dead_letters(lane))
+            lane_keep_failures(lane, position, how == QUEUE_SETTLE_FAILED);
+        else if (lane->host->events->poisoned)
             lane->host->events->poisoned(lane->queue);
         return false;
     }
@@ -76,13 +78,13 @@ static struct str with_counts(struct writer w, struct str headers, const struct 
 }
 
 static struct str with_failures(struct writer w, struct str hidden, const struct lane *lane,
-                                struct returns returns)
+ uint32_t failures, bool is_visible)
 {
     const struct queue_host_events *events = lane->host->events;
     const struct str name = STR(AMQP10_FAILURES_HEADER);
-    uint32_t failures = returns.all - returns.releases;
-    bool is_visible = tells_returns(lane->queue) && delivery_count_of(lane, returns) == failures;
 
+    if (failures == 0 && table_number(hidden, name) > 0)
+        return hidden; /* A dead letter keeps its number until it fails again. */
     table_copy_without(&w, hidden, &name, 1);
     if (!is_visible && events->allow_hidden_headers && events->allow_hidden_headers(lane->host))
         table_put_i64(&w, name, failures);
@@ -92,6 +94,8 @@ static struct str with_failures(struct writer w, struct str hidden, const struct
 COLD void tell_returns(struct lane *lane, uint64_t position, struct message *message)
 {
     struct returns returns = lane_read_returns(lane, position);
+    uint32_t failures = returns.all - returns.releases;
+    bool is_visible = tells_returns(lane->queue) && delivery_count_of(lane, returns) == failures;
     struct queue_host *host = lane->host;
     struct content_props props;
     uint8_t *tables;
@@ -111,11 +115,29 @@ COLD void tell_returns(struct lane *lane, uint64_t position, struct message *mes
         props.headers = with_counts(writer_of(tables, room), props.headers, lane, returns);
         props.flags |= CONTENT_HAS_HEADERS;
     }
-    props.hidden = with_failures(writer_of(tables + room, room), props.hidden, lane, returns);
+    props.hidden = with_failures(writer_of(tables + room, room), props.hidden, lane, failures, is_visible);
     if (tells_returns(lane->queue) || props.hidden.len > 0 || had_hidden)
         image_replace_properties(host->shard, &host->descriptors, message, &props,
                                  COUNT_HEADER_BYTES);
     mem_free(tables);
+}
+
+COLD void tell_failures(struct lane *lane, uint64_t position, struct message *message)
+{
+    uint32_t failures = lane_failures_of_dead(lane, position);
+    struct queue_host *host = lane->host;
+    struct content_props props;
+    struct writer w;
+
+    if (failures == 0)
+        return;
+    message_separate(host->shard, &host->descriptors, message);
+    if (content_props_parse(message_properties(message), &props) != 0)
+        return;
+    w = writer_of(mem_alloc(props.hidden.len + COUNT_HEADER_BYTES), props.hidden.len + COUNT_HEADER_BYTES);
+    props.hidden = with_failures(w, props.hidden, lane, failures, false);
+    image_replace_properties(host->shard, &host->descriptors, message, &props, COUNT_HEADER_BYTES);
+    mem_free(w.start);
 }
 
 COLD void deliver_returned(struct lane *lane, struct consumer *consumer, uint64_t position,

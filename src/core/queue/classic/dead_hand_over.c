@@ -111,6 +111,7 @@ static COLD void hand_over_annotated(struct lane *lane, struct message *message,
     struct message copy = message_reference(host->shard, message);
 
     lane_apply_annotations(lane, run->first & LANE_REST, &copy);
+    tell_failures(lane, run->first & LANE_REST, &copy);
     if (copy.length > MAX(message->length, IMAGE_ANNOTATED_MAX))
         log_warn_rarely("a dead letter goes on without the last annotations of its consumers, "
                         "because its properties would become too large",

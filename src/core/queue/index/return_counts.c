@@ -50,7 +50,7 @@ static struct return_counts *grow(struct return_counts *counts)
     counts->count = count;
     counts->capacity = capacity;
     if (count == 0)
-        counts->annotated_chunks = counts->annotation_bytes = 0;
+        counts->annotated_chunks = counts->failed_chunks = counts->annotation_bytes = 0;
     return counts;
 }
 
@@ -65,10 +65,33 @@ struct return_counts *return_counts_set(struct return_counts *counts, uint64_t p
         memmove(&counts->chunks[at + 1], &counts->chunks[at],
                 (counts->count - at) * sizeof counts->chunks[0]);
         counts->chunks[at] = (struct returned_chunk){
-            number, mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *counts->chunks[0].returns), NULL};
+            .number = number, .returns = mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *counts->chunks[0].returns)};
         counts->count++;
     }
     counts->chunks[at].returns[position % ENTRIES_PER_CHUNK] = returns;
+    return counts;
+}
+
+uint32_t return_counts_failures(const struct return_counts *counts, uint64_t position)
+{
+    const struct returned_chunk *chunk = return_counts_next(counts, position / ENTRIES_PER_CHUNK);
+
+    if (!chunk || !chunk->failures || chunk->number != position / ENTRIES_PER_CHUNK)
+        return 0;
+    return chunk->failures[position % ENTRIES_PER_CHUNK];
+}
+
+struct return_counts *return_counts_set_failures(struct return_counts *counts, uint64_t position, uint32_t failures)
+{
+    struct returned_chunk *chunk;
+
+    counts = return_counts_set(counts, position, return_counts_get(counts, position));
+    chunk = &counts->chunks[find(counts, position / ENTRIES_PER_CHUNK)];
+    if (!chunk->failures) {
+        chunk->failures = mem_alloc_zero(ENTRIES_PER_CHUNK * sizeof *chunk->failures);
+        counts->failed_chunks++;
+    }
+    chunk->failures[position % ENTRIES_PER_CHUNK] = failures;
     return counts;
 }
 
@@ -125,6 +148,8 @@ static void free_chunk(struct return_counts *counts, struct returned_chunk *chun
 {
     forget_in_chunk(counts, chunk, 0, UINT64_MAX);
     counts->annotated_chunks -= chunk->annotations != NULL;
+    counts->failed_chunks -= chunk->failures != NULL;
+    mem_free(chunk->failures);
     mem_free(chunk->annotations);
     mem_free(chunk->returns);
 }
@@ -151,7 +176,7 @@ size_t return_counts_bytes(const struct return_counts *counts)
         return 0;
     return counts->count * (sizeof counts->chunks[0] + ENTRIES_PER_CHUNK * sizeof(uint32_t)) +
            counts->annotated_chunks * ENTRIES_PER_CHUNK * sizeof(struct str) +
-           counts->annotation_bytes;
+           counts->failed_chunks * ENTRIES_PER_CHUNK * sizeof(uint32_t) + counts->annotation_bytes;
 }
 
 void return_counts_free(struct return_counts *counts)

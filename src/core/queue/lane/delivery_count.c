@@ -81,6 +81,38 @@ uint32_t lane_returns_after(const struct lane *lane, uint64_t position, enum que
     return count.all | count.releases << RELEASES_SHIFT;
 }
 
+/* ---- dead letters ---- */
+
+static bool letters_tell_failures(const struct lane *lane)
+{
+    return queue_quorum_rules(&lane->queue->settings)->letters_tell_failures;
+}
+
+static uint32_t stored_failures(const struct lane *lane, uint64_t position)
+{
+    struct returns count = lane_read_returns(lane, position);
+
+    return count.all <= RETURNS_MAX ? count.all - count.releases : 0;
+}
+
+void lane_keep_failures(struct lane *lane, uint64_t position, bool has_failed)
+{
+    struct entries *entries = &lane->entries;
+
+    if (!letters_tell_failures(lane) || entries_next_live(entries, position) != position)
+        return;
+    lane->host->store.returns_bytes -= return_counts_bytes(entries->returns);
+    entries->returns = return_counts_set_failures(entries->returns, position, stored_failures(lane, position) + has_failed);
+    lane->host->store.returns_bytes += return_counts_bytes(entries->returns);
+}
+
+uint32_t lane_failures_of_dead(const struct lane *lane, uint64_t position)
+{
+    if (!letters_tell_failures(lane))
+        return 0;
+    return MAX(return_counts_failures(lane->entries.returns, position), stored_failures(lane, position));
+}
+
 /* ---- which deliveries are counted in advance ---- */
 
 /* The records of a replicated queue also go to its replicas, which take the number for their own. That would slow every

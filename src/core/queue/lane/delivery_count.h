@@ -41,6 +41,10 @@ static inline bool tells_returns(const struct queue *queue)
 struct returns lane_read_returns(const struct lane *lane, uint64_t position);
 /* Returns the number to store when the message comes back once more: RETURNS_TOO_MANY if the limit does not allow that. */
 uint32_t lane_returns_after(const struct lane *lane, uint64_t position, enum queue_settle_how how);
+/* The message is about to die of this delivery. Its dead letter will tell AMQP 1.0 how many deliveries have failed. */
+void lane_keep_failures(struct lane *lane, uint64_t position, bool has_failed);
+/* Returns that number for a dead message, or 0 if the queue's dead letters do not tell it. */
+uint32_t lane_failures_of_dead(const struct lane *lane, uint64_t position);
 
 /* The slow part of lane_count_delivery. */
 void lane_count_in_advance(struct lane *lane, uint64_t position, const struct message *message);
