@@ -6,6 +6,7 @@
 #include "base/text.h"
 
 #define MQTT_QUEUE_PREFIX "mqtt-subscription-"
+#define MQTT_HEADER_PREFIX STR("x-mqtt-")
 #define MQTT_SHARE_PREFIX "$share/"
 
 /* Is `name` that of a session's queue for this QoS: "mqtt-subscription-IDqos2", perhaps with a suffix such as "-1"? */
@@ -21,8 +22,14 @@ static inline bool mqtt_names_state_queue(struct str name)
  * publishers must not set them. */
 static inline bool mqtt_names_private_header(struct str name)
 {
-    return text_skip(&name, STR("x-mqtt-")) && name.len > 0 &&
+    return text_skip(&name, MQTT_HEADER_PREFIX) && name.len > 0 &&
            str_has_word(STR("utf8 properties qos2 topic publisher retained-for retain"), name);
+}
+
+/* This quick search is false only if the encoded table or properties have no such header. */
+static inline bool mqtt_names_may_be_private(struct str encoded)
+{
+    return encoded.len > 0 && memmem(encoded.data, encoded.len, MQTT_HEADER_PREFIX.data, MQTT_HEADER_PREFIX.len);
 }
 
 #endif

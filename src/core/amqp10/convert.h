@@ -10,9 +10,12 @@
 #define AMQP10_TYPE_ENCODED STR("amqp-1.0")
 /* Headers for what AMQP 1.0 and MQTT can say, and the properties of 0-9-1 cannot. */
 #define HEADER_CORRELATION_ID STR("x-correlation-id") /* binary, or long */
-#define HEADER_RECEIVED_TIME STR("timestamp_in_ms")   /* these two come from interceptors */
+#define HEADER_RECEIVED_TIME STR("timestamp_in_ms")   /* these three come from interceptors */
 #define HEADER_ROUTED_BY STR("x-routed-by")
+#define HEADER_SENT_TIME STR("x-opt-rabbitmq-sent-time")
 #define HEADER_REPLY_TOPIC STR("x-reply-to-topic") /* a routing key */
+/* This hidden header says that the correlation-id is MQTT's correlation data, which is binary even if it looks like text. */
+#define HIDDEN_BINARY_CORRELATION STR("binary-correlation")
 
 /* ---- from a message to sections ---- */
 
@@ -21,6 +24,9 @@ enum amqp10_purpose {
     /* The same, as RabbitMQ 3.13 does it: the routing key at a named exchange becomes the subject of a converted message,
      * and a dead letter has a first acquirer. */
     AMQP10_TO_DELIVER_LIKE_PLUGIN,
+    /* The same for a receiver with an address of version 1, whose program was written for that plugin: ids are strings, a
+     * stream's offset is unsigned, and reply-to is an address of version 1. */
+    AMQP10_TO_DELIVER_V1,
     AMQP10_TO_STORE, /* for a stream: amqp10_message_from_stored gives all properties back */
 };
 

@@ -16,6 +16,7 @@
 #define ANNOTATION_EXACT STR("x-opt-basic-properties")
 
 #define QUEUE_ADDRESS STR("/queues/")
+#define QUEUE_ADDRESS_V1 STR("/queue/")
 
 /* Only the broker writes these; a publisher's are dropped. */
 static inline bool is_broker_annotation(struct str name)
@@ -71,6 +72,13 @@ static inline bool header_becomes_property(const struct content_props *props, st
            !(props->flags & CONTENT_HAS_CORRELATION_ID) &&
            (field->bytes.len > UINT8_MAX || !str_is_utf8(field->bytes) ||
             memchr(field->bytes.data, 0, field->bytes.len));
+}
+
+static inline bool has_binary_correlation(const struct content_props *props)
+{
+    struct table_value ignored;
+
+    return props->hidden.len > 0 && table_find(props->hidden, HIDDEN_BINARY_CORRELATION, &ignored);
 }
 
 /* Walks headers, and skips those whose name came before: MQTT may repeat a user property, but a map

@@ -192,7 +192,7 @@ static unsigned set_reply_to(struct conversion *c, const struct amqp10_value *ad
             return CONTENT_HAS_REPLY_TO;
     }
     if (c->incoming.has_v1_reply_to && amqp10_is_short_text(address) &&
-        text_skip(&queue, STR("/queue/"))) {
+        text_skip(&queue, QUEUE_ADDRESS_V1)) {
         c->props.reply_to = queue;
         return CONTENT_HAS_REPLY_TO;
     }

@@ -94,18 +94,33 @@ static void write_header(struct writer *w, const struct amqp10_outgoing *outgoin
     amqp10_end(w, list.mark, list.count);
 }
 
-static void put_id(struct writer *w, struct str id)
+static void put_id(struct writer *w, struct str id, enum amqp10_purpose purpose, bool is_binary)
 {
     uint8_t uuid[AMQP10_UUID_BYTES];
 
-    if (amqp10_uuid_from_urn(id, uuid))
+    if (purpose != AMQP10_TO_DELIVER_V1 && amqp10_uuid_from_urn(id, uuid))
         amqp10_put_uuid(w, uuid);
+    else if (purpose != AMQP10_TO_DELIVER_V1 && is_binary)
+        amqp10_put_binary(w, id);
     else
         amqp10_put_text(w, id);
 }
 
-static void put_queue_address(struct writer *w, struct str queue)
+/* A sender to /queue/Q declares Q if it is missing, which is refused for the names of the broker, such as direct reply-to. */
+static bool has_address_v1(struct str queue)
 {
+    return !str_starts_with(queue, STR("amq.")) && !str_starts_with(queue, STR("/")) && str_is_utf8(queue) &&
+           !memchr(queue.data, '%', queue.len);
+}
+
+static void put_queue_address(struct writer *w, struct str queue, enum amqp10_purpose purpose)
+{
+    if (purpose == AMQP10_TO_DELIVER_V1 && has_address_v1(queue)) {
+        amqp10_put_length(w, AMQP10_STRING, QUEUE_ADDRESS_V1.len + queue.len);
+        writer_str(w, QUEUE_ADDRESS_V1);
+        writer_str(w, queue);
+        return;
+    }
     amqp10_put_length(w, AMQP10_STRING, QUEUE_ADDRESS.len + percent_encoded_len(queue));
     writer_str(w, QUEUE_ADDRESS);
     percent_encode(w, queue);
@@ -133,23 +148,24 @@ static void put_reply_topic(struct field_list *list, struct str exchange, struct
 static void write_properties(struct writer *w, const struct amqp10_outgoing *outgoing,
                              const struct content_props *props, const struct header_facts *facts)
 {
+    enum amqp10_purpose purpose = outgoing->purpose;
     struct str exchange = outgoing->draft.exchange;
     uint8_t *start = w->pos;
     struct field_list list = list_begin(w, AMQP10_PROPERTIES);
 
     if (props->flags & CONTENT_HAS_MESSAGE_ID)
-        put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id);
+        put_id(at_field(&list, AMQP10_MESSAGE_ID), props->message_id, purpose, false);
     if (props->flags & CONTENT_HAS_USER_ID)
         amqp10_put_binary(at_field(&list, AMQP10_USER_ID), props->user_id);
-    if (outgoing->purpose == AMQP10_TO_DELIVER_LIKE_PLUGIN && exchange.len > 0 &&
+    if ((purpose == AMQP10_TO_DELIVER_LIKE_PLUGIN || purpose == AMQP10_TO_DELIVER_V1) && exchange.len > 0 &&
         str_is_utf8(outgoing->draft.routing_key))
         amqp10_put_string(at_field(&list, AMQP10_SUBJECT), outgoing->draft.routing_key);
     if (props->flags & CONTENT_HAS_REPLY_TO)
-        put_queue_address(at_field(&list, AMQP10_REPLY_TO), props->reply_to);
+        put_queue_address(at_field(&list, AMQP10_REPLY_TO), props->reply_to, purpose);
     else if (facts->has_reply_topic)
         put_reply_topic(&list, exchange, props->headers);
     if (props->flags & CONTENT_HAS_CORRELATION_ID)
-        put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id);
+        put_id(at_field(&list, AMQP10_CORRELATION_ID), props->correlation_id, purpose, has_binary_correlation(props));
     else if (facts->correlation_id.len > 0)
         amqp10_put_binary(at_field(&list, AMQP10_CORRELATION_ID), facts->correlation_id);
     if ((props->flags & CONTENT_HAS_CONTENT_TYPE) && str_is_utf8(props->content_type))
@@ -194,15 +210,15 @@ static void write_application_properties(struct writer *w, struct str headers)
         w->pos = start;
 }
 
-/* A 0-9-1 client may pass on a body of sections that it got. Nothing else may hide in there. */
+/* A 0-9-1 client may pass on a body of sections that it got, to which RabbitMQ 4 appends the footer. Nothing else may hide in there. */
 static bool is_body_encoded(const struct amqp10_outgoing *outgoing,
-                            const struct content_props *props)
+                            const struct content_props *props, bool may_have_footer)
 {
     struct amqp10_sections sections;
 
     return str_equals(props->type, AMQP10_TYPE_ENCODED) &&
            amqp10_sections_parse(outgoing->draft.body, &sections) == 0 &&
-           sections.body.len == outgoing->body_bytes;
+           sections.body.len + (may_have_footer ? sections.footer.len : 0) == outgoing->body_bytes;
 }
 
 /* Returns the footer. */
@@ -210,7 +226,7 @@ static struct str write_converted(struct writer *w, const struct amqp10_outgoing
                                   const struct content_props *props,
                                   const struct header_facts *facts)
 {
-    bool is_data = !is_body_encoded(outgoing, props);
+    bool is_data = !is_body_encoded(outgoing, props, !facts->has_plugin_sections);
     bool has_type = is_data && (props->flags & CONTENT_HAS_TYPE);
     struct plugin_sections kept = {0};
 

@@ -7,6 +7,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "core/content.h"
+#include "core/mqtt_names.h"
 #include "core/table.h"
 
 /* Contents up to this size are copied into the output. Measured: at 1 KiB copying is cheaper, at 16
@@ -48,11 +49,26 @@ static bool fits_frames(const struct amqp_conn *conn, const struct message *mess
            message->body_bytes + AMQP_FRAME_OVERHEAD <= conn->frame_max;
 }
 
-/* The origin of a message of AMQP 1.0 must be cut off first. */
+/* A message of MQTT from before storage format 9 has private headers among the others. Like every image that the broker has
+ * written, and unlike a client's, it has the channel 0. */
+static inline bool may_have_mqtt_headers(const struct message *message)
+{
+    return load_u16(message_content(message) + 1) == 0 && mqtt_names_may_be_private(message_properties(message));
+}
+
+/* These must be cut off: the origin of a message of AMQP 1.0, and hidden or private headers. */
+static inline bool may_have_private_parts(const struct message *message)
+{
+    uint16_t flags = load_u16(message_properties(message).data);
+
+    return (flags & (CONTENT_HAS_ORIGIN | CONTENT_HAS_HEADERS)) &&
+           ((flags & CONTENT_HAS_ORIGIN) || UNLIKELY(may_have_mqtt_headers(message)));
+}
+
 static inline bool goes_in_one_copy(const struct amqp_conn *conn, const struct message *message)
 {
     return fits_frames(conn, message) && is_short(conn, message_content_len(message)) &&
-           !(load_u16(message_properties(message).data) & CONTENT_HAS_ORIGIN);
+           !may_have_private_parts(message);
 }
 
 /* Copy a header frame and at most one body frame to `to`, and put this channel's number in. */
@@ -174,7 +190,7 @@ static void write_header_frame(struct stream *stream, uint16_t channel, struct s
     write_end(stream);
 }
 
-/* Copy those of `headers`, in their order, that fit in `room` bytes. */
+/* Copy those of `headers`, in their order, that fit in `room` bytes and are not private. */
 static struct str copy_fitting(struct writer *w, struct str headers, size_t room)
 {
     struct table_iter iter;
@@ -185,19 +201,19 @@ static struct str copy_fitting(struct writer *w, struct str headers, size_t room
     table_iter_init(&iter, headers);
     while (table_next(&iter, &name, &value)) {
         size_t len = (size_t)((const char *)iter.in.pos - at);
-        if (writer_len(w) + len <= room)
+        if (writer_len(w) + len <= room && (value.tag == 'S' || !mqtt_names_private_header(name)))
             writer_bytes(w, at, len);
         at += len;
     }
     return str_of(w->start, writer_len(w));
 }
 
-/* The properties do not fit into a frame of this consumer, and AMQP has no second frame for them. Headers have no limit
+/* The properties have private headers, or do not fit into a frame of this consumer, and AMQP has no second frame for them. Headers have no limit
  * (dead letters list where they died, with all keys), everything else is short: so the largest headers stay
  * away. To send nothing would leave the message in its queue for good. */
 static COLD void write_cut_header(struct amqp_conn *conn, uint16_t channel, struct str payload)
 {
-    uint32_t max = conn->frame_max - AMQP_FRAME_OVERHEAD;
+    uint32_t max = MIN(conn->frame_max - AMQP_FRAME_OVERHEAD, (uint32_t)payload.len);
     uint8_t *bytes = mem_alloc(2 * (size_t)max);
     struct writer headers = writer_of(bytes, max);
     struct writer w = writer_of(bytes + max, max);
@@ -223,7 +239,7 @@ static COLD void write_pieces(struct amqp_conn *conn, uint16_t channel, struct m
     struct body_run run = {.conn = conn, .message = message, .channel = channel};
 
     run.body_left = body_size_of(message);
-    if (sent.len + AMQP_FRAME_OVERHEAD <= conn->frame_max)
+    if (sent.len + AMQP_FRAME_OVERHEAD <= conn->frame_max && !mqtt_names_may_be_private(sent))
         write_header_frame(&conn->stream, channel, sent);
     else
         write_cut_header(conn, channel, sent);

@@ -12,6 +12,7 @@ struct amqp10_settings {
     const char *default_vhost; /* NULL: the node's */
     const char *default_user;  /* "none": ANONYMOUS is not offered */
     bool permits_address_v1;
+    bool permits_undescribed_filters;
 };
 
 /* port_rules.adopt */

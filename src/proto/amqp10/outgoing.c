@@ -114,7 +114,9 @@ static void ack_later(struct amqp10_link *link, uint64_t tag)
 
 static enum amqp10_purpose purpose_of(const struct amqp10_link *link)
 {
-    return link->converts_like_plugin ? AMQP10_TO_DELIVER_LIKE_PLUGIN : AMQP10_TO_DELIVER;
+    if (!link->converts_like_plugin)
+        return AMQP10_TO_DELIVER;
+    return link->address.is_v1 ? AMQP10_TO_DELIVER_V1 : AMQP10_TO_DELIVER_LIKE_PLUGIN;
 }
 
 static bool may_send(const struct amqp10_link *link)

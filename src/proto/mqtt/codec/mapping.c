@@ -23,6 +23,8 @@
 /* The content type of a payload that is sections of AMQP 1.0. */
 #define ENCODED_SECTIONS STR("message/vnd.rabbitmq.amqp")
 
+/* The length of its name, its type and its value. */
+#define BOOL_ENTRY_BYTES 3U
 #define SEARCHED_BYTES_MAX 512U
 #define NUMBER_TEXT_MAX 32U
 /* Three names of 255 bytes, and the names of all headers above. */
@@ -156,24 +158,30 @@ void mqtt_map_to_amqp(const struct mqtt_message *message, const struct mqtt_mark
         put_bytes(w, ORIGINAL, message->properties);
     else if (mqtt_property_find(message->properties, MQTT_PAYLOAD_FORMAT, &property))
         table_put_bool(w, IS_UTF8, property.number);
+    if (out->flags & CONTENT_HAS_CORRELATION_ID)
+        table_put_bool(w, HIDDEN_BINARY_CORRELATION, true);
     out->hidden = str_of(w->start + out->headers.len, writer_len(w) - out->headers.len);
     map_expiry(message->properties, w, out);
     BUG_ON(w->failed, "no room for %zu bytes of MQTT properties", message->properties.len);
 }
 
-/* mqtt_map_to_amqp has written the hidden headers right behind the others. */
+/* mqtt_map_to_amqp has written the hidden headers right behind the others. The last may be one that these nodes do not know. */
 void mqtt_map_for_older_nodes(struct content_props *props)
 {
-    props->flags |= CONTENT_HAS_HEADERS;
+    if (props->flags & CONTENT_HAS_CORRELATION_ID)
+        props->hidden.len -= BOOL_ENTRY_BYTES + HIDDEN_BINARY_CORRELATION.len;
     props->headers.len += props->hidden.len;
+    if (props->headers.len > 0)
+        props->flags |= CONTENT_HAS_HEADERS;
     props->hidden.len = 0;
 }
 
 /* ---- from AMQP ---- */
 
+/* A message of an older release may have got other hidden headers since. */
 static struct str private_headers(const struct content_props *props)
 {
-    return props->hidden.len > 0 ? props->hidden : props->headers;
+    return mqtt_names_may_be_private(props->hidden) ? props->hidden : props->headers;
 }
 
 void mqtt_marks_read(const struct content_props *props, struct mqtt_marks *out)

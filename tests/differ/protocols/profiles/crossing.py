@@ -102,15 +102,14 @@ KNOWN = [
     Known(r"/delivery_mode: (1 \| absent|absent \| 1)|/persistent: '1' \| absent", "both mean transient"),
     Known(r"to stream/header/first_acquirer: True", "nobody acquires an entry of a stream"),
     Known(r"to mqtt/user/.*: '[\d.]+e\+00' \|", "a float has fewer digits"),
-    Known(r"mqtt by .*/properties/correlation_id: b'c' \| 'c'", "correlation data that is short text becomes a string"),
     Known(r"to stomp/x-correlation-id: '\ufffd\\x00'", "a NUL would end the frame"),
     # TokkiMQ converts as RabbitMQ 4 does, and not as the plugin of 3.13 (docs/differences.md).
     Known(r"(amqp10 by|to amqp10/).*: absent \|", "the plugin converts less", "3.13"),
     Known(r"/x-amqp-1.0-[\w-]+: .* \| absent|type: 'binary' \|", "the plugin marks its messages", "3.13"),
     Known(r"amqp10 by .*/timestamp: |/properties/created: ", "the plugin takes seconds for ms", "3.13"),
-    Known(r"to (amqp10|stream)/(properties/\w*id|annotations/x-stream-offset): ", "the plugin has other types", "3.13"),
+    Known(r"by stream to (amqp10|stream)/properties/\w*id: ", "an entry's id keeps its type", "3.13"),
     Known(r"by stream to amqp10/properties/subject: ", "an entry keeps its own subject", "3.13"),
-    Known(r"/reply.to: .*'(/reply-queue/)?/(queue|exchange)", "reply addresses are of version 2", "3.13"),
+    Known(r"(by stream|amqp10 by|stomp by|repeated) .*/reply.to: .*'(/reply-queue/)?/(queue|exchange)", "addresses of version 2 work", "3.13"),
 ]
 
 
