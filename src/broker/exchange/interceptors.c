@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The time of arrival and the name of the node, under RabbitMQ's names. */
+/* The times of arrival and of sending, and the name of the node, under RabbitMQ's names. */
 #include "broker/exchange/interceptors.h"
 
 #include "base/clock.h"
@@ -68,4 +68,32 @@ void interceptors_apply(struct broker_shard *here, struct publication *publicati
     image_replace_properties(here->shard, &here->queues.descriptors, message, &props, more_bytes);
     mem_free(w.start);
     publication_follow(publication, message);
+}
+
+void interceptors_stamp(struct broker_shard *here, struct message *message)
+{
+    struct content_props props;
+    struct writer w;
+
+    message_separate(here->shard, &here->queues.descriptors, message);
+    if (content_props_parse(message_properties(message), &props) != 0)
+        return;
+    w = writer_of(mem_alloc(props.headers.len + MORE_BYTES), props.headers.len + MORE_BYTES);
+    table_copy_without(&w, props.headers, &HEADER_SENT_TIME, 1);
+    table_put_i64(&w, HEADER_SENT_TIME, (int64_t)clock_wall_ms());
+    props.flags |= CONTENT_HAS_HEADERS;
+    props.headers = writer_text(&w);
+    image_replace_properties(here->shard, &here->queues.descriptors, message, &props, MORE_BYTES);
+    mem_free(w.start);
+}
+
+void interceptors_deliver(struct subscription *subscription, struct message *message, uint64_t tag,
+    void (*deliver)(struct subscription *subscription, struct message *message, uint64_t tag))
+{
+    struct broker_shard *here = subscription->session->broker;
+    struct message copy = message_reference(here->shard, message);
+
+    interceptors_stamp(here, &copy);
+    deliver(subscription, &copy, tag);
+    message_unref(here->shard, &here->queues.descriptors, &copy);
 }

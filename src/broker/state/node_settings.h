@@ -51,6 +51,7 @@ struct node_settings {
     struct {
         uint32_t timestamp; /* enum interceptor_mode */
         uint32_t routing_node;
+        bool sent_time;
     } interceptors;
     const char *protocol_labels
         [PROTOCOL_LABELS];            /* for the label "protocol" of metrics; the rest is NULL */

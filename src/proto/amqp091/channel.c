@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/mem.h"
 #include "base/ring.h"
+#include "broker/exchange/interceptors.h"
 #include "broker/limits/entry.h"
 #include "broker/ops/session_close.h"
 #include "proto/amqp091/conn_log.h"
@@ -79,15 +80,22 @@ static void on_timed_out(struct session *session, uint64_t timeout_ms)
                      channel->number, (unsigned long long)timeout_ms);
 }
 
-const struct session_events amqp_session_events = {
-    .deliver = amqp_deliver,
-    .confirm = on_confirm,
-    .unroutable = publish_return,
-    .cancelled = on_cancelled,
-    .timed_out = on_timed_out,
-    .overdue = channel_on_overdue,
-    .describe = channel_describe,
-};
+static void deliver_stamped(struct subscription *subscription, struct message *message, uint64_t tag)
+{
+    interceptors_deliver(subscription, message, tag, amqp_deliver);
+}
+
+#define SESSION_EVENTS(delivery) \
+    { .deliver = (delivery), .confirm = on_confirm, .unroutable = publish_return, .cancelled = on_cancelled, .timed_out = on_timed_out, .overdue = channel_on_overdue, .describe = channel_describe }
+
+/* There are two tables, so that a delivery needs no test for the interceptor. */
+static const struct session_events *session_events_of(const struct broker_shard *here)
+{
+    static const struct session_events plain = SESSION_EVENTS(amqp_deliver);
+    static const struct session_events stamping = SESSION_EVENTS(deliver_stamped);
+
+    return interceptors_stamp_deliveries(here) ? &stamping : &plain;
+}
 
 /* ---- the end ---- */
 
@@ -279,7 +287,7 @@ void channel_first_frame(struct amqp_conn *conn, const struct amqp_frame *frame)
     list_init(&channel->held);
     list_init(&channel->crowded);
     session_open(&channel->session, conn->broker, &conn->base, conn->base.vhost,
-                 &conn->base.identity, &amqp_session_events);
+                 &conn->base.identity, session_events_of(conn->broker));
     if (conn->flow.is_output_full)
         channel->session.gate |= GATE_OUTPUT_FULL;
     conn_set_channel(conn, frame->channel, channel);

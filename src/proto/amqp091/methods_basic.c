@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Methods of class basic: qos, consume, cancel, get, ack, nack, reject, recover. */
 #include "base/err.h"
+#include "broker/exchange/interceptors.h"
 #include "broker/ops/operation_barrier.h"
 #include "broker/events/trace.h"
 #include "broker/exchange/divided.h"
@@ -274,6 +275,8 @@ static void send_message(struct amqp_channel *channel, struct get *get)
     if (UNLIKELY(session->trace != NULL))
         trace_delivery(session, get->queue_name, message);
     channel_send(channel, AMQP_BASIC_GET_OK, &ok);
+    if (interceptors_stamp_deliveries(session->broker))
+        interceptors_stamp(session->broker, message);
     content_write(channel->conn, channel->number, message);
     flow_count_output(&channel->conn->flow);
 }

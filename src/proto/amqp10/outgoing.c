@@ -3,6 +3,7 @@
 #include "proto/amqp10/link.h"
 
 #include "base/mem.h"
+#include "broker/exchange/interceptors.h"
 #include "broker/session/places.h"
 #include "broker/state/drops.h"
 #include "core/amqp10/convert.h"
@@ -342,7 +343,7 @@ static bool drops_reply(const struct amqp10_link *link)
            link->conn->client.stream.out_bytes > CONN_OUTPUT_STOP;
 }
 
-void outgoing_deliver(struct subscription *subscription, struct message *message, uint64_t tag)
+static void send_delivery(struct subscription *subscription, struct message *message, uint64_t tag)
 {
     struct amqp10_link *link = link_of(subscription);
     size_t room = amqp10_sections_max(message);
@@ -368,4 +369,12 @@ void outgoing_deliver(struct subscription *subscription, struct message *message
         ack_later(link, tag);
     if (room > sizeof on_stack)
         mem_free(w.start);
+}
+
+void outgoing_deliver(struct subscription *subscription, struct message *message, uint64_t tag)
+{
+    if (interceptors_stamp_deliveries(subscription->session->broker))
+        interceptors_deliver(subscription, message, tag, send_delivery);
+    else
+        send_delivery(subscription, message, tag);
 }

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/exchange/interceptors.h"
 #include "core/image.h"
 #include "io/websocket.h"
 #include "proto/stomp/mapping.h"
@@ -134,7 +135,7 @@ static void put_delivery(struct writer *w, const struct subscription *subscripti
         put_delivery_id(w, STR("ack:"), subscription, tag);
 }
 
-void stomp_deliver(struct subscription *subscription, struct message *message, uint64_t tag)
+static void send_delivery(struct subscription *subscription, struct message *message, uint64_t tag)
 {
     struct stomp_conn *conn = STOMP_OF(subscription->session, session);
     struct str properties = message_properties(message);
@@ -151,4 +152,12 @@ void stomp_deliver(struct subscription *subscription, struct message *message, u
     send_end(conn, is_text);
     stomp_note_delivery(subscription, tag);
     flow_note_output(&conn->client.flow, &conn->client.stream);
+}
+
+void stomp_deliver(struct subscription *subscription, struct message *message, uint64_t tag)
+{
+    if (interceptors_stamp_deliveries(subscription->session->broker))
+        interceptors_deliver(subscription, message, tag, send_delivery);
+    else
+        send_delivery(subscription, message, tag);
 }
