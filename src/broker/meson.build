@@ -150,6 +150,7 @@ sources += files(
   'session/message_sizes.c',
   'session/outbox.c',
   'session/overflow.c',
+  'session/pair_counts.c',
   'session/places.c',
   'session/publication.c',
   'session/publication_send.c',

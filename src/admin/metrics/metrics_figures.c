@@ -273,7 +273,7 @@ static void add_declared_exchanges(struct listing *listing, const struct vhost *
     }
 }
 
-static void add_declared(const struct node *node, struct listing *listing, uint32_t subjects)
+static void add_declared(const struct node *node, struct listing *listing, uint64_t subjects)
 {
     const struct vhost *vhost;
     struct reclaim_pin pin;
@@ -313,17 +313,21 @@ static void add_single_rows(const struct node *node, struct listing *listing, st
 
 /* ---- rows in order ---- */
 
-static bool is_wished(const struct figures_wish *wish, const struct figures_row *row)
+bool figures_wish_has(const struct figures_wish *wish, struct str vhost, const struct str *queue)
 {
     bool is_in = !wish->vhosts;
 
+    for (size_t i = 0; i < wish->vhost_count; i++)
+        is_in |= str_equals(wish->vhosts[i], vhost);
+    return is_in && (!queue || !wish->queues || pattern_matches(wish->queues, *queue));
+}
+
+static bool is_wished(const struct figures_wish *wish, const struct figures_row *row)
+{
     if (row->subject != OF_QUEUE && row->subject != OF_REPLICA && row->subject != OF_STREAM_LAG &&
         row->subject != OF_EXCHANGE)
         return true;
-    for (size_t i = 0; i < wish->vhost_count; i++)
-        is_in |= str_equals(wish->vhosts[i], row->vhost);
-    return is_in && (row->subject == OF_EXCHANGE || !wish->queues ||
-                     pattern_matches(wish->queues, row->name));
+    return figures_wish_has(wish, row->vhost, row->subject == OF_EXCHANGE ? NULL : &row->name);
 }
 
 static int compare_rows(const void *a, const void *b)
@@ -346,7 +350,7 @@ static int compare_rows(const void *a, const void *b)
  * there twice (listing.h): Prometheus wants one line. */
 static bool joins(struct figures_row *last, const struct figures_row *row)
 {
-    const uint32_t listed = SUBJECT_BIT(OF_CONNECTION) | SUBJECT_BIT(OF_CHANNEL) |
+    const uint64_t listed = SUBJECT_BIT(OF_CONNECTION) | SUBJECT_BIT(OF_CHANNEL) |
                             SUBJECT_BIT(OF_QUEUE) | SUBJECT_BIT(OF_REPLICA) |
                             SUBJECT_BIT(OF_STREAM_LAG) | SUBJECT_BIT(OF_EXCHANGE);
     const struct exchange_figures *part;
@@ -396,6 +400,10 @@ bool figures_collect(struct request *request, const struct figures_wish *wish, s
     rc = listing_collect(request->node, &all->collector, all, ANSWER_MS, &listing);
     if (rc != 0) {
         request_end(request, rc);
+        return false;
+    }
+    if (wish->has_pairs && !gathering_add_pairs(request, wish, listing)) {
+        listing_free(listing);
         return false;
     }
     read_node(node, &all->node);

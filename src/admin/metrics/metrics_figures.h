@@ -38,9 +38,14 @@ enum metric_subject {
     OF_SHARE,      /* a vhost with max-bytes */
     OF_SHARE_KIND, /* the bytes of one kind in such a vhost */
     OF_FINDINGS,   /* a count for each kind and severity */
+    /* These four have the values of a struct pair_count. */
+    OF_CHANNEL_EXCHANGE,
+    OF_CHANNEL_QUEUE,
+    OF_CHANNEL_QUEUE_EXCHANGE,
+    OF_QUEUE_EXCHANGE,
     METRIC_SUBJECTS,
 };
-#define SUBJECT_BIT(subject) (1U << (subject))
+#define SUBJECT_BIT(subject) (UINT64_C(1) << (subject))
 
 /* Of the structs below every member is a uint64_t: they are added up as such. */
 
@@ -214,8 +219,9 @@ struct figures_row {
 
 /* What a scrape asks for. */
 struct figures_wish {
-    uint32_t subjects; /* SUBJECT_BITs */
+    uint64_t subjects; /* SUBJECT_BITs */
     bool sums; /* no rows of connections, channels, exchanges and queues, but one for all of each */
+    bool has_pairs; /* One of the subjects is a pair of objects. */
     bool walks_messages;      /* queues tell what only a walk finds out */
     bool parts_memory;        /* connections tell what they take */
     const struct str *vhosts; /* only queues in these; NULL: in all */
@@ -223,6 +229,9 @@ struct figures_wish {
     const struct pattern *queues; /* only queues whose names match; NULL: all */
     const char *endpoint;         /* by RabbitMQ's name: "aggregated" */
 };
+
+/* Does the scrape ask for this vhost, and for this queue unless that is NULL? */
+bool figures_wish_has(const struct figures_wish *wish, struct str vhost, const struct str *queue);
 
 /* Owner: who asked. Freed by: figures_free. */
 struct figures {

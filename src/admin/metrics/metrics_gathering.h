@@ -12,7 +12,7 @@
 /* The listing's context. */
 struct gathering {
     struct collector collector; /* only what is wished for */
-    uint32_t subjects;
+    uint64_t subjects;
     bool sums;
     bool parts_memory;
     struct queue_measure measure; /* of the queue at hand */
@@ -51,6 +51,9 @@ void gathering_add_shares(struct node *node, struct listing *listing);
 
 /* metrics_findings.c, likewise: the counts of findings. */
 void gathering_add_findings(const struct request *request, struct listing *listing);
+
+/* metrics_pairs.c, likewise: the rows of pairs. False: the request is refused. */
+MUST_CHECK bool gathering_add_pairs(struct request *request, const struct figures_wish *wish, struct listing *listing);
 
 /* Behind the listing: what counts for the node. Levels are of what is there now, counters of all that ever was. */
 void gathering_sum_up(struct gathering *all);

@@ -35,8 +35,9 @@
     ROW(group, title, kind, OF_QUEUE, AT(queue_figures, member), text, ##__VA_ARGS__)
 #define WALK(title, member, text)                                                                  \
     QUEUE("queue_metrics", title, "gauge", member, text, .flags = METRIC_WALKS)
-#define CHANNEL(group, title, kind, member, text)                                                  \
-    ROW(group, title, kind, OF_CHANNEL, AT(channel_figures, member), text)
+#define PAIRS(whose, counter) .pair_subject = OF_##whose, .pair_counter = COUNTER_##counter
+#define CHANNEL(group, title, kind, member, text, ...)                                                  \
+    ROW(group, title, kind, OF_CHANNEL, AT(channel_figures, member), text, ##__VA_ARGS__)
 #define CONNECTION(group, title, kind, member, text)                                               \
     ROW(group, title, kind, OF_CONNECTION, AT(connection_figures, member), text)
 #define EXCHANGE(title, member, text)                                                              \
@@ -237,9 +238,9 @@ const struct metric metrics[] = {
     QUEUE("queue_delivery_metrics", "queue_get_empty_total", "counter", got_nothing,
           "Calls of basic.get that found no message"),
     QUEUE("channel_queue_exchange_metrics", "queue_messages_published_total", "counter", published,
-          "Messages published to the queue"),
+          "Messages published to the queue", PAIRS(CHANNEL_QUEUE_EXCHANGE, PUBLISH)),
     QUEUE("queue_exchange_metrics", "queue_exchange_messages_published_total", "counter", published,
-          "Messages published to the queue"),
+          "Messages published to the queue", PAIRS(QUEUE_EXCHANGE, PUBLISH)),
     ROW("queue_coarse_metrics", "queue_info", "gauge", OF_QUEUE, 0, "Type of the queue",
         .other_family = "queue_metrics",
         .flags = METRIC_IS_1 | METRIC_TELLS_TYPE | METRIC_ONLY_IN_ROWS),
@@ -287,27 +288,27 @@ const struct metric metrics[] = {
     CHANNEL("channel_metrics", "channel_prefetch", "gauge", global_prefetch,
             "Prefetch limit of the whole channel; 0: no limit"),
     CHANNEL("channel_exchange_metrics", "channel_messages_published_total", "counter", published,
-            "Messages that the client published"),
+            "Messages that the client published", PAIRS(CHANNEL_EXCHANGE, PUBLISH)),
     CHANNEL("channel_exchange_metrics", "channel_messages_confirmed_total", "counter", confirmed,
-            "Messages confirmed to the client"),
+            "Messages confirmed to the client", PAIRS(CHANNEL_EXCHANGE, CONFIRM)),
     CHANNEL("channel_exchange_metrics", "channel_messages_unroutable_returned_total", "counter",
-            returned, "Unroutable mandatory messages that were returned"),
+            returned, "Unroutable mandatory messages that were returned", PAIRS(CHANNEL_EXCHANGE, RETURN_UNROUTABLE)),
     CHANNEL("channel_exchange_metrics", "channel_messages_unroutable_dropped_total", "counter",
-            dropped, "Unroutable messages that were dropped"),
+            dropped, "Unroutable messages that were dropped", PAIRS(CHANNEL_EXCHANGE, DROP_UNROUTABLE)),
     CHANNEL("channel_queue_metrics", "channel_get_ack_total", "counter", got,
-            "Messages fetched by basic.get, to be acknowledged"),
+            "Messages fetched by basic.get, to be acknowledged", PAIRS(CHANNEL_QUEUE, GET)),
     CHANNEL("channel_queue_metrics", "channel_get_total", "counter", got_no_ack,
-            "Messages fetched by basic.get, not to be acknowledged"),
+            "Messages fetched by basic.get, not to be acknowledged", PAIRS(CHANNEL_QUEUE, GET_NO_ACK)),
     CHANNEL("channel_queue_metrics", "channel_messages_delivered_ack_total", "counter", delivered,
-            "Messages sent to consumers that acknowledge them"),
+            "Messages sent to consumers that acknowledge them", PAIRS(CHANNEL_QUEUE, DELIVER)),
     CHANNEL("channel_queue_metrics", "channel_messages_delivered_total", "counter",
-            delivered_no_ack, "Messages sent to consumers that do not acknowledge them"),
+            delivered_no_ack, "Messages sent to consumers that do not acknowledge them", PAIRS(CHANNEL_QUEUE, DELIVER_NO_ACK)),
     CHANNEL("channel_queue_metrics", "channel_messages_redelivered_total", "counter", redelivered,
-            "Messages redelivered to consumers"),
+            "Messages redelivered to consumers", PAIRS(CHANNEL_QUEUE, REDELIVER)),
     CHANNEL("channel_queue_metrics", "channel_messages_acked_total", "counter", acked,
-            "Messages that the client acknowledged"),
+            "Messages that the client acknowledged", PAIRS(CHANNEL_QUEUE, ACK)),
     CHANNEL("channel_queue_metrics", "channel_get_empty_total", "counter", got_nothing,
-            "Calls of basic.get that found no message"),
+            "Calls of basic.get that found no message", PAIRS(CHANNEL_QUEUE, GET_EMPTY)),
 
     /* Connections. */
     CONNECTION("connection_coarse_metrics", "connection_incoming_bytes_total", "counter",

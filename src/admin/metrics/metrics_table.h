@@ -26,6 +26,9 @@ struct metric {
     const char *type;
     enum metric_subject subject;
     uint32_t number; /* of the subject's figures: which one */
+    /* With detailed rates, these take the place of the two above on pages of objects. 0: it has no pairs. */
+    enum metric_subject pair_subject;
+    enum counter pair_counter;
     uint32_t flags;
     uint64_t per_unit;                     /* see struct metric_name; 0: 1 */
     const struct histogram_ranges *ranges; /* of a histogram */

@@ -69,3 +69,8 @@ json_t *fact_contexts(const struct request *request, bool has_node)
     json_decref(listeners);
     return rows;
 }
+
+const char *fact_rates_mode(const struct request *request)
+{
+    return request->node->settings.rates_mode == RATES_DETAILED ? "detailed" : "basic";
+}

@@ -139,7 +139,7 @@ static void acknowledge_run(const struct ledger_run *run, void *context)
                           run->queue.shard != node_link_shard(here->node) &&
                           here->stage.transaction == 0;
 
-    session_count_by_type(&session->counts, run->queue, COUNTER_ACK, run->count);
+    session_count_by_type(session, run->queue, COUNTER_ACK, run->count);
     if (session_settles_held(session, run, QUEUE_SETTLE_ACK))
         return;
     if (is_stored_here && publishes_are_safe(&session->connection->safety))

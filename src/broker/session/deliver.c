@@ -27,9 +27,9 @@ HOT void session_deliver(struct subscription *subscription, struct message *mess
 
     if (UNLIKELY(message->flags & MESSAGE_REDELIVERED)) {
         session->counts.redelivered++;
-        session_count_by_type(&session->counts, subscription->queue, COUNTER_REDELIVER, 1);
+        session_count_by_type(session, subscription->queue, COUNTER_REDELIVER, 1);
     }
-    session_count_by_type(&session->counts, subscription->queue,
+    session_count_by_type(session, subscription->queue,
                           subscription->no_ack ? COUNTER_DELIVER_NO_ACK : COUNTER_DELIVER, 1);
     if (!subscription->no_ack) {
         session->counts.delivered_ack++;

@@ -7,6 +7,7 @@
 #include "broker/session/ack_watch.h"
 #include "broker/session/confirms.h"
 #include "broker/session/ledger.h"
+#include "broker/session/pair_counts.h"
 #include "broker/session/publication.h"
 #include "broker/state/broker_shard.h"
 #include "core/counters.h"
@@ -201,14 +202,8 @@ struct session_counts {
     uint64_t acked;
     /* This part of the deliveries since the last sample came from other queues than classic ones. */
     uint32_t by_type[QUEUE_TYPES - 1][DELIVERY_COUNTERS];
+    struct pair_counts *pairs; /* NULL unless rates are detailed */
 };
-
-static inline void session_count_by_type(struct session_counts *counts, struct queue_ref queue,
-                                         enum counter counter, uint32_t count)
-{
-    if (queue.type != QUEUE_CLASSIC)
-        counts->by_type[queue.type - 1][counter - COUNTER_DELIVER] += count;
-}
 
 /* Owner: the protocol's channel, which embeds it. Thread: its shard. Freed by: session_close's end. */
 struct session {
@@ -295,6 +290,15 @@ static inline void session_note_activity(struct session *session)
 {
     if (UNLIKELY(!list_is_linked(&session->active)) && session->connection)
         list_push_back(&session->connection->active_sessions, &session->active);
+}
+/* Counts what was delivered or settled by the type of its queue, and perhaps by the queue. */
+static inline void session_count_by_type(struct session *session, struct queue_ref queue,
+                                         enum counter counter, uint32_t count)
+{
+    if (queue.type != QUEUE_CLASSIC)
+        session->counts.by_type[queue.type - 1][counter - COUNTER_DELIVER] += count;
+    if (UNLIKELY(session->counts.pairs != NULL))
+        pair_counts_add(session, (struct pair_key){.queue = queue.incarnation}, counter, count);
 }
 /* Its route changes, or somebody wants the sums: what was published by it is counted. */
 void session_count_route(struct session *session);

@@ -55,6 +55,8 @@ void session_count_route(struct session *session)
 {
     struct route_cache *cache = session->route;
 
+    if (UNLIKELY(session->counts.pairs != NULL))
+        pair_counts_add_route(session);
     session->counts.published += cache->published;
     session->counts.unrouted += cache->reaches_no_queue ? cache->published : 0;
     cache->exchange_in += cache->published;

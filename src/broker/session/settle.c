@@ -39,7 +39,7 @@ static void settle_one(const struct ledger_run *run, void *context)
     struct settle_context *settle = context;
 
     if (settle->how == QUEUE_SETTLE_ACK)
-        session_count_by_type(&settle->session->counts, run->queue, COUNTER_ACK, run->count);
+        session_count_by_type(settle->session, run->queue, COUNTER_ACK, run->count);
     session_settle_run(settle->session, run, settle->how);
 }
 

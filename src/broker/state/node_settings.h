@@ -18,6 +18,9 @@ struct log;
 
 #define PROTOCOL_LABELS 16U
 
+/* session/pair_counts.h */
+enum rates_mode { RATES_BASIC, RATES_DETAILED, RATES_NONE };
+
 /* exchange/interceptors.h */
 enum interceptor_mode { INTERCEPTOR_OFF, INTERCEPTOR_ADDS, INTERCEPTOR_OVERWRITES };
 
@@ -53,6 +56,7 @@ struct node_settings {
         uint32_t routing_node;
         bool sent_time;
     } interceptors;
+    uint32_t rates_mode; /* enum rates_mode */
     const char *protocol_labels
         [PROTOCOL_LABELS];            /* for the label "protocol" of metrics; the rest is NULL */
     const struct str *loopback_users; /* who may connect from this machine only */

@@ -110,8 +110,15 @@ static struct counters *protocol_sum(const struct session *session)
                 ->of_protocols[session->connection ? session->connection->label : 0];
 }
 
-static void attribute(uint64_t *sum, uint64_t *attributed, uint64_t now)
+static void count_for_exchange(struct session *session, enum counter counter, uint64_t count)
 {
+    if (UNLIKELY(session->counts.pairs != NULL))
+        pair_counts_add(session, (struct pair_key){.exchange = session->route->incarnation}, counter, count);
+}
+
+static void attribute(struct session *session, enum counter counter, uint64_t *sum, uint64_t *attributed, uint64_t now)
+{
+    count_for_exchange(session, counter, now - MIN(now, *attributed));
     *sum += now - MIN(now, *attributed);
     *attributed = MAX(now, *attributed);
 }
@@ -133,6 +140,7 @@ static void add_publishes(struct session *session, uint64_t confirmed)
                                                 .incarnation = route->incarnation,
                                                 .vhost = session->vhost});
     published_add(session, route->exchange_in);
+    count_for_exchange(session, COUNTER_PUBLISH, route->exchange_in);
     tally_add(table, tally, COUNTER_PUBLISH_IN, route->exchange_in);
     tally_add(table, tally, COUNTER_PUBLISH_OUT, route->exchange_out);
     tally_add(table, tally_of(table, &(struct tally_key){.name = STR("")}), COUNTER_PUBLISH_OUT,
@@ -140,11 +148,11 @@ static void add_publishes(struct session *session, uint64_t confirmed)
     protocol_sum(session)->values[COUNTER_PUBLISH_OUT] += route->exchange_out;
     route->exchange_in = 0;
     route->exchange_out = 0;
-    attribute(&tally->outcomes.confirmed, &route->attributed.confirmed, confirmed);
+    attribute(session, COUNTER_CONFIRM, &tally->outcomes.confirmed, &route->attributed.confirmed, confirmed);
     if (LIKELY(counts->unrouted == 0))
         return;
-    attribute(&tally->outcomes.returned, &route->attributed.returned, counts->returned);
-    attribute(&tally->outcomes.dropped, &route->attributed.dropped,
+    attribute(session, COUNTER_RETURN_UNROUTABLE, &tally->outcomes.returned, &route->attributed.returned, counts->returned);
+    attribute(session, COUNTER_DROP_UNROUTABLE, &tally->outcomes.dropped, &route->attributed.dropped,
               counts->unrouted - MIN(counts->unrouted, counts->returned));
 }
 

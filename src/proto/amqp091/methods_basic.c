@@ -261,7 +261,7 @@ static void send_message(struct amqp_channel *channel, struct get *get)
         session->counts.got_no_ack++;
     else
         session->counts.got++;
-    session_count_by_type(&session->counts, get->queue,
+    session_count_by_type(session, get->queue,
                           get->no_ack ? COUNTER_GET_NO_ACK : COUNTER_GET, 1);
     if (!get->no_ack) {
         ledger_add(&session->ledger, ok.delivery_tag, get->queue, nobody, get->position);
@@ -294,7 +294,7 @@ static void on_got(struct operation *operation, struct broker_shard *here)
         message_unref(here->shard, &here->queues.descriptors, &get->message);
     } else if (channel->state == CHANNEL_OPEN) {
         channel->session.counts.got_nothing++;
-        session_count_by_type(&channel->session.counts, get->queue, COUNTER_GET_EMPTY, 1);
+        session_count_by_type(&channel->session, get->queue, COUNTER_GET_EMPTY, 1);
         channel_send(channel, AMQP_BASIC_GET_EMPTY, NULL);
     }
     channel_operation_done(channel);

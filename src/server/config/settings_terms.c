@@ -25,7 +25,6 @@ static const struct {
     {"rabbit.password_hashing_module", "rabbit_password_hashing_sha256"},
     {"rabbit.ssl_options", "[]"},
     {"rabbit.vm_memory_calculation_strategy", "rss"},
-    {"rabbitmq_management.rates_mode", "basic"},
 };
 
 /* ---- names ---- */

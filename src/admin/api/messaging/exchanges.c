@@ -5,6 +5,7 @@
 #include "admin/request/object_answer.h"
 #include "admin/totals/sums.h"
 #include "admin/views/delayed_counts.h"
+#include "admin/views/pair_rows.h"
 #include "admin/views/pairs.h"
 #include "broker/stats/listing.h"
 #include "core/catalog/catalog.h"
@@ -132,9 +133,7 @@ static void get_exchange(struct request *request)
         request_refuse(request, REQUEST_NOT_FOUND, "There is no such exchange");
         return;
     }
-    json_object_set_new(row, "outgoing",
-                        json_array()); /* no queue knows where from a message came */
-    if (row_add_publishes(request, row, "incoming", &there, 0, incarnation))
+    if (row_add_routed(request, row, "outgoing", incarnation) && row_add_publishes(request, row, "incoming", &there, 0, incarnation))
         request_answer(request, row);
     else
         json_decref(row);

@@ -3,6 +3,7 @@
 #include "admin/api/routes.h"
 #include "admin/request/object_answer.h"
 #include "admin/request/reach.h"
+#include "admin/views/pair_rows.h"
 #include "admin/views/pairs.h"
 #include "core/catalog/catalog.h"
 
@@ -103,9 +104,20 @@ static void get_own_incoming(struct request *request)
         request_answer(request, rows);
 }
 
+/* Likewise to the "outgoing" of an exchange, or the "incoming" of a queue. */
+static void get_own_routed(struct request *request)
+{
+    uint64_t object = reach_number(request, "object");
+    json_t *rows = object != 0 ? pair_rows_describe(request, object) : json_array();
+
+    if (rows)
+        request_answer(request, rows);
+}
+
 static const struct admin_operation operations[] = {
     ROUTE("GET", "/api/cluster/publishers", get_own_publishers, FOR_TOOLS),
     ROUTE("GET", "/api/cluster/incoming", get_own_incoming, FOR_TOOLS),
+    ROUTE("GET", "/api/cluster/routed", get_own_routed, FOR_TOOLS),
     ROUTE("GET", "/api/queues/*/*/publishers", get_of_queue, FOR_MANAGEMENT,
           .help = "the channels that publish to a queue, or to an exchange that it is bound to",
           .vhost = 1, .reach = REACH_ROWS),

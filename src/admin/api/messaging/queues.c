@@ -5,6 +5,7 @@
 #include "admin/views/declared_queues.h"
 #include "admin/request/message_stats.h"
 #include "admin/request/page.h"
+#include "admin/views/pair_rows.h"
 #include "admin/views/pairs.h"
 #include "admin/views/queue_details.h"
 #include "admin/views/queue_samples.h"
@@ -681,7 +682,7 @@ static void add_consumers(struct request *request, json_t *queue)
     reclaim_unpin(request->node->reclaim, &pin);
     if (incarnation && row_add_consumers(request, queue, &everywhere, incarnation, 0) &&
         row_add_publishers(request, queue, incarnation))
-        json_object_set_new(queue, "incoming", json_array());
+        (void)!row_add_routed(request, queue, "incoming", incarnation);
 }
 
 static void get_queue(struct request *request)

@@ -5,6 +5,7 @@
 #include "admin/metrics/metrics_table.h"
 #include "auth/user/pattern.h"
 #include "base/mem.h"
+#include "broker/state/node.h"
 
 #define PAGE_BYTES 65536U
 #define VHOSTS_MAX 64U
@@ -50,6 +51,7 @@ static bool is_shown(const struct chosen *chosen, const struct metric *metric)
 struct metrics_answer {
     struct answer_source source;
     enum page_kind kind;
+    bool shows_pairs;
     struct figures figures;
     size_t metric; /* the next line: of this one ... */
     size_t row;    /* ... and this row */
@@ -57,6 +59,17 @@ struct metrics_answer {
     size_t sent; /* of the page */
     bool shown[];
 };
+
+static struct metric metric_at(const struct metrics_answer *answer, size_t index)
+{
+    struct metric metric = metrics[index];
+
+    if (answer->shows_pairs && metric.pair_subject != 0) {
+        metric.subject = metric.pair_subject;
+        metric.number = metric.pair_counter;
+    }
+    return metric;
+}
 
 static struct metric_name name_of(const struct metrics_answer *answer, const struct metric *metric)
 {
@@ -119,11 +132,14 @@ static void write_page(struct metrics_answer *answer)
 {
     answer->page.len = 0;
     answer->sent = 0;
-    while (answer->metric < metric_count && page_has_room(&answer->page))
-        if (!answer->shown[answer->metric] || !write_metric(answer, &metrics[answer->metric])) {
+    while (answer->metric < metric_count && page_has_room(&answer->page)) {
+ const struct metric metric = metric_at(answer, answer->metric);
+
+        if (!answer->shown[answer->metric] || !write_metric(answer, &metric)) {
             answer->metric++;
             answer->row = 0;
         }
+}
 }
 
 static size_t read_answer(struct answer_source *source, char *out, size_t max)
@@ -158,11 +174,13 @@ static void answer_metrics(struct request *request, const struct chosen *chosen,
 
     answer->source = (struct answer_source){read_answer, free_answer};
     answer->kind = chosen->kind;
+    answer->shows_pairs = !wish->sums && request->node->settings.rates_mode == RATES_DETAILED;
     for (size_t i = 0; i < metric_count; i++) {
         answer->shown[i] = is_shown(chosen, &metrics[i]);
         if (!answer->shown[i])
             continue;
-        wish->subjects |= SUBJECT_BIT(metrics[i].subject);
+        wish->subjects |= SUBJECT_BIT(metric_at(answer, i).subject);
+        wish->has_pairs |= answer->shows_pairs && metrics[i].pair_subject != 0;
         wish->parts_memory |= (metrics[i].flags & METRIC_OF_MEMORY) != 0;
         wish->walks_messages |= (metrics[i].flags & METRIC_WALKS) != 0;
     }

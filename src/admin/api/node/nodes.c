@@ -230,7 +230,7 @@ static void add_names(const struct request *request, json_t *row)
     row_add_word(request, row, "erlang_version", NO_ERLANG);
     row_add_word(request, row, "erlang_full_version", NO_ERLANG);
     row_add_word(request, row, "crypto_lib_version", OpenSSL_version(OPENSSL_VERSION));
-    row_add_word(request, row, "rates_mode", RATES_MODE);
+    row_add_word(request, row, "rates_mode", fact_rates_mode(request));
     row_add(request, row, "partitions", node_partitions(request));
     row_add_flag(request, row, "being_drained", atomic_load(&request->node->is_drained));
     row_add(request, row, "messages_dropped", describe_drops(request->node));

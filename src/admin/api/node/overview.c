@@ -99,7 +99,7 @@ static void add_facts(const struct request *request, json_t *overview)
                  queue_type.len > 0 ? queue_type : STR("classic"));
     row_add_flag(request, overview, "is_op_policy_updating_enabled",
                  !request->policy || !request->policy->locks_operator_policies);
-    row_add_word(request, overview, "rates_mode", RATES_MODE);
+    row_add_word(request, overview, "rates_mode", fact_rates_mode(request));
     row_add_flag(request, overview, "disable_stats", statistics_are_off(request));
     row_add_flag(request, overview, "enable_queue_totals", statistics_keep_totals(request));
     row_add_flag(request, overview, "require_definition_json_extension",
