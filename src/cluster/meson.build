@@ -2,6 +2,8 @@
 # Files of cluster/: what machines of one cluster share; the lists are explained in the root meson.build.
 
 sources += files(
+  'discovery/aws_account.c',
+  'discovery/by_aws.c',
   'discovery/by_consul.c',
   'discovery/by_endpoints.c',
   'discovery/by_etcd.c',

@@ -274,6 +274,15 @@ static struct curl_slist *list_headers(const char *const *lines)
     return list;
 }
 
+/* A libcurl without these signatures would send the secret as a password. */
+static void sign_for_aws(const struct http_client *client, CURL *handle)
+{
+    if (client->curl.set(handle, CURLOPT_AWS_SIGV4, client->settings.aws.scope) != CURLE_OK)
+        return;
+    client->curl.set(handle, CURLOPT_USERNAME, client->settings.aws.key_id);
+    client->curl.set(handle, CURLOPT_PASSWORD, client->settings.aws.secret);
+}
+
 /* If the answer is a redirect, `*location` gets its absolute URL, for str_free. */
 static int send_once(struct http_client *client, const struct http_request *request,
                      struct http_reply *reply, struct str *location)
@@ -290,6 +299,8 @@ static int send_once(struct http_client *client, const struct http_request *requ
         const char *url = NULL;
         describe(handle, &exchange);
         curl->set(handle, CURLOPT_HTTPHEADER, headers);
+        if (client->settings.aws.scope)
+            sign_for_aws(client, handle);
         code = curl->perform(handle);
         mem_free(headers);
         curl->get(handle, CURLINFO_REDIRECT_URL, &url);

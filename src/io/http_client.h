@@ -33,6 +33,12 @@ struct http_client_settings {
     tls_equip *equip;
     void *equip_context;
     const _Atomic bool *stops; /* when it becomes true, requests fail within a second */
+    /* With a scope, which is "aws:amz:REGION:SERVICE", each request gets AWS's signature of version 4. */
+    struct {
+        const char *scope;
+        const char *key_id;
+        const char *secret;
+    } aws;
 };
 
 /* Keeps connections for the next request. Owner: a backend. Thread: any. */

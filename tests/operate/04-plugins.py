@@ -40,12 +40,12 @@ def enabled_and_disabled():
     output, errors = plugins("enable", "rabbitmq_shovel_management")
     assert "set 5 plugins.\nOffline change; changes will take effect at broker restart.\n" in output, output
     eq(enabled(), "[rabbitmq_shovel_management].\n")
-    errors = plugins("enable", "rabbitmq_peer_discovery_aws")[1]
-    assert "but this version does not have peer discovery on AWS yet" in errors, errors
+    errors = plugins("enable", "rabbitmq_top")[1]
+    assert "but this version does not have the view of Erlang processes yet" in errors, errors
     broker.start()
-    line = b"are ignored; disable them if you can do without them names=rabbitmq_peer_discovery_aws"
+    line = b"are ignored; disable them if you can do without them names=rabbitmq_top"
     until(lambda: line in broker.log())  # a thread of its own writes the log
-    plugins("disable", "rabbitmq_peer_discovery_aws")
+    plugins("disable", "rabbitmq_top")
     output, _ = plugins("enable", "rabbitmq_management")
     assert "  rabbitmq_management_agent\n" in output and "Plugin configuration unchanged." in output, output
     eq(plugins("list", "-m", "-E")[0].splitlines()[1:], ["rabbitmq_management", "rabbitmq_shovel_management"])
@@ -56,7 +56,7 @@ def enabled_and_disabled():
     ]
     over_http = {row["name"]: row for row in Api(broker.http_port()).get("/plugins")}
     eq([(row["name"], row["enabled"], row["running"]) for row in rows], [(name, row["enabled"], row["running"]) for name, row in over_http.items()])
-    eq((over_http["rabbitmq_peer_discovery_aws"]["waits_for"], over_http["rabbitmq_management"]["waits_for"]), ("peer discovery on AWS", None))
+    eq((over_http["rabbitmq_top"]["waits_for"], over_http["rabbitmq_management"]["waits_for"]), ("the view of Erlang processes", None))
     eq([over_http["rabbitmq_" + name]["always_available"] for name in ("shovel", "mqtt", "top")], [True, False, False])
     output, _ = plugins("disable", "rabbitmq_shovel")
     Api(broker.http_port()).get("/overview")

@@ -88,7 +88,6 @@ def a_key_warns_only_if_its_value_asks_for_something_else():
         ("ssl_options.client_renegotiation", "false", "true"),
         ("ssl_options.honor_ecc_order", "false", "true"),
         ("deprecated_features.permit.ram_node_type", "true", "false"),
-        ("cluster_formation.aws.use_private_ip", "false", "true"),
         ("management.enable_uaa", "false", "true"),
     ]
     assert "no effect:" not in checked("".join(f"{key} = {usual}\n" for key, usual, _ in rows))

@@ -8,8 +8,8 @@
 
 #define METRICS_TYPE "text/plain; version=0.0.4"
 
-/* Names have 255 bytes at most, and three of them with a '\' before each byte fit. */
-#define LABELS_MAX 2000U
+/* Names have 255 bytes at most, and four of them with a '\' before each byte fit beside a channel. */
+#define LABELS_MAX 2600U
 /* The longest head or line, and the lines of a histogram. */
 #define PAGE_ROOM 8192U
 

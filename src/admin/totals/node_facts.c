@@ -72,5 +72,7 @@ json_t *fact_contexts(const struct request *request, bool has_node)
 
 const char *fact_rates_mode(const struct request *request)
 {
-    return request->node->settings.rates_mode == RATES_DETAILED ? "detailed" : "basic";
+    static const char *const names[] = {[RATES_BASIC] = "basic", [RATES_DETAILED] = "detailed", [RATES_NONE] = "none"};
+
+    return names[request->node->settings.rates_mode];
 }

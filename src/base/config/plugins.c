@@ -38,7 +38,7 @@ const struct plugin plugins[] = {
     {"rabbitmq_management_agent", "rabbitmq_web_dispatch", NULL, "Statistics of the node"},
     {"rabbitmq_message_deduplication", "", NULL, "Message deduplication for exchanges and queues"},
     {"rabbitmq_mqtt", "", NULL, "MQTT support"},
-    {"rabbitmq_peer_discovery_aws", "rabbitmq_peer_discovery_common", "peer discovery on AWS",
+    {"rabbitmq_peer_discovery_aws", "rabbitmq_peer_discovery_common", NULL,
      "Peer discovery on AWS"},
     {"rabbitmq_peer_discovery_common", "", NULL, "Common part of peer discovery"},
     {"rabbitmq_peer_discovery_consul", "rabbitmq_peer_discovery_common", NULL,

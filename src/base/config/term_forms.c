@@ -321,6 +321,8 @@ bool term_take_form(const struct flattener *to, struct str path, const struct te
         {"rabbitmq_auth_backend_oauth2.*extra_scopes_source", take_with_spaces},
         {"rabbitmq_shovel.shovels", take_whole},
         {"rabbit.default_users.*.tags", take_with_commas},
+        {"*.aws_hostname_path", take_with_commas},
+        {"*.aws_hostname_paths.*", take_with_commas},
         {"rabbit.log.*.formatter", take_formatter},
         {"rabbit.log.console.color_esc_seqs.*", take_color},
         {"rabbit.log.journald.fields", take_journal_fields},

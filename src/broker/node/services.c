@@ -195,7 +195,7 @@ static const struct service services[] = {
      .session_ending = event_channel_closed,
      .consumer_ending = event_consumer_deleted},
     {.session_attached = trace_follow, .session_ending = trace_session_end},
-    {.free = pair_counts_free, .session_opened = pair_counts_open_session, .session_ending = pair_counts_end_session},
+    {.free = pair_counts_free, .session_attached = pair_counts_attach_session, .session_ending = pair_counts_end_session},
     {.session_ending = lease_session_end},
     {.init = ack_timeout_init,
      .free = ack_timeout_free,

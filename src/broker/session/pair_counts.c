@@ -111,9 +111,9 @@ const struct pair_counts *pair_counts_of(const struct broker_shard *here)
     return here->services[SERVICE_PAIR_COUNTS];
 }
 
-void pair_counts_open_session(struct session *session)
+void pair_counts_attach_session(struct session *session)
 {
-    if (session->broker->node->settings.rates_mode == RATES_DETAILED && !session->events->count_batched)
+    if (session->broker->node->settings.rates_mode == RATES_DETAILED && session->connection && !session->counts.pairs && !session->events->count_batched)
         session->counts.pairs = mem_alloc_zero(sizeof *session->counts.pairs);
 }
 

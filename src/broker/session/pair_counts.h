@@ -44,7 +44,7 @@ void pair_counts_add_route(struct session *session);
  * Thread: a shard, or any other under a pin of the catalog. */
 struct id_map pair_counts_names(const struct node *node);
 
-void pair_counts_open_session(struct session *session);
+void pair_counts_attach_session(struct session *session);
 void pair_counts_end_session(struct session *session);
 void pair_counts_free(struct broker_shard *here);
 

@@ -23,10 +23,13 @@ struct discovery_backend {
 };
 
 extern const struct discovery_backend discovery_classic, discovery_dns, discovery_k8s,
-    discovery_etcd, discovery_consul;
+    discovery_etcd, discovery_consul, discovery_aws;
 
 PRINTF_LIKE(2, 3) int discovery_fail(struct discovery_call *call, const char *format, ...);
-/* Sends a request that must get the status 200. `answer`, the caller's, is the JSON of the reply, and may be NULL. */
+/* Sends a request that must get the status 200. `body` is among the call's texts, also after another status. */
+int discovery_read(struct discovery_call *call, const struct http_client_settings *settings,
+                  const struct http_request *request, struct str *body);
+/* The same. `answer`, the caller's, is the JSON of the reply, and may be NULL. */
 int discovery_ask(struct discovery_call *call, const struct http_client_settings *settings,
                   const struct http_request *request, json_t **answer);
 /* The list of discovery_k8s for nodes that are named by IP addresses. */

@@ -32,6 +32,7 @@ const struct discovery_backend *discovery_backend_find(const char *name)
         {"kubernetes", &discovery_k8s},
         {"etcd", &discovery_etcd},
         {"consul", &discovery_consul},
+        {"aws", &discovery_aws},
     };
 
     if (str_starts_with(str_from_c(name), STR(MODULE_PREFIX)))
@@ -53,8 +54,8 @@ int discovery_fail(struct discovery_call *call, const char *format, ...)
     return ERR_REFUSED;
 }
 
-int discovery_ask(struct discovery_call *call, const struct http_client_settings *settings,
-                  const struct http_request *request, json_t **answer)
+int discovery_read(struct discovery_call *call, const struct http_client_settings *settings,
+                  const struct http_request *request, struct str *body)
 {
     struct http_reply reply = {.most = ANSWER_MAX};
     struct http_client *client;
@@ -66,10 +67,20 @@ int discovery_ask(struct discovery_call *call, const struct http_client_settings
         rc = discovery_fail(call, "%s: %s", request->url, reply.error);
     else if (reply.status != 200)
         rc = discovery_fail(call, "%s: status %ld", request->url, reply.status);
-    else if (answer && !(*answer = json_loadb(reply.body, reply.len, 0, NULL)))
-        rc = discovery_fail(call, "%s: the answer is not JSON", request->url);
+    *body = arena_print(&call->texts, "%s", reply.body ? reply.body : "");
     http_reply_fini(&reply);
     http_client_free(client);
+    return rc;
+}
+
+int discovery_ask(struct discovery_call *call, const struct http_client_settings *settings,
+                  const struct http_request *request, json_t **answer)
+{
+    struct str body;
+    int rc = discovery_read(call, settings, request, &body);
+
+    if (rc == 0 && answer && !(*answer = json_loadb(body.data, body.len, 0, NULL)))
+        rc = discovery_fail(call, "%s: the answer is not JSON", request->url);
     return rc;
 }
 

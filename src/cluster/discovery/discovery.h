@@ -53,6 +53,20 @@ struct kubernetes_api {
     struct http_client_settings client;
 };
 
+struct aws_settings {
+    const char *region; /* These three may be NULL (aws_account.h). */
+    const char *key_id;
+    const char *secret;
+    bool uses_group; /* the Auto Scaling group of this instance */
+    bool uses_private_ip;
+    bool prefers_imdsv2;
+    struct text_list tag_names;
+    struct text_list tag_values;
+    struct text_list states;         /* none: running and pending */
+    struct text_list hostname_paths; /* into an instance's description, with commas between the steps */
+    struct http_client_settings client;
+};
+
 struct external_etcd {
     struct etcd_settings client; /* without endpoints: the nodes run their own members */
     const char *prefix;          /* of all our keys; it ends in a slash */
@@ -77,6 +91,7 @@ struct discovery_settings {
     uint32_t cleanup_interval_s; /* 0: it is not set */
     bool cleanup_only_warns;
     struct consul_settings consul;
+    struct aws_settings aws;
     struct external_etcd etcd;
 };
 

@@ -222,8 +222,8 @@ static void what_is_wrong_is_named(void **state)
     refuses("listeners.tcp.a=99999",
             "'listeners.tcp.a' must be a port from 0 to 65535, or ADDRESS:PORT; eight at most, "
             "not '99999'");
-    refuses("cluster_formation.peer_discovery_backend=aws",
-            "'cluster_formation.peer_discovery_backend' needs peer discovery on AWS, which this "
+    refuses("message_interceptors.other=true",
+            "'message_interceptors.other' needs this message interceptor, which this "
             "version does not have; remove the line, or start with --lenient");
     refuses("ssl_options.fail_if_no_peer_cert=true",
             "'ssl_options.fail_if_no_peer_cert' needs 'verify = verify_peer'");
@@ -236,7 +236,7 @@ static void a_lenient_start_passes_over_missing_features(void **state)
     struct settings settings = {0};
     struct lines errors = {0};
 
-    add(&settings, "/a.conf", "cluster_formation.peer_discovery_backend=aws");
+    add(&settings, "/a.conf", "message_interceptors.other=true");
     add(&settings, "/a.conf", "heartbeat=5");
     assert_int_equal(settings_take_items(&settings, GIB, true, &errors), 0);
     assert_int_equal(settings.limits.heartbeat_s, 5);

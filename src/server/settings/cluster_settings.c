@@ -36,6 +36,7 @@ const struct discovery_settings formation_defaults = {
                .service = "rabbitmq",
                .service_port = 5672,
                .ttl_s = 30},
+    .aws = {.prefers_imdsv2 = true, .client = {.total_ms = REQUEST_MS}},
     .etcd = {.client = {.total_ms = REQUEST_MS}, .ttl_s = 30},
 };
 
@@ -157,22 +158,37 @@ static void take_proxy(struct config_items *items, const char *scheme,
     client->proxy_exclusions = exclusions.data;
 }
 
+static void take_aws(struct config_items *items, struct aws_settings *aws)
+{
+    struct text_list *paths = &aws->hostname_paths;
+
+    aws->tag_names = take_list(items, FORMATION "aws.instance_tags.", NAMES);
+    aws->tag_values = take_list(items, FORMATION "aws.instance_tags.", VALUES);
+    aws->states = take_list(items, FORMATION "aws.ec2_instance_states.", VALUES);
+    *paths = take_list(items, FORMATION "aws.hostname_path.", VALUES);
+    if (paths->count == 0)
+        paths->all[paths->count++] = text_or(items, FORMATION "aws.hostname_path", "privateDnsName");
+    take_proxy(items, "https", &aws->client);
+}
+
 static void take_backend(const struct config_items *items, struct discovery_settings *formation,
                          struct lines *errors)
 {
     const char *name = text_or(items, FORMATION "peer_discovery_backend", "classic_config");
     const struct discovery_backend *backend = discovery_backend_find(name);
 
-    if (!backend && !strstr(name, "aws")) /* that is reported as a missing feature */
+    if (!backend)
         lines_add(
             errors,
             FORMATION
-            "peer_discovery_backend must be classic_config, dns, k8s, etcd or consul, not '%s'",
+            "peer_discovery_backend must be classic_config, dns, k8s, etcd, consul or aws, not '%s'",
             name);
     if (backend == &discovery_dns && !formation->dns_name)
         lines_add(errors, "peer discovery by DNS needs " FORMATION "dns.hostname");
     if (backend == &discovery_etcd && formation->etcd.client.endpoint_count == 0)
         lines_add(errors, "peer discovery by etcd needs " FORMATION "etcd.endpoints.1");
+    if (backend == &discovery_aws && !formation->aws.uses_group && formation->aws.tag_names.count == 0)
+        lines_add(errors, "peer discovery on AWS needs " FORMATION "aws.instance_tags.NAME or .use_autoscaling_group");
     if (backend != &discovery_classic || formation->nodes.count > 0)
         formation->backend = backend;
 }
@@ -192,6 +208,7 @@ static void take_formation(struct config_items *items, struct discovery_settings
     formation->consul.meta_values = take_list(items, FORMATION "consul.svc_meta.", VALUES);
     take_proxy(items, formation->consul.scheme, &formation->consul.client);
     take_proxy(items, formation->k8s_api.scheme, &formation->k8s_api.client);
+    take_aws(items, &formation->aws);
     take_etcd(items, &formation->etcd, errors);
     take_backend(items, formation, errors);
 }

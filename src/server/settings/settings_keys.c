@@ -37,7 +37,6 @@ const struct protocol_module *const protocol_modules[] = {&amqp10_module, &stomp
 /* A term that tunes RabbitMQ's internals and has no key in rabbitmq.conf. */
 #define INTERNAL(term) TERMS("erlang.$", term)
 
-#define AWS "peer discovery on AWS"
 #define FAILURE_TIME "the time after which a silent node counts as down is fixed"
 
 /* Either value turns the interceptor on. The terms are those of RabbitMQ 3.12 to 4.1, and of 4.2. */
@@ -361,11 +360,16 @@ const struct setting_key setting_keys[] = {
     ITEM("cluster_formation.proxy.https_proxy", rule_text),
     ITEM("cluster_formation.proxy.proxy_exclusions", rule_nothing),
     ITEM("cluster_formation.proxy.proxy_exclusions.$", rule_text),
-    DETAIL("cluster_formation.aws.*", AWS,
-           .members = "access_key autoscaling ec2_region ec2_tags hostname_paths "
-                      "access_key_id secret_key region use_autoscaling_group use_private_ip "
-                      "instance_tags instance_tags.$ ec2_instance_states.$ hostname_path "
-                      "hostname_path.$"),
+    FORMATION("aws.region", SETTING_TEXT, aws.region, 0, 0, .term = DISCOVERY_TERM("aws", "aws_ec2_region")),
+    FORMATION("aws.access_key_id", SETTING_TEXT, aws.key_id, 0, 0, .term = DISCOVERY_TERM("aws", "aws_access_key")),
+    FORMATION("aws.secret_key", SETTING_TEXT, aws.secret, 0, 0),
+    FORMATION("aws.use_autoscaling_group", SETTING_BOOL, aws.uses_group, 0, 0, .term = DISCOVERY_TERM("aws", "aws_autoscaling")),
+    FORMATION("aws.use_private_ip", SETTING_BOOL, aws.uses_private_ip, 0, 0),
+    ITEM("cluster_formation.aws.instance_tags", rule_nothing, .term = DISCOVERY_TERM("aws", "aws_ec2_tags")),
+    ITEM("cluster_formation.aws.instance_tags.$", rule_any, .term = DISCOVERY_TERM("aws", "aws_ec2_tags.$")),
+    ITEM("cluster_formation.aws.ec2_instance_states.$", rule_text),
+    ITEM("cluster_formation.aws.hostname_path", rule_text),
+    ITEM("cluster_formation.aws.hostname_path.$", rule_text, .term = DISCOVERY_TERM("aws", "aws_hostname_paths.$")),
     ITEM("cluster_nodes.1.$", rule_text), /* {[rabbit@a, rabbit@b], disc} */
     ITEM("cluster_nodes.2", rule_node_type),
     ITEM("cluster_partition_handling", rule_partition_handling,
@@ -511,7 +515,7 @@ const struct setting_key setting_keys[] = {
           .members = ".$"),
     WORKS("event_exchange.vhost", SETTING_STR, node.event_vhost, 0, 255),
     CHOICE("event_exchange.protocol", event_protocol, rule_event_protocol),
-    DETAIL("aws.*", AWS, .members = "prefer_imdsv2 aws_prefer_imdsv2"),
+    WORKS("aws.prefer_imdsv2", SETTING_BOOL, formation.aws.prefers_imdsv2, 0, 0, .term = "rabbitmq_aws.aws_prefer_imdsv2"),
     TERMS("aws.*", "rabbit.aws_*"),
     CLIENT_TLS("amqp_client.ssl_options"),
     CLIENT_TLS("amqp10_client.ssl_options"),
@@ -614,8 +618,6 @@ const struct value_feature value_features[] = {
     {"ssl_options.crl_sources.$", "http", CRL_DOWNLOADS, KEY_GUARD},
     {"$.$.crl_sources.$", "http", CRL_DOWNLOADS, KEY_GUARD},
     {"management.listener.ssl_opts.crl_sources.$", "http", CRL_DOWNLOADS, KEY_GUARD},
-    {"cluster_formation.peer_discovery_backend", "aws", AWS, KEY_LATER},
-    {"cluster_formation.peer_discovery_backend", "rabbit_peer_discovery_aws", AWS, KEY_LATER},
     ALLOWED("shovel.operating_mode", "standard"),
     {"trust_store.providers.$", "file", NULL, KEY_WORKS},
     {"trust_store.providers.$", "rabbit_trust_store_file_provider", NULL, KEY_WORKS},
